@@ -15,6 +15,7 @@ use crate::failure::Failure;
 use crate::frame::error_page;
 use crate::registry;
 use crate::site::Site;
+use crate::stream;
 use crate::visit::{session_key, wants_json};
 
 /// Nothing is loaded from elsewhere, and no other site may show these pages in a frame.
@@ -30,7 +31,9 @@ const RULES: [(&str, &str); 4] = [
 ];
 
 pub(crate) async fn guard(State(site): State<Arc<Site>>, request: Request, next: Next) -> Response {
-    let form = if registry::is_place(request.uri().path()) { Form::Registry } else { Form::wanted(request.headers()) };
+    let path = request.uri().path();
+    let form =
+        if registry::is_place(path) || stream::is_v3(path) { Form::Registry } else { Form::wanted(request.headers()) };
     let address = request.uri().to_string();
     let is_read = request.method().is_safe();
     // A page elsewhere can give this machine a name of its own, and then read everything here (DNS rebinding). Where people
@@ -74,7 +77,7 @@ enum Form {
     Page,
     Json,
     Text,
-    /// As clients of a schema registry expect it.
+    /// As clients of a schema registry or a REST proxy expect it.
     Registry,
 }
 

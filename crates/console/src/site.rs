@@ -124,6 +124,8 @@ impl Console {
             .route("/topics/new", get(topics::form))
             .route("/topics/{topic}", get(records::show).post(stream::write_v2))
             .route("/topics/{topic}/records", get(stream::read).post(stream::write))
+            .route("/v3/clusters/{cluster}/topics/{topic}/records", post(stream::write_v3))
+            .route("/kafka/v3/clusters/{cluster}/topics/{topic}/records", post(stream::write_v3))
             .route("/topics/{topic}/download", get(records::download))
             .route("/topics/{topic}/send", get(send::form).post(send::send))
             .route("/topics/{topic}/partitions", get(topic::partitions).post(topic::add_partitions))

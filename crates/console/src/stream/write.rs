@@ -44,8 +44,8 @@ pub(crate) struct Wanted {
 /// The place of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub(super) struct Place {
-    partition: i32,
-    offset: i64,
+    pub(super) partition: i32,
+    pub(super) offset: i64,
 }
 
 /// The places of many records, in their order.

@@ -132,3 +132,26 @@ async fn clients_of_a_rest_proxy_can_write() {
     let (status, why) = site.ask(&head("avro"), "{}").await;
     assert!(status == 400 && why.starts_with(r#"{"error_code":400,"message":"the Content-Type must be"#), "{why}");
 }
+
+#[tokio::test]
+async fn clients_of_version_3_of_a_rest_proxy_can_write() {
+    let site = Site::start().await;
+    let head = "POST /v3/clusters/any/topics/t/records\ncontent-type: application/json";
+    let first = r#"{"key": {"type": "BINARY", "data": "YWI="}, "value": {"type": "JSON", "data": {"a":1.0}},
+        "headers": [{"name": "h", "value": "Yw=="}], "timestamp": "2021-02-05T19:14:42Z", "partition_id": 0}"#;
+    let (status, reports) =
+        site.ask(head, &format!(r#"{first} {{"value": {{"type": "STRING", "data": "two"}}}}"#)).await;
+    let reports: Vec<Value> = reports.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    let expected = serde_json::json!({
+        "error_code": 200, "cluster_id": "any", "topic_name": "t", "partition_id": 0, "offset": 0,
+        "timestamp": "2021-02-05T19:14:42.000Z", "key": {"type": "BINARY", "size": 2}, "value": {"type": "JSON", "size": 9},
+    });
+    assert_eq!((status, &reports[0], &reports[1]["offset"]), (200, &expected, &1.into()));
+    for wrong in [r#"{"value": {"type": "AVRO", "data": 1}}"#, r#"{"value": {"type": "JSON", "schema_id": 1}}"#, "{"] {
+        let (status, why) = site.ask(head, &format!("{first}{wrong}")).await;
+        assert!(status == 400 && why.starts_with(r#"{"error_code":400,"message":"record 2 is wrong"#), "{why}");
+    }
+    assert_eq!(values(&site, "t").await, [r#"{"a":1.0}"#, "two"]);
+    let (_, line) = site.ask("GET /topics/t/records?limit=1", "").await;
+    assert!(line.contains(r#""timestamp":1612552482000,"key":"ab""#) && line.contains(r#""value":"c""#), "{line}");
+}
