@@ -24,6 +24,8 @@ use closed::ClosedLoop;
 pub(crate) enum Row {
     /// Closed loop: 4 connections, 5 requests in flight each, 16 records of 1 KiB in a request, 8 partitions
     Batches16k,
+    /// Closed loop: like batches16k, with 64 records in a request
+    Batches64k,
     /// Closed loop: like batches16k, with 256 records in a request
     Batches256k,
     /// Closed loop: like batches16k, with 200 records of 100 bytes in a request
@@ -33,15 +35,17 @@ pub(crate) enum Row {
     Partitions1000,
     /// Closed loop: 100 connections, 1 request in flight each, 1 record of 1 KiB in a request, 8 partitions
     Single100,
+    /// Closed loop: like single100, on 4 connections
+    Single4,
     /// Closed loop: like single100, on 1 connection
     Single1,
     /// 10,000 requests a second at fixed times, on 10 connections, 1 record of 1 KiB each, 8 partitions
     Paced,
     /// Like paced, with 2,000 requests a second
     Paced2000,
-    /// Closed loop: 4 connections that read 8 partitions once, 1 MiB of each at a time, all in the page cache
+    /// Closed loop: 4 connections that read 8 partitions again and again, 1 MiB of each at a time, all in the page cache
     Replay,
-    /// Closed loop: 1 connection that reads 12 partitions once, 64 KiB at a time
+    /// Closed loop: 1 connection that reads 12 partitions again and again, 64 KiB at a time
     Replay64k,
     /// From process start to the first acknowledged record, on an empty directory; the best of many
     Start,
@@ -87,10 +91,12 @@ impl Row {
     pub(crate) fn name(self) -> &'static str {
         match self {
             Row::Batches16k => "batches-16k",
+            Row::Batches64k => "batches-64k",
             Row::Batches256k => "batches-256k",
             Row::Small20k => "small-20k",
             Row::Partitions1000 => "partitions-1000",
             Row::Single100 => "single-100",
+            Row::Single4 => "single-4",
             Row::Single1 => "single-1",
             Row::Paced => "paced",
             Row::Paced2000 => "paced-2000",
@@ -178,8 +184,8 @@ impl Row {
         match self {
             Row::Paced => paced::run(broker, topic, lead_in, lengths.measured, 10_000),
             Row::Paced2000 => paced::run(broker, topic, lead_in, lengths.measured, 2_000),
-            Row::Replay => runtime.block_on(replay::run(broker, topic, partitions, FETCH_BYTES)),
-            Row::Replay64k => runtime.block_on(replay::run(broker, topic, partitions, 64 << 10)),
+            Row::Replay => runtime.block_on(replay::run(broker, topic, partitions, FETCH_BYTES, lengths.measured)),
+            Row::Replay64k => runtime.block_on(replay::run(broker, topic, partitions, 64 << 10, lengths.measured)),
             _ => runtime.block_on(self.load().run(broker, topic, lead_in, lengths.measured)),
         }
     }
@@ -202,12 +208,14 @@ impl Row {
             partitions_per_request: 1,
         };
         match self {
+            Row::Batches64k => ClosedLoop { records_per_batch: 64, ..batches },
             Row::Batches256k => ClosedLoop { records_per_batch: 256, ..batches },
             Row::Small20k => ClosedLoop { records_per_batch: 200, value_bytes: 100, ..batches },
             Row::Partitions1000 => {
                 ClosedLoop { records_per_batch: 1, value_bytes: 100, partitions_per_request: 10, ..batches }
             }
             Row::Single100 => ClosedLoop { connections: 100, in_flight: 1, records_per_batch: 1, ..batches },
+            Row::Single4 => ClosedLoop { connections: 4, in_flight: 1, records_per_batch: 1, ..batches },
             Row::Single1 => ClosedLoop { connections: 1, in_flight: 1, records_per_batch: 1, ..batches },
             _ => batches,
         }
@@ -249,12 +257,13 @@ async fn leaders(address: &str, topic: &str) -> Result<BTreeMap<i32, String>, Fa
         brokers.into_iter().map(|broker| (broker.id, broker.address.to_string())).collect();
     let looks = async {
         loop {
-            let partitions = client.topic(topic).await?.partitions;
+            // Kafka's brokers learn of a new topic a moment after its creation is answered.
+            let partitions = client.topic(topic).await.map(|topic| topic.partitions).ok();
             let leader = |partition: &client::Partition| {
                 let leader = partition.leader.filter(|leader| partition.replicas.first() == Some(leader))?;
                 Some((partition.index, addresses.get(&leader)?.clone()))
             };
-            match partitions.iter().map(leader).collect::<Option<_>>() {
+            match partitions.and_then(|partitions| partitions.iter().map(leader).collect()) {
                 Some(leaders) => return Ok::<_, Failure>(leaders),
                 None => tokio::time::sleep(POLL_INTERVAL).await,
             }

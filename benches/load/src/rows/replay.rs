@@ -1,4 +1,4 @@
-//! Reading a whole topic once.
+//! Reading a whole topic, again and again. A single pass would end before Java has compiled the code that it runs.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -17,12 +17,13 @@ const CONNECTIONS: usize = 4;
 /// Responses smaller than this go to one connection that reads all partitions, as a consumer does.
 const SMALL_BYTES: i32 = 1 << 20;
 
-/// Reads all partitions of the topic, at most `max_bytes` in a response.
+/// Reads all partitions of the topic, at most `max_bytes` in a response, for at least `time`.
 pub(super) async fn run(
     broker: &mut Started,
     topic: &'static str,
     partitions: i32,
     max_bytes: i32,
+    time: Duration,
 ) -> Result<Figures, Failure> {
     let connections = if max_bytes < SMALL_BYTES { 1 } else { CONNECTIONS };
     let mut total = Total::default();
@@ -33,7 +34,8 @@ pub(super) async fn run(
         let mut tasks = JoinSet::new();
         for number in 0..connections {
             let exchange = Exchange::connect(&address).await?;
-            tasks.spawn_local(read_all(exchange, topic, partitions_of(partitions, number, connections), max_bytes));
+            let own = partitions_of(partitions, number, connections);
+            tasks.spawn_local(read_all(exchange, topic, own, max_bytes, begun + time));
         }
         while let Some(read) = tasks.join_next().await {
             total.add(read??);
@@ -60,11 +62,20 @@ impl Total {
     }
 }
 
-/// Reads these partitions to their ends.
-async fn read_all(mut exchange: Exchange, topic: &str, partitions: Vec<i32>, max_bytes: i32) -> Result<Total, Failure> {
-    let mut offsets: BTreeMap<i32, i64> = partitions.into_iter().map(|partition| (partition, 0)).collect();
+/// Reads these partitions to their ends, and begins again if that is before `until`.
+async fn read_all(
+    mut exchange: Exchange,
+    topic: &str,
+    partitions: Vec<i32>,
+    max_bytes: i32,
+    until: Instant,
+) -> Result<Total, Failure> {
+    let mut offsets: BTreeMap<i32, i64> = BTreeMap::new();
     let mut total = Total::default();
-    while !offsets.is_empty() {
+    while !offsets.is_empty() || Instant::now() < until {
+        if offsets.is_empty() {
+            offsets.extend(partitions.iter().map(|partition| (*partition, 0)));
+        }
         let from: Vec<(i32, i64)> = offsets.iter().map(|(partition, offset)| (*partition, *offset)).collect();
         exchange.send(&fetch(topic, &from, max_bytes)?).await?;
         let (answer, sent) = exchange.receive().await?;
