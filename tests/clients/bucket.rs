@@ -5,7 +5,7 @@ use std::net::TcpStream;
 use std::time::Instant;
 
 use support::{LIMIT, Program, TestBroker, Tools, kcat, python_program, unique};
-use testkit::process::{Broker, Child, Launch, binary};
+use testkit::process::{Broker, Child, Cluster, Launch, binary};
 
 /// An S3 server on a free port, with an empty bucket `logs`.
 struct S3 {
@@ -181,4 +181,91 @@ fn one_broker_and_a_bucket_survive_the_loss_of_the_machine() {
     restored.restart().unwrap();
     let consumed = consume(&topic, &TestBroker::Elsewhere(restored.address()));
     assert!(consumed.ends_with("the last one\nand on it goes\n"));
+}
+
+#[test]
+fn with_remote_sync_of_0_no_acknowledged_record_is_lost_with_the_machine() {
+    let mut s3 = S3::start();
+    let launch = s3.broker().set("remote.sync.ms", 0);
+    let mut broker = launch.clone().start().unwrap();
+    let at = TestBroker::Elsewhere(broker.address());
+    let lines = fill("kept", &at);
+    s3.server.signal(rustix::process::Signal::STOP).unwrap();
+    let late = kcat(&at).args(["-P", "-t", "kept", "-X", "message.timeout.ms=2000"]).input("late\n").finish();
+    assert!(late.stderr.contains("timed out"), "acknowledged without the bucket: {late:?}");
+    broker.kill().unwrap();
+    s3.server.signal(rustix::process::Signal::CONT).unwrap();
+    let restored = launch.argument("--restore").argument("s3://logs/a/prefix").start().unwrap();
+    assert!(consume("kept", &TestBroker::Elsewhere(restored.address())).starts_with(&lines), "other records");
+}
+
+/// Writes a value of 1,000 bytes for each key, in the order of the keys, and returns the lines.
+fn write_round(round: usize, keys: std::ops::Range<usize>, brokers: &TestBroker) -> String {
+    let lines: String = keys.map(|key| format!("{key}:{round:01000}\n")).collect();
+    let producer = kcat(brokers).args(["-P", "-t", "state", "-K:", "-X", "batch.size=100000"]);
+    producer.args(["-X", "enable.idempotence=true"]).input(lines.clone()).run();
+    lines
+}
+
+/// Waits until a consumer gets these lines first.
+fn wait_for_state(expected: &str, brokers: &TestBroker) {
+    let begun = Instant::now();
+    while !kcat(brokers).args(["-C", "-q", "-e", "-t", "state", "-K:", "-o", "beginning"]).run().starts_with(expected) {
+        assert!(begun.elapsed() < LIMIT, "the topic has other records than the last of each key");
+    }
+}
+
+#[test]
+fn a_compacted_topic_moves_to_the_bucket_and_is_compacted_there_by_whoever_leads() {
+    let s3 = S3::start();
+    let launch = s3.broker().set("remote.sync.ms", -1).set("log.cleaner.backoff.ms", 100);
+    let mut cluster = Cluster::start_as(&[launch.clone(), launch.clone(), launch]).unwrap();
+    let brokers = TestBroker::Elsewhere(cluster.addresses());
+    let settings = ["cleanup.policy=compact", "segment.bytes=1048576", "min.cleanable.dirty.ratio=0.01"];
+    let settings = settings.into_iter().flat_map(|setting| ["--set", setting]);
+    tidelog(cluster.broker(1), &["topic", "create", "state"].into_iter().chain(settings).collect::<Vec<_>>(), "");
+    // The keys from 2,000 on close the segments of the others.
+    write_round(0, 0..2000, &brokers);
+    let first = write_round(1, 0..2000, &brokers);
+    write_round(1, 2000..3500, &brokers);
+    wait_for_state(&first, &brokers);
+
+    let moves = ["topic", "alter", "state", "--set", "remote.storage.enable=true", "--set", "local.retention.ms=1"];
+    tidelog(cluster.broker(1), &moves, "");
+    let mut tools = Tools::new(&brokers);
+    wait_until_moved("state", &mut tools);
+    let described = kcat(&brokers).args(["-L", "-t", "state"]).run();
+    let leader = described.split_once("leader ").and_then(|(_, rest)| rest[..1].parse().ok()).unwrap();
+    cluster.broker(leader).kill().unwrap();
+    let second = write_round(2, 0..3500, &brokers);
+    write_round(2, 3500..5000, &brokers);
+    wait_for_state(&second, &brokers);
+    let begun = Instant::now();
+    while s3.read("state").lines().any(|value| !value.ends_with('2')) {
+        assert!(begun.elapsed() < LIMIT, "replaced records stay in the bucket");
+    }
+
+    // The first leader comes back, and leads again, with objects that were all replaced meanwhile.
+    cluster.broker(leader).restart().unwrap();
+    let begun = Instant::now();
+    while !kcat(&brokers).args(["-L", "-t", "state"]).run().contains(&format!("leader {leader},")) {
+        assert!(begun.elapsed() < LIMIT, "the first leader does not lead again");
+    }
+    wait_for_state(&second, &brokers);
+}
+
+#[test]
+fn new_topics_use_the_bucket_if_the_broker_says_so() {
+    let s3 = S3::start();
+    let broker = s3.broker().set("default.remote.storage.enable", true).set("log.segment.bytes", 1 << 20);
+    let broker = TestBroker::start(broker.set("log.local.retention.ms", 1));
+    let mut tools = Tools::new(&broker);
+    tools.run("TopicCommand @ --create --topic local --config remote.storage.enable=false");
+    tools.run("TopicCommand @ --create --topic created");
+    for topic in ["local", "created", "used"] {
+        fill(topic, &broker);
+    }
+    wait_until_moved("created", &mut tools);
+    wait_until_moved("used", &mut tools);
+    assert_eq!(s3.read("local"), "");
 }

@@ -94,6 +94,7 @@ broker_values! {
     dead_letter_topics_are_created: bool = "errors.deadletterqueue.auto.create.topics.enable",
     controller_quota_window_num: u32 = "controller.quota.window.num",
     controller_quota_window_size_seconds: u32 = "controller.quota.window.size.seconds",
+    default_remote_storage_enable: bool = "default.remote.storage.enable",
     default_replication_factor: i32 = "default.replication.factor",
     delegation_token_expiry_check_interval_ms: i64 = "delegation.token.expiry.check.interval.ms",
     delegation_token_expiry_time_ms: i64 = "delegation.token.expiry.time.ms",
@@ -337,12 +338,13 @@ impl BrokerConfig {
         self.value("remote.storage.url")
     }
 
-    /// The time between two copies to the bucket (`remote.sync.ms`). `None` for no backup.
+    /// The time between two copies to the bucket (`remote.sync.ms`). `None` for no backup, and zero if acknowledgements
+    /// wait for the bucket.
     pub fn remote_sync(&self) -> Option<Duration> {
         self.remote_storage_url()?;
         let default = if self.cluster_config.is_none() { 5000 } else { -1 };
         let ms = self.value("remote.sync.ms").and_then(|value| value.parse().ok()).unwrap_or(default);
-        u64::try_from(ms).ok().map(|ms: u64| Duration::from_millis(ms.max(100)))
+        u64::try_from(ms).ok().map(|ms: u64| Duration::from_millis(if ms == 0 { 0 } else { ms.max(100) }))
     }
 
     /// The data directory: `data-dir`, or Kafka's names `log.dirs` and `log.dir`.

@@ -12,6 +12,7 @@ impl BrokerConfig {
         check_directories(self)?;
         check_replica_selector(self)?;
         check_logs(self)?;
+        check_bucket(self)?;
         check_connections(self)?;
         check_groups(self)
     }
@@ -50,6 +51,22 @@ fn check_replica_selector(config: &BrokerConfig) -> Result<(), ConfigError> {
             Err(bad_value(config, "replica.selector.class", reason))
         }
     }
+}
+
+fn check_bucket(config: &BrokerConfig) -> Result<(), ConfigError> {
+    let (has_bucket, waits) = (config.remote_storage_url().is_some(), config.number("remote.sync.ms") == Some(0));
+    if config.default_remote_storage_enable() && !has_bucket {
+        return Err(bad_value(config, "default.remote.storage.enable", "needs a bucket; set remote.storage.url"));
+    }
+    if waits && !has_bucket {
+        return Err(bad_value(config, "remote.sync.ms", "0 waits for a bucket; set remote.storage.url"));
+    }
+    if waits && config.cluster_config().is_some() {
+        let reason =
+            "0 is for a broker that runs alone; in a cluster the replicas protect the newest records: set 5000";
+        return Err(bad_value(config, "remote.sync.ms", reason));
+    }
+    Ok(())
 }
 
 fn check_logs(config: &BrokerConfig) -> Result<(), ConfigError> {

@@ -20,7 +20,7 @@ pub fn reference_page() -> String {
         }
     }
     page += "\n## Topic settings\n\n";
-    page += "All settings except `remote.storage.enable` are accepted, even those without an effect, because scripts made for Kafka set them. A topic without its own value uses the broker's setting in the third column.\n\n";
+    page += "All settings are accepted, even those without an effect, because scripts made for Kafka set them. A topic without its own value uses the broker's setting in the third column.\n\n";
     let shown: Vec<_> = table::TOPIC.iter().filter(|setting| !setting.internal).collect();
     rows(&mut page, &shown, Columns::Inheriting);
     page += "\n## Group settings\n\n";

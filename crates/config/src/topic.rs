@@ -89,12 +89,6 @@ impl TopicConfig {
         if !has_bucket {
             return Err(ConfigError::NoTieredStorage);
         }
-        if self.cleanup_policy.compact {
-            return Err(ConfigError::Conflict(
-                "Remote log storage only supports topics with cleanup.policy=delete or cleanup.policy being an empty list."
-                    .to_owned(),
-            ));
-        }
         for (name, local, all) in [
             ("retention.ms", self.local_retention_ms, self.retention_ms),
             ("retention.bytes", self.local_retention_bytes, self.retention_bytes),
@@ -109,6 +103,25 @@ impl TopicConfig {
             return Err(ConfigError::Conflict(format!(
                 "Invalid value {local} for configuration local.{name}: {problem}"
             )));
+        }
+        Ok(())
+    }
+
+    /// Returns true if closed segments are copied to the bucket.
+    pub fn is_uploaded(&self) -> bool {
+        self.remote_storage_enable && !self.remote_log_copy_disable
+    }
+
+    /// Checks that a change of settings leaves no compacted topic half in the bucket. Only uploads compact what is there.
+    ///
+    /// # Errors
+    /// The topic is compacted, and its uploads would end.
+    pub fn check_change_from(&self, before: &TopicConfig) -> Result<(), ConfigError> {
+        let was_stuck = before.cleanup_policy.compact && !before.is_uploaded();
+        if self.cleanup_policy.compact && before.remote_storage_enable && !self.is_uploaded() && !was_stuck {
+            let why = "a compacted topic can't stop using the bucket, where its segments are compacted: keep \
+                       remote.storage.enable=true and remote.log.copy.disable=false, or copy its records to a new topic";
+            return Err(ConfigError::Conflict(why.to_owned()));
         }
         Ok(())
     }

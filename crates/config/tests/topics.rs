@@ -94,12 +94,24 @@ fn tiered_storage_needs_a_bucket_and_settings_that_go_together() {
         TopicConfig::from_overrides(&map(overrides), &with_bucket).map(drop).map_err(|why| why.to_string())
     };
     assert_eq!(check(&[tiered, ("local.retention.ms", "5"), ("retention.bytes", "1000")]), Ok(()));
-    assert!(
-        check(&[tiered, ("cleanup.policy", "compact")]).unwrap_err().starts_with("Remote log storage only supports")
-    );
+    assert_eq!(check(&[tiered, ("cleanup.policy", "compact")]), Ok(()));
     let longer = check(&[tiered, ("retention.ms", "5"), ("local.retention.ms", "6")]).unwrap_err();
     assert!(longer.contains("Value must not be more than retention.ms property value: 5"), "{longer}");
     assert!(check(&[tiered, ("local.retention.ms", "-1")]).is_err(), "it is longer than the default of retention.ms");
+}
+
+#[test]
+fn a_compacted_topic_does_not_leave_the_bucket() {
+    let with_bucket = broker(&["remote.storage.url=file:///tmp/a"]);
+    let is_allowed = |before: &[_], after: &[_]| {
+        let topic = |overrides| TopicConfig::from_overrides(&map(overrides), &with_bucket).unwrap();
+        topic(after).check_change_from(&topic(before)).is_ok()
+    };
+    let (tiered, compacted) = (("remote.storage.enable", "true"), ("cleanup.policy", "compact"));
+    assert!(is_allowed(&[compacted], &[compacted, tiered]) && is_allowed(&[tiered], &[]));
+    assert!(is_allowed(&[compacted, tiered], &[tiered]));
+    assert!(!is_allowed(&[compacted, tiered], &[compacted]) && !is_allowed(&[tiered], &[compacted]));
+    assert!(!is_allowed(&[compacted, tiered], &[compacted, tiered, ("remote.log.copy.disable", "true")]));
 }
 
 #[test]

@@ -36,6 +36,11 @@ pub struct LiveFile {
 }
 
 impl Journal {
+    /// Returns the end of all writes that were answered. The number only grows while the journal is open.
+    pub fn end(&self) -> u64 {
+        self.handle.shared.counters.end.load(Ordering::Acquire)
+    }
+
     /// Returns the files that a restart would read now.
     ///
     /// # Errors
@@ -45,7 +50,7 @@ impl Journal {
         shared.counters.held_from.store(0, Ordering::SeqCst);
         let mut live = LiveFiles { shared, files: Vec::new() }; // ends the hold after an error, too
         let shared = &live.shared;
-        let end = Position(shared.counters.end.load(Ordering::Acquire));
+        let end = Position(self.end());
         let oldest = lock(&shared.groups).values().filter_map(|group| group.oldest_needed_write()).min();
         let first = oldest.map_or(end.generation(), Position::generation).min(end.generation());
         for generation in first..=end.generation() {

@@ -182,28 +182,27 @@ impl SharedLog {
             open.touch();
             return Ok(open);
         }
-        if !segment.is_here {
-            return self.open_remote(segment);
-        }
-        // Only a segment without batches may get a new file. If another segment's file is missing, batches are lost, and
-        // the caller must get an error.
-        let how = if segment.facts.log_bytes == 0 { Open::Create } else { Open::Write };
-        let open = match self.files.open(&self.dir, segment.name(), how, &self.sync_failed) {
-            Err(LogError::Io { source, .. }) if source.kind() == ErrorKind::NotFound => {
-                // The files may have been released meanwhile.
-                return if segment.facts.object.is_some() {
-                    self.open_remote(segment)
-                } else {
-                    Err(self.missing_file(segment))
-                };
-            }
-            other => other?,
-        };
+        let open = if segment.is_here { self.open_here(segment)? } else { self.open_remote(segment)? };
         let mut state = self.state();
-        if let Some(place) = state.place_of(segment.name()) {
+        if let Some(place) = state.place_of(segment.name())
+            && state.segments[place].facts.object == segment.facts.object
+        {
             state.segments[place].open = Arc::downgrade(&open);
         }
         Ok(open)
+    }
+
+    fn open_here(&self, segment: &Segment) -> Result<Arc<OpenSegment>, LogError> {
+        // Only a segment without batches may get a new file. If another segment's file is missing, batches are lost, and
+        // the caller must get an error.
+        let how = if segment.facts.log_bytes == 0 { Open::Create } else { Open::Write };
+        match self.files.open(&self.dir, segment.name(), how, &self.sync_failed) {
+            Err(LogError::Io { source, .. }) if source.kind() == ErrorKind::NotFound => match segment.facts.object {
+                Some(_) => self.open_remote(segment), // the files may have been released meanwhile
+                None => Err(self.missing_file(segment)),
+            },
+            opened => opened,
+        }
     }
 }
 

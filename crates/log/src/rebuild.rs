@@ -19,9 +19,9 @@ use crate::{LogError, LogSettings};
 
 impl SharedLog {
     /// Returns the segment, after rebuilding its indexes if they are marked as bad. The caller must not hold
-    /// `write_lock`.
+    /// `write_lock`. The indexes of a segment that the bucket has stay as they are: its facts describe the object, too.
     pub(crate) fn with_indexes(&self, segment: &Segment) -> Result<Segment, LogError> {
-        if !segment.needs_indexes {
+        if !segment.needs_indexes || segment.facts.object.is_some() {
             return Ok(segment.clone());
         }
         self.rebuild_indexes(&self.write_lock(), segment.name())
@@ -44,7 +44,7 @@ impl SharedLog {
             let place = state.place_of(name).ok_or(gone(name))?;
             (state.segments[place].clone(), place + 1 == state.segments.len(), state.settings.clone())
         };
-        if !segment.needs_indexes {
+        if !segment.needs_indexes || segment.facts.object.is_some() {
             return Ok(segment);
         }
         let open = self.open(&segment)?;

@@ -117,6 +117,16 @@ impl SegmentFacts {
         }
     }
 
+    /// Returns true if two segments have the same batches, as far as their facts tell.
+    pub(crate) fn has_same_batches(&self, other: &SegmentFacts) -> bool {
+        let have_same_headers = match self.header_sum.zip(other.header_sum) {
+            Some((own, theirs)) => own == theirs,
+            None => self.digits == Name::DIGITS && other.digits == Name::DIGITS, // compaction has changed neither
+        };
+        let outline = |facts: &SegmentFacts| (facts.base_offset, facts.log_bytes, facts.delete_horizon_ms);
+        have_same_headers && outline(self) == outline(other)
+    }
+
     pub(crate) fn bytes_of(&self, kind: Kind) -> u64 {
         match kind {
             Kind::Log => self.log_bytes,

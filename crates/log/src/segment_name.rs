@@ -64,8 +64,14 @@ impl Name {
 
     /// Returns the next name to try.
     pub(crate) fn next(self) -> Self {
-        let digits = if self.digits < Self::MAX_DIGITS { self.digits + 1 } else { Self::DIGITS };
+        let digits = if self.digits < Self::MAX_DIGITS { self.digits.max(Self::DIGITS) + 1 } else { Self::DIGITS };
         Name { digits, ..self }
+    }
+
+    /// Returns the digits for a segment that is only in the bucket. They are fewer than any file has, so that no old file is taken
+    /// for it. They differ from those of the segment that it replaces, so that readers notice the change.
+    pub(crate) fn digits_without_files(replaced: Option<Name>) -> u8 {
+        replaced.map(|name| name.digits + 1).filter(|digits| *digits < Self::DIGITS).unwrap_or(1)
     }
 
     pub(crate) fn paths(self, dir: &Path) -> [PathBuf; 3] {

@@ -41,7 +41,12 @@ impl SegmentReader {
     }
 
     pub(crate) fn new(shared: &SharedLog, segment: Segment, file: Arc<dyn File>) -> Self {
-        let (next_offset, end_offset) = (segment.facts.base_offset, shared.end_of(&segment));
+        SegmentReader::up_to(shared.end_of(&segment), segment, file)
+    }
+
+    /// Reads a segment whose records are below `end_offset`.
+    pub(crate) fn up_to(end_offset: i64, segment: Segment, file: Arc<dyn File>) -> Self {
+        let next_offset = segment.facts.base_offset;
         SegmentReader {
             segment,
             file,

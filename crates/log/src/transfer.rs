@@ -348,6 +348,7 @@ fn steps(
             segment.name() == facts.name()
                 && is_pristine
                 && self::is_pristine(&segment.facts, our_cleaned_to)
+                && segment.is_here
                 && is_whole
         };
         let missing = match ours.iter().find(has_same_bytes) {

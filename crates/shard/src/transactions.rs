@@ -70,23 +70,32 @@ impl Transactions {
         &self.aborted
     }
 
+    /// Returns the aborted transactions whose markers are below an offset.
+    pub(crate) fn aborted_below(&self, offset: i64) -> &[AbortedTransaction] {
+        &self.aborted[..self.aborted.partition_point(|aborted| aborted.last_offset < offset)]
+    }
+
+    /// Replaces the aborted transactions whose markers are below an offset.
+    pub(crate) fn replace_aborted_below(&mut self, offset: i64, aborted: Vec<AbortedTransaction>) {
+        self.aborted.splice(..self.aborted_below(offset).len(), aborted);
+    }
+
     /// Forgets the aborted transactions whose records are no longer in the log.
     pub(crate) fn forget_aborted_below(&mut self, offset: i64) {
-        let gone = self.aborted.partition_point(|aborted| aborted.last_offset < offset);
-        self.aborted.drain(..gone);
+        self.replace_aborted_below(offset, Vec::new());
     }
 }
 
 /// Serializes aborted transactions without the names of their fields, since there may be many.
-mod as_tuples {
+pub(crate) mod as_tuples {
     use log::AbortedTransaction;
     use serde::{Deserialize, Deserializer, Serializer};
 
-    pub(super) fn serialize<S: Serializer>(aborted: &[AbortedTransaction], to: S) -> Result<S::Ok, S::Error> {
+    pub(crate) fn serialize<S: Serializer>(aborted: &[AbortedTransaction], to: S) -> Result<S::Ok, S::Error> {
         to.collect_seq(aborted.iter().map(|it| (it.producer_id, it.first_offset, it.last_offset)))
     }
 
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<AbortedTransaction>, D::Error> {
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<AbortedTransaction>, D::Error> {
         let aborted = Vec::<(i64, i64, i64)>::deserialize(from)?.into_iter();
         let aborted = aborted.map(|(producer_id, first_offset, last_offset)| AbortedTransaction {
             producer_id,

@@ -44,7 +44,10 @@ bucket, prefix, topic = sys.argv[1:]
 store = boto3.client("s3", endpoint_url=os.environ.get("AWS_ENDPOINT_URL"), region_name=os.environ.get("AWS_REGION"))
 pages = store.get_paginator("list_objects_v2").paginate(Bucket=bucket, Prefix=f"{prefix}/topics/{topic}/")
 for name in (found["Key"] for page in pages for found in page.get("Contents", [])):
-    segment = store.get_object(Bucket=bucket, Key=name)["Body"].read()
+    try:
+        segment = store.get_object(Bucket=bucket, Key=name)["Body"].read()
+    except store.exceptions.NoSuchKey:  # deleted since the listing
+        continue
     (length,) = struct.unpack_from("<I", segment, len(segment) - 12)
     rest, description = segment[:-12 - length], json.loads(segment[-12 - length:-12])
     assert segment.endswith(b"TIDESEG1") and zlib.crc32(rest) == description["crc32"], name

@@ -90,7 +90,7 @@ fn layout_and_configs(context: &Context, topic: &CreatableTopic) -> Result<(Layo
     let assigned = assigned.map(|row| (row.partition_index, brokers(&row.broker_ids))).collect();
     let defaults = context.broker.layout_defaults();
     let layout = Layout::from_request(topic.num_partitions, topic.replication_factor, assigned, defaults)?;
-    let configs = configs(topic)?;
+    let configs = configs(topic, context.broker.new_topic_settings())?;
     let named = configs.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
     Owner::Topic
         .check_change(&configs, &named, &context.broker.config())
@@ -98,9 +98,8 @@ fn layout_and_configs(context: &Context, topic: &CreatableTopic) -> Result<(Layo
     Ok((layout, configs))
 }
 
-/// Returns the requested settings. If a setting is named twice, the last value counts.
-fn configs(topic: &CreatableTopic) -> Result<Settings, Refusal> {
-    let mut configs = Settings::new();
+/// Adds the requested settings to `configs`. If a setting is named twice, the last value counts.
+fn configs(topic: &CreatableTopic, mut configs: Settings) -> Result<Settings, Refusal> {
     let mut null = Vec::new();
     for setting in &topic.configs {
         match &setting.value {

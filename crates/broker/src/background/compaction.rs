@@ -2,7 +2,8 @@
 //! in small steps, on threads that may block.
 //!
 //! Each replica compacts for itself: nothing of it is replicated. A pass reads only what the last checkpoint has seen,
-//! and its new segments count from the next checkpoint on.
+//! and its new segments count from the next checkpoint on. Segments in the bucket are compacted by the leader alone, which
+//! uploads the new ones for all replicas.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,6 +15,8 @@ use node::ShardHere;
 use shard::Partition;
 use tokio::task::JoinSet;
 
+use super::compactions::Reservation;
+use super::upload::{UploadError, Uploader};
 use crate::broker::Broker;
 
 /// The most bytes that one step reads and writes. A step takes some milliseconds, then others have their turn.
@@ -38,12 +41,9 @@ struct Candidate {
     partition: Arc<Partition>,
     rules: CompactionRules,
     need: CompactionNeed,
-}
-
-impl Drop for Candidate {
-    fn drop(&mut self) {
-        self.broker.compactions.running().remove(&self.partition.id);
-    }
+    /// The term in which this broker leads the shard, if it may upload the results.
+    upload_term: Option<u64>,
+    _alone: Reservation,
 }
 
 /// Compacts up to `log.cleaner.threads` logs at a time, until the broker stops.
@@ -131,13 +131,21 @@ fn pick(broker: &Arc<Broker>) -> Option<Candidate> {
             if !partition.is_open() || image.move_of(id).is_some() {
                 continue;
             }
+            let upload_term = here.leading_term(broker.id()).filter(|_| settings.config.is_uploaded());
+            if upload_term.is_none() && partition.log.is_in_bucket() {
+                continue;
+            }
             // `i64::MAX` counts the whole log. `compact` takes a checkpoint first if a pass may not read all of it.
             let Some(need) = partition.log.compaction_need(&rules, i64::MAX, now_ms) else { continue };
             let is_more = neediest.as_ref().is_none_or(|neediest| need > neediest.need);
-            if is_more && !broker.compactions.failed().contains_key(&id) && broker.compactions.running().insert(id) {
+            let has_failed = broker.compactions.failed().contains_key(&id);
+            if is_more
+                && !has_failed
+                && let Some(_alone) = broker.compactions.reserve(id)
+            {
                 let broker = broker.clone();
                 // The earlier candidate is dropped here, which gives back its reservation.
-                neediest = Some(Candidate { broker, here: here.clone(), partition, rules, need });
+                neediest = Some(Candidate { broker, here: here.clone(), partition, rules, need, upload_term, _alone });
             }
         }
     }
@@ -162,6 +170,8 @@ enum GivenUp {
     Checkpoint(String),
     #[error("the disk is full")]
     DiskFull,
+    #[error(transparent)]
+    Upload(UploadError),
 }
 
 /// Compacts one log, with as many passes as its keys need.
@@ -179,7 +189,7 @@ async fn compact(broker: &Broker, candidate: &Candidate) -> Result<(), GivenUp> 
     loop {
         let order = order(broker, partition, *rules);
         let mut replaced = Replaced { candidate, bytes: 0 };
-        let ended = pass(broker, partition.id, partition.log.compact(order), &mut replaced).await;
+        let ended = pass(candidate, partition.log.compact(order), &mut replaced).await;
         replaced.request_checkpoint().await; // also after a failure: the pass may have replaced some segments
         match ended? {
             Some(CompactionReport { bytes_before, bytes_after, has_more }) => {
@@ -214,11 +224,11 @@ fn order(broker: &Broker, partition: &Partition, rules: CompactionRules) -> Comp
 /// Executes the steps of one pass. Returns `None` if the log changed during the pass, if it begins to move to another
 /// shard, or if the broker stops.
 async fn pass(
-    broker: &Broker,
-    partition: PartitionId,
+    candidate: &Candidate,
     mut pass: Compaction,
     replaced: &mut Replaced<'_>,
 ) -> Result<Option<CompactionReport>, GivenUp> {
+    let Candidate { broker, here, partition, upload_term, .. } = candidate;
     loop {
         // Read in each step, because the settings may change during a pass.
         let bytes_per_second = bytes_per_second(broker);
@@ -227,7 +237,7 @@ async fn pass(
         if broker.disk_space.is_full() {
             return Err(GivenUp::DiskFull);
         }
-        if broker.image().move_of(partition).is_some() {
+        if broker.image().move_of(partition.id).is_some() {
             return Ok(None);
         }
         let work = move || {
@@ -236,6 +246,14 @@ async fn pass(
         };
         let (again, step) = broker.env.blocking(work).await;
         pass = again;
+        if let Some(upload) = pass.take_upload() {
+            let Some(term) = *upload_term else { return Ok(None) };
+            match (Uploader { broker, here, partition, term }).run(upload).await {
+                Ok(()) => {}
+                Err(UploadError::Overtaken) => return Ok(None),
+                Err(why) => return Err(GivenUp::Upload(why)),
+            }
+        }
         let bytes = match step? {
             CompactionStep::Worked(bytes) => bytes,
             CompactionStep::Replaced(bytes) => {

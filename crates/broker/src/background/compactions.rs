@@ -1,7 +1,7 @@
 //! The compactions that run or have failed.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::MutexGuard;
+use std::sync::{Arc, MutexGuard};
 
 use model::{Mutex, PartitionId};
 use tokio::sync::RwLock;
@@ -9,7 +9,7 @@ use tokio::sync::RwLock;
 /// The state that all compaction tasks share.
 #[derive(Default)]
 pub(crate) struct Compactions {
-    running: Mutex<BTreeSet<PartitionId>>,
+    reserved: Arc<Mutex<BTreeSet<PartitionId>>>,
     /// The partitions whose compaction failed, and the time from which it may be tried again.
     failed: Mutex<BTreeMap<PartitionId, i64>>,
     /// The lock that each pass holds for reading, so that a stop can wait until no pass uses files.
@@ -22,11 +22,25 @@ impl Compactions {
         drop(self.at_work.write().await);
     }
 
-    pub(super) fn running(&self) -> MutexGuard<'_, BTreeSet<PartitionId>> {
-        self.running.lock()
+    /// Keeps other tasks from compacting a log. Returns `None` if another one has reserved it.
+    pub(super) fn reserve(&self, partition: PartitionId) -> Option<Reservation> {
+        let is_free = self.reserved.lock().insert(partition);
+        is_free.then(|| Reservation { reserved: self.reserved.clone(), partition })
     }
 
     pub(super) fn failed(&self) -> MutexGuard<'_, BTreeMap<PartitionId, i64>> {
         self.failed.lock()
+    }
+}
+
+/// The right to change the closed segments of a log, until it is dropped.
+pub(super) struct Reservation {
+    reserved: Arc<Mutex<BTreeSet<PartitionId>>>,
+    partition: PartitionId,
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        self.reserved.lock().remove(&self.partition);
     }
 }

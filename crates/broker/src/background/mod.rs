@@ -6,7 +6,7 @@
 //! | `checkpoints` | takes checkpoints, so that the journal can free old entries |
 //! | `retention` | moves log starts past old records |
 //! | `compaction`, `compactions` | compacts logs; the compactions that run or have failed |
-//! | `tiering`, `uploads` | moves old segments to the bucket; the last failure of that |
+//! | `tiering`, `upload`, `uploads` | moves old segments to the bucket; one upload; the last failure of all |
 //! | `backups` | copies the newest data to the bucket |
 //! | `scrub`, `scrub_progress` | reads everything on the disk once in a while, and repairs damage; how far it has come |
 //! | `deleted_topics` | removes what groups have stored about deleted topics |
@@ -25,4 +25,5 @@ pub(crate) mod scrub;
 mod scrub_progress;
 pub(crate) mod tiering;
 pub(crate) mod unreadable_files;
+mod upload;
 pub(crate) mod uploads;

@@ -2,34 +2,21 @@
 //! decides for itself when files leave its disk.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bucket::Bucket;
 use config::TopicConfig;
 use futures::{StreamExt, stream};
-use log::{KeptHere, ObjectLabels};
+use log::{KeptHere, LogError};
 use node::ShardHere;
 use shard::Partition;
-use shard::entry::{self, AdvanceStart, LogStart, Objects, StoredSegment};
-use uuid::Uuid;
+use shard::entry::{self, AdvanceStart, LogStart, Objects};
 
+use super::upload::{UploadError, Uploader};
 use crate::broker::Broker;
 
 /// Segments that are uploaded at the same time. Each takes up to 40 MiB of memory.
 const UPLOADS_AT_ONCE: usize = 4;
-
-/// The time after which an object is deleted if no segment names it. An upload takes minutes at most.
-const SPARE_MS: i64 = 24 * 60 * 60 * 1000;
-
-/// The reason why a step failed. The next round tries again.
-#[derive(Debug, thiserror::Error)]
-enum Failure {
-    #[error("{0}")]
-    Bucket(std::io::Error),
-    #[error("{0}")]
-    Shard(#[from] raft::ProposeError),
-}
 
 /// Looks for work every `remote.log.manager.task.interval.ms`, until the broker stops.
 pub(crate) async fn run(broker: Arc<Broker>) {
@@ -43,21 +30,18 @@ pub(crate) async fn run(broker: Arc<Broker>) {
             () = tokio::time::sleep(period) => {}
         }
         is_known_to_all = is_known_to_all || all_know_buckets(&broker).await;
-        let mut done = Ok(());
+        let mut failure = None;
         for here in broker.shards.load_full().values() {
-            if is_known_to_all && done.is_ok() && here.leading_term(broker.id()).is_some() {
-                done = lead(&broker, here, &bucket).await;
+            let is_away = matches!(failure, Some(UploadError::Bucket(_)));
+            if let Some(term) = here.leading_term(broker.id()).filter(|_| is_known_to_all && !is_away) {
+                match lead(&broker, here, term, &bucket).await {
+                    Ok(()) | Err(UploadError::Overtaken) => {}
+                    Err(why) => failure = Some(why),
+                }
             }
             release(&broker, here).await;
         }
-        let failure = match done {
-            Ok(()) => None,
-            Err(Failure::Bucket(why)) => Some(why.to_string()),
-            Err(Failure::Shard(why)) => {
-                tracing::debug!(%why, "another broker leads now, and goes on with the uploads");
-                continue;
-            }
-        };
+        let failure = failure.map(|why| why.to_string());
         if broker.uploads.note(failure.clone(), broker.env.clock.now_ms()) {
             let why = failure.unwrap_or_default();
             tracing::warn!(why, "old segments can't be moved to the bucket, and stay on the disk; the broker retries");
@@ -72,20 +56,23 @@ async fn all_know_buckets(broker: &Arc<Broker>) -> bool {
         || broker.describe_all().await.values().all(|it| it.as_ref().is_some_and(|it| knows(&it.settings)))
 }
 
-/// Does the work of a shard's leader.
-async fn lead(broker: &Arc<Broker>, here: &ShardHere, bucket: &Arc<dyn Bucket>) -> Result<(), Failure> {
+/// Does the work of a shard's leader. A partition whose files can't be read holds up no other.
+async fn lead(broker: &Broker, here: &ShardHere, term: u64, bucket: &Arc<dyn Bucket>) -> Result<(), UploadError> {
     delete_spare(broker, here, bucket).await?;
-    let due: Vec<(Arc<Partition>, TopicConfig)> = tiered(broker, here, |config| config.remote_storage_enable);
-    let uploads = due.into_iter().filter(|(_, config)| !config.remote_log_copy_disable);
-    let uploads = uploads.map(async |(partition, config)| {
-        while !broker.stop.is_requested() && upload(broker, here, &partition, &config, bucket).await? {}
-        Ok::<(), Failure>(())
+    let uploads = tiered(broker, here, TopicConfig::is_uploaded).into_iter().map(async |(partition, config)| {
+        upload_due(&Uploader { broker, here, partition: &partition, term }, &config).await
     });
     let mut uploads = stream::iter(uploads).buffer_unordered(UPLOADS_AT_ONCE);
+    let mut unreadable = Ok(());
     while let Some(done) = uploads.next().await {
-        done?;
+        match done {
+            Ok(()) | Err(UploadError::Overtaken) => {}
+            Err(UploadError::Log(_)) => unreadable = done,
+            Err(UploadError::Bucket(_)) => return done,
+        }
     }
-    forget_remote_part(broker, here).await
+    forget_remote_part(broker, here).await?;
+    unreadable
 }
 
 /// Returns the open partitions whose topics have such settings.
@@ -103,45 +90,29 @@ fn tiered(
     with_config.filter(|(_, config)| is_meant(config)).collect()
 }
 
-/// Uploads the next segment of a partition. Returns false if none is due.
-async fn upload(
-    broker: &Broker,
-    here: &ShardHere,
-    partition: &Arc<Partition>,
-    config: &TopicConfig,
-    bucket: &Arc<dyn Bucket>,
-) -> Result<bool, Failure> {
-    let now_ms = broker.env.clock.now_ms();
+/// Uploads the segments of a partition that are due.
+async fn upload_due(uploader: &Uploader<'_>, config: &TopicConfig) -> Result<(), UploadError> {
+    let Uploader { broker, partition, .. } = uploader;
     let (ms, bytes) = config.copy_lag();
-    let Some(base_offset) = partition.log.next_upload(now_ms, KeptHere { ms, bytes }) else { return Ok(false) };
-    let id = partition.id;
-    let object = Uuid::from_bytes(broker.env.random.bytes());
-    let name = partition.log.object_name(base_offset, object);
-    let spare = |due_ms| Objects { spare: vec![(name.clone(), due_ms)], ..Objects::default() };
-    here.shard.submit(entry::objects(now_ms, &spare(now_ms + SPARE_MS))).await?;
-    let labels = ObjectLabels {
-        cluster: broker.image().cluster_id().to_string(),
-        topic: partition.topic.to_string(),
-        topic_id: id.topic.to_string(),
-        partition: id.index,
-    };
-    let (from, to, at) = (partition.clone(), bucket.clone(), name.clone());
-    let put = move || {
-        let mut upload = from.log.upload(base_offset, labels).map_err(std::io::Error::other)?;
-        to.put(&at, &mut upload)
-    };
-    if let Err(why) = broker.env.blocking(put).await {
-        here.shard.submit(entry::objects(now_ms, &spare(now_ms))).await?; // a part may have arrived
-        return Err(Failure::Bucket(why));
+    loop {
+        // Until the bucket has a part of the log, a compaction would replace the files during their upload.
+        let alone = (!partition.log.is_in_bucket()).then(|| broker.compactions.reserve(partition.id));
+        if matches!(alone, Some(None)) {
+            return Ok(());
+        }
+        let now_ms = broker.env.clock.now_ms();
+        let next = partition.log.next_upload(now_ms, KeptHere { ms, bytes }, config.cleanup_policy.compact);
+        let Some(upload) = next else { return Ok(()) };
+        uploader.run(upload).await.inspect_err(|why| {
+            if let UploadError::Log(LogError::Damaged { from, .. }) = why {
+                broker.repair_requests.add(partition.id, *from);
+            }
+        })?;
     }
-    broker.uploads.bytes.fetch_add(partition.log.segment_bytes(base_offset), Ordering::Relaxed);
-    let stored = Objects { stored: vec![StoredSegment { id, base_offset, object }], ..Objects::default() };
-    here.shard.submit(entry::objects(broker.env.clock.now_ms(), &stored)).await?;
-    Ok(true)
 }
 
 /// Deletes the objects that nobody needs any more.
-async fn delete_spare(broker: &Broker, here: &ShardHere, bucket: &Arc<dyn Bucket>) -> Result<(), Failure> {
+async fn delete_spare(broker: &Broker, here: &ShardHere, bucket: &Arc<dyn Bucket>) -> Result<(), UploadError> {
     let due = here.shard.due_objects(broker.objects_needed_since_ms(broker.env.clock.now_ms()));
     if due.is_empty() {
         return Ok(());
@@ -152,7 +123,7 @@ async fn delete_spare(broker: &Broker, here: &ShardHere, bucket: &Arc<dyn Bucket
         for name in due {
             match bucket.delete(&name) {
                 Ok(()) => deleted.push(name),
-                Err(why) => return (deleted, Err(Failure::Bucket(why))),
+                Err(why) => return (deleted, Err(UploadError::Bucket(why))),
             }
         }
         (deleted, Ok(()))
@@ -166,7 +137,7 @@ async fn delete_spare(broker: &Broker, here: &ShardHere, bucket: &Arc<dyn Bucket
 }
 
 /// Deletes records that are only in the bucket, if their topic no longer uses it and asks for that.
-async fn forget_remote_part(broker: &Broker, here: &ShardHere) -> Result<(), Failure> {
+async fn forget_remote_part(broker: &Broker, here: &ShardHere) -> Result<(), UploadError> {
     let without = tiered(broker, here, |it| !it.remote_storage_enable && it.remote_log_delete_on_disable);
     let start = |(partition, _): (Arc<Partition>, _)| {
         let offset = partition.log.tiers().local_start;

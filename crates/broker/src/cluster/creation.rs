@@ -75,13 +75,19 @@ impl Broker {
         }
     }
 
+    /// Returns the settings that a new topic gets as its own, unless its creator sets others.
+    pub(crate) fn new_topic_settings(&self) -> Settings {
+        let uses_bucket = self.config().default_remote_storage_enable();
+        uses_bucket.then(|| ("remote.storage.enable".to_owned(), "true".to_owned())).into_iter().collect()
+    }
+
     fn default_spec(&self, name: TopicName) -> TopicSpec {
         if !name.is_internal() {
             let Defaults { partitions, replication_factor } = self.layout_defaults();
             return TopicSpec {
                 name,
                 layout: Layout::Spread { partitions, replication_factor },
-                configs: Settings::new(),
+                configs: self.new_topic_settings(),
             };
         }
         let config = self.config();

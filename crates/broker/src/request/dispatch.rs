@@ -9,6 +9,7 @@ use crate::api;
 use crate::broker::Broker;
 use crate::clients::client_peer::Peer;
 use crate::request::answer::RawRequest;
+use crate::request::backed_up;
 use crate::request::context::Context;
 use crate::request::error::Close;
 use crate::request::response::{EncodedResponse, StartedRequest};
@@ -29,9 +30,10 @@ pub(crate) async fn begin(broker: &Arc<Broker>, peer: &Peer, frame: Bytes) -> Re
         version: header.version,
         client_id: header.client_id.clone(),
     };
-    if header.api == ApiKey::Produce {
-        return api::produce::begin(context, &header, body).await;
-    }
-    let response = api::handle(RawRequest { context, header, body })?;
-    Ok(StartedRequest { response, may_overlap: false })
+    let api = header.api;
+    let started = match api {
+        ApiKey::Produce => api::produce::begin(context, &header, body).await?,
+        _ => StartedRequest { response: api::handle(RawRequest { context, header, body })?, may_overlap: false },
+    };
+    Ok(backed_up::hold(broker, api, started))
 }

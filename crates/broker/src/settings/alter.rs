@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use config::{ConfigError, Owner};
+use config::{ConfigError, Owner, TopicConfig};
 use controller::{
     ClusterImage, DRAINED, Precondition, Refusal, Resource, SettingChange, Settings, SettingsChange, SubmitError,
 };
@@ -137,6 +137,10 @@ impl Broker {
         let (after, named) = outcome(&before, &changes, request.replace);
         let refuse = |why: ConfigError| Refusal::new(why.code(), why.to_string());
         owner.check_change(&after, &named, &self.config()).map_err(refuse)?;
+        if let Resource::Topic(_) = resource {
+            let topic = |settings| TopicConfig::from_stored(settings, &self.config());
+            topic(&after).check_change_from(&topic(&before)).map_err(refuse)?;
+        }
         check_internal(&resource, &after)?;
         check_drained(&resource, &after)?;
         if request.settings.iter().any(|(name, _)| name.starts_with("errors.deadletterqueue.")) {

@@ -42,6 +42,8 @@ pub(super) const SETTINGS: &[Setting] = &[
         .works("Names by which browsers reach the console, beside `localhost`, addresses, names without a dot, and those that listeners advertise. Without users, others are refused, so that no page elsewhere can use the console."),
     string("data-dir").default("tidelog-data").rule(Rule::NotEmpty)
         .works("The broker's only data directory. It is created if it is missing."),
+    boolean("default.remote.storage.enable").default("false").cluster_wide()
+        .works("Gives remote.storage.enable=true to new topics that do not set it, except for internal ones. Needs remote.storage.url."),
     long("disk.reserve.bytes").default("268435456").at_least(0)
         .works("Free disk space that new records may not use, so that deletes, retention and checkpoints still work on a full disk. If unset, at most an eighth of the file system."),
     list("drained.brokers").default("").cluster_wide()
@@ -73,7 +75,7 @@ pub(super) const SETTINGS: &[Setting] = &[
     string("remote.storage.url").rule(Rule::NotEmpty)
         .works("Bucket for old segments of topics with remote.storage.enable: `s3://bucket/prefix`, `gs://bucket/prefix`, `az://container/prefix`, or a directory, `file:///mnt/nas`. Credentials, region and endpoint come from where the provider's tools look for them. All brokers need the same value, and no other cluster may have it."),
     long("remote.sync.ms").at_least(-1)
-        .works("Time between two copies of the newest data on this broker to the bucket of remote.storage.url, from which `tidelog serve --restore` brings everything back. -1 for none. If unset, 5000 for a broker that runs alone, and -1 in a cluster."),
+        .works("Time between two copies of the newest data on this broker to the bucket of remote.storage.url, from which `tidelog serve --restore` brings everything back. With 0, a broker that runs alone acknowledges a write only when the bucket has it. -1 for none. If unset, 5000 for a broker that runs alone, and -1 in a cluster."),
     boolean("secure").default("false")
         .works("Changes the defaults of listeners, sasl.enabled.mechanisms, authorizer.class.name, super.users and cluster.ssl.enable, so that clients and brokers connect by TLS, clients log in, and they may do only what access rules allow; the same as `--secure`."),
     int("shards.per.broker").between(1, 64)

@@ -96,7 +96,7 @@ pub(super) const SETTINGS: &[Setting] = &[
     boolean("remote.log.delete.on.disable").default("false")
         .works("Without remote.storage.enable, deletes records that are only in the bucket. Otherwise they can still be read."),
     boolean("remote.storage.enable").default("false")
-        .works("Copies closed segments to the bucket that remote.storage.url names. They leave the disk as local.retention.ms and local.retention.bytes say, and are read from the bucket. Needs `cleanup.policy=delete`."),
+        .works("Copies closed segments to the bucket that remote.storage.url names. They leave the disk as local.retention.ms and local.retention.bytes say, and are read from the bucket. A compacted topic is compacted there, and can't leave the bucket again."),
     long("retention.bytes").default("-1").inherits(&[from("log.retention.bytes")])
         .works("Size of a partition above which its oldest segments are deleted; -1 means no limit."),
     long("retention.ms").default("604800000").at_least(-1)

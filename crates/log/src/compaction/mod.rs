@@ -11,7 +11,8 @@
 //! no batch changes its first or last offset. So log start, log end and leader epochs stay the same.
 //!
 //! Each replica compacts by itself, so replicas may hold different records. Nothing that must be equal on all replicas
-//! may depend on the result.
+//! may depend on the result. Segments in the bucket are the exception: a pass over them replaces nothing, and hands its new
+//! segments to the caller as [uploads](Compaction::take_upload).
 //!
 //! The rules are those of Kafka's `Cleaner` and `LogCleanerManager`.
 
@@ -33,15 +34,15 @@ pub use aborted::AbortedTransaction;
 pub use need::{CompactionNeed, CompactionRules};
 pub use order::CompactionOrder;
 pub(crate) use output::free_name;
+pub(crate) use rewrite::Rewrite;
 
 use crate::log_state::SharedLog;
 use crate::segment::Segment;
-use crate::{LogError, PartitionLog, lock};
+use crate::{LogError, PartitionLog, Upload, lock};
 use aborted::AbortedTransactions;
 use filter::Filter;
 use key_map::KeyMap;
 use mapping::Mapping;
-use rewrite::Rewrite;
 
 /// The result of a pass.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -74,6 +75,9 @@ pub struct Compaction {
     shared: Arc<SharedLog>,
     phase: Phase,
     report: CompactionReport,
+    /// The offset after the segments of the pass, if they are in the bucket.
+    stored_end: Option<i64>,
+    upload: Option<Upload>,
 }
 
 /// The phase of a pass, with its progress.
@@ -119,11 +123,14 @@ impl PartitionLog {
         let map = KeyMap::new(order.map_bytes, order.map_load, most_keys, order.seed);
         let mapping = Box::new(Mapping::new(map, dirty, compactable.first_dirty, compactable.end));
         let aborted = AbortedTransactions::new(&order.aborted);
+        let is_stored = compactable.segments.first().is_some_and(|first| first.facts.object.is_some());
         let plan = Plan { order, aborted, segments: compactable.segments, end: compactable.end };
         Compaction {
             shared: self.shared.clone(),
             phase: Phase::Mapping(mapping, plan),
             report: CompactionReport::default(),
+            stored_end: is_stored.then_some(compactable.end),
+            upload: None,
         }
     }
 }
@@ -136,8 +143,10 @@ impl Compaction {
     /// replaced.
     pub fn step(&mut self, max_bytes: u64) -> Result<CompactionStep, LogError> {
         let shared = self.shared.clone();
-        let _alone = lock(&shared.compacting);
-        if shared.deleted.load(Ordering::Acquire) || shared.compaction_holds.load(Ordering::Acquire) > 0 {
+        // A pass over the bucket changes no file of the log, and nobody must wait for a bucket that does not answer.
+        let alone = self.stored_end.is_none().then(|| lock(&shared.compacting));
+        let is_held = alone.is_some() && shared.compaction_holds.load(Ordering::Acquire) > 0;
+        if is_held || shared.deleted.load(Ordering::Acquire) {
             self.phase = Phase::Over;
             return Ok(CompactionStep::Overtaken);
         }
@@ -147,6 +156,12 @@ impl Compaction {
             self.phase = Phase::Over;
         }
         stepped
+    }
+
+    /// Returns the result of the last step of a pass over segments in the bucket. The caller must upload it, and have all replicas
+    /// [store](PartitionLog::store) it, before the next step. Otherwise the pass must end.
+    pub fn take_upload(&mut self) -> Option<Upload> {
+        self.upload.take()
     }
 
     fn advance(&mut self, shared: &Arc<SharedLog>, max_bytes: u64) -> Result<CompactionStep, LogError> {
@@ -166,7 +181,10 @@ impl Compaction {
                     *current = groups.pop_front().map(|sources| Box::new(Rewrite::new(shared.clone(), sources)));
                 }
                 let Some(rewrite) = current else {
-                    shared.set_cleaned_to(filter.mapped_to());
+                    match self.stored_end {
+                        Some(end) => self.upload = Some(Upload::of_progress(shared.clone(), end, filter.mapped_to())),
+                        None => shared.set_cleaned_to(filter.mapped_to()),
+                    }
                     return Ok(CompactionStep::Done(self.report));
                 };
                 if !rewrite.is_done() {
@@ -175,15 +193,27 @@ impl Compaction {
                         worked => Ok(CompactionStep::Worked(worked?)),
                     };
                 }
-                let Some((before, after)) = current.take().and_then(|rewrite| rewrite.replace()) else {
-                    return Ok(CompactionStep::Overtaken);
-                };
-                self.report.bytes_before += before;
-                self.report.bytes_after += after;
-                Ok(CompactionStep::Replaced(before))
+                Ok(current.take().map_or(CompactionStep::Overtaken, |rewrite| self.replace(rewrite)))
             }
             Phase::Over => Ok(CompactionStep::Overtaken),
         }
+    }
+
+    /// Puts the new segments in the place of the old ones, or prepares their upload.
+    fn replace(&mut self, rewrite: Box<Rewrite>) -> CompactionStep {
+        let (before, after) = rewrite.sizes();
+        match self.stored_end {
+            Some(_) if rewrite.changes_nothing() => {}
+            Some(_) => self.upload = Upload::of_rewrite(self.shared.clone(), rewrite),
+            None => {
+                if !rewrite.replace() {
+                    return CompactionStep::Overtaken;
+                }
+            }
+        }
+        self.report.bytes_before += before;
+        self.report.bytes_after += after;
+        CompactionStep::Replaced(before)
     }
 
     /// Begins the second phase, after the map is complete. The second phase removes records that have a later record in

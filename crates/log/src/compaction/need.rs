@@ -75,13 +75,13 @@ impl SharedLog {
         log_start: i64,
     ) -> CompactableSegments {
         let state = self.state();
-        // What the bucket has stays as it is, since all replicas rely on it.
-        let (stored, stored_end) = self.stored_part(&state);
-        let first_dirty = state.cleaned_to.max(log_start).max(stored_end.unwrap_or(0));
+        let first_dirty = state.cleaned_to.max(log_start);
         let mut plan = CompactableSegments { segments: Vec::new(), first_dirty, end: first_dirty, dirty_from: 0 };
         let youngest_ms = now_ms.saturating_sub(rules.min_lag_ms);
-        let closed = state.segments.len().saturating_sub(1);
-        for (segment, end) in state.segments.iter().zip(self.segment_ends(&state)).take(closed).skip(stored) {
+        // Once the bucket has a part of the log, only this part is compacted. Replicas must agree on what they upload.
+        let closed =
+            Some(state.stored()).filter(|stored| *stored > 0).unwrap_or(state.segments.len().saturating_sub(1));
+        for (segment, end) in state.segments.iter().zip(self.segment_ends(&state)).take(closed) {
             let is_dirty = end > first_dirty;
             // Without a lag, a timestamp in the future does not matter.
             let is_young = is_dirty && rules.min_lag_ms > 0 && segment.facts.newest_ms() > youngest_ms;
@@ -97,10 +97,11 @@ impl SharedLog {
         plan
     }
 
-    /// Stores the offset below which each key has at most one record.
+    /// Stores the offset below which each key has at most one record, unless segments of the bucket have replaced the
+    /// compacted ones meanwhile.
     pub(super) fn set_cleaned_to(&self, offset: i64) {
         let mut state = self.state();
-        if offset > state.cleaned_to {
+        if offset > state.cleaned_to && state.stored() == 0 {
             state.cleaned_to = offset;
             state.changed = true;
         }

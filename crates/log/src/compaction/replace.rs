@@ -6,18 +6,18 @@ use crate::log_state::SharedLog;
 use crate::segment::{Segment, SegmentFacts};
 
 impl SharedLog {
-    /// Replaces the segments `old` by the segments `new`. Returns the bytes of batches before and after. Changes
-    /// nothing and returns `None` unless all old segments are still there, side by side and closed. The old files stay,
-    /// since the durable manifest names them: `take_dropped` returns them to the caller.
-    pub(super) fn replace(&self, old: &[Segment], new: &[SegmentFacts]) -> Option<(u64, u64)> {
+    /// Replaces the segments `old` by the segments `new`. Changes nothing and returns false unless all old segments are still
+    /// there, side by side and closed, and the bucket has none. The old files stay, since the durable manifest names them:
+    /// `take_dropped` returns them to the caller.
+    pub(super) fn replace(&self, old: &[Segment], new: &[SegmentFacts]) -> bool {
         let _write_lock = self.write_lock();
         let mut state = self.state();
-        let first = state.place_of(old.first()?.name())?;
+        let Some(first) = old.first().and_then(|first| state.place_of(first.name())) else { return false };
         let places = first..first + old.len();
         let is_closed = places.end < state.segments.len();
         let are_there = || state.segments[places.clone()].iter().zip(old).all(|(now, then)| now.name() == then.name());
-        if !is_closed || !are_there() {
-            return None;
+        if !is_closed || !are_there() || state.stored() > 0 {
+            return false;
         }
         let before = old.iter().map(|segment| segment.facts.log_bytes).sum();
         let after = new.iter().map(|facts| facts.log_bytes).sum();
@@ -27,6 +27,6 @@ impl SharedLog {
         state.new_names = true;
         self.size_bytes.fetch_add(after, Ordering::Relaxed);
         self.size_bytes.fetch_sub(before, Ordering::Relaxed);
-        Some((before, after))
+        true
     }
 }

@@ -13,7 +13,7 @@ use crate::segment_reader::SegmentReader;
 use crate::{LogError, LogSettings};
 
 /// Neighbouring segments that are merged into one new segment, or into several if the batches grow.
-pub(super) struct Rewrite {
+pub(crate) struct Rewrite {
     shared: Arc<SharedLog>,
     settings: LogSettings,
     /// The old segments.
@@ -91,12 +91,25 @@ impl Rewrite {
         Ok(())
     }
 
-    /// Replaces the old segments by the new ones. Returns the bytes of batches before and after, or `None` if an old
-    /// segment is not in the log any more.
-    pub(super) fn replace(mut self) -> Option<(u64, u64)> {
-        let sizes = self.shared.replace(&self.sources, &self.done)?;
-        self.is_replaced = true;
-        Some(sizes)
+    /// Returns the old segments, and the new ones.
+    pub(crate) fn segments(&self) -> (&[Segment], &[SegmentFacts]) {
+        (&self.sources, &self.done)
+    }
+
+    /// Returns the bytes of batches in the old segments, and in the new ones.
+    pub(super) fn sizes(&self) -> (u64, u64) {
+        (self.sources.iter().map(|old| old.facts.log_bytes).sum(), self.done.iter().map(|new| new.log_bytes).sum())
+    }
+
+    /// Returns true if the only new segment is the same as the only old one.
+    pub(super) fn changes_nothing(&self) -> bool {
+        matches!(self.segments(), ([old], [new]) if old.facts.has_same_batches(new))
+    }
+
+    /// Replaces the old segments by the new ones. Returns false if an old segment is not in the log any more.
+    pub(super) fn replace(mut self) -> bool {
+        self.is_replaced = self.shared.replace(&self.sources, &self.done);
+        self.is_replaced
     }
 
     /// Returns the facts of a new segment that begins at `base_offset`, without the facts that depend on later batches.

@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind};
 use bucket::Bucket;
 use serde::Deserialize;
 
-use super::upload::MAGIC;
+use super::object::MAGIC;
 
 /// Bytes that are read at a time.
 const PIECE_BYTES: u64 = 8 << 20;

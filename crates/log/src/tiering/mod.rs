@@ -5,11 +5,14 @@
 //! look-ups, searches by time and checked reads work on them as on any other segment.
 //!
 //! Entries of the Raft log say what is in the bucket, and all replicas agree on it. Each replica decides for itself how long
-//! its own files stay.
+//! its own files stay. Only the leader compacts segments in the bucket: it uploads the new ones, and an entry puts them in the
+//! place of the old ones.
 
 mod blocks;
 mod check_object;
+mod object;
 mod remote_file;
+mod stored_range;
 mod upload;
 
 use std::path::Path;
@@ -19,13 +22,15 @@ use uuid::Uuid;
 
 pub(crate) use blocks::RemoteBlocks;
 pub use check_object::check_object;
+pub use object::ObjectLabels;
 pub(crate) use remote_file::RemoteFile;
-pub use upload::{ObjectLabels, Upload};
+pub use stored_range::StoredRange;
+pub use upload::{NextObject, Upload};
 
 use crate::log_state::{LogState, SharedLog};
 use crate::open_segment::OpenSegment;
 use crate::segment::{Segment, SegmentFacts};
-use crate::segment_name::{Kind, Name};
+use crate::segment_name::Kind;
 use crate::{LogError, PartitionLog};
 
 /// Limits that keep newer records on the disk. -1 means no limit.
@@ -40,38 +45,13 @@ pub struct KeptHere {
 /// The offsets at which the parts of a log begin and end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Tiers {
-    /// The first offset whose segment has files on this disk.
+    /// The offset from which on all segments have files on this disk.
     pub local_start: i64,
     /// The offset after the last segment in the bucket, if there is one.
     pub stored_end: Option<i64>,
 }
 
 impl PartitionLog {
-    /// Returns the base offset of the next segment to upload: the oldest closed one that the bucket does not have, once it
-    /// is beyond what `waits` says.
-    pub fn next_upload(&self, now_ms: i64, waits: KeptHere) -> Option<i64> {
-        let state = self.shared.state();
-        let place = state.segments.iter().position(|segment| segment.facts.object.is_none())?;
-        let (segment, newer) = state.segments[place..].split_first()?;
-        let newer_bytes: u64 = newer.iter().map(|segment| segment.facts.log_bytes).sum();
-        let is_due = is_beyond(&segment.facts, now_ms, newer_bytes, waits);
-        (!newer.is_empty() && segment.facts.log_bytes > 0 && is_due).then_some(segment.facts.base_offset)
-    }
-
-    /// Notes that the bucket has a segment. Returns false if it may not count: the segment is gone, or has other bytes than
-    /// on the replica that has uploaded it.
-    pub fn stored(&self, base_offset: i64, object: Uuid) -> bool {
-        let mut state = self.shared.state();
-        let name = Name { base_offset, digits: Name::DIGITS };
-        let is_pristine = base_offset >= state.cleaned_to;
-        let Some(place) = state.place_of(name).filter(|place| is_pristine && place + 1 < state.segments.len()) else {
-            return false;
-        };
-        state.segments[place].facts.object = Some(object);
-        state.changed = true;
-        true
-    }
-
     /// Returns true if [`release_files`](Self::release_files) has something to do, perhaps after a checkpoint.
     pub fn has_files_to_release(&self, now_ms: i64, kept: KeptHere) -> bool {
         let state = self.shared.state();
@@ -99,6 +79,7 @@ impl PartitionLog {
                 break;
             }
             segment.is_here = false;
+            segment.needs_indexes = false;
             segment.open = std::sync::Weak::new();
             released.push(segment.name());
         }
@@ -110,26 +91,20 @@ impl PartitionLog {
     /// Returns where the parts of the log begin and end.
     pub fn tiers(&self) -> Tiers {
         let state = self.shared.state();
-        let first_here = state.here().next().map(|segment| segment.facts.base_offset);
-        let (_, stored_end) = self.shared.stored_part(&state);
-        Tiers { local_start: first_here.unwrap_or(self.log_end()).max(self.log_start()), stored_end }
+        let end_of = |place: usize| self.shared.segment_ends(&state).nth(place);
+        let remote_end = state.segments.iter().rposition(|segment| !segment.is_here).and_then(end_of);
+        let stored_end = state.stored().checked_sub(1).and_then(end_of);
+        Tiers { local_start: remote_end.unwrap_or(0).max(self.log_start()), stored_end }
     }
 
-    /// Returns the bytes of batches in the segment with this base offset, or 0 if there is none.
-    pub fn segment_bytes(&self, base_offset: i64) -> u64 {
-        let state = self.shared.state();
-        let place = state.place_of(Name { base_offset, digits: Name::DIGITS });
-        place.map_or(0, |place| state.segments[place].facts.log_bytes)
+    /// Returns true if the bucket has segments of the log.
+    pub fn is_in_bucket(&self) -> bool {
+        self.shared.state().segments.first().is_some_and(|segment| segment.facts.object.is_some())
     }
 
     /// Returns the bytes of batches that are on this disk.
     pub fn local_bytes(&self) -> u64 {
         self.shared.state().here().map(|segment| segment.facts.log_bytes).sum()
-    }
-
-    /// Returns the name of the object with a segment.
-    pub fn object_name(&self, base_offset: i64, object: Uuid) -> String {
-        object_name(&self.shared.dir, base_offset, object)
     }
 
     /// Returns the names of all objects of the log.
@@ -163,13 +138,14 @@ impl SegmentFacts {
     }
 }
 
-impl SharedLog {
-    /// Returns the number of segments that the bucket has, from the first one on, and the offset after them.
-    pub(crate) fn stored_part(&self, state: &LogState) -> (usize, Option<i64>) {
-        let stored = state.segments.iter().take_while(|segment| segment.facts.object.is_some()).count();
-        (stored, stored.checked_sub(1).and_then(|last| self.segment_ends(state).nth(last)))
+impl LogState {
+    /// Returns the number of segments that the bucket has. They are the first ones.
+    pub(crate) fn stored(&self) -> usize {
+        self.segments.partition_point(|segment| segment.facts.object.is_some())
     }
+}
 
+impl SharedLog {
     /// Opens a segment whose files are not here.
     pub(crate) fn open_remote(&self, segment: &Segment) -> Result<Arc<OpenSegment>, LogError> {
         let (facts, path) = (&segment.facts, Kind::Log.path(&self.dir, segment.name()));

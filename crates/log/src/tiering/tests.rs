@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use bucket::{Bucket, SimBucket};
+use bucket::SimBucket;
 use disk::SimDisk;
 use record::{BatchBuilder, BatchHead, HEADER_BYTES};
 use uuid::Uuid;
 
-use crate::{FileCache, KeptHere, LogSettings, ObjectLabels, PartitionLog, Tiers};
+use crate::{FileCache, KeptHere, LogError, LogSettings, ObjectLabels, PartitionLog, Tiers};
 
 const NOTHING: KeptHere = KeptHere { ms: 0, bytes: -1 };
 
@@ -34,12 +34,10 @@ impl Tiered {
     /// Uploads all closed segments, and returns their number.
     fn upload_all(&self) -> usize {
         let mut uploaded = 0;
-        while let Some(base_offset) = self.log.next_upload(2000, NOTHING) {
-            let object = Uuid::from_u128(uploaded as u128);
-            let labels = ObjectLabels { cluster: "c".into(), topic: "t".into(), topic_id: "id".into(), partition: 0 };
-            let mut upload = self.log.upload(base_offset, labels).unwrap();
-            self.bucket.put(&self.log.object_name(base_offset, object), &mut upload).unwrap();
-            assert!(self.log.stored(base_offset, object));
+        while let Some(mut upload) = self.log.next_upload(2000, NOTHING, false) {
+            let object = upload.next_object(Uuid::from_u128(uploaded as u128)).unwrap();
+            upload.put(object, &*self.bucket, labels()).unwrap();
+            assert!(upload.next_object(Uuid::nil()).is_none() && self.log.store(upload.range()));
             uploaded += 1;
         }
         uploaded
@@ -54,6 +52,10 @@ impl Tiered {
         }
         assert_eq!(description.size_bytes(), self.log.size_bytes());
     }
+}
+
+fn labels() -> ObjectLabels {
+    ObjectLabels { cluster: "c".into(), topic: "t".into(), topic_id: "id".into(), partition: 0 }
 }
 
 fn files(disk: &Arc<SimDisk>, bucket: &Arc<SimBucket>) -> Arc<FileCache> {
@@ -114,8 +116,9 @@ fn damage_does_not_reach_the_bucket() {
     let (_, job) = tiered.log.begin_checkpoint();
     job.run().unwrap();
     tiered.disk.flip_bit(&tiered.log.dir().join("00000000000000000000.log"), 90, 1).unwrap();
-    let labels = ObjectLabels { cluster: "c".into(), topic: "t".into(), topic_id: "id".into(), partition: 0 };
-    let mut upload = tiered.log.upload(0, labels).unwrap();
-    assert!(tiered.bucket.put("a", &mut upload).is_err());
+    let mut upload = tiered.log.next_upload(2000, NOTHING, false).unwrap();
+    let object = upload.next_object(Uuid::nil()).unwrap();
+    let error = upload.put(object, &*tiered.bucket, labels()).unwrap_err();
+    assert!(matches!(error.downcast(), Ok(LogError::Damaged { .. })));
     assert!(tiered.bucket.names().is_empty());
 }

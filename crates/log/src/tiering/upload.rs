@@ -1,148 +1,123 @@
-//! The bytes of a segment's object (`docs/architecture/bucket-format.md`).
+//! Uploads the segments of a range, one after the other: closed segments of the log, or those that a compaction has written.
 
 use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
 
-use bytes::Bytes;
-use serde::Serialize;
+use bucket::Bucket;
+use uuid::Uuid;
 
+use super::object::{ObjectBytes, ObjectLabels};
+use super::{KeptHere, StoredRange, is_beyond};
+use crate::PartitionLog;
+use crate::compaction::Rewrite;
 use crate::log_state::SharedLog;
 use crate::segment::{Segment, SegmentFacts};
-use crate::segment_name::{Kind, Name};
-use crate::segment_reader::SegmentReader;
-use crate::{LogError, PartitionLog};
 
-/// The format of the objects, and the last bytes of each.
-const FORMAT: u8 = 1;
-pub(super) const MAGIC: &[u8; 8] = b"TIDESEG1";
-
-/// Bytes of batches that are handed on at a time.
-const PIECE_BYTES: usize = 1 << 20;
-
-/// The origin of an object's segment.
-#[derive(Clone, Debug, Serialize)]
-pub struct ObjectLabels {
-    /// The id of the cluster.
-    pub cluster: String,
-    /// The topic's name.
-    pub topic: String,
-    /// The topic's id.
-    pub topic_id: String,
-    /// The partition's number.
-    pub partition: i32,
-}
-
-/// The description at the end of an object, in JSON.
-#[derive(Serialize)]
-struct Trailer {
-    format: u8,
-    #[serde(flatten)]
-    labels: ObjectLabels,
-    base_offset: i64,
-    next_offset: i64,
-    log_bytes: u64,
-    index_bytes: u64,
-    timeindex_bytes: u64,
-    max_timestamp: i64,
-    /// CRC-32 of all bytes before this description.
-    crc32: u32,
-    /// The segment as a manifest describes it.
-    segment: SegmentFacts,
-}
-
-/// A segment on its way to the bucket, piece by piece. Each batch is checked, so that no damage of this disk gets there.
+/// Segments on their way to the bucket. They count for no replica until it [stores](PartitionLog::store) their range.
 pub struct Upload {
     shared: Arc<SharedLog>,
-    /// `None` once all batches are read.
-    batches: Option<SegmentReader>,
-    labels: ObjectLabels,
+    /// The segments that are uploaded so far.
+    range: StoredRange,
+    source: Source,
+}
+
+/// The origin of the segments.
+enum Source {
+    /// The closed segments of the log that begin below an offset.
+    Log { below: i64 },
+    /// The segments that a compaction has written. Their files are removed with the rewrite.
+    Compaction { left: VecDeque<SegmentFacts>, _files: Option<Box<Rewrite>> },
+}
+
+/// The next segment of an upload, with the name of its object.
+pub struct NextObject {
+    /// The name in the bucket.
+    pub name: String,
+    id: Uuid,
     segment: Segment,
-    crc: crc32fast::Hasher,
-    /// The last pieces: indexes and description.
-    rest: VecDeque<Bytes>,
+    /// The offset after the segment.
+    end: i64,
 }
 
 impl PartitionLog {
-    /// Begins to read the segment with this base offset for an upload. Blocks.
+    /// Begins the upload of the oldest closed segment that the bucket does not have, once it is beyond what `waits` says.
     ///
-    /// # Errors
-    /// The segment is gone; errors of the disk.
-    pub fn upload(&self, base_offset: i64, labels: ObjectLabels) -> Result<Upload, LogError> {
-        self.shared.prepare_once()?;
-        let name = Name { base_offset, digits: Name::DIGITS };
-        let segment = {
-            let state = self.shared.state();
-            state.place_of(name).map(|place| state.segments[place].clone())
-        };
-        let gone = LogError::OffsetOutOfRange { offset: base_offset, start: self.log_start(), end: self.log_end() };
-        let segment = self.shared.with_indexes(&segment.ok_or(gone)?)?;
-        let batches = Some(SegmentReader::open(&self.shared, segment.clone())?);
-        let (shared, crc) = (self.shared.clone(), crc32fast::Hasher::new());
-        Ok(Upload { shared, batches, labels, segment, crc, rest: VecDeque::new() })
-    }
-}
-
-impl Iterator for Upload {
-    type Item = io::Result<Bytes>;
-
-    fn next(&mut self) -> Option<io::Result<Bytes>> {
-        match self.next_piece() {
-            Ok(piece) => piece.map(Ok),
-            Err(why) => Some(Err(io::Error::other(why))),
+    /// Until the bucket has a part of a log, each replica compacts it in its own way. So the first upload takes all segments that
+    /// may differ between replicas. The caller must keep compaction from running during it.
+    pub fn next_upload(&self, now_ms: i64, waits: KeptHere, is_compacted: bool) -> Option<Upload> {
+        let state = self.shared.state();
+        let (oldest, newer) = state.segments[state.stored()..].split_first()?;
+        let newer_bytes: u64 = newer.iter().map(|segment| segment.facts.log_bytes).sum();
+        if newer.is_empty() || oldest.facts.log_bytes == 0 || !is_beyond(&oldest.facts, now_ms, newer_bytes, waits) {
+            return None;
         }
+        let to = oldest.facts.base_offset;
+        let (from, below) = match state.stored() {
+            0 if is_compacted => (0, i64::MAX),
+            0 => (0, state.cleaned_to.max(to + 1)),
+            _ => (to, to + 1),
+        };
+        let range = StoredRange { from, to, segments: Vec::new(), replaced: Vec::new(), cleaned_to: state.cleaned_to };
+        Some(Upload { shared: self.shared.clone(), range, source: Source::Log { below } })
     }
 }
 
 impl Upload {
-    fn next_piece(&mut self) -> Result<Option<Bytes>, LogError> {
-        if let Some(batches) = &mut self.batches {
-            let mut piece = Vec::with_capacity(PIECE_BYTES);
-            while piece.len() < PIECE_BYTES
-                && let Some(batch) = batches.next(&self.shared)?
-            {
-                piece.extend_from_slice(batch.bytes());
-            }
-            if !piece.is_empty() {
-                self.crc.update(&piece);
-                return Ok(Some(piece.into()));
-            }
-            self.batches = None;
-            self.rest = self.indexes_and_trailer()?;
-        }
-        Ok(self.rest.pop_front())
+    /// Returns the upload of the segments that a compaction has written in place of segments in the bucket.
+    pub(crate) fn of_rewrite(shared: Arc<SharedLog>, rewrite: Box<Rewrite>) -> Option<Upload> {
+        let (sources, written) = rewrite.segments();
+        let range = StoredRange {
+            from: sources.first()?.facts.base_offset,
+            to: shared.end_of(sources.last()?),
+            segments: Vec::new(),
+            replaced: sources.iter().filter_map(|old| Some((old.facts.base_offset, old.facts.object?))).collect(),
+            cleaned_to: 0,
+        };
+        let left = written.iter().copied().collect();
+        Some(Upload { shared, range, source: Source::Compaction { left, _files: Some(rewrite) } })
     }
 
-    fn indexes_and_trailer(&mut self) -> Result<VecDeque<Bytes>, LogError> {
-        let (facts, name) = (self.segment.facts, self.segment.name());
-        let open = self.shared.open(&self.segment)?;
-        let mut rest = VecDeque::new();
-        for kind in [Kind::OffsetIndex, Kind::TimeIndex] {
-            let mut index = vec![0; facts.bytes_of(kind) as usize];
-            if !index.is_empty() {
-                let file = open.file(kind, &**self.shared.files.disk())?;
-                file.read_exact_at(&mut index, 0).map_err(self.shared.io_error(kind, name))?;
+    /// Returns an upload without segments, which tells the replicas how far a compaction up to `end` has come.
+    pub(crate) fn of_progress(shared: Arc<SharedLog>, end: i64, cleaned_to: i64) -> Upload {
+        let range = StoredRange { from: end, to: end, segments: Vec::new(), replaced: Vec::new(), cleaned_to };
+        Upload { shared, range, source: Source::Compaction { left: VecDeque::new(), _files: None } }
+    }
+
+    /// Returns the segments that are uploaded so far.
+    pub fn range(&self) -> &StoredRange {
+        &self.range
+    }
+
+    /// Returns the next segment, whose object gets this id. Returns `None` if the range is complete.
+    pub fn next_object(&mut self, id: Uuid) -> Option<NextObject> {
+        let (segment, end) = match &mut self.source {
+            Source::Log { below } => {
+                let state = self.shared.state();
+                // If retention has overtaken the upload, the range continues at the log start.
+                let place = state.segments.partition_point(|segment| segment.facts.base_offset < self.range.to);
+                let [segment, next, ..] = &state.segments[place..] else { return None };
+                (self.range.to < *below).then(|| (segment.clone(), next.facts.base_offset))?
             }
-            self.crc.update(&index);
-            rest.push_back(index.into());
-        }
-        let trailer = Trailer {
-            format: FORMAT,
-            labels: self.labels.clone(),
-            base_offset: facts.base_offset,
-            next_offset: self.shared.end_of(&self.segment),
-            log_bytes: facts.log_bytes,
-            index_bytes: facts.index_bytes,
-            timeindex_bytes: facts.time_index_bytes,
-            max_timestamp: facts.max_timestamp,
-            crc32: self.crc.clone().finalize(),
-            segment: facts,
+            Source::Compaction { left, .. } => {
+                let segment = Segment::new(left.pop_front()?);
+                (segment, left.front().map_or(self.range.to, |next| next.base_offset))
+            }
         };
-        let mut json = serde_json::to_vec(&trailer).expect("writing to memory cannot fail");
-        let length = json.len() as u32;
-        json.extend_from_slice(&length.to_le_bytes());
-        json.extend_from_slice(MAGIC);
-        rest.push_back(json.into());
-        Ok(rest)
+        let name = super::object_name(&self.shared.dir, segment.facts.base_offset, id);
+        Some(NextObject { name, id, segment, end })
+    }
+
+    /// Uploads a segment, and returns its bytes of batches. Blocks.
+    ///
+    /// # Errors
+    /// Errors of the bucket. An error that wraps a [`LogError`](crate::LogError) is one of this replica's files.
+    pub fn put(&mut self, object: NextObject, bucket: &dyn Bucket, labels: ObjectLabels) -> io::Result<u64> {
+        let NextObject { name, id, segment, end } = object;
+        let mut bytes = ObjectBytes::open(self.shared.clone(), &segment, end, labels).map_err(io::Error::other)?;
+        bucket.put(&name, &mut bytes)?;
+        self.range.segments.push(SegmentFacts { object: Some(id), ..bytes.facts() });
+        self.range.to = self.range.to.max(end);
+        Ok(segment.facts.log_bytes)
     }
 }

@@ -79,7 +79,7 @@ pub async fn restore(
         match env.blocking(done).await {
             Err(RestoreError::MayLive(left_ms)) => {
                 report(&format!(
-                    "broker {node} wrote to the bucket less than a minute ago, and may still run: waiting {} s to be sure that \
+                    "broker {node} wrote to the bucket a short while ago, and may still run: waiting {} s to be sure that \
                      it does not",
                     left_ms / 1000 + 1
                 ));

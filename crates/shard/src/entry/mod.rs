@@ -20,7 +20,7 @@ pub use lifecycle::{
     PartitionSettings,
 };
 pub use moves::{Adopt, Depart, Departure, Expect, Import, Stay};
-pub use objects::{Objects, StoredSegment};
+pub use objects::{Objects, StoredSegments};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

@@ -10,6 +10,7 @@ mod transactions;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use bucket::SimBucket;
 use bytes::Bytes;
 use disk::{Disk, SimDisk};
 use log::{FileCache, LogSettings};
@@ -30,6 +31,7 @@ const TERM: u64 = 3;
 /// A machine with its disk, and with the entries that a Raft group would keep for it.
 struct Bench {
     disk: SimDisk,
+    bucket: Arc<SimBucket>,
     machine: Machine,
     entries: Vec<Bytes>,
     /// The number of applied entries.
@@ -38,8 +40,12 @@ struct Bench {
 
 impl Bench {
     fn new() -> Self {
+        Bench::with_bucket(Arc::default())
+    }
+
+    fn with_bucket(bucket: Arc<SimBucket>) -> Self {
         let disk = SimDisk::new(1);
-        let mut bench = Bench { machine: restore(&disk), disk, entries: Vec::new(), applied: 0 };
+        let mut bench = Bench { machine: restore(&disk, &bucket), disk, bucket, entries: Vec::new(), applied: 0 };
         assert!(matches!(bench.apply(open(0, 0, &[0, 1])), Outcome::Done));
         bench
     }
@@ -72,7 +78,7 @@ impl Bench {
     /// Simulates a power cut and a restart. Then applies the entries after the checkpoint again.
     fn restart(&mut self, seed: u64) {
         self.disk = self.disk.restart(seed);
-        self.machine = restore(&self.disk);
+        self.machine = restore(&self.disk, &self.bucket);
         self.applied = self.machine.applied().map_or(0, |applied| applied.id.index as usize);
         while self.apply_next().is_some() {}
     }
@@ -96,9 +102,10 @@ impl Bench {
     }
 }
 
-fn restore(disk: &SimDisk) -> Machine {
+fn restore(disk: &SimDisk, bucket: &Arc<SimBucket>) -> Machine {
     let disk: Arc<dyn Disk> = Arc::new(disk.clone());
     let files = FileCache::new(disk.clone(), 8);
+    files.set_bucket(bucket.clone());
     // The broker creates these directories at start. The shard syncs what is below them.
     disk.create_dir_all(Path::new("groups")).unwrap();
     disk.create_dir_all(Path::new("topics")).unwrap();

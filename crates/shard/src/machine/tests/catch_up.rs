@@ -277,7 +277,8 @@ fn a_crash_at_any_step_on_an_empty_disk_leaves_nothing_or_all() {
 /// Creates a member with an empty disk.
 fn empty() -> Bench {
     let disk = SimDisk::new(2);
-    Bench { machine: restore(&disk), disk, entries: Vec::new(), applied: 0 }
+    let bucket = Arc::default();
+    Bench { machine: restore(&disk, &bucket), disk, bucket, entries: Vec::new(), applied: 0 }
 }
 
 fn crash_at_any_step(member: impl Fn() -> Bench) {
@@ -306,7 +307,7 @@ fn crash_at_any_step(member: impl Fn() -> Bench) {
         for seed in 0..4 {
             let (mut leader, _, old, mut follower, _) = run(Some(step));
             follower.disk = follower.disk.restart(seed);
-            follower.machine = restore(&follower.disk);
+            follower.machine = restore(&follower.disk, &follower.bucket);
             let index = follower.machine.applied().map_or(0, |applied| applied.id.index as usize);
             let is_new = index == leader.entries.len();
             outcomes[usize::from(is_new)] += 1;

@@ -3,11 +3,10 @@
 
 use super::*;
 
-/// Compacts the records before the last checkpoint, as the broker does. Then hands over the old files as garbage.
-pub(super) fn compact(bench: &Bench, index: i32) -> Result<(), log::LogError> {
-    let partition = bench.partition(index);
+/// Returns the parameters of a pass over the records before the last checkpoint.
+pub(super) fn order(partition: &Partition) -> log::CompactionOrder {
     let known = partition.known_producers();
-    let order = log::CompactionOrder {
+    log::CompactionOrder {
         rules: log::CompactionRules {
             min_lag_ms: 0,
             max_lag_ms: i64::MAX,
@@ -21,8 +20,13 @@ pub(super) fn compact(bench: &Bench, index: i32) -> Result<(), log::LogError> {
         map_load: 0.9,
         seed: [1; 16],
         now_ms: 0,
-    };
-    let mut pass = partition.log.compact(order);
+    }
+}
+
+/// Compacts the records before the last checkpoint, as the broker does. Then hands over the old files as garbage.
+pub(super) fn compact(bench: &Bench, index: i32) -> Result<(), log::LogError> {
+    let partition = bench.partition(index);
+    let mut pass = partition.log.compact(order(&partition));
     while matches!(pass.step(100)?, log::CompactionStep::Worked(_) | log::CompactionStep::Replaced(_)) {}
     let due_ms = bench.machine.clock_ms + partition.settings().file_delete_delay_ms;
     bench.machine.unsaved().compacted(partition.id, partition.log.take_dropped(), due_ms);
@@ -49,7 +53,7 @@ fn to_be_compacted() -> Bench {
 }
 
 /// Returns offset and key of each record.
-fn keys(bench: &Bench) -> Vec<(i64, Bytes)> {
+pub(super) fn keys(bench: &Bench) -> Vec<(i64, Bytes)> {
     let bytes = bench.bytes(0);
     let (mut rest, mut keys) = (&bytes[..], Vec::new());
     while !rest.is_empty() {

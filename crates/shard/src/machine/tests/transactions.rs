@@ -8,7 +8,7 @@ use super::*;
 use crate::entry::EndTransaction;
 
 /// Creates an entry with a record of a producer's transaction.
-fn record(producer: i64, epoch: i16, sequence: i32, number: i64, index: i32) -> Bytes {
+pub(super) fn record(producer: i64, epoch: i16, sequence: i32, number: i64, index: i32) -> Bytes {
     let value = format!("{producer}.{number}.{sequence}");
     let batch = BatchBuilder::new().producer(producer, epoch, sequence).transactional();
     let batch = batch.record(1, None, Some(value.as_bytes())).build().unwrap();
@@ -19,7 +19,7 @@ fn record(producer: i64, epoch: i16, sequence: i32, number: i64, index: i32) -> 
 }
 
 /// Creates an entry that ends a transaction in both partitions.
-fn end(producer_id: i64, producer_epoch: i16, number: i64, commits: bool) -> Bytes {
+pub(super) fn end(producer_id: i64, producer_epoch: i16, number: i64, commits: bool) -> Bytes {
     let partitions = vec![partition(0), partition(1)];
     entry::end_transaction(
         0,

@@ -1,0 +1,89 @@
+//! Carries out one upload of a shard's leader: announces each object, puts it into the bucket, and tells all replicas.
+
+use std::sync::atomic::Ordering;
+
+use log::{LogError, ObjectLabels, Upload};
+use node::ShardHere;
+use shard::entry::{self, Objects};
+use shard::{Outcome, Partition};
+use uuid::Uuid;
+
+use crate::broker::Broker;
+
+/// The time after which an object is deleted if no segment names it. An upload takes hours at most.
+const SPARE_MS: i64 = 24 * 60 * 60 * 1000;
+
+/// The reason why an upload does not count.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum UploadError {
+    #[error("{0}")]
+    Bucket(std::io::Error),
+    /// This replica's segment can't be read.
+    #[error("{0}")]
+    Log(LogError),
+    /// Another broker leads now, or the records are gone.
+    #[error("the partition has changed during the upload")]
+    Overtaken,
+}
+
+impl From<raft::ProposeError> for UploadError {
+    fn from(_: raft::ProposeError) -> Self {
+        UploadError::Overtaken
+    }
+}
+
+/// A partition that this broker leads in one term.
+pub(super) struct Uploader<'a> {
+    pub(super) broker: &'a Broker,
+    pub(super) here: &'a ShardHere,
+    pub(super) partition: &'a Partition,
+    /// The term must be known before the log is looked at: an upload of another term may be based on segments that are gone.
+    pub(super) term: u64,
+}
+
+impl Uploader<'_> {
+    /// Uploads the segments. They count on all replicas once this succeeds.
+    pub(super) async fn run(&self, mut upload: Upload) -> Result<(), UploadError> {
+        let env = &self.broker.env;
+        while let Some(object) = upload.next_object(Uuid::from_bytes(env.random.bytes())) {
+            let bucket = self.broker.bucket.clone().filter(|_| !self.broker.stop.is_requested());
+            let (bucket, name, labels) = (bucket.ok_or(UploadError::Overtaken)?, object.name.clone(), self.labels());
+            self.set_spare(&name, SPARE_MS).await?;
+            let put = move || (upload.put(object, &*bucket, labels), upload);
+            let bytes;
+            (bytes, upload) = env.blocking(put).await;
+            match bytes {
+                Ok(bytes) => self.broker.uploads.bytes.fetch_add(bytes, Ordering::Relaxed),
+                Err(why) => {
+                    self.set_spare(&name, 0).await?; // a part may have arrived
+                    return Err(why.downcast().map_or_else(UploadError::Bucket, UploadError::Log));
+                }
+            };
+        }
+        let stored = vec![self.partition.stored_segments(self.term, upload.range().clone())];
+        env.blocking(move || drop(upload)).await; // removes the files of a compaction
+        self.submit(Objects { stored, ..Objects::default() }).await
+    }
+
+    fn labels(&self) -> ObjectLabels {
+        ObjectLabels {
+            cluster: self.broker.image().cluster_id().to_string(),
+            topic: self.partition.topic.to_string(),
+            topic_id: self.partition.id.topic.to_string(),
+            partition: self.partition.id.index,
+        }
+    }
+
+    /// Has an object deleted after `for_ms`, unless a segment names it by then.
+    async fn set_spare(&self, name: &str, for_ms: i64) -> Result<(), UploadError> {
+        let spare = vec![(name.to_owned(), self.broker.env.clock.now_ms() + for_ms)];
+        self.submit(Objects { spare, ..Objects::default() }).await
+    }
+
+    async fn submit(&self, change: Objects) -> Result<(), UploadError> {
+        match self.here.shard.submit(entry::objects(self.broker.env.clock.now_ms(), &change)).await? {
+            Outcome::Refused(_) => Err(UploadError::Overtaken),
+            _ => Ok(()),
+        }
+    }
+}

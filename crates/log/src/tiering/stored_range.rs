@@ -1,0 +1,118 @@
+//! Puts segments that the leader has uploaded in the place of a replica's own.
+
+use std::ops::Range;
+use std::sync::Weak;
+use std::sync::atomic::Ordering;
+
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+
+use crate::PartitionLog;
+use crate::log_state::LogState;
+use crate::segment::{Segment, SegmentFacts};
+use crate::segment_name::{Kind, Name};
+
+/// A range of offsets with the segments that the bucket has for it. An entry of the Raft log carries it to all replicas, so no
+/// field may be renamed or change its meaning.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct StoredRange {
+    /// The first offset, or 0 for the beginning of the log.
+    pub(crate) from: i64,
+    /// The base offset of the segment after the range.
+    pub(crate) to: i64,
+    /// The segments, each with its object. There are none if compaction has left no batch.
+    pub(crate) segments: Vec<SegmentFacts>,
+    /// The objects that had the range before, by the base offsets of their segments.
+    pub(crate) replaced: Vec<(i64, Uuid)>,
+    /// The offset below which each key has at most one record.
+    pub(crate) cleaned_to: i64,
+}
+
+impl StoredRange {
+    /// Returns the offset after the range.
+    pub fn end(&self) -> i64 {
+        self.to
+    }
+
+    /// Returns true if these are the first segments of their log in the bucket.
+    pub fn is_first(&self) -> bool {
+        self.from == 0 && self.replaced.is_empty()
+    }
+
+    /// Returns the segments that have offsets from `log_start` on. Retention may have passed the others during their upload.
+    fn segments_from(&self, log_start: i64) -> impl Iterator<Item = &SegmentFacts> {
+        let ends = self.segments.iter().skip(1).map(|facts| facts.base_offset).chain([self.to]);
+        self.segments.iter().zip(ends).filter(move |(_, end)| *end > log_start).map(|(facts, _)| facts)
+    }
+}
+
+impl PartitionLog {
+    /// Returns the names of the objects that the log needs of a range. The result is the same on all replicas.
+    pub fn objects_added_by(&self, range: &StoredRange) -> Vec<String> {
+        range.segments_from(self.log_start()).filter_map(|facts| facts.object_name(self.dir())).collect()
+    }
+
+    /// Returns the names of the objects that a range replaces.
+    pub fn objects_replaced_by(&self, range: &StoredRange) -> Vec<String> {
+        let name = |(base_offset, object): &(i64, Uuid)| super::object_name(self.dir(), *base_offset, *object);
+        range.replaced.iter().map(name).collect()
+    }
+
+    /// Replaces the segments of a range by those in the bucket. Files with the same batches stay, and
+    /// [`take_dropped`](Self::take_dropped) returns the others.
+    ///
+    /// Returns false, and changes nothing, if the range does not fit: this replica has compacted further than the leader, or
+    /// damage has made its segments end elsewhere. Then it keeps its own files.
+    pub fn store(&self, range: &StoredRange) -> bool {
+        let shared = &*self.shared;
+        let _write_lock = shared.write_lock();
+        let mut state = shared.state();
+        let Some(places) = state.places_of(range) else { return false };
+        // The first segments come as the leader has compacted them, which may be less than this replica had.
+        state.cleaned_to = if range.is_first() { range.cleaned_to } else { state.cleaned_to.max(range.cleaned_to) };
+        let own = &state.segments[places.clone()];
+        let stored: Vec<Segment> = range.segments_from(self.log_start()).map(|facts| in_bucket(facts, own)).collect();
+        shared.size_bytes.fetch_add(stored.iter().map(|segment| segment.facts.log_bytes).sum(), Ordering::Relaxed);
+        for old in state.segments.splice(places, stored).collect::<Vec<_>>() {
+            shared.size_bytes.fetch_sub(old.facts.log_bytes, Ordering::Relaxed);
+            if state.place_of(old.name()).is_none() {
+                state.dropped.push(old.name());
+            }
+        }
+        state.changed = true;
+        true
+    }
+}
+
+impl LogState {
+    /// Returns the places of the segments that a range replaces, if it fits.
+    fn places_of(&self, range: &StoredRange) -> Option<Range<usize>> {
+        let place = |offset| self.segments.binary_search_by_key(&offset, |segment| segment.facts.base_offset);
+        let (Ok(start) | Err(start @ 0)) = place(range.from) else { return None };
+        let end = place(range.to).ok()?;
+        // Removed records would come back with the range, but not the tombstones and aborted transactions that belong to them.
+        let has_compacted_further = match range.is_first() {
+            true => self.cleaned_to > range.to,
+            false => self.cleaned_to > range.from && self.stored() == 0,
+        };
+        (start <= self.stored().min(end) && !has_compacted_further).then_some(start..end)
+    }
+}
+
+/// Returns the segment for an object. It has the files of one of the `own` segments if these are the same.
+fn in_bucket(facts: &SegmentFacts, own: &[Segment]) -> Segment {
+    let own = own.iter().find(|own| own.facts.base_offset == facts.base_offset);
+    let has_same_lengths =
+        |own: &SegmentFacts| Kind::ALL.iter().all(|kind| own.bytes_of(*kind) == facts.bytes_of(*kind));
+    match own {
+        Some(own) if own.facts.has_same_batches(facts) && has_same_lengths(&own.facts) => Segment {
+            facts: SegmentFacts { object: facts.object, ..own.facts },
+            open: if own.is_here { own.open.clone() } else { Weak::new() }, // it would read the object before
+            ..own.clone()
+        },
+        _ => {
+            let digits = Name::digits_without_files(own.map(Segment::name));
+            Segment { is_here: false, ..Segment::new(SegmentFacts { digits, ..*facts }) }
+        }
+    }
+}
