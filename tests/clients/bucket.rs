@@ -140,7 +140,8 @@ fn wait_for_backup(broker: &mut Broker) {
         let line = metrics.lines().find_map(|line| line.strip_prefix("tidelog_backup_age_seconds "));
         line.unwrap().parse::<f64>().unwrap()
     };
-    while !(0.001..begun.elapsed().as_secs_f64() - 0.1).contains(&age()) {
+    // A broker answers with the same figures for a second.
+    while !(0.001..begun.elapsed().as_secs_f64() - 1.1).contains(&age()) {
         assert!(begun.elapsed() < LIMIT, "the bucket lacks the newest records");
     }
 }
@@ -173,7 +174,8 @@ fn one_broker_and_a_bucket_survive_the_loss_of_the_machine() {
     let mut restored = restoring.start().unwrap();
     assert!(restored.printed().contains("restored from s3://logs/a/prefix"), "{}", restored.printed());
     let consumed = consume(&topic, &TestBroker::Elsewhere(restored.address()));
-    assert!(consumed == lines + "the last one\n", "other records");
+    let (count, last) = (consumed.lines().count(), consumed.lines().last().map(|line| line.trim_start_matches('0')));
+    assert!(consumed == lines + "the last one\n", "{count} records, up to {last:?}: {}", restored.printed());
     assert!(tidelog(&restored, &["group", "describe", "readers"], "").contains("1234"));
     assert!(tidelog(&restored, &["user", "list"], "").contains("ada"));
     tidelog(&restored, &["produce", &topic], "and on it goes\n");
@@ -215,6 +217,18 @@ fn wait_for_state(expected: &str, brokers: &TestBroker) {
     }
 }
 
+/// Waits until the first replica leads, and returns its id.
+fn wait_for_preferred_leader(brokers: &TestBroker) -> usize {
+    let begun = Instant::now();
+    loop {
+        let described = kcat(brokers).args(["-L", "-t", "state"]).run();
+        if let Some(id) = (1..=3).find(|id| described.contains(&format!("leader {id}, replicas: {id},"))) {
+            return id;
+        }
+        assert!(begun.elapsed() < LIMIT, "{described}");
+    }
+}
+
 #[test]
 fn a_compacted_topic_moves_to_the_bucket_and_is_compacted_there_by_whoever_leads() {
     let s3 = S3::start();
@@ -234,8 +248,7 @@ fn a_compacted_topic_moves_to_the_bucket_and_is_compacted_there_by_whoever_leads
     tidelog(cluster.broker(1), &moves, "");
     let mut tools = Tools::new(&brokers);
     wait_until_moved("state", &mut tools);
-    let described = kcat(&brokers).args(["-L", "-t", "state"]).run();
-    let leader = described.split_once("leader ").and_then(|(_, rest)| rest[..1].parse().ok()).unwrap();
+    let leader = wait_for_preferred_leader(&brokers);
     cluster.broker(leader).kill().unwrap();
     let second = write_round(2, 0..3500, &brokers);
     write_round(2, 3500..5000, &brokers);
@@ -247,10 +260,7 @@ fn a_compacted_topic_moves_to_the_bucket_and_is_compacted_there_by_whoever_leads
 
     // The first leader comes back, and leads again, with objects that were all replaced meanwhile.
     cluster.broker(leader).restart().unwrap();
-    let begun = Instant::now();
-    while !kcat(&brokers).args(["-L", "-t", "state"]).run().contains(&format!("leader {leader},")) {
-        assert!(begun.elapsed() < LIMIT, "the first leader does not lead again");
-    }
+    assert_eq!(wait_for_preferred_leader(&brokers), leader);
     wait_for_state(&second, &brokers);
 }
 
