@@ -1,5 +1,7 @@
 //! Tests of segments in the bucket, and of their compaction.
 
+use std::collections::BTreeMap;
+
 use bucket::{Bucket, SimBucket};
 use log::{CompactionStep, KeptHere, ObjectLabels, ReadRange, Upload};
 
@@ -246,4 +248,43 @@ fn aborted_records_that_come_back_from_the_bucket_are_known_as_aborted() {
     assert_eq!(replicas.all[1].partition(0).known_producers().below, 0);
     replicas.compact_in_bucket();
     assert!(replicas.all.iter().all(|replica| aborted(replica).is_empty()));
+}
+
+#[test]
+fn no_order_of_uploads_compactions_crashes_and_new_leaders_loses_the_last_record_of_a_key() {
+    for seed in 0..40_u64 {
+        let mut dice = seed;
+        let mut roll = |sides: u64| {
+            dice = dice.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+            (dice >> 33) % sides
+        };
+        let (mut replicas, mut last) = (Replicas::new(), BTreeMap::new());
+        for step in 0..60 {
+            let (one, is_in_bucket) = (roll(2) as usize, replicas.leader().log.is_in_bucket());
+            match roll(12) {
+                0 if step > 20 => replicas.upload_all(true),
+                1 if is_in_bucket => replicas.compact_in_bucket(),
+                1 | 2 if !replicas.all[one].partition(0).log.is_in_bucket() => compact(&replicas.all[one], 0).unwrap(),
+                3 => replicas.all[one].checkpoint().unwrap(),
+                4 => replicas.all[one].restart(seed),
+                5 => replicas.keep_only_what_is_needed(),
+                6 => replicas.all.swap(0, 1),
+                _ => {
+                    let key = char::from(b'a' + roll(6) as u8).to_string();
+                    last.insert(Bytes::from(key.clone()), replicas.leader().log.log_end());
+                    replicas.write(&key);
+                }
+            }
+            for replica in &replicas.all {
+                let found: BTreeMap<Bytes, i64> =
+                    keys(replica).into_iter().map(|(offset, key)| (key, offset)).collect();
+                assert_eq!(found, last, "seed {seed}, step {step}");
+            }
+        }
+        replicas.upload_all(true);
+        replicas.keep_only_what_is_needed();
+        for replica in &replicas.all {
+            assert_eq!(replica.partition(0).log.objects(), replicas.bucket.names(), "seed {seed}");
+        }
+    }
 }
