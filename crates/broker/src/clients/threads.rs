@@ -4,12 +4,12 @@
 //! would wake up to look for it each time that a few sockets become readable. That costs more than most requests.
 //!
 //! While there is little to do, one thread serves all connections, for example thousands of members that send a
-//! heartbeat now and then. When there is more to do, each connection moves to its own thread, between two requests. The
-//! figures are in docs/architecture/decisions/0014-connections-keep-to-a-thread.md.
+//! heartbeat now and then. When there is more to do, connections spread over as many threads as the load needs. They move between
+//! two requests. The figures are in docs/architecture/decisions/0014-connections-keep-to-a-thread.md.
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread::available_parallelism;
 use std::time::Duration;
 
@@ -29,7 +29,7 @@ const MEASURE_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The loads at which connections move. 1.0 is one thread that is always busy.
 struct Thresholds {
-    /// Above this load, connections spread over all threads.
+    /// Above this load, connections spread over several threads.
     spread_above: f64,
     /// Below this load, all connections go back to the first thread.
     gather_below: f64,
@@ -42,6 +42,12 @@ const CLIENTS_ALONE: Thresholds = Thresholds { spread_above: 0.35, gather_below:
 /// two threads, which costs more than most requests.
 const WITH_GROUPS: Thresholds = Thresholds { spread_above: 0.9, gather_below: 0.5 };
 
+/// The load of the busiest thread above which twice as many threads are used.
+const DOUBLE_ABOVE: f64 = 0.7;
+
+/// The load of the busiest thread below which half as many are used. Two such loads together are well below [`DOUBLE_ABOVE`].
+const HALVE_BELOW: f64 = 0.25;
+
 /// The threads for client connections, until the broker stops.
 pub(crate) struct ClientThreads {
     /// The thread that serves all connections while there is little to do.
@@ -50,7 +56,8 @@ pub(crate) struct ClientThreads {
     /// shows how many connections are assigned to its thread.
     threads: Vec<Arc<Handle>>,
     thresholds: Thresholds,
-    is_spread: AtomicBool,
+    /// The number of `threads` that connections are spread over. 0 while all are on `first`.
+    in_use: AtomicUsize,
 }
 
 impl ClientThreads {
@@ -71,30 +78,36 @@ impl ClientThreads {
             Some(shared) => (shared, WITH_GROUPS),
             None => (threads[0].clone(), CLIENTS_ALONE),
         };
-        Arc::new(ClientThreads { first, threads, thresholds, is_spread: AtomicBool::new(false) })
+        Arc::new(ClientThreads { first, threads, thresholds, in_use: AtomicUsize::new(0) })
     }
 
     /// Assigns a new connection to the thread with the fewest connections.
     pub(crate) fn assign(self: &Arc<Self>) -> ThreadAssignment {
-        let emptiest = self.threads.iter().min_by_key(|thread| Arc::strong_count(thread));
-        let own = emptiest.expect("there is one at least").clone();
-        let mut thread =
-            ThreadAssignment(Some(AssignedThread { threads: self.clone(), own, is_own: false, stays: false }));
-        thread.change(); // to the first thread or the own one, whichever is right now
+        let emptiest = self.threads.iter().enumerate().min_by_key(|(_, thread)| Arc::strong_count(thread));
+        let (own, counted) = emptiest.expect("there is one at least");
+        let place = AssignedThread { threads: self.clone(), own, _counted: counted.clone(), on: None, stays: false };
+        let mut thread = ThreadAssignment(Some(place));
+        thread.change();
         thread
     }
 
-    /// Moves each connection to its own thread, or all to the first thread, after their next request.
-    fn spread(&self, is_spread: bool) {
-        self.is_spread.store(is_spread, Ordering::Relaxed);
+    /// Spreads the connections over this many threads, after their next request. 0 moves all to the first thread.
+    fn spread(&self, threads: usize) {
+        self.in_use.store(threads, Ordering::Relaxed);
+    }
+
+    /// Returns the place of the first thread in `threads`, if it is one of them.
+    fn place_of_first(&self) -> Option<usize> {
+        Arc::ptr_eq(&self.first, &self.threads[0]).then_some(0)
     }
 
     /// Spreads or gathers the connections as the load demands. Must run on the first thread, whose processor time it
     /// reads: that thread may also sync the journal, and a wait for the disk is no load.
     async fn watch(self: Arc<Self>, broker: Arc<Broker>) {
         let others = || self.threads.iter().filter(|thread| !Arc::ptr_eq(thread, &self.first));
-        let busy =
-            || others().map(|thread| thread.metrics().worker_total_busy_duration(0)).sum::<Duration>() + own_time();
+        let busy = || -> Vec<Duration> {
+            others().map(|thread| thread.metrics().worker_total_busy_duration(0)).chain([own_time()]).collect()
+        };
         let (mut busy_before, mut then) = (busy(), Instant::now());
         loop {
             tokio::select! {
@@ -103,9 +116,10 @@ impl ClientThreads {
                 () = sleep(MEASURE_INTERVAL) => {}
             }
             let (busy, now) = (busy(), Instant::now());
-            let share = (busy - busy_before).as_secs_f64() / (now - then).as_secs_f64();
-            broker.metrics.idle.note(1.0 - share / self.threads.len() as f64, now - then);
-            self.spread(self.thresholds.spread(self.is_spread.load(Ordering::Relaxed), share));
+            let load = |(busy, before): (&Duration, &Duration)| (*busy - *before).div_duration_f64(now - then);
+            let loads: Vec<f64> = busy.iter().zip(&busy_before).map(load).collect();
+            broker.metrics.idle.note(1.0 - loads.iter().sum::<f64>() / self.threads.len() as f64, now - then);
+            self.spread(self.thresholds.threads(self.in_use.load(Ordering::Relaxed), &loads).min(self.threads.len()));
             (busy_before, then) = (busy, now);
         }
     }
@@ -118,20 +132,33 @@ fn own_time() -> Duration {
 }
 
 impl Thresholds {
-    fn spread(&self, is_spread: bool, load: f64) -> bool {
-        load > if is_spread { self.gather_below } else { self.spread_above }
+    /// Returns the number of threads to spread over, by the load of each thread. Each one more is woken for fewer requests at a
+    /// time, so a machine with many cores uses only those that it needs.
+    fn threads(&self, in_use: usize, loads: &[f64]) -> usize {
+        let (all, busiest) = (loads.iter().sum::<f64>(), loads.iter().copied().fold(0.0, f64::max));
+        match in_use {
+            0 if all > self.spread_above => 2,
+            0 => 0,
+            _ if all <= self.gather_below => 0,
+            _ if busiest > DOUBLE_ABOVE => in_use * 2,
+            _ if busiest < HALVE_BELOW => (in_use.next_power_of_two() / 2).max(2),
+            _ => in_use,
+        }
     }
 }
 
 /// The assignment of a connection to a thread. `None` is a connection that never moves.
 pub(crate) struct ThreadAssignment(Option<AssignedThread>);
 
-/// The thread of a connection: its own, or the first one.
+/// The thread of a connection.
 struct AssignedThread {
     threads: Arc<ClientThreads>,
-    own: Arc<Handle>,
-    /// True if the connection is on its own thread now, false if it is on the first thread with all others.
-    is_own: bool,
+    /// The place of the connection's thread while all threads are in use.
+    own: usize,
+    /// The handle of that thread, whose references count its connections.
+    _counted: Arc<Handle>,
+    /// The place of the thread that the connection is on now. `None` for a first thread that has no place.
+    on: Option<usize>,
     /// True if the connection never moves.
     stays: bool,
 }
@@ -145,20 +172,20 @@ impl ThreadAssignment {
     /// Keeps the connection on its own thread for ever. Call it before the connection is served.
     pub(crate) fn pin(&mut self) {
         if let Some(place) = &mut self.0 {
-            (place.is_own, place.stays) = (true, true);
+            (place.on, place.stays) = (Some(place.own), true);
         }
     }
 
     /// Returns true if the connection should move to another thread.
     pub(crate) fn must_move(&self) -> bool {
-        self.0.as_ref().is_some_and(|place| place.is_own != place.should_be_own())
+        self.0.as_ref().is_some_and(|place| place.on != place.wanted())
     }
 
     /// Assigns the connection to the thread where it should be. The caller must then [register](Self::register) the
     /// socket there.
     pub(crate) fn change(&mut self) {
         if let Some(place) = &mut self.0 {
-            place.is_own = place.should_be_own();
+            place.on = place.wanted();
         }
     }
 
@@ -173,15 +200,21 @@ impl ThreadAssignment {
 
     pub(crate) fn runtime(&self) -> Handle {
         match &self.0 {
-            Some(place) if place.is_own => Handle::clone(&place.own),
-            Some(place) => Handle::clone(&place.threads.first),
+            Some(AssignedThread { threads, on, .. }) => {
+                Handle::clone(on.map_or(&threads.first, |on| &threads.threads[on]))
+            }
             None => Handle::current(),
         }
     }
 }
 
 impl AssignedThread {
-    fn should_be_own(&self) -> bool {
-        self.stays || self.threads.is_spread.load(Ordering::Relaxed) || Arc::ptr_eq(&self.own, &self.threads.first)
+    /// Returns the place of the thread that the connection should be on.
+    fn wanted(&self) -> Option<usize> {
+        match self.threads.in_use.load(Ordering::Relaxed) {
+            _ if self.stays => self.on,
+            0 => self.threads.place_of_first(),
+            in_use => Some(self.own % in_use),
+        }
     }
 }

@@ -61,11 +61,11 @@ async fn connections_move_between_requests_and_none_is_lost() {
     let (mut first, mut second) =
         (TcpStream::connect(address).await.unwrap(), TcpStream::connect(address).await.unwrap());
     for _ in 0..50 {
-        threads.spread(true);
+        threads.spread(2);
         ask(&mut first, 3).await;
         ask(&mut second, 3).await;
         threads.hold([1, 1]).await;
-        threads.spread(false);
+        threads.spread(0);
         ask(&mut second, 1).await;
         ask(&mut first, 1).await;
         threads.hold([2, 0]).await;
@@ -87,11 +87,11 @@ async fn connections_are_spread_while_one_thread_is_busy() {
             yield_now().await;
         }
     });
-    while !threads.is_spread.load(Ordering::Relaxed) {
+    while threads.in_use.load(Ordering::Relaxed) == 0 {
         yield_now().await;
     }
     busy.abort();
-    while threads.is_spread.load(Ordering::Relaxed) {
+    while threads.in_use.load(Ordering::Relaxed) > 0 {
         yield_now().await;
     }
     running.stop().await;
@@ -99,7 +99,24 @@ async fn connections_are_spread_while_one_thread_is_busy() {
 
 #[test]
 fn spread_connections_stay_spread_until_the_load_is_clearly_lower() {
-    let spread = |is_spread, load| CLIENTS_ALONE.spread(is_spread, load);
+    let spread = |is_spread, load| CLIENTS_ALONE.threads(if is_spread { 2 } else { 0 }, &[load]) > 0;
     assert!(!spread(false, 0.3) && spread(true, 0.3));
     assert!(spread(false, 0.4) && !spread(true, 0.1));
+}
+
+#[test]
+fn a_machine_with_many_cores_uses_the_threads_that_its_load_needs() {
+    // Returns the number of threads at which an even load comes to rest.
+    let at_rest = |from: usize, load: f64| {
+        let next = |in_use: usize| {
+            let each = (load / in_use.max(1) as f64).min(1.0);
+            CLIENTS_ALONE.threads(in_use, &vec![each; in_use.max(1)]).min(24)
+        };
+        let rest = (0..8).fold(from, |in_use, _| next(in_use));
+        assert_eq!(next(rest), rest, "a load of {load} moves the connections again and again");
+        rest
+    };
+    assert_eq!([0.2, 0.6, 2.0, 5.0, 30.0].map(|load| at_rest(0, load)), [0, 2, 4, 8, 24]);
+    assert_eq!([0.1, 0.3, 0.6, 2.0, 30.0].map(|load| at_rest(24, load)), [0, 2, 2, 8, 24]);
+    assert_eq!(CLIENTS_ALONE.threads(8, &[0.9, 0.0, 0.0]), 16, "busy connections may share one thread");
 }
