@@ -4,7 +4,10 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::Instant;
 
-use support::{LIMIT, Program, TestBroker, Tools, kcat, python_program, unique};
+use rdkafka::Offset;
+use rdkafka::producer::{BaseRecord, Producer};
+use support::librdkafka::{acknowledged, create_topic, producer, read_messages, reader, text};
+use support::{LIMIT, Program, TestBroker, Tools, java_client, kcat, python_program, unique};
 use testkit::process::{Broker, Child, Cluster, Launch, binary};
 
 /// An S3 server on a free port, with an empty bucket `logs`.
@@ -183,6 +186,43 @@ fn one_broker_and_a_bucket_survive_the_loss_of_the_machine() {
     restored.restart().unwrap();
     let consumed = consume(&topic, &TestBroker::Elsewhere(restored.address()));
     assert!(consumed.ends_with("the last one\nand on it goes\n"));
+}
+
+/// Runs Kafka Streams without local state until it has written this many counts, and returns them.
+fn count_words(broker: &Broker, counts: usize) -> Vec<String> {
+    let state = tempfile::tempdir().unwrap();
+    let arguments = ["application", "words", "counts", state.path().to_str().unwrap(), "classic"];
+    let mut application = java_client("CountWords", &TestBroker::Elsewhere(broker.address())).args(arguments).spawn();
+    let read = read_messages(&reader(&broker.address(), "counts", 0, Offset::Beginning, &[]), counts);
+    application.terminate(LIMIT).unwrap();
+    read.iter().map(|count| text(count).to_owned()).collect()
+}
+
+#[test]
+fn kafka_streams_and_an_open_transaction_go_on_over_a_restored_broker() {
+    let s3 = S3::start();
+    let launch = s3.broker().http(Some("127.0.0.1:0")).set("default.remote.storage.enable", true);
+    let mut broker = launch.clone().start().unwrap();
+    ["words", "counts"].into_iter().for_each(|topic| create_topic(&broker.address(), topic, 1, &[]));
+    tidelog(&broker, &["produce", "words"], "tea\ntea\n");
+    assert_eq!(count_words(&broker, 2), ["1", "2"]);
+    let till = |broker: &Broker| {
+        let till = producer(&broker.address(), &[("transactional.id", "till"), ("transaction.timeout.ms", "600000")]);
+        till.init_transactions(LIMIT).unwrap();
+        till
+    };
+    let open = till(&broker);
+    open.begin_transaction().unwrap();
+    open.send(BaseRecord::<(), _>::to("words").payload("coffee")).unwrap();
+    acknowledged(&open);
+    wait_for_backup(&mut broker);
+    broker.kill().unwrap();
+
+    let restored = launch.argument("--restore").argument("s3://logs/a/prefix").start().unwrap();
+    tidelog(&restored, &["produce", "words"], "tea\n");
+    assert_eq!(consume("words", &TestBroker::Elsewhere(restored.address())), "tea\ntea\n", "it is still open");
+    drop(till(&restored)); // aborts it
+    assert_eq!(count_words(&restored, 3), ["1", "2", "3"]);
 }
 
 #[test]
