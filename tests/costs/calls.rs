@@ -6,8 +6,8 @@ use std::path::Path;
 use std::process::Command;
 
 use rustix::process::Signal;
-use support::{LIMIT, TestBroker};
-use testkit::process::{Child, Usage};
+use support::LIMIT;
+use testkit::process::{Broker, Child, Usage};
 
 use crate::budget::{Column, check};
 use crate::requests;
@@ -15,8 +15,21 @@ use crate::requests;
 /// The number of requests before the counts begin.
 const WARM_UP: usize = 200;
 
-/// The number of requests in each count.
-const COUNTED: usize = 500;
+/// The number of requests in each count. With that many, a checkpoint that falls into a count weighs little.
+const COUNTED: usize = 2_000;
+
+/// Starts a broker that has two cores on every machine. The number of cores decides how many threads a request passes.
+pub(crate) fn broker_on_two_cores() -> Broker {
+    let status = std::fs::read_to_string("/proc/self/status").expect("Linux");
+    let allowed =
+        status.lines().find_map(|line| line.strip_prefix("Cpus_allowed_list:")).expect("a list such as 0-3,8");
+    let cores = allowed.trim().split(',').flat_map(|range| {
+        let (first, last) = range.split_once('-').unwrap_or((range, range));
+        first.parse::<u32>().unwrap()..=last.parse().unwrap()
+    });
+    let two: Vec<String> = cores.take(2).map(|core| core.to_string()).collect();
+    Broker::launch().set("shards.per.broker", 2).under(["taskset", "--cpu-list", &two.join(",")]).start().unwrap()
+}
 
 /// Sends a request, and returns its response.
 pub(crate) fn exchange(stream: &mut TcpStream, frame: &[u8]) -> Vec<u8> {
@@ -48,11 +61,10 @@ pub(crate) fn calls(process: u32, folder: &Path, which: &[&str], work: impl FnOn
 
 #[test]
 fn a_request_takes_no_more_system_calls_and_sleeps_than_its_budget() {
-    let mut broker = TestBroker::with_defaults();
+    let mut broker = broker_on_two_cores();
     let mut stream = TcpStream::connect(broker.address()).expect("a running broker");
     stream.set_nodelay(true).expect("an open socket");
     requests::preparation().iter().for_each(|frame| drop(exchange(&mut stream, frame)));
-    let TestBroker::Own(broker) = &mut broker else { panic!("this test counts the calls of its own broker") };
     let process = broker.process().id();
     let folder = tempfile::tempdir().expect("a directory");
     for (request, frame) in requests::all() {

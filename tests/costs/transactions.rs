@@ -3,14 +3,13 @@
 use std::net::TcpStream;
 
 use record::BatchBuilder;
-use support::TestBroker;
 use wire::StrBytes;
 use wire::messages::{
     EndTxnRequest, FindCoordinatorRequest, InitProducerIdRequest, ProduceRequest, ProducerId, Request, TransactionalId,
 };
 
 use crate::budget::{Column, check};
-use crate::calls::{calls, exchange};
+use crate::calls::{broker_on_two_cores, calls, exchange};
 use crate::requests::{frame, preparation, produce_batch};
 
 /// The number of transactions before the count begins.
@@ -77,12 +76,11 @@ impl Producer {
 
 #[test]
 fn a_transaction_takes_few_syncs_however_many_partitions_it_has() {
-    let mut broker = TestBroker::with_defaults();
+    let mut broker = broker_on_two_cores();
     let mut stream = TcpStream::connect(broker.address()).expect("a running broker");
     stream.set_nodelay(true).expect("an open socket");
     preparation().iter().for_each(|frame| drop(exchange(&mut stream, frame)));
     let mut producer = Producer::new(stream);
-    let TestBroker::Own(broker) = &mut broker else { panic!("this test counts the calls of its own broker") };
     let (process, folder) = (broker.process().id(), tempfile::tempdir().expect("a directory"));
     for (transaction, partitions) in [("one record", 1), ("a record in each of ten partitions", 10)] {
         (0..WARM_UP).for_each(|_| producer.transact(partitions));
