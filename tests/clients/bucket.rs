@@ -288,10 +288,14 @@ fn a_compacted_topic_moves_to_the_bucket_and_is_compacted_there_by_whoever_leads
     tidelog(cluster.broker(1), &moves, "");
     let mut tools = Tools::new(&brokers);
     wait_until_moved("state", &mut tools);
+    let old_records = || s3.read("state").lines().filter(|value| value.ends_with('1')).count();
+    let begun = Instant::now();
+    while old_records() < 2000 {
+        assert!(begun.elapsed() < LIMIT, "closed segments stay on the disk");
+    }
     let leader = wait_for_preferred_leader(&brokers);
     cluster.broker(leader).kill().unwrap();
     // What the leader was uploading at its death stays in the bucket for a day, so not all old records go.
-    let old_records = || s3.read("state").lines().filter(|value| value.ends_with('1')).count();
     let before = old_records();
     let second = write_round(2, 0..3500, &brokers);
     write_round(2, 3500..5000, &brokers);

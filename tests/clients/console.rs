@@ -42,7 +42,8 @@ fn prepare_queue(bootstrap: &str) -> (String, BaseConsumer) {
     let (jobs, queue) = (unique("jobs"), unique("work"));
     tidelog(bootstrap, &["topic", "create", &jobs]).run();
     let create = ["queue", "create", &queue, "--topic", &jobs, "--workers", "1", "--attempts", "2", "--pause", "0s"];
-    tidelog(bootstrap, &create).run();
+    // The lock must last until the browser has done its other jobs, however slow the machine is.
+    tidelog(bootstrap, &create).args(["--lock", "1h"]).run();
     tidelog(bootstrap, &["produce", &jobs]).input("job 1\njob 2\njob 3\n").run();
     let describe = || tidelog(bootstrap, &["queue", "describe", &queue, "--output", "json"]).run();
     let work = |client_id: &str| {

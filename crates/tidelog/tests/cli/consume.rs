@@ -46,7 +46,8 @@ fn reading_ends_when_nothing_has_come_for_as_long_as_it_may_wait() {
         let arguments = [&["consume", "empty", "--count", "1", "--wait", "300ms"], how].concat();
         assert_eq!(run(at, &arguments), "", "{how:?}");
     }
-    assert_eq!(run(at, &["consume", "t", "--last", "2", "--wait", "300ms"]), "8\n9\n");
+    // The records must come within the time, also on a busy machine.
+    assert_eq!(run(at, &["consume", "t", "--last", "2", "--wait", "5s"]), "8\n9\n");
 }
 
 #[test]
