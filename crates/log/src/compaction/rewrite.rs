@@ -117,11 +117,13 @@ impl Rewrite {
         // `Output::create` gives the new files one digit more than an old segment with this base offset has.
         let source = self.sources.iter().find(|source| source.facts.base_offset == base_offset);
         let (oldest, newest) = (self.sources.first(), self.sources.last());
+        // Names come again after some passes. A backup tells the files apart by this time.
+        let created_ms = oldest.map_or(0, |segment| segment.facts.created_ms + 1);
         SegmentFacts {
             digits: source.map_or(crate::segment_name::Name::DIGITS, |source| source.facts.digits),
             first_timestamp: first.max_timestamp(),
             appended_ms: newest.map_or(0, |segment| segment.facts.appended_ms),
-            ..SegmentFacts::new(base_offset, oldest.map_or(0, |segment| segment.facts.created_ms))
+            ..SegmentFacts::new(base_offset, created_ms)
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Tests of the rules that decide which records stay.
 
+use disk::Disk;
 use record::{BatchHead, HEADER_BYTES, Marker};
 
 use super::*;
@@ -219,4 +220,23 @@ fn leader_epochs_and_log_start_are_what_they_were() {
     let before = (log.log_start(), log.log_end(), log.end_offset_for_epoch(0), log.latest_epoch());
     compact(&log, 0);
     assert_eq!((log.log_start(), log.log_end(), log.end_offset_for_epoch(0), log.latest_epoch()), before);
+}
+
+#[test]
+fn a_file_differs_from_every_earlier_one_in_its_name_or_its_time() {
+    let disk = new_disk(1);
+    let log = log_of(&disk, &["kept=1 a=1"]);
+    let mut known = BTreeMap::new();
+    // The names come again after 41 passes.
+    for pass in 0..50 {
+        add(&log, &format!("a=1 {pass}=1"));
+        log.roll();
+        add(&log, "end=0");
+        compact(&log, 0);
+        for path in log.take_dropped().iter().filter(|path| disk.exists(path).unwrap()) {
+            disk.remove_file(path).unwrap();
+        }
+        let first = log.describe().unwrap().files("log".as_ref()).remove(0);
+        assert_eq!(known.insert((first.path, first.created_ms), pass), None, "pass {pass}");
+    }
 }
