@@ -92,6 +92,10 @@ async fn answer(context: &Context, request: ShareFetchRequest) -> Result<ShareFe
             worker: Worker::new(context.client_id.as_ref(), context.peer.address.ip()),
             disconnected: Some(context.peer.disconnected.clone()),
         };
+        let min_bytes = usize::try_from(request.min_bytes).unwrap_or(0).min(fetch.max_bytes);
+        if min_bytes > 1 && wait_ms > 0 {
+            broker.wait_for_share_bytes(&member, &settings, &fetch, min_bytes).await;
+        }
         let taken = broker.share_fetch(&member, &settings, &fetch).await;
         let bytes: usize = taken.iter().filter_map(|(_, taken)| taken.as_ref().ok()).map(Taken::bytes).sum();
         throttle_time_ms = context.charge_locked(bytes);

@@ -267,7 +267,7 @@ impl SharePartition {
 
     /// Reads whole batches, at least one unless `from` is the end. If only committed records are delivered, also returns
     /// the transactions that were aborted among them.
-    fn read(
+    pub(super) fn read(
         &self,
         from: i64,
         max_bytes: usize,

@@ -26,6 +26,16 @@ pub(crate) struct ShareFetch {
     pub(crate) disconnected: Option<Arc<Stop>>,
 }
 
+impl ShareFetch {
+    /// Returns when the member has closed the connection.
+    pub(super) async fn disconnects(&self) {
+        match &self.disconnected {
+            Some(signal) => signal.requested().await,
+            None => pending().await,
+        }
+    }
+}
+
 /// The partitions that a member waits for. A change wakes one member of the group only. If that member ends without looking
 /// for records, for example because its connection has ended, it must wake another one. Dropping this value does that.
 #[derive(Default)]
@@ -65,10 +75,6 @@ impl Broker {
     ) -> Vec<(PartitionId, Result<Taken, ErrorCode>)> {
         let mut waited = WaitedFor::default();
         let is_gone = || wanted.disconnected.as_ref().is_some_and(|signal| signal.is_requested());
-        let disconnects = async || match &wanted.disconnected {
-            Some(signal) => signal.requested().await,
-            None => pending().await,
-        };
         loop {
             if is_gone() {
                 return Vec::new(); // nobody would get the records
@@ -103,7 +109,7 @@ impl Broker {
             waited = WaitedFor(partitions);
             tokio::select! {
                 biased;
-                () = disconnects() => {}
+                () = wanted.disconnects() => {}
                 _ = timeout_at(until, waited.changed()) => {}
             }
         }

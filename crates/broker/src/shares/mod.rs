@@ -8,7 +8,7 @@
 //! | module | job |
 //! |---|---|
 //! | `sessions` | the partitions that each member reads |
-//! | `fetch` | waits for records, and gives them to a member |
+//! | `fetch`, `min_bytes` | waits for records, and gives them to a member; waits for more of them |
 //! | `acknowledge` | the acknowledgements of a request |
 //! | `led`, `partition` | the groups in the partitions that this broker leads; one of them |
 //! | `save` | changes the records in flight of a group, and writes its state |
@@ -30,6 +30,7 @@ mod describe;
 mod failures;
 mod fetch;
 mod led;
+mod min_bytes;
 mod partition;
 mod save;
 mod sessions;

@@ -3,7 +3,10 @@
 //! These scenarios also run on Apache Kafka, which must answer alike (see `main.rs`). `call` records a response for
 //! this comparison, and `call_unrecorded` leaves out one that may differ between two runs.
 
+use std::time::Duration;
+
 use model::ErrorCode;
+use tokio::time::Instant;
 use wire::messages::share_acknowledge_request::{
     AcknowledgePartition, AcknowledgeTopic, AcknowledgementBatch as Acknowledged,
 };
@@ -33,6 +36,8 @@ pub(crate) struct Sharer {
     /// The number of the next request in the share session. 0 opens a session.
     session_epoch: i32,
     max_records: i32,
+    min_bytes: i32,
+    max_wait: Duration,
 }
 
 impl Sharer {
@@ -49,6 +54,8 @@ impl Sharer {
             version,
             session_epoch: 0,
             max_records: 100,
+            min_bytes: 1,
+            max_wait: Duration::from_millis(500),
         }
     }
 
@@ -66,8 +73,8 @@ impl Sharer {
             group_id: Some(str_bytes(&self.group)),
             member_id: Some(str_bytes(MEMBER)),
             share_session_epoch: self.session_epoch,
-            max_wait_ms: 500,
-            min_bytes: 1,
+            max_wait_ms: self.max_wait.as_millis() as i32,
+            min_bytes: self.min_bytes,
             max_bytes: 1 << 20,
             max_records: self.max_records,
             batch_size: 100,
@@ -197,7 +204,29 @@ pub(crate) async fn a_group_locks_no_more_records_than_it_may(target: Target) {
     assert_eq!(taken.iter().map(|(first, last, _)| last - first + 1).sum::<i64>(), 120, "whole batches");
 }
 
+pub(crate) async fn a_member_waits_for_min_bytes_but_not_beyond_its_time(target: Target) {
+    let topic = target.topic("a").await;
+    let mut sharer = Sharer::join(&target, &target.name("g"), &topic, NEWEST).await;
+    let mut producer = target.connect().await;
+    append(&mut producer, &topic, 0, &[&["a"]]).await;
+    assert_eq!(sharer.take(&[]).await, [(0, 0, 1)]);
+
+    sharer.min_bytes = 1_000;
+    append(&mut producer, &topic, 0, &[&["few"]]).await;
+    let begun = Instant::now();
+    assert_eq!(sharer.take(&[]).await, [(1, 1, 1)]);
+    assert!(begun.elapsed() >= sharer.max_wait * 9 / 10, "{:?}", begun.elapsed());
+
+    sharer.max_wait = Duration::from_secs(20);
+    append(&mut producer, &topic, 0, &[&["few"]]).await;
+    let (begun, many) = (Instant::now(), "x".repeat(1_000));
+    let (taken, ()) = tokio::join!(sharer.take(&[]), async { append(&mut producer, &topic, 0, &[&[&many]]).await });
+    assert_eq!(taken, [(2, 3, 1)]);
+    assert!(begun.elapsed() < sharer.max_wait, "the records have not ended the wait");
+}
+
 scenarios! {
+    a_member_waits_for_min_bytes_but_not_beyond_its_time
     a_group_locks_no_more_records_than_it_may
     records_come_again_until_they_are_accepted_or_rejected
     a_record_that_the_member_does_not_have_is_refused

@@ -1,0 +1,58 @@
+//! Lets a member of a share group wait until enough records have gathered (`fetch.min.bytes`).
+//!
+//! The member locks nothing while it waits. It is not among the members that a change wakes one at a time, either: so it keeps
+//! no record from those that take them at once.
+
+use std::sync::Arc;
+
+use futures::future::try_join_all;
+use shard::Wait;
+use tokio::time::timeout_at;
+
+use super::partition::SharePartition;
+use super::{Member, ShareFetch, ShareSettings};
+use crate::broker::Broker;
+
+impl Broker {
+    /// Returns when the partitions together have `min_bytes` from their first free records on, or at the deadline. Returns at
+    /// once if a partition has an error, which the fetch then reports.
+    pub(crate) async fn wait_for_share_bytes(
+        self: &Arc<Self>,
+        member: &Member,
+        settings: &ShareSettings,
+        wanted: &ShareFetch,
+        min_bytes: usize,
+    ) {
+        let opened = wanted.partitions.iter().map(|&id| self.share_partition(&member.group, id, settings));
+        let Ok(partitions) = try_join_all(opened).await else { return };
+        let wait = Wait::on(partitions.iter().map(|it| it.partition.replica.clone()));
+        let is_enough = || {
+            let now_ms = self.shares.now_ms();
+            let each = partitions.iter().map(|it| it.free_bytes(now_ms, wanted.max_bytes, settings));
+            each.sum::<Option<usize>>().is_none_or(|bytes| bytes >= min_bytes)
+        };
+        let gathers = async {
+            while !is_enough() {
+                wait.changed().await;
+            }
+        };
+        tokio::select! {
+            biased;
+            () = wanted.disconnects() => {}
+            _ = timeout_at(wanted.deadline, gathers) => {}
+        }
+    }
+}
+
+impl SharePartition {
+    /// Returns the bytes of the batches from the first free record on, up to about `max_bytes`. Returns `None` if they can't be
+    /// read at once. Records that have left the memory are too old to wait for more.
+    fn free_bytes(&self, now_ms: i64, max_bytes: usize, settings: &ShareSettings) -> Option<usize> {
+        let Some(next) = self.flight().records.next(now_ms, &settings.limits) else { return Some(0) };
+        if self.partition.log.is_cold(next, max_bytes) {
+            return None;
+        }
+        let (chunks, _) = self.read(next, max_bytes, settings.only_committed).ok()?;
+        Some(chunks.iter().map(|chunk| chunk.len()).sum())
+    }
+}
