@@ -9,6 +9,7 @@ mod damage;
 mod failed_sync;
 mod formats;
 mod full_disk;
+mod journal_dir;
 mod kills;
 mod kit;
 mod refusals;

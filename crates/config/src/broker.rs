@@ -1,7 +1,7 @@
 //! The broker's settings, with types.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use model::BrokerId;
@@ -351,6 +351,11 @@ impl BrokerConfig {
     pub fn data_dir(&self) -> PathBuf {
         let given = ["data-dir", "log.dirs", "log.dir"].into_iter().find(|name| self.at_start.contains_key(*name));
         PathBuf::from(self.text(given.unwrap_or("data-dir")))
+    }
+
+    /// The directory for the journal (`journal.dir`). `None` if that is the data directory.
+    pub fn journal_dir(&self) -> Option<&Path> {
+        self.value("journal.dir").map(Path::new).filter(|dir| *dir != self.data_dir())
     }
 
     /// `errors.deadletterqueue.topic.name.prefix`

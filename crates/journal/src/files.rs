@@ -25,6 +25,11 @@ fn generation_of(name: &str) -> Option<u32> {
     (file_name(generation) == name).then_some(generation)
 }
 
+/// Returns true if a journal writes files with this name. It leaves other files in its directory alone.
+pub fn is_journal_file(name: &str) -> bool {
+    name == UNFINISHED_NAME || generation_of(name).is_some()
+}
+
 /// An open file with its generation: the number in the file's name. Each new or recycled file gets the next number.
 #[derive(Clone)]
 pub(crate) struct OpenFile {

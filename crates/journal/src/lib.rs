@@ -76,6 +76,7 @@ use model::Mutex;
 
 pub use entry::{Entry, EntryId, GroupState};
 pub use error::{Damage, JournalError, Recovery};
+pub use files::is_journal_file;
 pub use group_log::GroupLog;
 pub use journal::Journal;
 pub use live_files::{LiveFile, LiveFiles};

@@ -69,6 +69,24 @@ pub enum StartError {
         /// A folder with data that needs the missing part.
         holding: PathBuf,
     },
+    /// The journal is missing, or the broker looks for it in the wrong place.
+    #[error(
+        "{missing} is missing, but there are files in {holding}; if the journal has a disk of its own, mount it and set journal.dir; otherwise restore it from a backup, or choose another --data-dir"
+    )]
+    NoJournal {
+        /// The folder in which the journal should be.
+        missing: PathBuf,
+        /// A folder with data that needs the journal.
+        holding: PathBuf,
+    },
+    /// The directory for the journal can't be used.
+    #[error("cannot use journal.dir={path}: {why}")]
+    JournalDir {
+        /// The setting.
+        path: PathBuf,
+        /// The reason, with the remedy.
+        why: String,
+    },
     /// The directory belongs to another broker.
     #[error(
         "{path} belongs to node.id {found}, but node.id is {configured}; set node.id={found}, or choose another --data-dir"

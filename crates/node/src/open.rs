@@ -1,6 +1,7 @@
 //! Opens a data directory, and starts what must run before clients are accepted.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -63,21 +64,20 @@ impl Node {
         // A broker that joins has the id that the cluster gave it, unless its settings name one.
         let joins = config.cluster_config().is_some_and(|cluster| !cluster.join.is_empty());
         let node_id = (config.has_node_id() || !joins).then(|| config.node_id().0);
-        let (lock, meta) = directory::open(&env, &dir, node_id)?;
+        let (lock, meta) = directory::open(&env, &config, node_id)?;
         let bucket = bucket::open(&config, &env)?;
         if let (Some(bucket), None) = (&bucket, &meta) {
             refuse_unrestored(&config, &env, bucket).await?;
         }
         let (meta, links) = enter(&config, &env, &dir, meta, port).await?;
-        let total_bytes =
-            env.disk.total_bytes(&dir).map_err(|why| StartError::DataDirectory { path: dir.clone(), why })?;
-        let sizes = Sizes::new(&config, total_bytes.unwrap_or(u64::MAX));
+        let journal_folder = directory::journal_dir::folder(&config);
+        let sizes = Sizes::new(&config, total_bytes(&env, &dir)?.min(total_bytes(&env, &journal_folder)?));
         links.set_lag_ms(config.replica_lag_time_max_ms());
         links.set_has_readable_followers(config.reads_from_followers());
         links.set_copy_rate(config.catch_up_max_bytes_per_second());
         let (journal, recovery) = Journal::open(
             env.disk.clone(),
-            &dir.join("journal"),
+            &journal_folder,
             *meta.directory_id.as_bytes(),
             journal_options(&config, sizes),
             workers.of_journal(config.durability()),
@@ -196,6 +196,12 @@ impl Node {
             }
         }));
     }
+}
+
+/// Returns the size of the file system with this directory, or the greatest number if the disk does not know it.
+fn total_bytes(env: &Env, dir: &Path) -> Result<u64, StartError> {
+    let total = env.disk.total_bytes(dir).map_err(|why| StartError::DataDirectory { path: dir.to_owned(), why })?;
+    Ok(total.unwrap_or(u64::MAX))
 }
 
 fn report(recovery: &journal::Recovery) {

@@ -58,6 +58,8 @@ pub(super) const SETTINGS: &[Setting] = &[
         .works("Memory for the newest entries of the journal. Followers get their entries from there."),
     long("journal.checkpoint.bytes").default("67108864").at_least(1_048_576)
         .works("Size of the journal at which logs are synced and old journal entries are removed. It limits the entries that a restart replays. If unset, at most 1/32 of the file system."),
+    string("journal.dir").rule(Rule::NotEmpty)
+        .works("Directory for the journal, on a disk of its own. Each broker needs its own. The next start moves the journal there. If unset, the data directory."),
     long("journal.file.bytes").default("67108864").at_least(1_048_576)
         .works("Size of a journal file. Old files are reused. If unset, at most 1/32 of the file system."),
     long("journal.renewal.ms").default("86400000").at_least(-1).cluster_wide()

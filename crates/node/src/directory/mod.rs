@@ -4,11 +4,13 @@
 //! | module | job |
 //! |---|---|
 //! | `meta`, `boot` | the identity of the directory; the boot of the machine in which it was written |
+//! | `journal_dir` | the journal on a disk of its own |
 //! | `sizes` | sizes that fit the disk |
 //! | `repair` | lets a shard go on without its damaged entries, while no broker runs |
 //! | `restore` | fills an empty directory from the bucket |
 
 pub(crate) mod boot;
+pub(crate) mod journal_dir;
 pub(crate) mod meta;
 pub(crate) mod repair;
 pub(crate) mod restore;
@@ -17,6 +19,7 @@ pub(crate) mod sizes;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use config::BrokerConfig;
 use disk::Disk;
 use manifest::{Manifest, ManifestError};
 use model::RaftGroupId;
@@ -26,7 +29,7 @@ use crate::machine::env::Env;
 use meta::Meta;
 
 /// The folders with a broker's data.
-const FOLDERS: [&str; 3] = ["groups", "journal", "topics"];
+const FOLDERS: [&str; 3] = ["groups", journal_dir::FOLDER, "topics"];
 
 /// The lock on a data directory. No other process may open the directory until the lock is dropped.
 pub type Lock = Box<dyn Send + Sync>;
@@ -38,8 +41,8 @@ pub(crate) fn group_dir(dir: &Path, group: RaftGroupId) -> PathBuf {
 
 /// Locks a directory and creates its folders, or returns the reason why it can't be used. A new directory has no
 /// [`Meta`] yet.
-pub(crate) fn open(env: &Env, dir: &Path, node_id: Option<i32>) -> Result<(Lock, Option<Meta>), StartError> {
-    let disk = &*env.disk;
+pub(crate) fn open(env: &Env, config: &BrokerConfig, node_id: Option<i32>) -> Result<(Lock, Option<Meta>), StartError> {
+    let (disk, dir) = (&*env.disk, &config.data_dir());
     let failed = |why| StartError::DataDirectory { path: dir.to_owned(), why };
     let lock_file = dir.join("LOCK");
     // Checked before the lock is taken, since taking the lock creates a file.
@@ -54,14 +57,14 @@ pub(crate) fn open(env: &Env, dir: &Path, node_id: Option<i32>) -> Result<(Lock,
     // Read again, because the process that held the lock until now may have written the file.
     let meta = Meta::find(disk, dir, node_id)?;
     match meta {
-        Some(_) => {
-            refuse_data_without_journal(disk, dir)?;
-            refuse_newer_manifests(disk, &dir.join("groups"))?;
-        }
+        Some(_) => refuse_newer_manifests(disk, &dir.join("groups"))?,
         None => refuse_data_without_meta(disk, dir)?,
     }
-    lay_out(disk, dir).map_err(failed)?;
-    Ok((lock, meta))
+    let journal_lock = config.journal_dir().map(|it| journal_dir::open(disk, dir, it, meta.is_none())).transpose()?;
+    let journal = journal_dir::folder(config);
+    refuse_data_without_journal(disk, dir, &journal)?;
+    lay_out(disk, dir, &journal).map_err(failed)?;
+    Ok((Box::new((lock, journal_lock)), meta))
 }
 
 /// Refuses a directory that has data but no `tidelog.meta`. With a new identity, the data would belong to another
@@ -75,10 +78,11 @@ fn refuse_data_without_meta(disk: &dyn Disk, dir: &Path) -> Result<(), StartErro
 
 /// Refuses a directory that has data but no journal. An empty journal would lose the entries that only the old one had,
 /// and the files of partitions that those entries opened would be removed as unused.
-fn refuse_data_without_journal(disk: &dyn Disk, dir: &Path) -> Result<(), StartError> {
+fn refuse_data_without_journal(disk: &dyn Disk, dir: &Path, journal: &Path) -> Result<(), StartError> {
+    let failed = |why| StartError::DataDirectory { path: journal.to_owned(), why };
     match first_with_files(disk, dir, &["groups", "topics"])? {
-        Some(holding) if first_with_files(disk, dir, &["journal"])?.is_none() => {
-            Err(StartError::Incomplete { missing: dir.join("journal"), holding })
+        Some(holding) if !has_files(disk, journal).map_err(failed)? => {
+            Err(StartError::NoJournal { missing: journal.to_owned(), holding })
         }
         _ => Ok(()),
     }
@@ -86,12 +90,15 @@ fn refuse_data_without_journal(disk: &dyn Disk, dir: &Path) -> Result<(), StartE
 
 fn first_with_files(disk: &dyn Disk, dir: &Path, folders: &[&str]) -> Result<Option<PathBuf>, StartError> {
     for folder in folders.iter().map(|name| dir.join(name)) {
-        let entries = disk.exists(&folder).and_then(|exists| if exists { disk.list(&folder) } else { Ok(Vec::new()) });
-        if !entries.map_err(|why| StartError::DataDirectory { path: folder.clone(), why })?.is_empty() {
+        if has_files(disk, &folder).map_err(|why| StartError::DataDirectory { path: folder.clone(), why })? {
             return Ok(Some(folder));
         }
     }
     Ok(None)
+}
+
+fn has_files(disk: &dyn Disk, folder: &Path) -> io::Result<bool> {
+    Ok(disk.exists(folder)? && !disk.list(folder)?.is_empty())
 }
 
 /// Refuses manifests of a newer format before anything is changed. Other errors are reported when a manifest is opened.
@@ -110,9 +117,12 @@ fn refuse_newer_manifests(disk: &dyn Disk, groups: &Path) -> Result<(), StartErr
 
 /// Creates the folders and syncs their names. A synced file is still lost if the name of a directory above it is not
 /// synced.
-fn lay_out(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
-    for name in FOLDERS {
-        disk.create_dir_all(&dir.join(name))?;
+fn lay_out(disk: &dyn Disk, dir: &Path, journal: &Path) -> io::Result<()> {
+    for folder in [&dir.join("groups"), journal, &dir.join("topics")] {
+        disk.create_dir_all(folder)?;
+    }
+    if let Some(journal_dir) = journal.parent().filter(|parent| *parent != dir) {
+        disk.sync_dir(journal_dir)?;
     }
     disk.sync_dir(dir)?;
     dir.parent().map_or(Ok(()), |parent| disk.sync_dir(parent))

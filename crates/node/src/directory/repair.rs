@@ -54,12 +54,17 @@ pub async fn repair(config: &BrokerConfig, env: Env, accept_loss: bool) -> Resul
     let no_data = || StartError::NoData { path: meta::path(&dir) };
     // The directory says whose it is.
     Meta::find(&*env.disk, &dir, None)?.ok_or_else(no_data)?;
-    let (_lock, meta) = directory::open(&env, &dir, None)?;
+    let (_lock, meta) = directory::open(&env, config, None)?;
     let meta = meta.ok_or_else(no_data)?;
     let options = journal_options(config, Sizes::new(config, u64::MAX));
     let identity = *meta.directory_id.as_bytes();
-    let (journal, recovery) =
-        Journal::open(env.disk.clone(), &dir.join("journal"), identity, options, env.executor.clone())?;
+    let (journal, recovery) = Journal::open(
+        env.disk.clone(),
+        &directory::journal_dir::folder(config),
+        identity,
+        options,
+        env.executor.clone(),
+    )?;
     let me = MemberId::new(BrokerId(meta.node_id), meta.directory_id);
     let damaged = recovery.damage.iter().filter_map(|damage| damage.group).collect();
     let found = find(&env, &dir, me, &journal, damaged);
