@@ -41,10 +41,23 @@ impl S3 {
         ]
     }
 
-    /// Runs the example that reads the bucket without a broker.
+    /// Lets a program find this server.
+    fn known_to(&self, program: Program) -> Program {
+        self.variables().into_iter().fold(program, |program, (name, value)| program.env(name, value))
+    }
+
+    /// Returns the example that reads the bucket without a broker.
+    fn reader(&self, topic: &str) -> Program {
+        self.known_to(python_program("read_bucket.py").args(["logs", "a/prefix", topic]))
+    }
+
     fn read(&self, topic: &str) -> String {
-        let program = python_program("read_bucket.py").args(["logs", "a/prefix", topic]);
-        self.variables().into_iter().fold(program, |program, (name, value)| program.env(name, value)).run()
+        self.reader(topic).run()
+    }
+
+    /// Returns a command of `tidelog remote` about this bucket.
+    fn remote(&self, command: &str) -> Program {
+        self.known_to(Program::new(binary()).args(["remote", command, "s3://logs/a/prefix"]))
     }
 }
 
@@ -164,12 +177,8 @@ fn one_broker_and_a_bucket_survive_the_loss_of_the_machine() {
     tidelog(&broker, &["produce", &topic], "the last one\n");
     wait_for_backup(&mut broker);
     broker.kill().unwrap();
-    let remote = |command: &str| {
-        let program = Program::new(binary()).args(["remote", command, "s3://logs/a/prefix"]);
-        s3.variables().into_iter().fold(program, |program, (name, value)| program.env(name, value)).run()
-    };
-    assert!(remote("status").contains(&topic));
-    assert!(remote("verify").starts_with("all is well"));
+    assert!(s3.remote("status").run().contains(&topic));
+    assert!(s3.remote("verify").run().starts_with("all is well"));
 
     let refused = launch.clone().start().unwrap_err().to_string();
     assert!(refused.contains("start with --restore s3://logs/a/prefix"), "{refused}");
@@ -186,6 +195,46 @@ fn one_broker_and_a_bucket_survive_the_loss_of_the_machine() {
     restored.restart().unwrap();
     let consumed = consume(&topic, &TestBroker::Elsewhere(restored.address()));
     assert!(consumed.ends_with("the last one\nand on it goes\n"));
+}
+
+#[test]
+fn a_bucket_that_gets_a_key_is_read_and_restored_only_with_it() {
+    let (s3, folder) = (S3::start(), tempfile::tempdir().unwrap());
+    let key_file = folder.path().join("bucket.key").display().to_string();
+    std::fs::write(&key_file, "mJ0tQ1rXk4bW8y2vZ7cN5eH3uL6aS9dF0gP1oI2uY3w=\r\n").unwrap();
+    let without_key = s3.broker().http(Some("127.0.0.1:0"));
+    let with_key = without_key.clone().set("remote.storage.key.file", &key_file);
+    let at = |broker: &Broker| TestBroker::Elsewhere(broker.address());
+    let mut broker = without_key.clone().start().unwrap();
+    let fill_bucket = |broker: &Broker, topic: &str| {
+        let mut tools = Tools::new(&at(broker));
+        create(topic, &mut tools);
+        let lines = fill(topic, &at(broker));
+        wait_until_moved(topic, &mut tools);
+        lines
+    };
+    let lines = fill_bucket(&broker, "plain");
+    broker.stop().unwrap();
+    broker.restart_as(&with_key).unwrap();
+    fill_bucket(&broker, "secret");
+    wait_for_backup(&mut broker);
+    broker.kill().unwrap();
+
+    let read = s3.reader("secret").arg(&key_file).run();
+    assert!(read.len() > 900_000 && lines.starts_with(&read), "other records in the bucket");
+    assert!(!s3.reader("secret").finish().status.success(), "the records can be read without the key");
+    assert!(s3.remote("verify").args(["--key-file", &key_file]).run().starts_with("all is well"));
+    let refused = s3.remote("verify").finish().stderr;
+    assert!(refused.contains("--key-file") && !refused.contains("damaged"), "{refused}");
+
+    let restoring = |launch: Launch| launch.argument("--restore").argument("s3://logs/a/prefix").start();
+    let refused = restoring(without_key).unwrap_err().to_string();
+    assert!(refused.contains("remote.storage.key.file"), "{refused}");
+    // The new machine has a disk for the journal, too.
+    let restored = restoring(with_key.set("journal.dir", folder.path().display())).unwrap();
+    for topic in ["plain", "secret"] {
+        assert!(consume(topic, &at(&restored)) == lines, "other records in {topic}");
+    }
 }
 
 /// Runs Kafka Streams without local state until it has written this many counts, and returns them.

@@ -94,8 +94,9 @@ pub fn verify(bucket: &Arc<dyn Bucket>, mut damaged: impl FnMut(String)) -> io::
     let mut read = Objects::default();
     for (name, bytes) in bucket.list("topics")? {
         read.add(bytes);
-        if let Err(why) = log::check_object(&**bucket, &name, bytes) {
-            damaged(format!("{name}: {why}"));
+        match log::check_object(&**bucket, &name, bytes) {
+            Err(why) if why.kind() == io::ErrorKind::PermissionDenied => return Err(why), // that is no damage
+            checked => checked.unwrap_or_else(|why| damaged(format!("{name}: {why}"))),
         }
     }
     for BrokerBackup { node, .. } in survey(bucket)?.brokers {

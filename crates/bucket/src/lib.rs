@@ -9,11 +9,17 @@
 //! | `stored` | the real object stores |
 //! | `http` | their HTTP connections |
 //! | `aws_profile` | the credentials that the tools of AWS keep in files |
+//! | `encrypted`, `keys` | objects that only the owner of a key can read; the file with the keys |
 //! | `sim` | the simulated store |
 
+#[cfg(feature = "stores")]
 mod aws_profile;
+mod encrypted;
+#[cfg(feature = "stores")]
 mod http;
+mod keys;
 mod sim;
+#[cfg(feature = "stores")]
 mod stored;
 
 use std::io;
@@ -21,7 +27,10 @@ use std::ops::Range;
 
 use bytes::Bytes;
 
+pub use encrypted::Encrypted;
+pub use keys::Keys;
 pub use sim::SimBucket;
+#[cfg(feature = "stores")]
 pub use stored::StoredObjects;
 
 /// Objects by name. An object is stored whole. Only [`replace`](Self::replace) changes one: the caller uses no other name

@@ -338,6 +338,11 @@ impl BrokerConfig {
         self.value("remote.storage.url")
     }
 
+    /// The file with the keys that encrypt the objects in the bucket (`remote.storage.key.file`).
+    pub fn remote_storage_key_file(&self) -> Option<&Path> {
+        self.value("remote.storage.key.file").map(Path::new)
+    }
+
     /// The time between two copies to the bucket (`remote.sync.ms`). `None` for no backup, and zero if acknowledgements
     /// wait for the bucket.
     pub fn remote_sync(&self) -> Option<Duration> {

@@ -43,6 +43,14 @@ pub enum StartError {
         /// The reason.
         why: String,
     },
+    /// The keys for the bucket can't be used.
+    #[error("cannot read the keys for the bucket from {path}: {why}")]
+    BucketKeys {
+        /// The file with the keys.
+        path: PathBuf,
+        /// The reason, without any key.
+        why: String,
+    },
     /// The data directory can't be filled from the bucket.
     #[error("cannot restore from {url}: {why}")]
     Restore {

@@ -1,8 +1,9 @@
-"""Prints the values of a topic's records that are in a bucket, without a broker: read_bucket.py BUCKET PREFIX TOPIC
+"""Prints the values of a topic's records that are in a bucket, without a broker: read_bucket.py BUCKET PREFIX TOPIC [KEY_FILE]
 
 It reads uncompressed records. The layout is in docs/architecture/bucket-format.md.
 """
 
+import hmac
 import json
 import os
 import struct
@@ -10,6 +11,7 @@ import sys
 import zlib
 
 import boto3
+from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
 
 def varint(data, at):
@@ -40,7 +42,16 @@ def values(batches):
         at += 12 + length
 
 
-bucket, prefix, topic = sys.argv[1:]
+def decrypt(stored, name, key_file):
+    with open(key_file, "rb") as lines:
+        keys = {hmac.digest(key, b"id", "sha256")[:4]: key for key in map(bytes.strip, lines)}
+    cipher = AESGCM(hmac.digest(keys[stored[:4]], b"object " + name.encode(), "sha256"))
+    size = 4 + 12 + 65536 + 16
+    chunks = (stored[at:at + size] for at in range(0, len(stored), size))
+    return b"".join(cipher.decrypt(it[4:16], it[16:], struct.pack("<Q", number)) for number, it in enumerate(chunks))
+
+
+bucket, prefix, topic, *key_file = sys.argv[1:]
 store = boto3.client("s3", endpoint_url=os.environ.get("AWS_ENDPOINT_URL"), region_name=os.environ.get("AWS_REGION"))
 pages = store.get_paginator("list_objects_v2").paginate(Bucket=bucket, Prefix=f"{prefix}/topics/{topic}/")
 for name in (found["Key"] for page in pages for found in page.get("Contents", [])):
@@ -48,6 +59,8 @@ for name in (found["Key"] for page in pages for found in page.get("Contents", []
         segment = store.get_object(Bucket=bucket, Key=name)["Body"].read()
     except store.exceptions.NoSuchKey:  # deleted since the listing
         continue
+    if name.endswith(".enc"):
+        segment = decrypt(segment, name.removeprefix(f"{prefix}/").removesuffix(".enc"), *key_file)
     (length,) = struct.unpack_from("<I", segment, len(segment) - 12)
     rest, description = segment[:-12 - length], json.loads(segment[-12 - length:-12])
     assert segment.endswith(b"TIDESEG1") and zlib.crc32(rest) == description["crc32"], name

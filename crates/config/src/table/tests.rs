@@ -83,6 +83,7 @@ const READ_BY_HAND: &[&str] = &[
     "log.dirs",
     "max.connections.per.ip.overrides",
     "node.id",
+    "remote.storage.key.file",
     "remote.storage.url",
     "remote.sync.ms",
     "replica.selector.class",

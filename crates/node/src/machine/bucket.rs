@@ -1,8 +1,9 @@
 //! Opens the bucket for old segments.
 
+use std::path::Path;
 use std::sync::Arc;
 
-use bucket::{Bucket, StoredObjects};
+use bucket::{Bucket, Encrypted, Keys, StoredObjects};
 use config::BrokerConfig;
 use disk::Disk;
 use rustls::pki_types::CertificateDer;
@@ -14,23 +15,34 @@ use crate::error::StartError;
 use crate::machine::authorities::public_authorities;
 use crate::machine::env::Env;
 
+/// The most bytes that are read of a file with keys: more than a thousand keys.
+const MAX_KEY_FILE_BYTES: u64 = 1 << 20;
+
 /// Returns the bucket that `remote.storage.url` names. No request is sent yet.
 pub(crate) fn open(config: &BrokerConfig, env: &Env) -> Result<Option<Arc<dyn Bucket>>, StartError> {
     let Some(url) = config.remote_storage_url() else { return Ok(None) };
     if let Some(simulated) = &env.bucket {
         return Ok(Some(simulated.clone()));
     }
-    open_bucket(url, env).map(Some)
+    open_bucket(url, config.remote_storage_key_file(), env).map(Some)
 }
 
-/// Opens the bucket with this address. No request is sent yet.
+/// Opens the bucket with this address. With a `key_file`, its new objects are encrypted. No request is sent yet.
 ///
 /// # Errors
-/// The address is wrong, or the settings that the provider's tools take.
-pub fn open_bucket(url: &str, env: &Env) -> Result<Arc<dyn Bucket>, StartError> {
+/// The address is wrong, the file with the keys, or the settings that the provider's tools take.
+pub fn open_bucket(url: &str, key_file: Option<&Path>, env: &Env) -> Result<Arc<dyn Bucket>, StartError> {
+    let keys = key_file.map(|path| read_keys(&*env.disk, path)).transpose()?.unwrap_or_default();
     let failed = |why| StartError::Bucket { url: url.to_owned(), why };
     let tls = tls(&*env.disk).map_err(|why| failed(why.to_string()))?;
-    Ok(Arc::new(StoredObjects::open(url, tls).map_err(failed)?))
+    let store = StoredObjects::open(url, tls).map_err(failed)?;
+    Ok(Arc::new(Encrypted::new(Arc::new(store), keys, env.random.clone())))
+}
+
+fn read_keys(disk: &dyn Disk, path: &Path) -> Result<Keys, StartError> {
+    let failed = |why| StartError::BucketKeys { path: path.to_owned(), why };
+    let file = disk::read_start(disk, path, MAX_KEY_FILE_BYTES).map_err(|why| failed(why.to_string()))?;
+    Keys::parse(&file).map_err(failed)
 }
 
 fn tls(disk: &dyn Disk) -> Result<ClientConfig, rustls::Error> {

@@ -1,6 +1,7 @@
 //! `tidelog remote`: what is in a bucket, and if it is whole. It reads the bucket itself, so it needs no broker.
 
 use std::error::Error;
+use std::path::PathBuf;
 
 use admin::{print_moment, print_size};
 use broker::Env;
@@ -20,8 +21,8 @@ pub(crate) enum Remote {
 /// Arguments of `tidelog remote status`.
 #[derive(Args)]
 pub(crate) struct Status {
-    /// The bucket, as in remote.storage.url: s3://bucket/prefix
-    url: String,
+    #[command(flatten)]
+    bucket: BucketArguments,
     #[command(flatten)]
     output: Output,
 }
@@ -29,8 +30,18 @@ pub(crate) struct Status {
 /// Arguments of `tidelog remote verify`.
 #[derive(Args)]
 pub(crate) struct Verify {
+    #[command(flatten)]
+    bucket: BucketArguments,
+}
+
+/// The arguments that name a bucket.
+#[derive(Args)]
+struct BucketArguments {
     /// The bucket, as in remote.storage.url: s3://bucket/prefix
     url: String,
+    /// File with the keys of an encrypted bucket, as in remote.storage.key.file
+    #[arg(long, value_name = "PATH")]
+    key_file: Option<PathBuf>,
 }
 
 impl Remote {
@@ -44,9 +55,10 @@ impl Remote {
 
 impl Status {
     fn run(self) -> Result<(), Box<dyn Error>> {
-        let survey = broker::survey(&broker::open_bucket(&self.url, &Env::real())?)?;
+        let BucketArguments { url, key_file } = self.bucket;
+        let survey = broker::survey(&broker::open_bucket(&url, key_file.as_deref(), &Env::real())?)?;
         if survey.brokers.is_empty() && survey.topics.is_empty() {
-            eprintln!("{} has nothing of Tidelog", self.url);
+            eprintln!("{url} has nothing of Tidelog");
         }
         // Scripts read the headings, so they can't change.
         let mut brokers = Table::new("brokers", &["broker", "copied up to", "back to", "state", "objects", "bytes"]);
@@ -65,15 +77,16 @@ impl Status {
             topics.row([topic.clone().into(), objects.count.into(), objects.bytes.into()]);
         }
         let mut facts = Facts::new();
-        facts.fact("bucket", self.url);
+        facts.fact("bucket", url);
         Ok(self.output.print_facts(&facts, [&brokers, &topics])?)
     }
 }
 
 impl Verify {
     fn run(self) -> Result<(), Box<dyn Error>> {
+        let BucketArguments { url, key_file } = self.bucket;
         let mut damaged = 0;
-        let read = broker::verify(&broker::open_bucket(&self.url, &Env::real())?, |line| {
+        let read = broker::verify(&broker::open_bucket(&url, key_file.as_deref(), &Env::real())?, |line| {
             damaged += 1;
             eprintln!("{line}");
         })?;
