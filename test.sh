@@ -22,7 +22,7 @@ esac
 
 log=$(mktemp)
 installed=$(mktemp)
-trap 'rm -f "$log" "$installed"' EXIT
+trap 'kill $(jobs -p) 2>/dev/null; rm -f "$log" "$installed"' EXIT
 status=0
 
 say() { printf '\n== %s\n' "$*"; }
@@ -109,30 +109,46 @@ cargo_test() {
 
 # The same packages for both builds without optimization, or the second would compile dependencies again, with other features.
 packages=(--workspace --exclude testkit)
+simulation=(--profile simulation -p testkit)
 
-# Most of this waits for a network: compilers can have the processors.
+# build_ahead NICENESS COMMAND...: builds something for a later step, with the processor time that this step leaves. The later step
+# waits for the build, and shows its errors.
+build_ahead() { nice -n "$@" >/dev/null 2>&1 & }
+
+# with_clients TARGET... -- NAME...: these tests wait for the clients and brokers that they start, so more run than there are cores.
+with_clients() { RUST_TEST_THREADS=$((2 * $(nproc))) cargo_test "${packages[@]}" "$@"; }
+
 if $run_clients; then
+  # Most of this waits for a network: compilers can have the processors.
   install_clients >"$installed" 2>&1 &
   installer=$!
 fi
 if $run_fast; then
+  if $run_clients; then build_ahead 10 cargo build --locked --release -p tidelog; fi
   say "Each crate's own tests"
   cargo_test "${packages[@]}" -- "$@"
-  say "The whole broker under simulation"
-  cargo_test --profile simulation -p testkit -- "$@"
 fi
 if $run_clients; then
+  # The last crates of a build leave a core idle, and so do clusters that wait for an election.
+  if $run_fast; then build_ahead 19 cargo test --locked --no-run "${simulation[@]}"; fi
+  if $run_fuzz && [ $# = 0 ]; then build_ahead 19 tests/fuzz/run.sh 0; fi
   say "What the clients need"
   wait $installer || { cat "$installed" >&2; exit 1; }
   cat "$installed"
   say "The release build, and packages of it"
   PROFILE=release deploy/package.sh || die "the release build failed"
-  say "Real clients, crashes under load, the documentation's commands"
-  # These tests mostly wait, too.
-  if $run_fuzz && [ $# = 0 ]; then nice -n 19 tests/fuzz/run.sh 0 >/dev/null 2>&1 & fi
-  mapfile -t targets < <(sed -n '/^\[\[test]]$/ { n; s/^name = "\(.*\)"$/--test=\1/p }' tests/Cargo.toml)
-  # They leave the processors to the clients and brokers that they start, and wait for those most of the time.
-  RUST_TEST_THREADS=$((2 * $(nproc))) cargo_test "${packages[@]}" "${targets[@]}" -- "$@"
+  say "Crashes under load"
+  with_clients --test=crashes -- "$@"
+fi
+if $run_fast; then
+  say "The whole broker under simulation"
+  cargo_test "${simulation[@]}" -- "$@"
+fi
+if $run_clients; then
+  wait # the clients need all processors
+  say "Real clients, faults, packages, the documentation's commands"
+  mapfile -t targets < <(sed -n '/^\[\[test]]$/ { n; /"crashes"/d; s/^name = "\(.*\)"$/--test=\1/p }' tests/Cargo.toml)
+  with_clients "${targets[@]}" -- "$@"
 fi
 
 if $run_fuzz && { [ $# = 0 ] || ! $run_fast; }; then

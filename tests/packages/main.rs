@@ -4,6 +4,7 @@
 //! message that says so.
 #![expect(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -90,10 +91,13 @@ fn cargo_installs_it_from_a_repository() {
     let built = root.path().join("target");
     std::fs::create_dir(&built).unwrap();
     Program::new("cp").args(["-a", "--reflink=auto"]).arg(target().join("release")).arg(&built).run();
-    // Tidelog's own crates are compiled just for this test, so the large ones without optimization.
-    let quickly =
-        ["broker", "client", "config", "controller", "coordinator", "peer", "raft", "shard", "tidelog", "wire"]
-            .map(|name| format!("--config=profile.release.package.{name}.opt-level=0"));
+    // Tidelog's own crates are compiled just for this test, so without optimization. So is openraft, which
+    // depends on one of them.
+    let tree =
+        Program::new("cargo").args(["tree", "--locked", "--package=tidelog", "--edges=normal", "--prefix=none"]).run();
+    let own = tree.lines().filter(|line| line.contains("/crates/")).filter_map(|line| line.split(' ').next());
+    let quickly: BTreeSet<String> =
+        own.chain(["openraft"]).map(|name| format!("--config=profile.release.package.{name}.opt-level=0")).collect();
     let installing = Program::new("cargo")
         .args(["install", "--quiet", "--locked", "--no-track"])
         .args(quickly)
