@@ -6,7 +6,7 @@
 
 use std::io::{self, ErrorKind};
 use std::ops::Range;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use model::Random;
@@ -16,6 +16,9 @@ use crate::keys::{KeyId, Keys};
 use crate::{Bucket, Reading};
 
 const SUFFIX: &str = ".enc";
+
+/// The object that shows that a bucket is encrypted. A broker whose key was forgotten then stores nothing plain there.
+const MARK: &str = "encrypted";
 
 /// Bytes of the content in each chunk but the last. A read gets up to twice as much more than it needs.
 const CHUNK_BYTES: u64 = 64 << 10;
@@ -37,12 +40,32 @@ pub struct Encrypted {
     store: Arc<dyn Bucket>,
     keys: Arc<Keys>,
     random: Arc<dyn Random>,
+    /// Set once the bucket's mark is known to fit the keys.
+    is_prepared: OnceLock<()>,
 }
 
 impl Encrypted {
     /// Wraps a store. Without keys it stores plain objects, and explains why it can't read the others.
     pub fn new(store: Arc<dyn Bucket>, keys: Keys, random: Arc<dyn Random>) -> Self {
-        Encrypted { store, keys: Arc::new(keys), random }
+        Encrypted { store, keys: Arc::new(keys), random, is_prepared: OnceLock::new() }
+    }
+
+    /// Marks the bucket before the first encrypted object. Without keys, refuses a bucket that is marked.
+    fn prepare(&self) -> io::Result<()> {
+        if self.is_prepared.get().is_some() {
+            return Ok(());
+        }
+        if self.keys.current().is_some() {
+            self.store.replace(MARK, Bytes::from_static(b"Tidelog stores only encrypted objects here.\n"))?;
+        } else {
+            match self.store.read(MARK, 0..1)() {
+                Ok(_) => return Err(needs_key("the bucket")),
+                Err(why) if why.kind() == ErrorKind::NotFound => {}
+                Err(why) => return Err(why),
+            }
+        }
+        self.is_prepared.get_or_init(|| ());
+        Ok(())
     }
 
     /// Encrypts the content of a chunk, which follows the room for its head.
@@ -102,6 +125,7 @@ impl Encrypted {
 
 impl Bucket for Encrypted {
     fn put(&self, name: &str, parts: &mut dyn Iterator<Item = io::Result<Bytes>>) -> io::Result<()> {
+        self.prepare()?;
         let Some(current) = self.keys.current() else { return self.store.put(name, parts) };
         let key = current.of_object(name);
         let mut sealed = chunks(parts).zip(0..).map(|(chunk, number)| self.seal(chunk?, number, current.id, &key));

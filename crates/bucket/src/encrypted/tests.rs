@@ -23,6 +23,10 @@ fn put(bucket: &dyn Bucket, name: &str, content: &[u8]) {
     bucket.put(name, &mut content.chunks(50_000).map(|part| Ok(Bytes::copy_from_slice(part)))).unwrap();
 }
 
+fn names(store: &Arc<SimBucket>) -> Vec<String> {
+    store.list("").unwrap().into_iter().map(|(name, _)| name).collect()
+}
+
 #[test]
 fn every_range_has_the_bytes_that_were_stored() {
     for bytes in [1, CHUNK - 1, CHUNK, CHUNK + 1, 3 * CHUNK + 7] {
@@ -62,7 +66,16 @@ fn objects_of_earlier_keys_and_of_none_are_read_and_deleted() {
         bucket.delete(name).unwrap();
         assert_eq!(bucket.read(name, ALL)().unwrap_err().kind(), ErrorKind::NotFound);
     }
-    assert_eq!(store.list("").unwrap(), []);
+    assert_eq!(names(&store), [MARK]);
+}
+
+#[test]
+fn nothing_plain_is_stored_beside_encrypted_objects() {
+    let store = Arc::default();
+    put(&with_keys(&store, &[NEW]), "a", b"secret");
+    let why = with_keys(&store, &[]).put("b", &mut [Ok("secret".into())].into_iter()).unwrap_err();
+    assert!(why.to_string().contains("remote.storage.key.file"), "{why}");
+    assert_eq!(names(&store), ["a.enc", MARK]);
 }
 
 #[test]
@@ -105,5 +118,5 @@ fn a_part_that_cannot_be_read_leaves_no_object() {
     let store = Arc::default();
     let mut parts = [Ok(content(CHUNK + 1)), Err(ErrorKind::Interrupted.into())].into_iter();
     assert_eq!(with_keys(&store, &[NEW]).put("a", &mut parts).unwrap_err().kind(), ErrorKind::Interrupted);
-    assert_eq!(store.list("").unwrap(), []);
+    assert_eq!(names(&store), [MARK]);
 }
