@@ -3,7 +3,8 @@
 use std::fs;
 use std::path::Path;
 
-use support::librdkafka::create_topic;
+use support::LIMIT;
+use support::librdkafka::{create_topic, flush, producer};
 use testkit::process::{Broker, Launch};
 
 use crate::kit::mount::Tmpfs;
@@ -102,4 +103,18 @@ fn a_journal_that_was_linked_to_the_disk_moves_there_and_other_files_stay() {
     broker.restart_as(&launch_with(&linked)).unwrap();
     kept.check(&broker.address(), 0);
     assert_eq!(fs::read_to_string(linked.join("notes")).unwrap(), "precious");
+}
+
+#[test]
+fn a_full_disk_of_the_journal_loses_nothing_and_takes_records_again_with_room() {
+    let disk = Tmpfs::of_mib(64);
+    let (mut broker, mut kept) = killed_broker(launch_with(disk.path()));
+    broker.restart().unwrap();
+    let ballast = disk.fill();
+    let producer = producer(&broker.address(), &[("enable.idempotence", "true")]);
+    kept.send(&producer, 0, 500, 60_000);
+    broker.process().wait_for_lines("the disk is full", 1, LIMIT).unwrap();
+    drop(ballast);
+    assert_eq!(kept.settle(flush(&producer)), []);
+    kept.check(&broker.address(), 0);
 }
