@@ -126,6 +126,8 @@ fn apply_uses_no_clock_and_no_randomness() {
             "crates/peer/",
             // The names of streams in the bucket.
             "crates/backup/",
+            // Nonces of encrypted objects. Uploads run in the background, and no entry has the nonces.
+            "crates/bucket/src/encrypted.rs",
             // Nonces of logins, salts of new passwords, the passwords themselves, and sessions.
             "crates/client/",
             "crates/admin/src/user/",
