@@ -1,5 +1,4 @@
 //! Tests the controller's handle with a real Raft group, a real journal, and simulated files.
-#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -1,5 +1,4 @@
 //! The HTTP port, as programs that ask it see it.
-#![expect(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
 
 use std::sync::Arc;
 use std::time::Duration;

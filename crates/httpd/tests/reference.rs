@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-/// `UPDATE_DOCS=1 cargo test -p httpd --test reference` writes the page.
+/// `UPDATE_DOCS=1 cargo test -p httpd reference` writes the page.
 #[test]
 fn the_page_of_the_reference_names_every_metric() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/metrics.md");

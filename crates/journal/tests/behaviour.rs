@@ -1,17 +1,13 @@
 //! Tests of the journal in normal work, and with a single fault.
 
-#![allow(clippy::unwrap_used, reason = "tests")]
-
-mod history;
-
 use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::history::{Contents, DIR, in_one_thread, new_disk, open, options};
 use bytes::Bytes;
 use disk::{Disk, Open, SimDisk};
-use history::{DIR, in_one_thread, new_disk, open, options};
 use journal::{Done, Entry, EntryId, GroupLog, Journal};
 use model::{Mutex, RaftGroupId};
 use tokio::sync::oneshot;
@@ -299,7 +295,7 @@ fn on_a_full_disk_appends_go_on_by_themselves_when_there_is_room_again() {
         assert!(!journal.out_of_room());
         drop((journal, log));
         let journal = journal_on(&disk.restart(1));
-        assert_eq!(history::Contents::read(&journal.group(A)).entries.into_values().collect::<Vec<_>>(), entries);
+        assert_eq!(Contents::read(&journal.group(A)).entries.into_values().collect::<Vec<_>>(), entries);
     });
 }
 

@@ -1,11 +1,7 @@
 //! Tests with power cuts, killed processes and failed fsyncs at every point. All acknowledged requests must survive.
 
-#![allow(clippy::unwrap_used, reason = "tests")]
-
-mod history;
-
+use crate::history::{Histories, Rng, in_one_thread, new_disk, open, options};
 use disk::SimDisk;
-use history::{Histories, Rng, in_one_thread, new_disk, open, options};
 use journal::JournalError;
 
 /// Runs random requests until they end or the disk fails.

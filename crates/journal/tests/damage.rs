@@ -1,16 +1,12 @@
 //! Tests of damage to synced bytes. The journal must always report it. A damaged Raft group is fenced: it refuses
 //! requests, while the other groups go on.
 
-#![allow(clippy::unwrap_used, reason = "tests")]
-
-mod history;
-
 use std::io::{ErrorKind, IoSlice};
 use std::path::{Path, PathBuf};
 
+use crate::history::{Contents, DIR, Histories, IDENTITY, Rng, in_one_thread, new_disk, open, options};
 use bytes::Bytes;
 use disk::{Disk, Open, SimDisk};
-use history::{Contents, DIR, Histories, Rng, in_one_thread, new_disk, open, options};
 use journal::{Entry, EntryId, Journal, JournalError, Options};
 use model::RaftGroupId;
 use tokio::sync::oneshot;
@@ -384,7 +380,7 @@ fn files_of_another_directory_are_refused() {
         };
         let refused = open([9; 16]).err().unwrap();
         assert!(matches!(refused, JournalError::ForeignFile { .. }), "{refused}");
-        open(history::IDENTITY).unwrap();
+        open(IDENTITY).unwrap();
     });
 }
 

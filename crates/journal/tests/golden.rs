@@ -3,17 +3,13 @@
 //! The requests below have written `golden/v1`. A new format version gets a folder of its own (run the test with
 //! `WRITE_GOLDEN=1`). The older folders stay, and must stay readable.
 
-#![allow(clippy::unwrap_used, reason = "tests")]
-
-mod history;
-
 use std::io::IoSlice;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::history::{Contents, DIR, IDENTITY, in_one_thread, new_disk};
 use bytes::Bytes;
 use disk::{Disk, Open, RealDisk, SimDisk};
-use history::{Contents, DIR, IDENTITY, in_one_thread, new_disk};
 use journal::{Done, Entry, EntryId, Journal, Options};
 use model::{Inline, RaftGroupId};
 use tokio::sync::oneshot;

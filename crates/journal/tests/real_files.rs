@@ -1,7 +1,5 @@
 //! Tests of the journal on real files, with real threads.
 
-#![allow(clippy::unwrap_used, reason = "tests")]
-
 use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::sync::Arc;

@@ -1,7 +1,5 @@
 //! Tests two brokers over real sockets, on several threads.
 
-#![expect(clippy::unwrap_used, reason = "tests")]
-
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 

@@ -1,7 +1,5 @@
 //! Tests mutual TLS between brokers.
 
-#![expect(clippy::unwrap_used, reason = "tests")]
-
 use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,9 +1,8 @@
 //! Checks that `docs/compatibility.md` has the same table as the code.
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use std::path::Path;
 
-const START: &str = "<!-- from crates/wire/src/api.rs; UPDATE_DOCS=1 cargo test -p wire --test compatibility -->\n\n";
+const START: &str = "<!-- from crates/wire/src/api.rs; UPDATE_DOCS=1 cargo test -p wire compatibility -->\n\n";
 
 #[test]
 fn the_page_is_the_table_in_code() {

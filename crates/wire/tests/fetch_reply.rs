@@ -1,5 +1,4 @@
 //! Checks that the Fetch response without copied records has the same bytes as Kafka's.
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use bytes::{Buf, Bytes};
 use disk::Chunk;
@@ -7,7 +6,7 @@ use kafka_protocol::messages::fetch_response::{FetchableTopicResponse, NodeEndpo
 use wire::messages::*;
 use wire::{SPLICE_FROM_BYTES, decode_response, encode_response};
 
-mod golden_file;
+use crate::golden_file;
 
 fn reply_of(response: FetchResponse) -> FetchReply {
     FetchReply {

@@ -1,14 +1,10 @@
 //! Decodes messages written by Kafka's own classes, and encodes them again to the same bytes.
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use bytes::{Buf, Bytes};
 use wire::messages::*;
 use wire::{ApiKey, Incoming, decode, decode_response, encode_request, encode_response, parse_request};
 
-mod golden_file;
-#[macro_use]
-mod served_apis;
-use golden_file::{Golden, of};
+use crate::golden_file::{Golden, of};
 
 fn request_comes_back<M: Request>(golden: &Golden) {
     let request: M = decode(golden.version, golden.body.clone()).unwrap_or_else(|error| panic!("{golden}: {error}"));

@@ -1,6 +1,5 @@
 //! Checks that no received bytes make the decoder panic, or allocate more than the memory rule allows: four times the
 //! received bytes (16 times for responses) plus 4 MiB. Whatever it accepts, the encoder writes again.
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use std::alloc::System;
 use std::fmt::Debug;
@@ -14,12 +13,8 @@ use wire::{
     parse_request,
 };
 
-mod golden_file;
-#[macro_use]
-mod served_apis;
-mod measured;
-use golden_file::Golden;
-use measured::measured;
+use crate::golden_file::{self, Golden};
+use crate::measured::measured;
 
 #[global_allocator]
 static ALLOCATOR: Allocator<System> = Allocator::system();

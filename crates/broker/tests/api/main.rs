@@ -77,8 +77,12 @@ mod update_features;
 // These tests are not run on Kafka, because they need a broker of their own or depend on Tidelog.
 #[path = "own/audit.rs"]
 mod audit;
+#[path = "own/client.rs"]
+mod client;
 #[path = "own/cluster.rs"]
 mod cluster;
+#[path = "own/compaction.rs"]
+mod compaction;
 #[path = "own/dead_letters.rs"]
 mod dead_letters;
 #[path = "own/departures.rs"]
@@ -91,12 +95,16 @@ mod lanes;
 mod loggers;
 #[path = "own/markers.rs"]
 mod markers;
+#[path = "own/memory.rs"]
+mod memory;
 #[path = "own/queues.rs"]
 mod queues;
 #[path = "own/racing.rs"]
 mod racing;
 #[path = "own/rights.rs"]
 mod rights;
+#[path = "own/scrub.rs"]
+mod scrub;
 #[path = "own/settings.rs"]
 mod settings;
 #[path = "own/telemetry.rs"]

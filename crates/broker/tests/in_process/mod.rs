@@ -1,5 +1,5 @@
-//! Starts brokers in this process, with a disk in memory and the thread of their test. Several test binaries share this
-//! file.
+//! Starts brokers in this process, with a disk in memory and the thread of their test. `tests/costs` and
+//! `tests/like_kafka` use this file, too.
 
 use std::sync::Arc;
 

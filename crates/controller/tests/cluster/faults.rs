@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use controller::{Controller, SubmitError};
 
-use crate::support::{Cluster, spec};
+use crate::cluster::support::{Cluster, spec};
 
 /// Creates the topics `name-0`, `name-1`, ... in order, and returns those that certainly exist.
 async fn create_many(controller: Controller, name: &'static str, count: usize) -> BTreeSet<String> {

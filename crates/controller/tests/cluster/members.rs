@@ -9,7 +9,7 @@ use model::{BrokerId, ErrorCode, RaftGroupId};
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use crate::support::{Cluster, registration, spec};
+use crate::cluster::support::{Cluster, registration, spec};
 
 /// Changes the members of the controller's group as the image says, as the leader's broker does.
 async fn follow_image(leader: &Controller) {

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use controller::{Command, DeleteTopics, SubmitError};
 use model::ErrorCode;
 
-use crate::support::{Cluster, spec};
+use crate::cluster::support::{Cluster, spec};
 
 #[tokio::test(start_paused = true)]
 async fn a_broker_sees_its_own_change_once_it_is_acknowledged() {

@@ -3,9 +3,6 @@
 //! The requests of a group have one order. So the recovered state must be the state after the first n requests, where n
 //! includes all acknowledged ones. A purge may overtake earlier requests, so purged entries are compared separately.
 
-#![allow(dead_code, reason = "each test takes what it needs")]
-#![allow(clippy::unwrap_used, reason = "tests")]
-
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::io;

@@ -6,9 +6,9 @@ use bytes::Bytes;
 use peer::{CallError, Message, Urgency};
 use tokio::time::sleep;
 
-use crate::support::network::Network;
-use crate::support::service::{ECHO, WAIT};
-use crate::support::{Plan, pair};
+use crate::peers::support::network::Network;
+use crate::peers::support::service::{ECHO, WAIT};
+use crate::peers::support::{Plan, pair};
 
 #[tokio::test(start_paused = true)]
 async fn brokers_of_two_clusters_refuse_each_other_in_clear_words() {

@@ -6,9 +6,9 @@ use bytes::Bytes;
 use peer::{CallError, Message, PeerState, Urgency};
 use tokio::time::{Instant, sleep};
 
-use crate::support::network::Network;
-use crate::support::service::{ECHO, WAIT};
-use crate::support::{Plan, pair, start};
+use crate::peers::support::network::Network;
+use crate::peers::support::service::{ECHO, WAIT};
+use crate::peers::support::{Plan, pair, start};
 
 #[tokio::test(start_paused = true)]
 async fn brokers_that_start_together_are_connected_at_once() {

@@ -12,9 +12,9 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 use tokio::time::{Instant, sleep};
 use tracing::subscriber::DefaultGuard;
 
-use crate::support::network::Network;
-use crate::support::service::ECHO;
-use crate::support::{Plan, SECRET, pattern, start};
+use crate::peers::support::network::Network;
+use crate::peers::support::service::ECHO;
+use crate::peers::support::{Plan, SECRET, pattern, start};
 
 /// Sends these bytes as a stranger from another address. Returns the answer, and the time until the connection is
 /// closed.
@@ -184,7 +184,7 @@ async fn a_handshake_that_was_changed_on_its_way_comes_to_nothing() {
             let (first, second) = (Plan::of(1).start(&network), Plan::of(2).start(&network));
             first.set_addresses(&[&second]);
             sleep(Duration::from_millis(3)).await;
-            let is_up = |node: &crate::support::Node, other| {
+            let is_up = |node: &crate::peers::support::Node, other| {
                 node.peers.states().borrow().get(&other).is_some_and(PeerState::is_up)
             };
             assert!(!is_up(&first, second.id), "byte {at} of direction {direction}");

@@ -8,9 +8,9 @@ use model::Mutex;
 use peer::{CallError, Message, Urgency};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::support::network::Network;
-use crate::support::service::ECHO;
-use crate::support::{Lots, Node, Plan, pattern, start};
+use crate::peers::support::network::Network;
+use crate::peers::support::service::ECHO;
+use crate::peers::support::{Lots, Node, Plan, pattern, start};
 
 /// Lets things fail for a while, with calls all the time. Returns the result and time of each call, and a checksum over
 /// all bytes that were sent.

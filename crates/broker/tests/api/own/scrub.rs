@@ -1,16 +1,13 @@
 //! Tests the search for damage with a broker that has no other replica. All runs in one thread, and timers are simulated.
-#![allow(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
-
-#[path = "in_process/client.rs"]
-mod client;
-mod in_process;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use broker::Running;
-use client::Client;
 use disk::{Disk, SimDisk};
+
+use crate::client::Client;
+use crate::own::in_process;
 
 /// The error code CORRUPT_MESSAGE.
 const CORRUPT_MESSAGE: i16 = 2;

@@ -1,4 +1,4 @@
-//! A client of a broker in this process. Several test binaries share this file.
+//! A client of a broker in this process.
 
 use std::net::SocketAddr;
 

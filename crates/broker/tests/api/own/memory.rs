@@ -1,9 +1,6 @@
 //! Tests the limit on the memory of requests and responses, which all connections share, and which client is
 //! disconnected when there is none left. All runs in one thread, and timers are simulated, so a test does not really
 //! wait.
-#![allow(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
-
-mod in_process;
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -15,6 +12,8 @@ use tokio::time::Instant;
 use wire::StrBytes;
 use wire::messages::metadata_request::MetadataRequestTopic;
 use wire::messages::{ApiVersionsRequest, MetadataRequest, Request, TopicName};
+
+use crate::own::in_process;
 
 /// The size of the largest request, and of the memory for all requests together, as [`start_small`] sets them.
 const BUDGET: usize = 200_000;

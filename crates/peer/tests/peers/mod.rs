@@ -9,8 +9,6 @@
 //! | `trouble` | random faults in all of that, from a seed |
 //! | `support` | the network, and a service that does what a call's kind says |
 
-#![expect(clippy::unwrap_used, reason = "tests")]
-
 mod calls;
 mod membership;
 mod presence;

@@ -1,16 +1,10 @@
 //! Tests compaction as clients see it. All runs in one thread. Timers are simulated, so a test does not really wait,
 //! but timestamps come from the real clock.
-#![allow(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
-
-#[path = "in_process/client.rs"]
-mod client;
-mod in_process;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use broker::Running;
-use client::{Client, name, text};
 use disk::SimDisk;
 use record::{BatchView, Records};
 use wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
@@ -18,6 +12,9 @@ use wire::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchR
 use wire::messages::{
     BrokerId, FindCoordinatorRequest, GroupId, ListOffsetsRequest, OffsetCommitRequest, OffsetFetchRequest,
 };
+
+use crate::client::{Client, name, text};
+use crate::own::in_process;
 
 /// The error code of a record that its topic doesn't take.
 const INVALID_RECORD: i16 = 87;

@@ -1,0 +1,5 @@
+//! The integration tests of `httpd`. They are one program, because each program takes seconds to link.
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod http;
+mod reference;
