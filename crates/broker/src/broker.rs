@@ -14,6 +14,7 @@ use crate::clients::accept_rate::AcceptRate;
 use crate::clients::budget::Budget;
 use crate::clients::connections::Connections;
 use crate::clients::listener::Listener;
+use crate::cold::Cold;
 use crate::fetch::Sessions;
 use crate::groups::Groups;
 use crate::metrics::Metrics;
@@ -55,6 +56,7 @@ pub struct Broker {
     pub(crate) budget: Arc<Budget>,
     pub(crate) recompressions: Recompressions,
     pub(crate) schemas: KnownSchemas,
+    pub(crate) cold: Cold,
 }
 
 impl Deref for Broker {

@@ -6,6 +6,7 @@
 //! | module | job |
 //! |---|---|
 //! | `start`, `broker` | start and stop; the state that all handlers share |
+//! | `cold` | the code that the `release` profile does not optimize |
 //! | `clients` | listeners, connections, and the threads that serve them |
 //! | `login` | finds out who a client is |
 //! | `access` | decides what each client may do, and logs what was refused |
@@ -30,6 +31,7 @@ mod background;
 mod broker;
 mod clients;
 mod cluster;
+mod cold;
 mod download;
 mod fetch;
 mod groups;

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use config::{BrokerConfig, group_values_out_of_bounds};
 use controller::Resource;
+use model::CollectTree;
 use node::{Descriptors, Env, Incoming, Lock, Node, Port, StartError, Workers};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::timeout;
@@ -25,10 +26,9 @@ use crate::clients::budget::Budget;
 use crate::clients::connections::Connections;
 use crate::clients::listener::{self, Bound, Listener};
 use crate::clients::threads::ClientThreads;
-use crate::cluster::calls;
+use crate::cold::{COLD, Cold};
 use crate::fetch::Sessions;
-use crate::groups::{self, Groups};
-use crate::login::delegation;
+use crate::groups::Groups;
 use crate::produce::disk_space::DiskSpace;
 use crate::produce::recompression::Recompressions;
 use crate::produce::schemas::KnownSchemas;
@@ -36,7 +36,7 @@ use crate::queues::Queues;
 use crate::quotas::Quotas;
 use crate::shares::Shares;
 use crate::telemetry::Telemetry;
-use crate::transactions::{self, Transactions};
+use crate::transactions::Transactions;
 
 /// The memory budget for requests if `queued.max.request.bytes` is not set.
 const REQUEST_BUDGET_BYTES: usize = 256 * 1024 * 1024;
@@ -69,11 +69,16 @@ pub struct Running {
 
 impl Running {
     /// Starts a broker. It serves clients when the future resolves.
+    #[cfg_attr(not(debug_assertions), inline)] // see `cold`
     pub fn start(config: Arc<BrokerConfig>, env: Env) -> Step<Result<Running, StartError>> {
-        Box::pin(Running::start_listening(config, env))
+        Running::start_with(config, env, COLD)
     }
 
-    async fn start_listening(config: Arc<BrokerConfig>, env: Env) -> Result<Running, StartError> {
+    fn start_with(config: Arc<BrokerConfig>, env: Env, cold: Cold) -> Step<Result<Running, StartError>> {
+        Box::pin(Running::start_listening(config, env, cold))
+    }
+
+    async fn start_listening(config: Arc<BrokerConfig>, env: Env, cold: Cold) -> Result<Running, StartError> {
         let backlog = u32::try_from(config.socket_listen_backlog_size()).unwrap_or(1);
         let mut bound = Vec::new();
         for listener in config.listeners() {
@@ -88,13 +93,14 @@ impl Running {
             None => Workers::together(env.executor.clone()).await,
             Some(_) => Workers::apart(env.executor.clone()),
         };
-        let (broker, lock) = open(config, env, workers, listeners, port).await?;
+        let (broker, lock) = open(config, env, workers, listeners, port, cold).await?;
         serve(&broker, bound).await;
         Ok(Running { broker, lock })
     }
 
     /// Starts a broker that opens no socket. Clients connect only through [`Running::attach`], and other brokers
     /// through `incoming`. All are told the configured addresses anyway.
+    #[cfg_attr(not(debug_assertions), inline)] // see `cold`
     pub fn start_detached(
         config: Arc<BrokerConfig>,
         env: Env,
@@ -108,8 +114,8 @@ impl Running {
             let cluster = config.cluster_config().zip(incoming);
             let port = cluster.map(|(cluster, incoming)| Port::elsewhere(cluster, incoming));
             let workers = Workers::apart(env.executor.clone());
-            let (broker, lock) = open(config, env, workers, listeners, port).await?;
-            start_background(&broker);
+            let (broker, lock) = open(config, env, workers, listeners, port, COLD).await?;
+            background::start(&broker);
             Ok(Running { broker, lock })
         })
     }
@@ -172,8 +178,10 @@ pub(crate) async fn open(
     workers: Arc<Workers>,
     listeners: Vec<Arc<Listener>>,
     port: Option<Port>,
+    cold: Cold,
 ) -> Result<(Arc<Broker>, Lock), StartError> {
-    let advertised = listeners.iter().map(|listener| (listener.name.clone(), listener.advertised.clone())).collect();
+    let advertised =
+        listeners.iter().map(|listener| (listener.name.clone(), listener.advertised.clone())).collect_tree();
     let (node, lock) = Node::open(config.clone(), env, workers, advertised, port).await?;
     let descriptors = Descriptors::within(node.env.descriptors);
     descriptors.tell_if_few(node.env.descriptors);
@@ -202,9 +210,10 @@ pub(crate) async fn open(
         connections: Connections::new(descriptors.connections),
         accept_rate: AcceptRate::default(),
         node,
+        cold,
     });
     let callee: Weak<Broker> = Arc::downgrade(&broker); // weak, because the broker owns the node that gets it
-    broker.set_clients(Box::new(move |kind, body| calls::answer(callee.upgrade(), kind, body)));
+    broker.set_clients(Box::new(move |kind, body| (cold.answer_call)(callee.upgrade(), kind, body)));
     broker.quotas.take(&broker.image());
     warn_of_settings_without_effect(&broker.config());
     warn_of_groups_out_of_bounds(&broker);
@@ -254,32 +263,11 @@ fn request_budget(config: &BrokerConfig) -> usize {
 
 /// Starts the background work and accepts clients.
 async fn serve(broker: &Arc<Broker>, bound: Vec<Bound>) {
-    start_background(broker);
+    (broker.cold.start_background)(broker);
     let threads = ClientThreads::start(broker).await;
     for Bound { listener, sockets } in bound {
         for socket in sockets {
             model::spawn(accept::run(broker.clone(), listener.clone(), socket, threads.clone()));
         }
     }
-}
-
-pub(crate) fn start_background(broker: &Arc<Broker>) {
-    model::spawn(background::reconcile::run(broker.clone()));
-    model::spawn(background::checkpoints::run(broker.clone()));
-    model::spawn(background::disk_space::run(broker.clone()));
-    model::spawn(background::retention::run(broker.clone()));
-    model::spawn(background::tiering::run(broker.clone()));
-    model::spawn(background::backups::run(broker.clone()));
-    model::spawn(background::unreadable_files::run(broker.clone()));
-    if broker.config().log_cleaner_enable() {
-        model::spawn(background::compaction::run(broker.clone()));
-    }
-    model::spawn(background::scrub::run(broker.clone()));
-    model::spawn(background::deleted_topics::run(broker.clone()));
-    model::spawn(transactions::sweep::run(broker.clone()));
-    if broker.config().delegation_token_secret_key().is_some() {
-        model::spawn(delegation::run(broker.clone()));
-    }
-    model::spawn(groups::follow_leadership(broker.clone()));
-    broker.node.start_background();
 }

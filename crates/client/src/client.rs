@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use model::{BrokerId, ErrorCode};
+use model::{BrokerId, CollectTree, ErrorCode};
 use tokio::sync::Mutex;
 use wire::messages::Request;
 use wire::messages::metadata_response::MetadataResponseBroker;
@@ -143,12 +143,12 @@ impl Client {
             let address = Address { host: broker.host.to_string(), port: u16::try_from(broker.port).unwrap_or(0) };
             (BrokerId(broker.node_id.0), address)
         });
-        self.store(addresses.collect()).await;
+        self.store(addresses.collect_tree()).await;
     }
 
     /// Stores the addresses of the brokers that serve.
     pub(crate) async fn store_cluster(&self, brokers: &[ClusterBroker]) {
-        self.store(brokers.iter().map(|broker| (broker.id, broker.address.clone())).collect()).await;
+        self.store(brokers.iter().map(|broker| (broker.id, broker.address.clone())).collect_tree()).await;
     }
 
     async fn store(&self, mut brokers: BTreeMap<BrokerId, Address>) {

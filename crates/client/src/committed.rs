@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use futures::future::join_all;
-use model::BrokerId;
+use model::{BrokerId, CollectTree};
 use wire::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use wire::messages::{FindCoordinatorRequest, OffsetFetchRequest, TopicName};
 
@@ -33,7 +33,7 @@ impl Client {
         if best < Some(MANY_GROUPS_SINCE) {
             let each =
                 join_all(groups.iter().map(|group| async { Some((group.clone(), self.committed(group).await.ok()?)) }));
-            return Ok(each.await.into_iter().flatten().collect());
+            return Ok(each.await.into_iter().flatten().collect_tree());
         }
         let mut found = BTreeMap::new();
         for some in groups.chunks(MAX_GROUPS) {

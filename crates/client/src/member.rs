@@ -12,7 +12,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use model::ErrorCode;
+use model::{CollectTree, ErrorCode};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use wire::StrBytes;
@@ -248,7 +248,7 @@ impl Member {
             let topics = protocol::read_subscription(member.metadata.clone()).unwrap_or_default();
             (member.member_id.to_string(), topics)
         });
-        let members: BTreeMap<String, Vec<String>> = subscriptions.collect();
+        let members: BTreeMap<String, Vec<String>> = subscriptions.collect_tree();
         let counts = partition_counts(&self.client, members.values().flatten()).await?;
         let assignments = protocol::range(&members, &counts).into_iter().map(|(member, places)| {
             SyncGroupRequestAssignment::default()
@@ -293,7 +293,7 @@ pub(crate) async fn partition_counts(
     client: &Client,
     names: impl Iterator<Item = &String>,
 ) -> Result<BTreeMap<String, usize>, ClientError> {
-    let mut counts: BTreeMap<String, usize> = names.map(|topic| (topic.clone(), 0)).collect();
+    let mut counts: BTreeMap<String, usize> = names.map(|topic| (topic.clone(), 0)).collect_tree();
     for topic in client.topics().await? {
         if let Some(count) = counts.get_mut(&topic.name) {
             *count = topic.partitions.len();

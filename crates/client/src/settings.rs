@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use model::{BrokerId, ErrorCode};
+use model::{BrokerId, CollectTree, ErrorCode};
 use wire::StrBytes;
 use wire::messages::describe_configs_request::DescribeConfigsResource;
 use wire::messages::describe_configs_response::DescribeConfigsResourceResult;
@@ -200,9 +200,9 @@ impl Client {
         let results = self.call_any(&request).await?.results.into_iter().filter(|result| result.error_code == 0);
         let values = |configs: &[DescribeConfigsResourceResult]| {
             let named = configs.iter().filter_map(|it| Some((it.name.to_string(), it.value.as_ref()?.to_string())));
-            named.collect()
+            named.collect_tree()
         };
-        Ok(results.map(|result| (result.resource_name.to_string(), values(&result.configs))).collect())
+        Ok(results.map(|result| (result.resource_name.to_string(), values(&result.configs))).collect_tree())
     }
 
     async fn find_settings(

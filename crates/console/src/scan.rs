@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use admin::Decoder;
 use client::{Client, ClientError, Topic};
+use model::CollectTree;
 use record::RecordView;
 use schemas::payload;
 use serde::Serialize;
@@ -157,7 +158,7 @@ impl Scan<'_> {
             .map(|(index, (low, high))| {
                 (index, Partition { low, high, step: first_step, edge: None, found: Vec::new() })
             })
-            .collect();
+            .collect_tree();
         let mut damage = Vec::new();
         loop {
             let shown = self.merge(&partitions);
@@ -201,7 +202,7 @@ impl Scan<'_> {
         partitions: &mut BTreeMap<i32, Partition>,
         damage: &mut Vec<String>,
     ) -> Result<(), ClientError> {
-        let mut positions: BTreeMap<i32, i64> = chunks.iter().map(|(index, (from, _))| (*index, *from)).collect();
+        let mut positions: BTreeMap<i32, i64> = chunks.iter().map(|(index, (from, _))| (*index, *from)).collect_tree();
         let mut seen: BTreeMap<i32, (Vec<Row>, Option<i64>)> = BTreeMap::new();
         while !positions.is_empty() {
             let all = self.client.fetch_now(self.topic, &positions).await?;
@@ -252,7 +253,7 @@ impl Scan<'_> {
     /// Returns the first records over all partitions by their time, as the partition and the place in it. Records of one
     /// partition stay in their order, whatever their timestamps.
     fn merge(&self, partitions: &BTreeMap<i32, Partition>) -> Vec<(i32, usize)> {
-        let mut heads: BTreeMap<i32, usize> = partitions.keys().map(|index| (*index, 0)).collect();
+        let mut heads: BTreeMap<i32, usize> = partitions.keys().map(|index| (*index, 0)).collect_tree();
         let mut merged = Vec::new();
         while merged.len() < self.limit {
             let head = |(index, place): (&i32, &usize)| Some((partitions[index].found.get(*place)?.timestamp, *index));
@@ -278,7 +279,7 @@ impl Scan<'_> {
             };
             (*index, window)
         });
-        Found { rows, left: Left(left.collect()), damage }
+        Found { rows, left: Left(left.collect_tree()), damage }
     }
 }
 

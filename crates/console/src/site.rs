@@ -110,23 +110,20 @@ impl Console {
         }))
     }
 
-    /// Returns the table of all addresses.
+    /// Returns the table of all URLs.
+    // Inline, so that the handlers named here are compiled with the caller, which the `release` profile does not optimize.
+    #[cfg_attr(not(debug_assertions), inline)]
     pub fn router(&self) -> Router {
         let registry = registry::PLACES.iter().fold(Router::new(), |router, place| {
             let (one, more) = (format!("/{place}"), format!("/{place}/{{*rest}}"));
             router.route(&one, any(registry::answer)).route(&more, any(registry::answer))
         });
-        registry
+        let pages = registry
             .route("/", get(overview::show))
             .route("/login", get(login::form).post(login::log_in))
             .route("/logout", post(login::log_out))
             .route("/topics", get(topics::show).post(topics::create))
             .route("/topics/new", get(topics::form))
-            .route("/topics/{topic}", get(records::show).post(stream::write_v2))
-            .route("/topics/{topic}/records", get(stream::read).post(stream::write))
-            .route("/v3/clusters/{cluster}/topics/{topic}/records", post(stream::write_v3))
-            .route("/kafka/v3/clusters/{cluster}/topics/{topic}/records", post(stream::write_v3))
-            .route("/topics/{topic}/download", get(records::download))
             .route("/topics/{topic}/send", get(send::form).post(send::send))
             .route("/topics/{topic}/partitions", get(topic::partitions).post(topic::add_partitions))
             .route("/topics/{topic}/readers", get(topic::readers))
@@ -163,7 +160,18 @@ impl Console {
                 "/assets/console.js",
                 get(|| asset("text/javascript; charset=utf-8", include_str!("assets/console.js"))),
             )
-            .route("/assets/icon.svg", get(|| asset("image/svg+xml", include_str!("assets/icon.svg"))))
+            .route("/assets/icon.svg", get(|| asset("image/svg+xml", include_str!("assets/icon.svg"))));
+        self.with_record_routes(pages)
+    }
+
+    /// Adds the URLs that read and write records, and the layers that all requests pass through.
+    fn with_record_routes(&self, pages: Router<Arc<Site>>) -> Router {
+        pages
+            .route("/topics/{topic}", get(records::show).post(stream::write_v2))
+            .route("/topics/{topic}/records", get(stream::read).post(stream::write))
+            .route("/v3/clusters/{cluster}/topics/{topic}/records", post(stream::write_v3))
+            .route("/kafka/v3/clusters/{cluster}/topics/{topic}/records", post(stream::write_v3))
+            .route("/topics/{topic}/download", get(records::download))
             .fallback(|| async { Failure::Missing("there is no page with this address".to_owned()) })
             .layer(DefaultBodyLimit::disable()) // `Change` has a limit of its own
             .layer(from_fn_with_state(self.0.clone(), guard))

@@ -14,6 +14,7 @@ use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use client::Client;
 use maud::Markup;
+use model::CollectTree;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -60,7 +61,7 @@ impl Visit {
     /// Shows the keys and values of records as JSON if they were written with a schema. Without the right to read schemas they
     /// stay as they are.
     pub(crate) async fn decode(&self, rows: &mut [Row]) {
-        let ids: BTreeSet<i32> = rows.iter().flat_map(Row::schemas).collect();
+        let ids: BTreeSet<i32> = rows.iter().flat_map(Row::schemas).collect_tree();
         let mut decoder = Decoder::new(self.client.clone(), self.site.schemas.clone());
         match decoder.learn(&ids).await {
             Ok(()) => rows.iter_mut().for_each(|row| row.decode(&decoder)),

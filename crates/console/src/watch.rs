@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use client::{Client, GroupListing, OffsetAt, Topic, TopicPartition};
-use model::Mutex;
+use model::{CollectTree, Mutex};
 use serde::Serialize;
 use tokio::time::Instant;
 
@@ -76,8 +76,8 @@ impl Progress {
             Some((before, since)) if *before == sum(it) => *since,
             _ => now,
         };
-        *known = behind.iter().map(|it| (it.listing.id.clone(), (sum(it), since(it)))).collect();
-        known.iter().map(|(group, (_, since))| (group.clone(), *since)).collect()
+        *known = behind.iter().map(|it| (it.listing.id.clone(), (sum(it), since(it)))).collect_tree();
+        known.iter().map(|(group, (_, since))| (group.clone(), *since)).collect_tree()
     }
 }
 
@@ -86,8 +86,8 @@ pub(crate) async fn look(client: &Client, past: Option<&Past>, progress: &Progre
     let listed: Vec<GroupListing> = client.groups().await?.into_iter().filter(|group| !is_share(&group.kind)).collect();
     let ids: Vec<String> = listed.iter().map(|group| group.id.clone()).collect();
     let committed = client.committed_by(&ids, None).await?;
-    let names: BTreeSet<&String> = committed.values().flat_map(|it| it.keys().map(|(topic, _)| topic)).collect();
-    let visible = ids.iter().cloned().collect();
+    let names: BTreeSet<&String> = committed.values().flat_map(|it| it.keys().map(|(topic, _)| topic)).collect_tree();
+    let visible = ids.iter().cloned().collect_tree();
     if names.is_empty() {
         return Ok(Attention { visible, ..Attention::default() });
     }

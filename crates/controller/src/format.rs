@@ -61,7 +61,7 @@ pub(crate) fn write_fields(out: &mut Vec<u8>, value: &impl Serialize) {
 
 /// Reads a value that [`write_fields`] wrote. Unknown fields are ignored.
 pub(crate) fn read_fields<T: DeserializeOwned>(what: &'static str, bytes: &[u8]) -> Result<T, FormatError> {
-    rmp_serde::from_slice(bytes).map_err(|error| FormatError::Malformed { what, reason: error.to_string() })
+    msgpack::from_slice(bytes).map_err(|error| FormatError::Malformed { what, reason: error.to_string() })
 }
 
 /// Checks the version byte at the start, and returns the rest.

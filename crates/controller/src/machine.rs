@@ -39,6 +39,7 @@ impl Published {
         Arc::new(Published { newest, changes: watch::Sender::new(image), halted: OnceLock::new() })
     }
 
+    #[inline]
     pub(crate) fn image(&self) -> Arc<ClusterImage> {
         self.newest.load_full()
     }

@@ -90,7 +90,7 @@ impl HttpPort {
         let is_public = bound.into_iter().any(|address| !address.ip().is_loopback());
         let connections = Arc::new(Connections::default());
         for socket in sockets {
-            model::spawn(accept(socket, https.clone(), site.clone(), connections.clone()));
+            spawn_acceptor(socket, https.clone(), site.clone(), connections.clone());
         }
         Ok(Some(HttpPort { site, address, is_public, has_tls: config.http_tls_enable() }))
     }
@@ -117,6 +117,11 @@ impl HttpPort {
     pub fn address(&self) -> String {
         self.address.to_string()
     }
+}
+
+/// Not async, so that the server is compiled with this crate, which the `release` profile optimizes.
+fn spawn_acceptor(socket: TcpListener, https: Option<Arc<Https>>, site: Arc<Site>, connections: Arc<Connections>) {
+    model::spawn(accept(socket, https, site, connections));
 }
 
 async fn accept(socket: TcpListener, https: Option<Arc<Https>>, site: Arc<Site>, connections: Arc<Connections>) {

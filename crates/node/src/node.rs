@@ -60,6 +60,7 @@ pub struct Node {
 
 impl Node {
     /// Returns this broker's `node.id`.
+    #[inline]
     pub fn id(&self) -> BrokerId {
         BrokerId(self.meta.node_id)
     }
@@ -74,6 +75,7 @@ impl Node {
     }
 
     /// Returns the current settings.
+    #[inline]
     pub fn config(&self) -> Arc<BrokerConfig> {
         self.settings.load()
     }
@@ -84,6 +86,7 @@ impl Node {
     }
 
     /// Returns the cluster image as this broker knows it.
+    #[inline]
     pub fn image(&self) -> Arc<ClusterImage> {
         self.controller.image()
     }

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use config::BrokerConfig;
 use controller::{Bootstrap, Controller, Endpoint, Environment, Registration, initial_levels};
+use futures::future::BoxFuture;
 use journal::Journal;
 use log::FileCache;
 use model::{BrokerId, RaftGroupId};
@@ -53,7 +54,18 @@ const SHARD_STOP_TIMEOUT: Duration = Duration::from_millis(300);
 impl Node {
     /// Opens the data directory, joins or founds the cluster, and starts the controller. The lock keeps other brokers
     /// from the directory. Clients will be told of these `listeners`.
-    pub async fn open(
+    // Boxed, so that it is compiled with this crate, and not with the optimized one that awaits it.
+    pub fn open(
+        config: Arc<BrokerConfig>,
+        env: Env,
+        workers: Arc<Workers>,
+        listeners: BTreeMap<String, Endpoint>,
+        port: Option<Port>,
+    ) -> BoxFuture<'static, Result<(Arc<Node>, Lock), StartError>> {
+        Box::pin(Node::open_unboxed(config, env, workers, listeners, port))
+    }
+
+    async fn open_unboxed(
         config: Arc<BrokerConfig>,
         env: Env,
         workers: Arc<Workers>,

@@ -38,6 +38,7 @@ impl ShardHere {
     }
 
     /// Returns true if no other broker can have been elected leader in the meantime.
+    #[inline]
     pub(crate) fn holds_lease(&self) -> bool {
         self.shard.group().holds_lease() || self.has_failed_alone()
     }
@@ -57,6 +58,7 @@ impl ShardHere {
     ///
     /// A new leader that has not yet applied all committed entries may know less than clients were told, so it must not
     /// answer. The only replica has told clients nothing that it has not applied.
+    #[inline]
     pub fn leading_term(&self, me: BrokerId) -> Option<u64> {
         let status = *self.status.borrow();
         let has_all = self.shard.health().has_begun(status.term) || self.is_alone();
@@ -65,6 +67,7 @@ impl ShardHere {
     }
 
     /// Returns the leading term if this broker also holds the lease, so that its reads are up to date.
+    #[inline]
     pub(crate) fn leased_term(&self, me: BrokerId) -> Option<u64> {
         self.leading_term(me).filter(|_| self.holds_lease())
     }

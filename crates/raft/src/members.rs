@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use journal::EntryId;
-use model::BrokerId;
+use model::{BrokerId, CollectTree};
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -53,7 +53,7 @@ pub struct Members {
 impl Members {
     /// Returns all voters and learners.
     pub fn all(&self) -> BTreeSet<MemberId> {
-        self.voters.iter().flatten().chain(&self.learners).copied().collect()
+        self.voters.iter().flatten().chain(&self.learners).copied().collect_tree()
     }
 
     /// Returns true if no change of members is under way.
@@ -63,7 +63,7 @@ impl Members {
 
     /// Returns the voters, of both sets during a change.
     pub fn all_voters(&self) -> BTreeSet<MemberId> {
-        self.voters.iter().flatten().copied().collect()
+        self.voters.iter().flatten().copied().collect_tree()
     }
 }
 

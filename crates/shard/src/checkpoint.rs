@@ -11,7 +11,7 @@ use std::io;
 use bytes::Bytes;
 use log::{LogDescription, SyncJob};
 use manifest::ManifestError;
-use model::TopicName;
+use model::{CollectTree, TopicName};
 use raft::Applied;
 use serde::{Deserialize, Serialize};
 
@@ -101,7 +101,7 @@ impl Machine {
         }
         pending.edits.insert(Bytes::from_static(META_KEY), Some(self.meta(&applied)));
         self.applied = Some(applied);
-        self.unsaved().in_flight = pending.edits.keys().cloned().collect();
+        self.unsaved().in_flight = pending.edits.keys().cloned().collect_tree();
         let (unsaved, manifest, health) = (self.unsaved.clone(), self.manifest.clone(), self.health.clone());
         Box::new(move || {
             if let Err(why) = syncs.into_iter().try_for_each(SyncJob::run) {

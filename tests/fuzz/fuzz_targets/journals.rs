@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use journal::{Journal, Options};
 use libfuzzer_sys::fuzz_target;
-use model::{RaftGroupId, Inline};
+use model::{Inline, RaftGroupId};
 use tidelog_fuzz::{disk_with, put_crc};
 
 const FILE: &str = "journal/00000000000000000001.journal";

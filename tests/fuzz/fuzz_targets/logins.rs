@@ -4,8 +4,8 @@
 
 use libfuzzer_sys::fuzz_target;
 use security::{
-    Bearer, Credential, NameRules, Scram, ScramServer, StorePasswords, TokenKeys, TokenRules, read_key_store, read_plain,
-    read_trust_store, subject,
+    Bearer, Credential, NameRules, Scram, ScramServer, StorePasswords, TokenKeys, TokenRules, read_key_store,
+    read_plain, read_trust_store, subject,
 };
 
 /// A public key, so that tokens reach the check of their signature.

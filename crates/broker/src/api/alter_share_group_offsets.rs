@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use controller::Refusal;
 use coordinator::schema::{Key, encode_share_group};
 use coordinator::{GroupType, ShareState};
-use model::{ErrorCode, PartitionId, TopicName};
+use model::{CollectTree, ErrorCode, PartitionId, TopicName};
 use security::Operation::Read;
 use wire::messages::alter_share_group_offsets_request::{
     AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
@@ -76,7 +76,8 @@ async fn alter(
         named.extend(partitions.map(|partition| PartitionId { topic: topic.id, index: partition.partition_index }));
     }
     broker.close_shares(&request.group_id, named.iter().copied()).await;
-    let states: BTreeMap<PartitionId, ShareState> = broker.share_states(&request.group_id).await?.into_iter().collect();
+    let states: BTreeMap<PartitionId, ShareState> =
+        broker.share_states(&request.group_id).await?.into_iter().collect_tree();
     let now_ms = broker.env.clock.now_ms();
     let mut moved: Vec<(PartitionId, ShareState)> = Vec::new();
     let mut topics = Vec::with_capacity(request.topics.len());

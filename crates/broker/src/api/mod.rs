@@ -90,22 +90,37 @@ pub(crate) mod unregister_broker;
 pub(crate) mod update_features;
 pub(crate) mod write_txn_markers;
 
-/// Answers a request by the guard and the handler in the file of its API.
+/// Passes a request to the guard and the handler in the file of its API. Other APIs go to the expression after `else`.
+macro_rules! answer_by_file {
+    ($request:ident: $($api:ident $file:ident)*; else $other:expr) => {
+        match $request.header.api {
+            $(ApiKey::$api => $request.answer($file::guard, $file::handle),)*
+            _ => $other,
+        }
+    };
+}
+
+/// Starts the handler of a request. The APIs listed here are those that a client may call for every record.
 pub(crate) fn handle(request: RawRequest) -> Result<PendingResponse, Close> {
-    macro_rules! answer_by_file {
-        ($($api:ident $file:ident)*) => {
-            match request.header.api {
-                $(ApiKey::$api => request.answer($file::guard, $file::handle),)*
-                // These may close the connection.
-                ApiKey::FindCoordinator => request.answer_or_close(find_coordinator::guard, find_coordinator::handle),
-                ApiKey::Metadata => request.answer_or_close(metadata::guard, metadata::handle),
-                other => Err(Close::Malformed(Malformed::UnknownApi(other.code()))),
-            }
-        };
-    }
     answer_by_file! {
+        request:
         AddOffsetsToTxn add_offsets_to_txn
         AddPartitionsToTxn add_partitions_to_txn
+        EndTxn end_txn
+        Fetch fetch
+        OffsetCommit offset_commit
+        ShareAcknowledge share_acknowledge
+        ShareFetch share_fetch
+        TxnOffsetCommit txn_offset_commit;
+        else (request.context.broker.cold.handle_request)(request)
+    }
+}
+
+/// Starts the handler of any other API.
+#[cfg_attr(not(debug_assertions), inline)] // see `cold`
+pub(crate) fn handle_cold(request: RawRequest) -> Result<PendingResponse, Close> {
+    answer_by_file! {
+        request:
         AlterClientQuotas alter_client_quotas
         AlterConfigs alter_configs
         AlterPartitionReassignments alter_partition_reassignments
@@ -138,9 +153,8 @@ pub(crate) fn handle(request: RawRequest) -> Result<PendingResponse, Close> {
         DescribeTransactions describe_transactions
         DescribeUserScramCredentials describe_user_scram_credentials
         ElectLeaders elect_leaders
-        EndTxn end_txn
         ExpireDelegationToken expire_delegation_token
-        Fetch fetch
+        FindCoordinator find_coordinator
         GetTelemetrySubscriptions get_telemetry_subscriptions
         Heartbeat heartbeat
         IncrementalAlterConfigs incremental_alter_configs
@@ -152,7 +166,7 @@ pub(crate) fn handle(request: RawRequest) -> Result<PendingResponse, Close> {
         ListOffsets list_offsets
         ListPartitionReassignments list_partition_reassignments
         ListTransactions list_transactions
-        OffsetCommit offset_commit
+        Metadata metadata
         OffsetDelete offset_delete
         OffsetFetch offset_fetch
         OffsetForLeaderEpoch offset_for_leader_epoch
@@ -160,17 +174,15 @@ pub(crate) fn handle(request: RawRequest) -> Result<PendingResponse, Close> {
         RenewDelegationToken renew_delegation_token
         SaslAuthenticate sasl_authenticate
         SaslHandshake sasl_handshake
-        ShareAcknowledge share_acknowledge
-        ShareFetch share_fetch
         ShareGroupDescribe share_group_describe
         ShareGroupHeartbeat share_group_heartbeat
         StreamsGroupDescribe streams_group_describe
         StreamsGroupHeartbeat streams_group_heartbeat
         StreamsGroupTopologyDescriptionUpdate streams_group_topology_description_update
         SyncGroup sync_group
-        TxnOffsetCommit txn_offset_commit
         UnregisterBroker unregister_broker
         UpdateFeatures update_features
-        WriteTxnMarkers write_txn_markers
+        WriteTxnMarkers write_txn_markers;
+        else Err(Close::Malformed(Malformed::UnknownApi(request.header.api.code())))
     }
 }

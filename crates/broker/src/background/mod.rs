@@ -27,3 +27,32 @@ pub(crate) mod tiering;
 pub(crate) mod unreadable_files;
 mod upload;
 pub(crate) mod uploads;
+
+use std::sync::Arc;
+
+use crate::broker::Broker;
+use crate::login::delegation;
+use crate::{groups, transactions};
+
+/// Starts all background tasks of a broker.
+#[cfg_attr(not(debug_assertions), inline)] // see `cold`
+pub(crate) fn start(broker: &Arc<Broker>) {
+    model::spawn(reconcile::run(broker.clone()));
+    model::spawn(checkpoints::run(broker.clone()));
+    model::spawn(disk_space::run(broker.clone()));
+    model::spawn(retention::run(broker.clone()));
+    model::spawn(tiering::run(broker.clone()));
+    model::spawn(backups::run(broker.clone()));
+    model::spawn(unreadable_files::run(broker.clone()));
+    if broker.config().log_cleaner_enable() {
+        model::spawn(compaction::run(broker.clone()));
+    }
+    model::spawn(scrub::run(broker.clone()));
+    model::spawn(deleted_topics::run(broker.clone()));
+    model::spawn(transactions::sweep::run(broker.clone()));
+    if broker.config().delegation_token_secret_key().is_some() {
+        model::spawn(delegation::run(broker.clone()));
+    }
+    model::spawn(groups::follow_leadership(broker.clone()));
+    broker.node.start_background();
+}

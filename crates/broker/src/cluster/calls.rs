@@ -59,7 +59,7 @@ impl Broker {
             return Ok(question.answer(self.clone()).await);
         }
         let answer = self.links.ask(to, Q::KIND, encode(&question)).await?;
-        rmp_serde::from_slice(&answer).map_err(|why| format!("a malformed answer: {why}"))
+        msgpack::from_slice(&answer).map_err(|why| format!("a malformed answer: {why}"))
     }
 }
 
@@ -68,11 +68,12 @@ fn encode(value: &impl Serialize) -> Bytes {
 }
 
 async fn answer_to<Q: Question>(broker: Arc<Broker>, body: Bytes) -> Result<Message, String> {
-    let question: Q = rmp_serde::from_slice(&body).map_err(|why| format!("a malformed question: {why}"))?;
+    let question: Q = msgpack::from_slice(&body).map_err(|why| format!("a malformed question: {why}"))?;
     Ok(Message::from(encode(&question.answer(broker).await)))
 }
 
 /// Answers a call, unless the broker has stopped.
+#[cfg_attr(not(debug_assertions), inline)] // see `cold`
 pub(crate) fn answer(broker: Option<Arc<Broker>>, kind: u8, body: Bytes) -> BoxFuture<Result<Message, String>> {
     let Some(broker) = broker else { return Box::pin(async { Err("this broker has stopped".to_owned()) }) };
     Box::pin(async move {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use controller::placement::internal_replicas;
 use controller::{Defaults, Growth, Layout, Refusal, Settings, SubmitError, TopicImage, TopicSpec};
-use model::{ErrorCode, TopicName};
+use model::{CollectTree, ErrorCode, TopicName};
 use tokio::time::{sleep, timeout};
 
 use crate::broker::Broker;
@@ -78,7 +78,7 @@ impl Broker {
     /// Returns the settings that a new topic gets as its own, unless its creator sets others.
     pub(crate) fn new_topic_settings(&self) -> Settings {
         let uses_bucket = self.config().default_remote_storage_enable();
-        uses_bucket.then(|| ("remote.storage.enable".to_owned(), "true".to_owned())).into_iter().collect()
+        uses_bucket.then(|| ("remote.storage.enable".to_owned(), "true".to_owned())).into_iter().collect_tree()
     }
 
     fn default_spec(&self, name: TopicName) -> TopicSpec {

@@ -80,6 +80,11 @@ impl Broker {
     /// Returns the state of this broker in numbers. That takes some milliseconds with thousands of partitions, so ask at
     /// most once a second.
     pub fn snapshot(self: &Arc<Self>) -> Pin<Box<dyn Future<Output = Snapshot> + Send>> {
+        (self.cold.take_snapshot)(self)
+    }
+
+    #[cfg_attr(not(debug_assertions), inline)] // see `cold`
+    pub(crate) fn take_snapshot(self: &Arc<Self>) -> Pin<Box<dyn Future<Output = Snapshot> + Send>> {
         let broker = self.clone();
         Box::pin(async move {
             let cluster = broker.cluster().await;
@@ -88,6 +93,7 @@ impl Broker {
         })
     }
 
+    #[cfg_attr(not(debug_assertions), inline)] // see `cold`
     fn snapshot_with(&self, cluster: Option<Cluster>) -> Snapshot {
         let failed = self.shards.load().values().any(|here| here.shard.health().has_failed());
         let [compacted_bytes, removed_bytes] =

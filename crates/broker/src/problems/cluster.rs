@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use model::{BrokerId, RaftGroupId};
+use model::{BrokerId, CollectTree, RaftGroupId};
 use node::kinds;
 use peer::BoxFuture;
 use serde::{Deserialize, Serialize};
@@ -37,13 +37,14 @@ impl Question for Describe {
     const KIND: u8 = kinds::DESCRIBE;
     type Answer = Description;
 
+    #[cfg_attr(not(debug_assertions), inline)] // see `cold`
     fn answer(self, broker: Arc<Broker>) -> BoxFuture<Description> {
         Box::pin(async move {
             let settings = broker.config().shared();
             Description {
                 problems: broker.local_problems().await,
                 features: controller::initial_levels(),
-                settings: settings.into_iter().map(|(name, value)| (name.to_owned(), value)).collect(),
+                settings: settings.into_iter().map(|(name, value)| (name.to_owned(), value)).collect_tree(),
             }
         })
     }
@@ -58,14 +59,14 @@ impl Broker {
             let answer = timeout(ANSWER_TIMEOUT, self.ask(broker.id, Describe {})).await;
             (broker.id, answer.ok().and_then(Result::ok))
         });
-        join_all(asked).await.into_iter().collect()
+        join_all(asked).await.into_iter().collect_tree()
     }
 
     /// Returns the problems of all brokers that answer, and the settings in which they differ.
     pub(crate) async fn problems_of_all(self: &Arc<Self>) -> Vec<(Option<BrokerId>, Problem)> {
         let all = self.describe_all().await;
         let described = all.into_iter().filter_map(|(id, description)| Some((id, description?)));
-        let described: BTreeMap<BrokerId, Description> = described.collect();
+        let described: BTreeMap<BrokerId, Description> = described.collect_tree();
         let mut found = self.replaced_disks().await;
         for (id, description) in &described {
             found.extend(description.problems.iter().map(|problem| (Some(*id), problem.clone())));
@@ -101,7 +102,7 @@ impl Broker {
 /// Returns a notice for each setting that the brokers should have in common and do not. It is no more than a notice,
 /// because brokers differ for a while when a setting is changed by restarting one after another.
 fn differences(described: &BTreeMap<BrokerId, Description>) -> Vec<Problem> {
-    let names: BTreeSet<&String> = described.values().flat_map(|it| it.settings.keys()).collect();
+    let names: BTreeSet<&String> = described.values().flat_map(|it| it.settings.keys()).collect_tree();
     names.into_iter().filter_map(|name| difference(name, described)).collect()
 }
 

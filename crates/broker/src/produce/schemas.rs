@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use config::TopicConfig;
-use model::{ErrorCode, Mutex, PartitionId, TopicId};
+use model::{CollectTree, ErrorCode, Mutex, PartitionId, TopicId};
 use node::kinds;
 use peer::BoxFuture;
 use record::{BatchView, MAX_DECOMPRESSED_BATCH_BYTES, Records};
@@ -86,7 +86,7 @@ impl Broker {
             let parts = parts.into_iter().filter_map(|(name, bytes, needs)| Some((name, bytes.filter(|_| needs)?)));
             found.extend(parts.map(|(name, bytes)| (place, name, payload::split(bytes).map(|(id, _)| id))));
         }
-        let ids: BTreeSet<i32> = found.iter().filter_map(|(_, _, id)| *id).collect();
+        let ids: BTreeSet<i32> = found.iter().filter_map(|(_, _, id)| *id).collect_tree();
         let unknown = self.unknown_schemas(&ids).await?;
         let refused = found.iter().filter(|(_, _, id)| id.is_none_or(|id| unknown.contains(&id)));
         let sentence = |(place, part, id): &(i32, &str, Option<i32>)| {
@@ -112,11 +112,11 @@ impl Broker {
         if new.is_empty() {
             return Ok(BTreeSet::new());
         }
-        let Some(partition) = self.schemas_partition() else { return Ok(new.into_iter().collect()) };
+        let Some(partition) = self.schemas_partition() else { return Ok(new.into_iter().collect_tree()) };
         let leader = self.leader_at(partition)?;
         let answer = self.ask(leader, FindUnknown { ids: new.clone() }).await;
         let unknown: BTreeSet<i32> =
-            answer.map_err(|_| ErrorCode::LeaderNotAvailable)?.into_result()?.into_iter().collect();
+            answer.map_err(|_| ErrorCode::LeaderNotAvailable)?.into_result()?.into_iter().collect_tree();
         let mut known = self.schemas.ids.lock();
         if known.len() > MAX_IDS {
             known.clear();

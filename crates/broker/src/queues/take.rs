@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use coordinator::share::Verdict;
-use model::{ErrorCode, PartitionId};
+use model::{CollectTree, ErrorCode, PartitionId};
 use record::{BatchError, BatchView, Header, MAX_DECOMPRESSED_BATCH_BYTES, Records};
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
@@ -107,7 +107,7 @@ impl Broker {
 fn decode(partition: PartitionId, taken: &Taken) -> Decoded {
     let mut decoded = Decoded::default();
     let acquired = taken.acquired.iter().flat_map(|run| (run.first..=run.last).map(|at| (at, run.deliveries)));
-    let mut acquired: BTreeMap<i64, i16> = acquired.collect();
+    let mut acquired: BTreeMap<i64, i16> = acquired.collect_tree();
     for batch in taken.records.iter().flat_map(batches) {
         let behind = acquired.split_off(&(batch.head().last_offset() + 1));
         let mut here = std::mem::replace(&mut acquired, behind);

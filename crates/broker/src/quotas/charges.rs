@@ -2,29 +2,14 @@
 //!
 //! The waits follow KIP-124, KIP-219 and KIP-599. A response names the time, and the connection is not read for as long.
 
-use std::future::poll_fn;
 use std::time::Duration;
 
 use controller::Refusal;
-use futures::FutureExt;
 use model::ErrorCode;
 use security::{ANONYMOUS, Holder, QuotaKind};
-use tokio::time::Instant;
 
 use crate::quotas::Key;
 use crate::request::context::Context;
-
-/// Does some work, and returns the processor time that it took.
-pub(crate) async fn timed<T>(mut work: impl Future<Output = T> + Unpin) -> (T, Duration) {
-    let mut spent = Duration::ZERO;
-    let done = poll_fn(|context| {
-        let start = Instant::now();
-        let polled = work.poll_unpin(context);
-        spent += start.elapsed();
-        polled
-    });
-    (done.await, spent)
-}
 
 /// The longest wait of a client that may have locked records. It must acknowledge them before their locks end, which
 /// takes 15 s at least.

@@ -1,15 +1,19 @@
-//! Answers a request: decodes it, checks the client's rights, calls the handler, and encodes the response.
+//! Handles a request: decodes it, checks the client's permissions, calls the handler, and encodes the response.
+//!
+//! The generic code here is compiled once for each of 70 APIs. Whatever does not depend on the API belongs in [`Meter`].
 
-use std::future::Future;
+use std::future::{Future, poll_fn};
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
-use futures::FutureExt;
 use tokio::time::Instant;
 use wire::messages::{Request, Response};
-use wire::{ApiKey, RequestHeader};
+use wire::{ApiKey, Frame, RequestHeader};
 
 use crate::access::{Access, Guard};
-use crate::quotas::charges::timed;
+use crate::broker::Broker;
 use crate::request::context::Context;
 use crate::request::error::Close;
 use crate::request::response::{EncodedResponse, PendingResponse};
@@ -21,8 +25,25 @@ pub(crate) struct RawRequest {
     pub(crate) body: Bytes,
 }
 
+/// The output of a handler: a response, or a `Result` if the handler closes the connection in some cases.
+pub(crate) trait HandlerOutput<R> {
+    fn into_result(self) -> Result<R, Close>;
+}
+
+impl<R> HandlerOutput<R> for R {
+    fn into_result(self) -> Result<R, Close> {
+        Ok(self)
+    }
+}
+
+impl<R> HandlerOutput<R> for Result<R, Close> {
+    fn into_result(self) -> Result<R, Close> {
+        self
+    }
+}
+
 impl RawRequest {
-    /// Answers the request by a handler. The guard checks the client's rights before (see [`crate::access`]).
+    /// Starts the handler, if the guard finds that the client has the permissions (see [`crate::access`]).
     pub(crate) fn answer<Q, R, F>(
         self,
         guard: impl FnOnce(&mut Q, &Access) -> Guard<R>,
@@ -31,66 +52,88 @@ impl RawRequest {
     where
         Q: Request,
         R: Response + Send + 'static,
-        F: Future<Output = R> + Send + 'static,
+        F: Future<Output: HandlerOutput<R>> + Send + 'static,
     {
-        self.answer_or_close(guard, |context, request| handler(context, request).map(Ok))
-    }
-
-    /// Like [`RawRequest::answer`], for a handler that closes the connection in some cases.
-    pub(crate) fn answer_or_close<Q, R, F>(
-        self,
-        guard: impl FnOnce(&mut Q, &Access) -> Guard<R>,
-        handler: impl FnOnce(Context, Q) -> F,
-    ) -> Result<PendingResponse, Close>
-    where
-        Q: Request,
-        R: Response + Send + 'static,
-        F: Future<Output = Result<R, Close>> + Send + 'static,
-    {
-        let RawRequest { context, header, body } = self;
-        let arrived = Instant::now();
-        let mut request: Q = wire::decode(header.version, body)?;
-        let access = Access::of(&context);
-        let change = match access.as_ref().map_or(Guard::Pass, |access| guard(&mut request, access)) {
-            Guard::Pass => None,
-            Guard::Change(change) => Some(change),
-            Guard::Refuse(response) => {
-                access.inspect(Access::log_refusal);
-                let refused = wire::encode_response(header.version, header.correlation_id, response)?;
-                return Ok(Box::pin(async move { Ok(EncodedResponse::new(refused, 0)) }));
+        let RawRequest { context, header: RequestHeader { api, version, correlation_id, .. }, body } = self;
+        let mut meter = Meter::start(&context, api);
+        let mut request: Q = wire::decode(version, body)?;
+        let mut change = None;
+        if let Some(access) = Access::of(&context) {
+            match guard(&mut request, &access) {
+                Guard::Pass => {}
+                Guard::Change(of_response) => change = Some(of_response),
+                Guard::Refuse(response) => {
+                    access.log_refusal();
+                    return Ok(ready(wire::encode_response(version, correlation_id, response)?));
+                }
             }
-        };
-        // Fetch counts its requests itself, without this clone: all cores would change the same reference count.
-        let counts = (header.api != ApiKey::Fetch).then(|| context.broker.clone());
-        let limited = context.broker.quotas.are_set().then(|| context.clone());
+        }
         let handled = handler(context, request);
         Ok(Box::pin(async move {
-            let (mut response, throttle_time_ms) = match limited {
-                None => (handled.await?, 0),
-                Some(context) => throttle(&context, Box::pin(handled)).await?,
-            };
+            let mut handled = pin!(handled);
+            let timed = poll_fn(|task| {
+                let begun = meter.begin_poll();
+                let polled = handled.as_mut().poll(task);
+                meter.end_poll(begun);
+                polled
+            });
+            let mut response = timed.await.into_result()?;
+            let throttle_time_ms = meter.finish(response.throttle_time_ms());
             if let Some(change) = change {
                 change(&mut response);
             }
-            if let Some(broker) = counts {
-                broker.metrics.requests.answered(header.api, arrived);
-            }
-            let frame = wire::encode_response(header.version, header.correlation_id, response)?;
-            Ok(EncodedResponse::new(frame, throttle_time_ms))
+            Ok(EncodedResponse::new(wire::encode_response(version, correlation_id, response)?, throttle_time_ms))
         }))
     }
 }
 
-/// Waits for a response, and sets the time for which its client is throttled. A handler may have set a longer one.
-async fn throttle<R: Response>(
-    context: &Context,
-    handled: impl Future<Output = Result<R, Close>> + Unpin,
-) -> Result<(R, i32), Close> {
-    let (response, spent) = timed(handled).await;
-    let (mut response, mut throttled) = (response?, context.charge_time(spent));
-    if let Some(time_ms) = response.throttle_time_ms() {
-        throttled = throttled.max(*time_ms);
-        *time_ms = throttled;
+/// Returns a response that needs no handler.
+pub(crate) fn ready(frame: Frame) -> PendingResponse {
+    Box::pin(std::future::ready(Ok(EncodedResponse::new(frame, 0))))
+}
+
+/// Measures a request: its latency for the metrics, and its handler's CPU time for the client's quota.
+struct Meter {
+    api: ApiKey,
+    arrived: Instant,
+    /// `None` for Fetch, which counts its requests itself: with this clone, all cores would change one reference count.
+    counted_by: Option<Arc<Broker>>,
+    /// `None` if the cluster has no quotas.
+    charged_to: Option<Context>,
+    cpu_time: Duration,
+}
+
+impl Meter {
+    fn start(context: &Context, api: ApiKey) -> Self {
+        Meter {
+            api,
+            arrived: Instant::now(),
+            counted_by: (api != ApiKey::Fetch).then(|| context.broker.clone()),
+            charged_to: context.broker.quotas.are_set().then(|| context.clone()),
+            cpu_time: Duration::ZERO,
+        }
     }
-    Ok((response, throttled))
+
+    fn begin_poll(&self) -> Option<Instant> {
+        self.charged_to.is_some().then(Instant::now)
+    }
+
+    fn end_poll(&mut self, begun: Option<Instant>) {
+        self.cpu_time += begun.map_or(Duration::ZERO, |begun| begun.elapsed());
+    }
+
+    /// Counts the request, and returns the time for which its client is throttled. That time is also written to the
+    /// response's field, where the handler may have set a longer one.
+    fn finish(&self, throttle_time_ms: Option<&mut i32>) -> i32 {
+        if let Some(broker) = &self.counted_by {
+            broker.metrics.requests.answered(self.api, self.arrived);
+        }
+        let Some(context) = &self.charged_to else { return 0 };
+        let mut throttled = context.charge_time(self.cpu_time);
+        if let Some(time_ms) = throttle_time_ms {
+            throttled = throttled.max(*time_ms);
+            *time_ms = throttled;
+        }
+        throttled
+    }
 }

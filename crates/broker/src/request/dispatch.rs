@@ -8,11 +8,11 @@ use wire::{ApiKey, Incoming};
 use crate::api;
 use crate::broker::Broker;
 use crate::clients::client_peer::Peer;
-use crate::request::answer::RawRequest;
+use crate::request::answer::{RawRequest, ready};
 use crate::request::backed_up;
 use crate::request::context::Context;
 use crate::request::error::Close;
-use crate::request::response::{EncodedResponse, StartedRequest};
+use crate::request::response::StartedRequest;
 
 /// Decodes a frame and starts the handler of its request.
 pub(crate) async fn begin(broker: &Arc<Broker>, peer: &Peer, frame: Bytes) -> Result<StartedRequest, Close> {
@@ -20,8 +20,7 @@ pub(crate) async fn begin(broker: &Arc<Broker>, peer: &Peer, frame: Bytes) -> Re
         Incoming::Request(header, body) => (header, body),
         Incoming::UnsupportedApiVersions { correlation_id } => {
             let response = wire::encode_response(0, correlation_id, wire::unsupported_api_versions_response())?;
-            let response = Box::pin(async { Ok(EncodedResponse::new(response, 0)) });
-            return Ok(StartedRequest { response, may_overlap: false });
+            return Ok(StartedRequest { response: ready(response), may_overlap: false });
         }
     };
     let context = Context {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use coordinator::share::{AcknowledgedBatch, Acknowledgement};
 use futures::future::join_all;
-use model::{ErrorCode, PartitionId};
+use model::{CollectTree, ErrorCode, PartitionId};
 
 use super::{Member, ShareSettings};
 use crate::broker::Broker;
@@ -49,6 +49,6 @@ impl Broker {
             };
             (id, acknowledge.await)
         });
-        join_all(results).await.into_iter().collect()
+        join_all(results).await.into_iter().collect_tree()
     }
 }

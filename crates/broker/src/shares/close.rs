@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use model::{BrokerId, ErrorCode, PartitionId};
+use model::{BrokerId, CollectTree, ErrorCode, PartitionId};
 use node::kinds;
 use peer::BoxFuture;
 use serde::{Deserialize, Serialize};
@@ -29,6 +29,7 @@ impl Question for CloseShares {
     const KIND: u8 = kinds::CLOSE_SHARES;
     type Answer = ();
 
+    #[cfg_attr(not(debug_assertions), inline)] // see `cold`
     fn answer(self, broker: Arc<Broker>) -> BoxFuture<()> {
         Box::pin(async move { broker.close_shares_here(&self.group).await })
     }
@@ -38,7 +39,7 @@ impl Broker {
     /// Closes a group at the leaders of these partitions. Call this before the stored states are read, so that nobody
     /// changes them, and again after they were written, for leaders that have opened the group meanwhile.
     pub(crate) async fn close_shares(self: &Arc<Self>, group: &str, partitions: impl Iterator<Item = PartitionId>) {
-        let leaders: BTreeSet<BrokerId> = partitions.filter_map(|id| self.leader_at(id).ok()).collect();
+        let leaders: BTreeSet<BrokerId> = partitions.filter_map(|id| self.leader_at(id).ok()).collect_tree();
         let told = leaders.into_iter().map(|leader| async move {
             let close = CloseShares { group: group.to_owned() };
             match timeout(ANSWER_TIMEOUT, self.ask(leader, close)).await {

@@ -8,7 +8,7 @@ use config::group_values_out_of_bounds;
 use controller::Resource;
 use coordinator::share::{Lock, MAX_LATER};
 use futures::future::join_all;
-use model::PartitionId;
+use model::{CollectTree, PartitionId};
 use node::kinds;
 use peer::BoxFuture;
 use record::BatchHead;
@@ -44,6 +44,7 @@ impl Question for DescribeShares {
     const KIND: u8 = kinds::DESCRIBE_SHARES;
     type Answer = Vec<Described>;
 
+    #[cfg_attr(not(debug_assertions), inline)] // see `cold`
     fn answer(self, broker: Arc<Broker>) -> BoxFuture<Vec<Described>> {
         Box::pin(async move { broker.describe_here(self).await })
     }
@@ -112,7 +113,7 @@ impl Broker {
             answer.ok().and_then(Result::ok).unwrap_or_default()
         });
         let described = join_all(asked).await.into_iter().flatten();
-        described.map(|described| (described.partition, described)).collect()
+        described.map(|described| (described.partition, described)).collect_tree()
     }
 
     /// Describes the groups in the partitions that this broker leads. Leaves out groups that nobody has used since

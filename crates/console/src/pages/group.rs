@@ -7,6 +7,7 @@ use axum::extract::Path;
 use client::{Client, Group, OffsetAt, Topic, TopicPartition, Transaction};
 use futures::future::join_all;
 use maud::{Markup, html};
+use model::CollectTree;
 use serde::Serialize;
 
 use super::groups::state;
@@ -68,7 +69,7 @@ pub(crate) async fn show(visit: Visit, Path(name): Path<String>) -> Answer {
     let speed = visit.site.histories.add(&name, sum(|it| it.committed), sum(|it| it.end));
     let lags = visit.site.histories.lags(&name);
     let past = visit.site.past.as_ref().map(|past| past.lag_of(&name)).unwrap_or_default();
-    let names: BTreeSet<&String> = progress.keys().map(|(topic, _)| topic).collect();
+    let names: BTreeSet<&String> = progress.keys().map(|(topic, _)| topic).collect_tree();
     let topics = join_all(names.into_iter().map(|name| client.topic(name))).await;
     let topics: Vec<Topic> = topics.into_iter().flatten().collect();
     let lost = lost(client, &topics, &progress).await;
@@ -144,7 +145,7 @@ async fn ages(
         });
         Some((at.clone(), (now_ms() - first.filter(|ms| *ms >= 0)?).max(0)))
     });
-    join_all(ages).await.into_iter().flatten().collect()
+    join_all(ages).await.into_iter().flatten().collect_tree()
 }
 
 /// Returns the open transactions behind which committed records wait, if the group has read up to them.

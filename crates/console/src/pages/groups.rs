@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use axum::extract::Query;
 use client::{GroupListing, OffsetAt, Topic, TopicPartition};
 use maud::{Markup, html};
+use model::CollectTree;
 use serde::Serialize;
 
 use crate::failure::Failure;
@@ -29,7 +30,7 @@ pub(crate) struct Row {
 
 impl Row {
     pub(crate) fn of(group: &GroupListing, offsets: Option<&BTreeMap<TopicPartition, i64>>, lag: Option<i64>) -> Self {
-        let topics: BTreeSet<&str> = offsets.into_iter().flatten().map(|((topic, _), _)| topic.as_str()).collect();
+        let topics: BTreeSet<&str> = offsets.into_iter().flatten().map(|((topic, _), _)| topic.as_str()).collect_tree();
         Row {
             group: group.id.clone(),
             state: group.state.clone(),
@@ -58,7 +59,7 @@ async fn rows(visit: &Visit, groups: &[GroupListing]) -> Result<Vec<Row>, Failur
     let ids: Vec<String> = groups.iter().map(|group| group.id.clone()).collect();
     let committed = visit.client.committed_by(&ids, None).await?;
     let names: BTreeSet<&String> =
-        committed.values().flat_map(|offsets| offsets.keys().map(|(topic, _)| topic)).collect();
+        committed.values().flat_map(|offsets| offsets.keys().map(|(topic, _)| topic)).collect_tree();
     let topics: Vec<Topic> = match names.is_empty() {
         true => Vec::new(),
         false => visit.client.topics().await?.into_iter().filter(|topic| names.contains(&topic.name)).collect(),

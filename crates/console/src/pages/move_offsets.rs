@@ -6,6 +6,7 @@ use admin::{Reset, ResetOffset, move_group, parse_target, reset_offsets};
 use axum::extract::{Path, Query};
 use client::TopicPartition;
 use maud::{Markup, html};
+use model::CollectTree;
 use serde::{Deserialize, Serialize};
 
 use crate::failure::Failure;
@@ -118,7 +119,7 @@ fn view(visit: &Visit, name: &str, wanted: &Wanted, topics: &[&String], preview:
 
 pub(crate) async fn commit(Path(name): Path<String>, Change(visit, wanted): Change<Wanted>) -> Answer {
     let moves = plan(&visit, &name, &wanted).await?;
-    let offsets = moves.into_iter().map(|(at, it)| (at, it.to)).collect();
+    let offsets = moves.into_iter().map(|(at, it)| (at, it.to)).collect_tree();
     move_group(&visit.client, &name, &offsets).await?;
     visit.done(&format!("/groups/{}", part(&name)))
 }

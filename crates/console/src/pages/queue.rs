@@ -9,6 +9,7 @@ use admin::{
 use axum::extract::Path;
 use client::{Client, ClientError, Resource, SharePartition};
 use maud::{Markup, html};
+use model::CollectTree;
 use serde::{Deserialize, Serialize};
 
 use super::queues::Records;
@@ -142,7 +143,7 @@ async fn dead_letters(client: &Client, queue: &str) -> Result<Option<DeadLetters
     let left = dead_letters_left(client, queue, &topic).await?;
     let positions =
         left.iter().filter(|(_, left)| left.count() > 0).map(|((_, index), left)| (*index, left.range.start));
-    let positions: BTreeMap<i32, i64> = positions.collect();
+    let positions: BTreeMap<i32, i64> = positions.collect_tree();
     let mut letters = Vec::new();
     if !positions.is_empty() {
         for fetched in client.fetch_now(&client.topic(&topic).await?, &positions).await? {

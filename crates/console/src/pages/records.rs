@@ -13,6 +13,7 @@ use bytes::Bytes;
 use client::{Client, ClientError, OffsetAt, Topic};
 use futures::stream;
 use maud::{Markup, html};
+use model::CollectTree;
 use serde::{Deserialize, Serialize};
 
 use super::topic::{heading, tabs};
@@ -83,7 +84,7 @@ impl Question {
             };
             Some((*index, (place(&from, start), place(&until, end))))
         };
-        Ok(Left(partitions.iter().filter_map(window).collect()))
+        Ok(Left(partitions.iter().filter_map(window).collect_tree()))
     }
 
     /// Finds a place in each partition. A partition without a record that new is left out.
@@ -99,7 +100,7 @@ impl Question {
         }
         Ok(Some(match parse_target(text.trim()).map_err(Failure::Invalid)? {
             Target::Lookup(at) => client.list_offsets(topic, partitions, at).await?,
-            Target::Offset(offset) => partitions.iter().map(|partition| (*partition, offset)).collect(),
+            Target::Offset(offset) => partitions.iter().map(|partition| (*partition, offset)).collect_tree(),
         }))
     }
 

@@ -12,6 +12,7 @@ use axum::response::IntoResponse;
 use bytes::Bytes;
 use client::{Client, ClientError, Fetched, OffsetAt, Reader, ReaderOptions, Topic};
 use futures::stream;
+use model::CollectTree;
 use serde::Deserialize;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
@@ -138,7 +139,7 @@ async fn positions(
     let target =
         if from.is_empty() { Target::Lookup(OffsetAt::Start) } else { parse_target(from).map_err(Failure::Invalid)? };
     match target {
-        Target::Offset(offset) => Ok(partitions.iter().map(|partition| (*partition, offset)).collect()),
+        Target::Offset(offset) => Ok(partitions.iter().map(|partition| (*partition, offset)).collect_tree()),
         Target::Lookup(place) => {
             // A partition without a record since a time begins at its end.
             let mut positions = at(OffsetAt::End).await?;

@@ -68,6 +68,7 @@ pub struct ClusterImage {
 
 impl ClusterImage {
     /// Returns the index of the last applied command, or 0 before the first. The version only grows.
+    #[inline]
     pub fn version(&self) -> u64 {
         self.version
     }
@@ -83,11 +84,13 @@ impl ClusterImage {
     }
 
     /// Returns the topic with this name.
+    #[inline]
     pub fn topic(&self, name: &str) -> Option<&Arc<TopicImage>> {
         self.topics.get(name)
     }
 
     /// Returns the topic with this id.
+    #[inline]
     pub fn topic_by_id(&self, id: TopicId) -> Option<&Arc<TopicImage>> {
         self.topics_by_id.get(&id)
     }
@@ -117,6 +120,7 @@ impl ClusterImage {
     }
 
     /// Returns a partition, or `None` if it does not exist.
+    #[inline]
     pub fn partition(&self, id: PartitionId) -> Option<&PartitionImage> {
         self.topic_by_id(id.topic)?.partition(id.index)
     }
@@ -127,6 +131,7 @@ impl ClusterImage {
     }
 
     /// Returns the replicas of a partition, the preferred leader first. They are the members of its shard.
+    #[inline]
     pub fn replicas(&self, partition: &PartitionImage) -> &[BrokerId] {
         self.shard_of(partition).map_or(&[], |shard| &shard.members)
     }
@@ -147,6 +152,7 @@ impl ClusterImage {
     }
 
     /// Returns the shard with this id.
+    #[inline]
     pub fn shard(&self, id: RaftGroupId) -> Option<&Arc<ShardImage>> {
         self.shards.get(&id)
     }

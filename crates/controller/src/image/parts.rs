@@ -114,11 +114,13 @@ pub struct TopicImage {
 
 impl TopicImage {
     /// Returns true if only the broker writes to this topic.
+    #[inline]
     pub fn is_internal(&self) -> bool {
         self.name.is_internal()
     }
 
     /// Returns the partition with this number.
+    #[inline]
     pub fn partition(&self, index: i32) -> Option<&PartitionImage> {
         usize::try_from(index).ok().and_then(|index| self.partitions.get(index))
     }

@@ -1,7 +1,7 @@
 //! Hands a classic group over when it becomes a consumer group or a streams group, and takes a consumer group over that
 //! becomes a classic one. `Groups` (`groups.rs`) decides when, and `consumer/migration.rs` writes the records.
 
-use model::ErrorCode;
+use model::{CollectTree, ErrorCode};
 
 use super::group::Group;
 use super::{ClassicGroups, GroupState, Outbox};
@@ -72,7 +72,7 @@ fn snapshot(group: &Group) -> Option<ClassicSnapshot> {
             rack_id: subscription.rack_id,
             client_id: member.client_id.clone(),
             client_host: member.client_host.clone(),
-            topics: subscription.topics.into_iter().collect(),
+            topics: subscription.topics.into_iter().collect_tree(),
             pattern: None,
             rebalance_timeout_ms: member.rebalance_timeout_ms,
             assignor: None,

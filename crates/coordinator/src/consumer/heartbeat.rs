@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use model::ErrorCode;
+use model::{CollectTree, ErrorCode};
 
 use super::draft::{AWAY, Draft};
 use super::refusal::{Refusal, refuse};
@@ -38,7 +38,7 @@ impl Draft<'_> {
             id => id.into(),
         };
         let owned: Option<BTreeSet<TopicPartition>> =
-            request.owned.as_ref().map(|owned| owned.iter().copied().collect());
+            request.owned.as_ref().map(|owned| owned.iter().copied().collect_tree());
         if request.epoch == JOIN {
             self.admit(&id, request)?;
         } else {
@@ -119,7 +119,7 @@ impl Draft<'_> {
             rack_id: request.rack_id.clone().or(old.rack_id),
             client_id: request.client_id.clone(),
             client_host: request.client_host.clone(),
-            topics: request.topics.as_ref().map_or(old.topics, |topics| topics.iter().cloned().collect()),
+            topics: request.topics.as_ref().map_or(old.topics, |topics| topics.iter().cloned().collect_tree()),
             pattern: request.pattern.clone().or(old.pattern).filter(|pattern| !pattern.is_empty()),
             rebalance_timeout_ms: request.rebalance_timeout_ms.unwrap_or(old.rebalance_timeout_ms),
             assignor: request.assignor.clone().or(old.assignor),

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use model::CollectTree;
 
 use super::{ConsumerGroups, Context, classic};
 use crate::group_type::GroupType;
@@ -40,7 +41,7 @@ impl ConsumerGroups {
             let current = CurrentAssignment {
                 epoch,
                 previous_epoch: epoch,
-                assigned: assigned.into_iter().map(|partition| (partition, epoch)).collect(),
+                assigned: assigned.into_iter().map(|partition| (partition, epoch)).collect_tree(),
                 ..CurrentAssignment::default()
             };
             group.members.insert(id, Arc::new(ConsumerMember { profile, current }));

@@ -13,6 +13,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use model::CollectTree;
+
 use crate::store::{CurrentAssignment, MemberState, TopicPartition};
 
 /// The target of a member.
@@ -52,7 +54,7 @@ pub(super) fn reconcile(
         return next_assignment(current, epoch, MemberState::Unrevoked, assigned, revoking);
     }
     let wanted: BTreeSet<TopicPartition> =
-        goal.partitions.iter().filter(|partition| !assigned.contains_key(partition)).copied().collect();
+        goal.partitions.iter().filter(|partition| !assigned.contains_key(partition)).copied().collect_tree();
     let unreleased = if wanted.is_empty() { BTreeSet::new() } else { owned_by_others(&wanted) };
     assigned.extend(wanted.difference(&unreleased).map(|&partition| (partition, goal.epoch)));
     let state = if unreleased.is_empty() { MemberState::Stable } else { MemberState::Unreleased };

@@ -18,7 +18,7 @@ mod tests;
 
 use std::collections::BTreeSet;
 
-use model::ErrorCode;
+use model::{CollectTree, ErrorCode};
 
 use crate::groups::Groups;
 use crate::outbox::After;
@@ -40,7 +40,7 @@ impl Groups {
     /// NON_EMPTY_GROUP if the members are not consumers, so that nobody knows what they read.
     fn subscribed_topics(&self, store: &GroupStore, group: &str) -> Result<Option<BTreeSet<String>>, ErrorCode> {
         match store.consumer(group) {
-            Some(group) => Ok(Some(group.subscribed_topics().into_iter().map(str::to_owned).collect())),
+            Some(group) => Ok(Some(group.subscribed_topics().into_iter().map(str::to_owned).collect_tree())),
             None => self.classic.subscribed_topics(group),
         }
     }

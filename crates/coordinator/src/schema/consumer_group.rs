@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ::bytes::Bytes;
+use model::CollectTree;
 
 use super::RecordError;
 use super::bytes::{Reader, Writer};
@@ -151,7 +152,7 @@ pub fn encode_target(target: &BTreeSet<TopicPartition>) -> Bytes {
 /// Decodes the partitions that a member is to have.
 pub fn decode_target(value: &[u8]) -> Result<BTreeSet<TopicPartition>, RecordError> {
     let mut reader = open("the value of a target assignment", value)?;
-    let target = read_topics(&mut reader, 0)?.into_keys().collect();
+    let target = read_topics(&mut reader, 0)?.into_keys().collect_tree();
     reader.tagged(|_, _| Ok(()))?;
     Ok(target)
 }

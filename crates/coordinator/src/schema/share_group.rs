@@ -2,6 +2,7 @@
 //! version 0, and are flexible. The bytes are Kafka's, and `tests/golden.rs` compares them.
 
 use ::bytes::Bytes;
+use model::CollectTree;
 
 use super::RecordError;
 use super::bytes::Writer;
@@ -69,7 +70,7 @@ pub fn decode_share_current(value: &[u8]) -> Result<CurrentAssignment, RecordErr
     let mut reader = open("the value of a share group's assignment", value)?;
     let (epoch, previous_epoch, state) = (reader.i32()?, reader.i32()?, MemberState::from_code(reader.i8()?));
     // Share groups do not keep when a partition was assigned.
-    let assigned = read_topics(&mut reader, epoch)?.into_keys().map(|partition| (partition, epoch)).collect();
+    let assigned = read_topics(&mut reader, epoch)?.into_keys().map(|partition| (partition, epoch)).collect_tree();
     let current = CurrentAssignment { epoch, previous_epoch, state, assigned, ..CurrentAssignment::default() };
     reader.tagged(|_, _| Ok(()))?;
     Ok(current)

@@ -4,6 +4,8 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
+use model::CollectTree;
+
 use super::InFlight;
 use super::runs::State;
 
@@ -47,7 +49,7 @@ impl InFlight {
         let due = self.later.due().filter(|(_, run, _)| acquired(&run.state)).map(|(_, _, key)| key);
         let new = self.runs.iter().filter(|(_, run)| acquired(&run.state));
         let new = new.flat_map(|(first, run)| first..=run.last).map(|offset| self.rank(offset));
-        let busy: BTreeSet<u32> = due.chain(new).filter(|key| *key != 0).collect();
+        let busy: BTreeSet<u32> = due.chain(new).filter(|key| *key != 0).collect_tree();
         let is_free = |(offset, key): &(i64, u32)| !busy.contains(key) && !self.later.waits_before(*key, *offset);
         let mut free: Vec<i64> = self.available().filter(is_free).map(|(offset, _)| offset).collect();
         free.sort_unstable();

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use model::{ErrorCode, TopicId};
+use model::{CollectTree, ErrorCode, TopicId};
 
 use crate::group_type::GroupType;
 use crate::request::Protocol;
@@ -362,7 +362,7 @@ impl ConsumerGroup {
         let members = self.members.values().flat_map(|member| self.topics_of(&member.profile));
         let topology = self.streams.topology.iter().filter(|_| !self.members.is_empty());
         let sources = topology.flat_map(|topology| &topology.subtopologies).flat_map(Subtopology::sources);
-        members.chain(sources).collect()
+        members.chain(sources).collect_tree()
     }
 
     /// Returns the epoch since which a member has had a partition of a topic, or `None` if it does not have it.

@@ -165,7 +165,7 @@ pub(crate) async fn report_damage(links: &Arc<Links>, broker: BrokerId, place: (
 /// Handles another broker's message that batches are damaged here.
 pub(crate) fn note_damage(node: &Node, body: &[u8]) -> Result<Message, String> {
     let (partition, offset): (PartitionId, i64) =
-        rmp_serde::from_slice(body).map_err(|why| format!("a malformed place: {why}"))?;
+        msgpack::from_slice(body).map_err(|why| format!("a malformed place: {why}"))?;
     node.repair_requests.add(partition, offset);
     Ok(Message::default())
 }
@@ -173,7 +173,7 @@ pub(crate) fn note_damage(node: &Node, body: &[u8]) -> Result<Message, String> {
 /// Answers a broker that asks for batches. They are checked first. This broker need not lead the shard.
 pub(crate) async fn serve(node: &Arc<Node>, body: Bytes) -> Result<Message, String> {
     let BatchesRequest { shard, partition, from, most_bytes } =
-        rmp_serde::from_slice(&body).map_err(|why| format!("a malformed question: {why}"))?;
+        msgpack::from_slice(&body).map_err(|why| format!("a malformed question: {why}"))?;
     let here = node.links.shard(shard)?;
     let partition = here.view().get(partition).ok_or("this broker does not have the partition")?;
     let most_bytes = most_bytes.min(MAX_HOLE_BYTES);

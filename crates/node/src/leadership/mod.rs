@@ -83,6 +83,7 @@ impl Replica<'_> {
 impl Node {
     /// Returns a partition that this broker leads. The partition must be open, and this broker must hold the shard's
     /// lease.
+    #[inline]
     pub fn led<'a>(
         &self,
         image: &'a ClusterImage,
@@ -93,6 +94,7 @@ impl Node {
     }
 
     /// Returns a partition that this broker leads, or follows closely enough for clients that may read from followers.
+    #[inline]
     pub fn led_or_followed<'a>(
         &self,
         image: &'a ClusterImage,
@@ -138,6 +140,7 @@ impl Node {
     }
 
     /// Returns the leadership of a partition as far as this broker knows, or `None` if there is no such partition.
+    #[inline]
     pub fn leadership(&self, image: &ClusterImage, topic: &TopicImage, index: i32) -> Option<Leadership> {
         let place = topic.partition(index)?;
         let replicas = image.replicas(place);
@@ -199,6 +202,7 @@ impl Node {
 
     /// Returns the leader of a shard. The replica here and the other brokers' heartbeats may name different leaders:
     /// the greater term wins.
+    #[inline]
     pub fn lead_of(&self, shard: RaftGroupId) -> Option<Lead> {
         let shards = self.shards.load();
         let own = shards.get(&shard).and_then(|here| {

@@ -131,7 +131,7 @@ impl Node {
     async fn ask_standings(&self, broker: BrokerId, groups: &[RaftGroupId]) -> BTreeMap<RaftGroupId, Standing> {
         match timeout(ANSWER_TIMEOUT, self.links.ask(broker, kinds::REPLICA_STANDINGS, encode_groups(groups))).await {
             Ok(Ok(answer)) => {
-                let rows: Vec<(u32, Standing)> = rmp_serde::from_slice(&answer).unwrap_or_default();
+                let rows: Vec<(u32, Standing)> = msgpack::from_slice(&answer).unwrap_or_default();
                 rows.into_iter().map(|(group, standing)| (RaftGroupId(group), standing)).collect()
             }
             _ => BTreeMap::new(),

@@ -222,5 +222,5 @@ impl<'a> Carrier<'a> {
 }
 
 fn unpack<T: serde::de::DeserializeOwned>(answer: &[u8]) -> Result<T, String> {
-    rmp_serde::from_slice(answer).map_err(|why| format!("a malformed answer: {why}"))
+    msgpack::from_slice(answer).map_err(|why| format!("a malformed answer: {why}"))
 }

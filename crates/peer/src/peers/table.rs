@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use model::BrokerId;
+use model::{BrokerId, CollectTree};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
@@ -71,7 +71,7 @@ impl Table {
 
     /// Returns the state of the connection with each broker.
     pub(crate) fn states(&self) -> BTreeMap<BrokerId, PeerState> {
-        self.entries.iter().map(|(id, entry)| (*id, entry.state.clone())).collect()
+        self.entries.iter().map(|(id, entry)| (*id, entry.state.clone())).collect_tree()
     }
 
     /// Replaces the list of known brokers. Returns those that need a new task to keep their connection.

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use model::CollectTree;
 use openraft::ChangeMembers;
 use openraft::error::{ClientWriteError, RaftError};
 use tokio::time::{Instant, sleep, timeout};
@@ -37,7 +38,7 @@ pub(super) async fn set_members(
     if voters.is_empty() {
         return Err(ChangeError::NoVoters { group: shared.group });
     }
-    let all_members: BTreeSet<MemberId> = voters.union(learners).copied().collect();
+    let all_members: BTreeSet<MemberId> = voters.union(learners).copied().collect_tree();
     loop {
         ensure_leads(raft, shared)?;
         let now = members(raft);
@@ -68,14 +69,14 @@ fn next_step(now: &Members, voters: &BTreeSet<MemberId>, all_members: &BTreeSet<
         // empty change makes openraft write the final membership, with only the newer set of voters.
         return Some(Step::AddVoterIds(BTreeSet::new()));
     };
-    let missing: BTreeMap<MemberId, ()> = all_members.difference(&all).map(|voter| (*voter, ())).collect();
+    let missing: BTreeMap<MemberId, ()> = all_members.difference(&all).map(|voter| (*voter, ())).collect_tree();
     if !missing.is_empty() {
         return Some(Step::AddNodes(missing));
     }
     if current != voters {
         return Some(Step::ReplaceAllVoters(voters.clone()));
     }
-    let extra: BTreeSet<MemberId> = all.difference(all_members).copied().collect();
+    let extra: BTreeSet<MemberId> = all.difference(all_members).copied().collect_tree();
     (!extra.is_empty()).then_some(Step::RemoveNodes(extra))
 }
 
@@ -118,7 +119,7 @@ async fn wait_for_catch_up(raft: &Raft, shared: &SharedMember, new: &BTreeSet<Me
             .iter()
             .filter(|follower| new.contains(&follower.member))
             .map(|follower| (follower.member, follower.matched.map_or(0, |id| id.index + 1)))
-            .collect();
+            .collect_tree();
         let lacking = new.iter().find(|voter| has.get(voter).copied().unwrap_or(0) + MAX_NEW_VOTER_LAG < end);
         // Each new voter must have at least one entry. That proves that it answers, also if the whole log is shorter
         // than the tolerated lag.

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use futures::future::join_all;
+use model::CollectTree;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::raft::TransferLeaderRequest;
 use tokio::time::{Instant, sleep, timeout};
@@ -182,7 +183,7 @@ pub(crate) fn members(raft: &Raft) -> Members {
     let membership = now.membership();
     Members {
         voters: membership.get_joint_config().clone(),
-        learners: membership.learner_ids().collect(),
+        learners: membership.learner_ids().collect_tree(),
         committed: now.log_id() == committed.log_id(),
     }
 }

@@ -244,7 +244,7 @@ fn pack(clock_ms: i64, kind: Kind, body: &impl Serialize) -> Bytes {
 }
 
 fn unpack<T: DeserializeOwned>(kind: Kind, body: &[u8]) -> Result<T, EntryError> {
-    rmp_serde::from_slice(body).map_err(|why| EntryError::malformed(kind, why))
+    msgpack::from_slice(body).map_err(|why| EntryError::malformed(kind, why))
 }
 
 #[cfg(test)]

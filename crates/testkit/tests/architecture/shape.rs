@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::assert_no_offences;
-use crate::workspace::{files, ignored, root, text};
+use crate::workspace::{crate_folders, files, ignored, root, text};
 
 /// The limit for lines in a source file. A longer file has more than one subject.
 const MAX_LINES: usize = 500;
@@ -81,6 +81,27 @@ fn each_api_that_is_served_has_its_file_and_each_file_its_api() {
         files, served,
         "crates/broker/src/api/ (left) is to have a file for each API of docs/compatibility.md (right)"
     );
+}
+
+#[test]
+fn a_crate_has_one_program_of_integration_tests_with_all_files() {
+    let mut offences = Vec::new();
+    for folder in crate_folders() {
+        let tests = format!("crates/{folder}/tests");
+        let all = files(&tests, ".rs");
+        let names: Vec<&str> = all.iter().map(|path| &path[tests.len() + 1..]).collect();
+        let at_top = names.iter().filter(|name| !name.contains('/'));
+        if names.contains(&"main.rs") {
+            // Cargo does not look for tests here, so a file that main.rs does not declare would never run.
+            let main = text(&format!("{tests}/main.rs"));
+            let modules = names.iter().filter_map(|name| name.split(['/', '.']).next());
+            let missing = modules.filter(|name| *name != "main" && !main.contains(&format!("mod {name};")));
+            offences.extend(missing.map(|name| format!("{tests}/main.rs lacks `mod {name};`")));
+        } else if at_top.count() + names.iter().filter(|name| name.ends_with("/main.rs")).count() > 1 {
+            offences.push(format!("{tests} has several programs"));
+        }
+    }
+    assert_no_offences("each test program takes seconds to link, so a crate has one:", offences);
 }
 
 fn snake_case(name: &str) -> String {

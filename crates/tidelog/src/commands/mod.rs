@@ -5,45 +5,36 @@
 //!
 //! | module | job |
 //! |---|---|
-//! | `produce`, `consume` | writing and printing records |
 //! | `topic`, `group`, `queue`, `schema`, `config`, `cluster` | administration |
 //! | `user`, `acl` | users, and what they may do |
 //! | `console` | the console of any Kafka cluster |
 //! | `remote` | what is in a bucket |
-//! | `bench`, `repair`, `shell` | a load test, repair of a data directory, shell completion and manual pages |
-//! | `connect`, `login`, `confirm`, `output` | arguments that many commands share |
-//! | `stop` | ending a command in order |
+//! | `repair`, `shell` | repair of a data directory, shell completion and manual pages |
+//! | `confirm` | the question before a deletion |
+//!
+//! `produce`, `consume`, `bench` and the arguments that many commands share are in the crate `cli`.
 
 mod acl;
-mod bench;
 mod cluster;
 mod config;
 mod confirm;
-mod connect;
 mod console;
-mod consume;
 mod group;
-pub(crate) mod login;
-mod output;
-mod produce;
 mod queue;
 mod remote;
 mod repair;
 mod schema;
 mod shell;
-mod stop;
 mod topic;
 mod user;
 
 pub(crate) use acl::Acl;
-pub(crate) use bench::Bench;
+pub(crate) use cli::login;
 pub(crate) use cluster::Cluster;
 pub(crate) use config::Config;
 pub(crate) use console::Console;
-pub(crate) use consume::Consume;
 pub(crate) use group::Group;
 pub(crate) use output::count;
-pub(crate) use produce::Produce;
 pub(crate) use queue::Queue;
 pub(crate) use remote::Remote;
 pub(crate) use repair::Repair;
@@ -52,5 +43,4 @@ pub(crate) use shell::{Completions, Man};
 pub(crate) use topic::Topic;
 pub(crate) use user::User;
 
-/// An error that ends a command, as one line for people.
-type Failure = Box<dyn std::error::Error + Send + Sync>;
+use cli::{Failure, connect, output, stop};

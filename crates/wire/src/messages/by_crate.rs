@@ -78,6 +78,8 @@ fn crate_version(api: ApiKey, version: i16) -> i16 {
     version.min(highest)
 }
 
+// The methods that encode and decode are inline, so each is compiled only where it is used, with the optimization of that
+// crate. With debug assertions they are not, or each test program would compile them again.
 macro_rules! messages {
     ($(
         $api:ident $request:ident $(($old_request:ident))? $response:ident $(($old_response:ident))? $($unthrottled:ident)?;
@@ -86,14 +88,17 @@ macro_rules! messages {
             const API: ApiKey = ApiKey::$api;
             type Response = $response;
 
+            #[cfg_attr(not(debug_assertions), inline)]
             fn read(body: &mut Bytes, version: i16) -> Result<Self, Malformed> {
                 read(Self::API, body, version)
             }
 
+            #[cfg_attr(not(debug_assertions), inline)]
             fn write(&self, out: &mut BytesMut, version: i16) -> Result<(), Unencodable> {
                 write_downgraded(Self::API, self, out, version)
             }
 
+            #[cfg_attr(not(debug_assertions), inline)]
             fn read_response(body: &mut Bytes, version: i16) -> Result<$response, Malformed> {
                 read(Self::API, body, version)
             }
@@ -125,6 +130,7 @@ macro_rules! responses {
 
             responses!(@throttle_time $($unthrottled)?);
 
+            #[cfg_attr(not(debug_assertions), inline)]
             fn write(&self, out: &mut Pieces, version: i16) -> Result<(), Unencodable> {
                 write(Self::API, self, out.fields(), version)
             }

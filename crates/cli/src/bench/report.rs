@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use hdrhistogram::Histogram;
 
-use super::super::output::{Facts, Output, Table};
+use crate::output::{Facts, Output, Table};
 
 /// The longest measured latency: ten minutes. Longer ones count as this long.
 const MAX_LATENCY_US: u64 = 10 * 60 * 1_000_000;

@@ -32,7 +32,7 @@ const PUBLIC_AUTHORITIES: [&str; 4] = [
 
 /// Arguments for the login.
 #[derive(Args, Clone, Default)]
-pub(crate) struct LoginArgs {
+pub struct LoginArgs {
     /// User to log in as, over TLS; the password comes from --password-file, TIDELOG_PASSWORD, or a prompt [env: TIDELOG_USER]
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
@@ -52,7 +52,7 @@ pub(crate) struct LoginArgs {
 
 /// The security settings of a Kafka client. `ca` is its trust store, and `certificate` its key store.
 #[derive(Default)]
-pub(crate) struct LoginProperties {
+pub struct LoginProperties {
     protocol: Option<String>,
     mechanism: Option<String>,
     jaas: Option<String>,
@@ -69,7 +69,7 @@ pub(crate) struct LoginProperties {
 
 impl LoginProperties {
     /// Stores a setting that is for the login, and ignores all others.
-    pub(crate) fn read(&mut self, key: &str, value: &str) -> Result<(), String> {
+    pub fn read(&mut self, key: &str, value: &str) -> Result<(), String> {
         let value = value.to_owned();
         match key {
             "security.protocol" => match value.to_uppercase() {
@@ -99,23 +99,25 @@ impl LoginProperties {
 }
 
 /// The login and the TLS settings that arguments, files and the environment give.
-pub(crate) struct LoginAndTls {
-    pub(crate) login: Option<Login>,
-    pub(crate) tls: Option<Tls>,
+pub struct LoginAndTls {
+    /// The credentials, if the client authenticates with SASL.
+    pub login: Option<Login>,
+    /// The TLS settings, if connections are encrypted.
+    pub tls: Option<Tls>,
     /// The file with the authority of the brokers' certificates. `None` without TLS, and for public authorities. Clients
     /// on other machines need a copy.
-    pub(crate) authority: Option<PathBuf>,
+    pub authority: Option<PathBuf>,
 }
 
 /// Returns the value of an environment variable, unless it is empty.
-pub(crate) fn environment(variable: &str) -> Option<String> {
+pub fn environment(variable: &str) -> Option<String> {
     std::env::var(variable).ok().filter(|value| !value.is_empty())
 }
 
 impl LoginArgs {
     /// Returns the login and the TLS settings, or `None` for each that the command does not need. Arguments win over
     /// the file of settings, and the file wins over the environment. May ask for the password.
-    pub(crate) fn login_and_tls(&self, file: LoginProperties) -> Result<LoginAndTls, String> {
+    pub fn login_and_tls(&self, file: LoginProperties) -> Result<LoginAndTls, String> {
         let login = self.login(&file)?;
         let ca = self.ca.clone().or_else(|| file.ca.clone());
         // An authority in the text of the file wins over the environment, too.
@@ -174,7 +176,7 @@ impl LoginArgs {
 }
 
 /// Returns this user's own authority and the public ones, in PEM format.
-pub(crate) fn known_authorities() -> Result<Vec<u8>, String> {
+pub fn known_authorities() -> Result<Vec<u8>, String> {
     let public = PUBLIC_AUTHORITIES.iter().map(PathBuf::from).find(|path| path.exists());
     let all = authority::certificate_path().into_iter().chain(public);
     let all = all.map(|path| std::fs::read(&path).map_err(|why| format!("cannot read {}: {why}", path.display())));

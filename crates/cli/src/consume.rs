@@ -21,12 +21,13 @@ mod print;
 mod share;
 mod start;
 
-use super::Failure;
-use super::connect::Connect;
-use super::output::print_if_terminal;
-use super::stop::{Stop, output_closed};
+use crate::Failure;
+use crate::connect::Connect;
+use crate::output::print_if_terminal;
+use crate::stop::{Stop, output_closed};
 use admin::{parse_duration, parse_time, source_topic};
 use format::Format;
+use model::CollectTree;
 use print::{Halt, Printer};
 use start::Start;
 
@@ -50,7 +51,7 @@ Without --group, the command joins no consumer group and commits no offsets. Wit
 with the other members, starts at the group's committed offsets, and commits the offsets of printed records. A \
 partition without a committed offset starts at the requested position. If the command dies before a commit, some \
 records are printed again. Records of one partition are printed in order. A queue can only be read with --group.")]
-pub(crate) struct Consume {
+pub struct Consume {
     /// Names of the topics
     #[arg(required = true, value_name = "TOPIC")]
     topics: Vec<String>,
@@ -91,7 +92,8 @@ pub(crate) struct Consume {
 type Offsets = BTreeMap<TopicPartition, i64>;
 
 impl Consume {
-    pub(crate) fn run(mut self) -> Result<(), Box<dyn Error>> {
+    /// Prints records until the requested end, or until Ctrl-C.
+    pub fn run(mut self) -> Result<(), Box<dyn Error>> {
         self.topics.sort();
         self.topics.dedup();
         let connect = mem::take(&mut self.connect); // the closure takes the other arguments
@@ -164,7 +166,8 @@ impl Consume {
                 "waiting for new records of {names}; --from-beginning prints the existing ones too"
             ));
         }
-        let mut at: Offsets = topics.iter().flat_map(|(topic, positions)| by_partition(topic, positions)).collect();
+        let mut at: Offsets =
+            topics.iter().flat_map(|(topic, positions)| by_partition(topic, positions)).collect_tree();
         let mut printer = Printer::new(&self.format, self.count, &client);
         let mut readers = Readers::start(&client, topics, self.reader_options());
         while !printer.is_done() && !self.has_reached(&at, &ends) {
@@ -212,7 +215,7 @@ impl Consume {
                 *end = found.get(partition).map_or(*end, |record| (*end).min(*record));
             }
         }
-        Ok((positions, if self.is_bounded() { by_partition(topic, &until).collect() } else { Offsets::new() }))
+        Ok((positions, if self.is_bounded() { by_partition(topic, &until).collect_tree() } else { Offsets::new() }))
     }
 
     /// Returns true if the command ends at an offset or a time, and not only after a number of records.

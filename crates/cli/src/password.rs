@@ -7,7 +7,7 @@ use std::path::Path;
 use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
 
 /// Reads the first line of a file.
-pub(crate) fn read_file(path: &Path) -> Result<String, String> {
+pub fn read_file(path: &Path) -> Result<String, String> {
     let text = std::fs::read_to_string(path).map_err(|why| format!("cannot read {}: {why}", path.display()))?;
     match text.lines().next().unwrap_or_default() {
         "" => Err(format!("{} is empty; write the password into its first line", path.display())),
@@ -19,7 +19,7 @@ pub(crate) fn read_file(path: &Path) -> Result<String, String> {
 ///
 /// # Errors
 /// Fails without a terminal. `remedy` then names the other ways.
-pub(crate) fn ask(question: &str, remedy: &str) -> Result<String, Box<dyn Error + Send + Sync>> {
+pub fn ask(question: &str, remedy: &str) -> Result<String, Box<dyn Error + Send + Sync>> {
     let stdin = io::stdin();
     if !stdin.is_terminal() || !io::stderr().is_terminal() {
         return Err(remedy.into());

@@ -6,14 +6,14 @@ use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 /// Returns the path of a file with this name, or `None` if the user has no home directory.
-pub(crate) fn path(name: &str) -> Option<PathBuf> {
+pub fn path(name: &str) -> Option<PathBuf> {
     let home = || Some(PathBuf::from(std::env::var_os("HOME").filter(|home| !home.is_empty())?).join(".config"));
     let base = std::env::var_os("XDG_CONFIG_HOME").filter(|base| !base.is_empty()).map(PathBuf::from).or_else(home);
     Some(base?.join("tidelog").join(name))
 }
 
 /// Creates a file, unless it exists. Other processes never see a half-written file. `mode` has its permissions.
-pub(crate) fn create_once(path: &Path, mode: u32, text: impl FnOnce() -> String) -> std::io::Result<()> {
+pub fn create_once(path: &Path, mode: u32, text: impl FnOnce() -> String) -> std::io::Result<()> {
     if path.try_exists()? {
         return Ok(());
     }

@@ -26,24 +26,24 @@ const REMEDY: &str = "set ssl.keystore.location to a PEM file with a certificate
 const YEARS: i32 = 2;
 
 /// Returns the path of the authority's certificate, if there is one.
-pub(crate) fn certificate_path() -> Option<PathBuf> {
+pub fn certificate_path() -> Option<PathBuf> {
     user_file::path(CERTIFICATE).filter(|path| path.exists())
 }
 
 /// Creates a certificate for a broker that clients reach at these hosts. Returns the certificate and its key in PEM
 /// format.
-pub(crate) fn issue(hosts: &[String]) -> Result<(String, String), Box<dyn Error>> {
+pub fn issue(hosts: &[String]) -> Result<(String, String), Box<dyn Error>> {
     let name = hosts.first().map_or("broker", String::as_str);
     sign(name, CertificateParams::new(hosts)?, ExtendedKeyUsagePurpose::ServerAuth)
 }
 
 /// Creates a certificate for a client. Returns the certificate and its key in PEM format.
-pub(crate) fn issue_for_client(user: &str) -> Result<(String, String), Box<dyn Error>> {
+pub fn issue_for_client(user: &str) -> Result<(String, String), Box<dyn Error>> {
     sign(user, CertificateParams::new(Vec::new())?, ExtendedKeyUsagePurpose::ClientAuth)
 }
 
 /// Returns the authority's certificate in PEM format. Both files are created if they are missing.
-pub(crate) fn certificate_pem() -> Result<String, Box<dyn Error>> {
+pub fn certificate_pem() -> Result<String, Box<dyn Error>> {
     Ok(certificate_and_key()?.0)
 }
 

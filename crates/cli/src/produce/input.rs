@@ -5,8 +5,8 @@ use std::io;
 use tokio::fs::File;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};
 
-use super::super::Failure;
 use super::lines::MAX_LINE_BYTES;
+use crate::Failure;
 use crate::text::{Utf16, mark_length};
 
 /// The size of one read.

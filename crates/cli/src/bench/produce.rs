@@ -10,11 +10,11 @@ use model::Mutex;
 use tokio::runtime::Handle;
 use tokio::task::JoinSet;
 
-use super::super::Failure;
-use super::super::stop::Stop;
 use super::Produce;
 use super::report::{Latencies, Report};
 use super::topic::{BenchTopic, payload};
+use crate::Failure;
+use crate::stop::Stop;
 
 /// The number of records that go to one partition before the next partition gets records. A producer fills its batches
 /// the same way.

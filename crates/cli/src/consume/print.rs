@@ -6,10 +6,10 @@ use std::io::{self, BufWriter, Stdout, Write};
 use client::{Client, ClientError, Fetched, TopicPartition};
 use record::RecordView;
 
-use super::super::Failure;
-use super::super::output::print_if_terminal;
 use super::format::{Format, Parts, Style};
 use super::headers::{NULL, write_headers};
+use crate::Failure;
+use crate::output::print_if_terminal;
 use admin::{Decoder, RecordJson, Schemas, print_moment};
 
 /// The size of the output buffer. It is large enough to make the cost of system calls small.

@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use client::{Client, Member, MemberOptions, Readers, Topic, TopicPartition};
+use model::CollectTree;
 use tokio::sync::watch;
 use tokio::task::block_in_place;
 
-use super::super::output::print_if_terminal;
 use super::print::{Halt, Printer};
 use super::{Consume, Offsets, by_partition};
+use crate::output::print_if_terminal;
 
 /// The reason why this member stopped reading its assigned partitions.
 enum AssignmentEnd {
@@ -57,7 +58,7 @@ impl Consume {
             let (topics, ends) = self.positions(client, group, &assigned).await?;
             // The group commits its start offset even before any record comes. Otherwise it might start at a later end
             // next time.
-            let begin = topics.iter().flat_map(|(topic, positions)| by_partition(topic, positions)).collect();
+            let begin = topics.iter().flat_map(|(topic, positions)| by_partition(topic, positions)).collect_tree();
             if !member.commit(&begin).await? {
                 continue; // the group has removed this member, which joins again
             }
@@ -102,7 +103,8 @@ impl Consume {
         printer: &mut Printer<'_>,
         stopping: &mut watch::Receiver<bool>,
     ) -> Result<AssignmentEnd, Halt> {
-        let mut at: Offsets = topics.iter().flat_map(|(topic, positions)| by_partition(topic, positions)).collect();
+        let mut at: Offsets =
+            topics.iter().flat_map(|(topic, positions)| by_partition(topic, positions)).collect_tree();
         let mut readers = Readers::start(client, topics, self.reader_options());
         while !printer.is_done() && !self.has_reached(&at, ends) {
             let fetched = tokio::select! {

@@ -20,10 +20,10 @@ mod lines;
 mod parse;
 mod progress;
 
-use super::Failure;
-use super::connect::Connect;
-use super::output::{Facts, Output, count, print_if_terminal};
-use super::stop::Stop;
+use crate::Failure;
+use crate::connect::Connect;
+use crate::output::{Facts, Output, count, print_if_terminal};
+use crate::stop::Stop;
 use encoder::Encoder;
 use input::Input;
 use lines::{Lines, MAX_LINE_BYTES};
@@ -44,7 +44,7 @@ Examples:
 The command ends when all records are acknowledged. A majority of the replicas then have the records on disk. \
 Records with the same key go to the same partition, as with Kafka's own clients. If the topic does not exist and the \
 broker allows it, the topic is created.")]
-pub(crate) struct Produce {
+pub struct Produce {
     /// Name of the topic
     topic: String,
     /// Files to read; - is standard input [default: standard input]
@@ -125,7 +125,8 @@ impl From<AcksArg> for Acks {
 }
 
 impl Produce {
-    pub(crate) fn run(self) -> Result<(), Box<dyn Error>> {
+    /// Writes the input to the topic.
+    pub fn run(self) -> Result<(), Box<dyn Error>> {
         self.connect.run(|client| self.produce(client))
     }
 

@@ -9,13 +9,13 @@ const UTF_16_BE_MARK: &[u8] = b"\xFE\xFF";
 
 /// An error for text in UTF-16.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Utf16;
+pub struct Utf16;
 
 /// Returns the length of the byte-order mark at the start of a text, usually 0.
 ///
 /// # Errors
 /// Fails for text in UTF-16. Without a mark, UTF-16 is recognised by Latin letters: every other byte is 0.
-pub(crate) fn mark_length(start: &[u8]) -> Result<usize, Utf16> {
+pub fn mark_length(start: &[u8]) -> Result<usize, Utf16> {
     if start.starts_with(UTF_8_MARK) {
         return Ok(UTF_8_MARK.len());
     }
@@ -27,7 +27,7 @@ pub(crate) fn mark_length(start: &[u8]) -> Result<usize, Utf16> {
 
 /// Reads a file of settings, in UTF-8, or in UTF-16 with a byte-order mark. Java's properties may also be in ISO
 /// 8859-1.
-pub(crate) fn read(path: &Path) -> io::Result<String> {
+pub fn read(path: &Path) -> io::Result<String> {
     let bytes = std::fs::read(path)?;
     if path.extension().is_some_and(|ending| ending == "properties") && std::str::from_utf8(&bytes).is_err() {
         return decode(bytes.clone()).or_else(|_| Ok(bytes.into_iter().map(char::from).collect()));

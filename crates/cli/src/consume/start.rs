@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use clap::Args;
 use client::{Client, OffsetAt, Topic};
 
-use super::super::Failure;
+use crate::Failure;
 use admin::parse_time;
 
 /// The arguments for the start position. The default is the end.

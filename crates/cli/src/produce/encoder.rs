@@ -4,7 +4,7 @@ use admin::Schemas;
 use client::Client;
 use schemas::{Json, Schema, Selector, Shown, payload};
 
-use super::super::Failure;
+use crate::Failure;
 
 /// A schema, and its id for the beginning of each value.
 pub(super) struct Encoder {

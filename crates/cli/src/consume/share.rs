@@ -4,9 +4,9 @@ use client::{Client, ShareMember};
 use tokio::sync::watch;
 use tokio::task::block_in_place;
 
-use super::super::output::print_if_terminal;
 use super::print::{Halt, Printer};
 use super::{Consume, Offsets};
+use crate::output::print_if_terminal;
 
 impl Consume {
     /// Prints records, and acknowledges those that are printed.

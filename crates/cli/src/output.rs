@@ -8,11 +8,11 @@ use clap::{Args, ValueEnum};
 use serde::ser::{Serialize, Serializer};
 use serde_json::Value;
 
-use super::Failure;
+use crate::Failure;
 
 /// The argument for the format of results.
 #[derive(Args, Clone, Copy)]
-pub(crate) struct Output {
+pub struct Output {
     /// text: a table, or tab-separated lines in a pipe; table: a table with headings, also in a pipe; json: one document in a line
     #[arg(
         long = "output",
@@ -36,7 +36,7 @@ enum Format {
 
 impl Output {
     /// Returns true if the output is JSON.
-    pub(crate) fn is_json(self) -> bool {
+    pub fn is_json(self) -> bool {
         self.format == Format::Json
     }
 
@@ -45,7 +45,7 @@ impl Output {
     }
 
     /// Prints a table. In JSON it is a list of objects.
-    pub(crate) fn print_table(self, table: &Table) -> io::Result<()> {
+    pub fn print_table(self, table: &Table) -> io::Result<()> {
         match self.format {
             Format::Text | Format::Table => print_text(&table.render(self.is_for_people())),
             Format::Json => print_json(&Rows(table)),
@@ -53,7 +53,7 @@ impl Output {
     }
 
     /// Prints the facts about one topic, group or cluster, and tables of its parts. In JSON they are one object.
-    pub(crate) fn print_facts<'a>(self, facts: &Facts, parts: impl IntoIterator<Item = &'a Table>) -> io::Result<()> {
+    pub fn print_facts<'a>(self, facts: &Facts, parts: impl IntoIterator<Item = &'a Table>) -> io::Result<()> {
         let parts: Vec<&Table> = parts.into_iter().collect();
         match self.format {
             Format::Text | Format::Table => print_text(&facts.render_with(&parts, self.is_for_people())),
@@ -63,7 +63,7 @@ impl Output {
 
     /// Prints several topics, groups or queues, each with its facts and a table of its parts. In JSON they are a list
     /// of objects. A single one is an object without a list.
-    pub(crate) fn print_all(self, all: &[(Facts, Table)]) -> io::Result<()> {
+    pub fn print_all(self, all: &[(Facts, Table)]) -> io::Result<()> {
         if let [(facts, parts)] = all {
             return self.print_facts(facts, Some(parts));
         }
@@ -80,7 +80,7 @@ impl Output {
     }
 
     /// Starts the report of a command that changes something, in one step or several.
-    pub(crate) fn step_report(self) -> StepReport {
+    pub fn step_report(self) -> StepReport {
         StepReport { output: self, done: Vec::new() }
     }
 }
@@ -88,14 +88,14 @@ impl Output {
 /// The report of a command's steps. In text, each completed step prints its line at once. In JSON, [`end`](Self::end)
 /// prints one list of objects.
 #[must_use]
-pub(crate) struct StepReport {
+pub struct StepReport {
     output: Output,
     done: Vec<Value>,
 }
 
 impl StepReport {
     /// Reports a completed step: `line` in text, or `object` in JSON.
-    pub(crate) fn step(&mut self, line: &str, object: Value) -> io::Result<()> {
+    pub fn step(&mut self, line: &str, object: Value) -> io::Result<()> {
         match self.output.is_json() {
             true => self.done.push(object),
             false => print_text(&format!("{line}\n"))?,
@@ -105,7 +105,7 @@ impl StepReport {
 
     /// Ends the report, and returns the outcome. A JSON list is printed even after an error, because programs must know
     /// which steps were completed.
-    pub(crate) fn end(self, outcome: Result<(), Failure>) -> Result<(), Failure> {
+    pub fn end(self, outcome: Result<(), Failure>) -> Result<(), Failure> {
         if self.output.is_json() {
             print_json(&self.done)?;
         }
@@ -114,7 +114,7 @@ impl StepReport {
 }
 
 /// A table of results.
-pub(crate) struct Table {
+pub struct Table {
     /// The name of the rows in JSON.
     name: &'static str,
     headings: Vec<&'static str>,
@@ -126,7 +126,8 @@ pub(crate) struct Table {
 }
 
 impl Table {
-    pub(crate) fn new(name: &'static str, headings: &[&'static str]) -> Self {
+    /// Creates an empty table. `name` is its key in JSON.
+    pub fn new(name: &'static str, headings: &[&'static str]) -> Self {
         let columns = headings.len();
         Table {
             name,
@@ -138,19 +139,19 @@ impl Table {
     }
 
     /// Shows only the first columns in text. JSON has all of them.
-    pub(crate) fn columns_in_text(mut self, columns: usize) -> Self {
+    pub fn columns_in_text(mut self, columns: usize) -> Self {
         self.columns_in_text = columns;
         self.columns_in_pipe(columns)
     }
 
     /// Shows only the first columns in a pipe. A table for people may have more.
-    pub(crate) fn columns_in_pipe(mut self, columns: usize) -> Self {
+    pub fn columns_in_pipe(mut self, columns: usize) -> Self {
         self.columns_in_pipe = columns;
         self
     }
 
     /// Adds a row with a cell for each heading.
-    pub(crate) fn row(&mut self, cells: impl IntoIterator<Item = Value>) {
+    pub fn row(&mut self, cells: impl IntoIterator<Item = Value>) {
         self.rows.push(cells.into_iter().collect());
     }
 
@@ -174,7 +175,8 @@ fn align(row: &[String], widths: &[usize]) -> String {
 }
 
 /// The facts about one topic, group or cluster: names and values. In JSON the names are keys, so they can't change.
-pub(crate) struct Facts(Vec<Fact>);
+#[derive(Default)]
+pub struct Facts(Vec<Fact>);
 
 struct Fact {
     name: &'static str,
@@ -184,16 +186,18 @@ struct Fact {
 }
 
 impl Facts {
-    pub(crate) fn new() -> Self {
+    /// Creates an empty list.
+    pub fn new() -> Self {
         Facts(Vec::new())
     }
 
-    pub(crate) fn fact(&mut self, name: &'static str, value: impl Into<Value>) {
+    /// Adds a named value.
+    pub fn fact(&mut self, name: &'static str, value: impl Into<Value>) {
         self.0.push(Fact { name, value: value.into(), only_in_text: false });
     }
 
     /// Adds the number of parts. JSON leaves it out.
-    pub(crate) fn count(&mut self, name: &'static str, count: usize) {
+    pub fn count(&mut self, name: &'static str, count: usize) {
         self.0.push(Fact { name, value: count.into(), only_in_text: true });
     }
 
@@ -286,7 +290,7 @@ fn print_json(document: &impl Serialize) -> io::Result<()> {
 }
 
 /// Prints a text unchanged.
-pub(crate) fn print_text(text: &str) -> io::Result<()> {
+pub fn print_text(text: &str) -> io::Result<()> {
     let mut out = io::stdout().lock();
     match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
         // The reader has closed the pipe, so it needs no more text.
@@ -296,14 +300,14 @@ pub(crate) fn print_text(text: &str) -> io::Result<()> {
 }
 
 /// Prints a message for a person: to standard error, and only if that is a terminal.
-pub(crate) fn print_if_terminal(message: &str) {
+pub fn print_if_terminal(message: &str) {
     if io::stderr().is_terminal() {
         eprintln!("{message}");
     }
 }
 
 /// Formats a number and its noun: `1 partition`, `3 partitions`.
-pub(crate) fn count(number: impl Into<i64>, noun: &str) -> String {
+pub fn count(number: impl Into<i64>, noun: &str) -> String {
     match number.into() {
         1 => format!("1 {noun}"),
         number => format!("{number} {noun}s"),

@@ -11,8 +11,8 @@ use clap::Args;
 use client::{Address, Client, InvalidAddress, Options};
 use config::{DEFAULT_PORT, Property, parse_properties};
 
-use super::Failure;
-use super::login::{LoginAndTls, LoginArgs, LoginProperties, environment};
+use crate::Failure;
+use crate::login::{LoginAndTls, LoginArgs, LoginProperties, environment};
 use crate::text;
 
 /// The environment variable with the addresses of brokers. clap does not read it, because a file of settings wins over
@@ -21,7 +21,7 @@ const BOOTSTRAP: &str = "TIDELOG_BOOTSTRAP";
 
 /// Arguments of every command that talks to a broker.
 #[derive(Args, Default)]
-pub(crate) struct Connect {
+pub struct Connect {
     /// Address of any broker of the cluster, or several separated by commas [default: localhost:9092] [env: TIDELOG_BOOTSTRAP]
     #[arg(long, value_name = "HOST:PORT")]
     bootstrap: Option<Bootstrap>,
@@ -47,23 +47,23 @@ impl FromStr for Bootstrap {
 }
 
 /// Settings of the connection that a command may need beside the client.
-pub(crate) struct Place {
+pub struct Place {
     /// Addresses of brokers, separated by commas.
-    pub(crate) bootstrap: String,
+    pub bootstrap: String,
     /// The file with the authority of the brokers' certificates. `None` without TLS, and for public authorities.
-    pub(crate) authority: Option<PathBuf>,
+    pub authority: Option<PathBuf>,
     /// True if the file of settings has `isolation.level=read_committed`.
-    pub(crate) reads_committed: bool,
+    pub reads_committed: bool,
 }
 
 impl Connect {
     /// Returns true if the command line has a time limit.
-    pub(crate) fn has_timeout(&self) -> bool {
+    pub fn has_timeout(&self) -> bool {
         self.timeout.is_some()
     }
 
     /// Runs `work` with a client of the cluster.
-    pub(crate) fn run<F>(&self, work: impl FnOnce(Client) -> F) -> Result<(), Box<dyn Error>>
+    pub fn run<F>(&self, work: impl FnOnce(Client) -> F) -> Result<(), Box<dyn Error>>
     where
         F: Future<Output = Result<(), Failure>>,
     {
@@ -71,7 +71,7 @@ impl Connect {
     }
 
     /// Does the same as [`run`](Self::run), and passes the settings of the connection to `work`.
-    pub(crate) fn run_at<F>(&self, work: impl FnOnce(Client, Place) -> F) -> Result<(), Box<dyn Error>>
+    pub fn run_at<F>(&self, work: impl FnOnce(Client, Place) -> F) -> Result<(), Box<dyn Error>>
     where
         F: Future<Output = Result<(), Failure>>,
     {

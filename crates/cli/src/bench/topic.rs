@@ -3,8 +3,8 @@
 use client::{Client, NewTopic, Topic};
 use model::{Random, SystemRandom};
 
-use super::super::Failure;
 use super::Common;
+use crate::Failure;
 
 /// The topic given by the user, or a temporary topic.
 pub(super) struct BenchTopic {

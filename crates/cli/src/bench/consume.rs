@@ -6,11 +6,11 @@ use std::time::Instant;
 use client::{Client, ClientError, OffsetAt, Producer, ProducerOptions, Reader, ReaderOptions, Record};
 use tokio::task::JoinSet;
 
-use super::super::Failure;
-use super::super::stop::Stop;
 use super::Consume;
 use super::report::{Latencies, Report};
 use super::topic::{BenchTopic, payload};
+use crate::Failure;
+use crate::stop::Stop;
 
 /// The records that one connection has read.
 struct Read {

@@ -11,9 +11,9 @@ mod produce;
 mod report;
 mod topic;
 
-use super::connect::Connect;
-use super::output::Output;
-use super::produce::{AcksArg, compression};
+use crate::connect::Connect;
+use crate::output::Output;
+use crate::produce::{AcksArg, compression};
 use admin::parse_duration;
 
 /// The limit for connections in one run. Each has its own thread.
@@ -24,7 +24,7 @@ const MAX_RECORD_BYTES: i64 = 1_000_000;
 
 /// Subcommands of `tidelog bench`.
 #[derive(Subcommand)]
-pub(crate) enum Bench {
+pub enum Bench {
     /// Measure the speed of writing, and the time until each record is acknowledged
     #[command(after_help = "\
 Examples:
@@ -81,7 +81,7 @@ struct Common {
 
 /// Arguments of `tidelog bench produce`.
 #[derive(Args)]
-pub(crate) struct Produce {
+pub struct Produce {
     /// Records per second, for all connections together; 0 means no limit
     #[arg(long, value_name = "N", default_value_t = 0)]
     rate: u32,
@@ -100,7 +100,7 @@ pub(crate) struct Produce {
 
 /// Arguments of `tidelog bench consume`.
 #[derive(Args)]
-pub(crate) struct Consume {
+pub struct Consume {
     /// Number of records to write to the temporary topic first
     #[arg(long, value_name = "N", default_value_t = 200_000, value_parser = clap::value_parser!(u64).range(1..), conflicts_with = "topic")]
     records: u64,
@@ -109,7 +109,8 @@ pub(crate) struct Consume {
 }
 
 impl Bench {
-    pub(crate) fn run(self) -> Result<(), Box<dyn Error>> {
+    /// Runs the benchmark, and prints its report.
+    pub fn run(self) -> Result<(), Box<dyn Error>> {
         match self {
             Bench::Produce(produce) => produce.common.connect.run(|client| produce.measure(client)),
             Bench::Consume(consume) => consume.common.connect.run(|client| consume.measure(client)),

@@ -9,18 +9,19 @@ use tokio::net::unix::pipe::Sender;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 /// Ctrl-C and SIGTERM. Once this exists, they no longer kill the command, so the command can end in order.
-pub(crate) struct Stop {
+pub struct Stop {
     interrupt: Signal,
     terminate: Signal,
 }
 
 impl Stop {
-    pub(crate) fn new() -> io::Result<Self> {
+    /// Starts to listen for the signals.
+    pub fn new() -> io::Result<Self> {
         Ok(Stop { interrupt: signal(SignalKind::interrupt())?, terminate: signal(SignalKind::terminate())? })
     }
 
     /// Waits for the next Ctrl-C or SIGTERM.
-    pub(crate) async fn next_signal(&mut self) {
+    pub async fn next_signal(&mut self) {
         tokio::select! {
             _ = self.interrupt.recv() => {}
             _ = self.terminate.recv() => {}
@@ -30,7 +31,7 @@ impl Stop {
 
 /// Returns when the reader of standard output closes the pipe. A writer would notice that only at its next line. Never
 /// returns if standard output is not a pipe.
-pub(crate) async fn output_closed() {
+pub async fn output_closed() {
     match watched_output() {
         Ok(output) => drop(output.ready(Interest::ERROR).await),
         // Standard output is a file, which accepts everything.
