@@ -20,14 +20,19 @@ version=$(sed -n '/^\[workspace.package]/,/^$/s/^version = "\(.*\)"/\1/p' Cargo.
 packages=$target/packages
 mkdir -p "$packages"
 
-# Zig has the C libraries of all years, and compiles C for all processors.
 tools=$target/packaging
-[ -x "$tools/bin/maturin" ] || { python3 -m venv "$tools" && "$tools/bin/pip" install -q 'maturin>=1.16,<2' 'cargo-zigbuild>=0.24,<1' 'ziglang>=0.15,<1'; }
+# install_tool PROGRAM REQUIREMENT...: installs Python packages, unless their program is there.
+install_tool() {
+  [ -x "$tools/bin/$1" ] || { python3 -m venv "$tools" && "$tools/bin/pip" install -q "${@:2}"; }
+}
+
 if [ "$profile" = dist ]; then
+  # Zig has the C libraries of all years, and compiles C for all processors.
+  install_tool cargo-zigbuild 'cargo-zigbuild>=0.24,<1' 'ziglang>=0.15,<1'
   triple=$machine-unknown-linux-gnu
   PATH=$tools/bin:$PATH cargo zigbuild --locked --profile dist -p tidelog --target "$triple.2.28"
   binary=$target/$triple/dist/tidelog
-  wheel_for=(--zig --target "$triple" --compatibility manylinux_2_28)
+  wheel_for=(--strip --zig --target "$triple" --compatibility manylinux_2_28)
 else
   cargo build --locked --profile "$profile" -p tidelog
   binary=$target/$profile/tidelog
@@ -76,8 +81,9 @@ deb() {
 }
 
 wheel() {
+  install_tool maturin 'maturin>=1.16,<2'
   rm -f "$packages"/*_"$machine".whl
-  PATH=$tools/bin:$PATH maturin build --quiet --locked --profile "$profile" --strip --bindings bin "${wheel_for[@]}" \
+  PATH=$tools/bin:$PATH maturin build --quiet --locked --profile "$profile" --bindings bin "${wheel_for[@]}" \
     --manifest-path crates/tidelog/Cargo.toml --out "$packages"
 }
 

@@ -6,7 +6,7 @@ use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::{Offset, TopicPartitionList};
 use support::librdkafka::config;
 use support::{Kafka, LIMIT, Program, TestBroker, node, unique};
-use testkit::process::{Broker, Child, Cluster, Launch, binary};
+use testkit::process::{Broker, Child, Cluster, Launch, binary, require};
 
 /// The records among which the browser finds one.
 const RECORDS: usize = 1_000_000;
@@ -71,10 +71,16 @@ fn prepare_queue(bootstrap: &str) -> (String, BaseConsumer) {
     (queue, slow)
 }
 
+/// Returns a script that opens the console at this URL in Chromium.
+fn browser(script: &str, console: &str) -> Program {
+    let chromium = std::env::var("CHROMIUM").unwrap_or_else(|_| require::program("chromium").display().to_string());
+    let broker = TestBroker::Elsewhere(String::new()); // the console is all that a browser knows
+    node("console", script, &broker).env("CONSOLE", console).env("CHROMIUM", &chromium)
+}
+
 #[track_caller]
 fn walk(script: &str, console: &str, environment: &[(&str, &str)]) {
-    let broker = TestBroker::Elsewhere(String::new()); // the console is all that a browser knows
-    let program = node("console", script, &broker).env("CONSOLE", console);
+    let program = browser(script, console);
     let printed = environment.iter().fold(program, |program, (name, value)| program.env(name, value)).run();
     assert!(printed.ends_with("done\n"), "{printed}");
 }
@@ -103,8 +109,7 @@ fn people_log_in_and_may_do_what_their_user_may() {
 fn people_see_a_broker_die_and_come_back() {
     let mut cluster = Cluster::start_as(&vec![launch(); 3]).unwrap();
     let console = address(cluster.broker(1).process());
-    let broker = TestBroker::Elsewhere(String::new());
-    let mut browser = node("console", "cluster.js", &broker).env("CONSOLE", &console).spawn();
+    let mut browser = browser("cluster.js", &console).spawn();
     browser.wait_for_lines("kill", 1, LIMIT).unwrap();
     cluster.broker(3).kill().unwrap();
     browser.wait_for_lines("start", 1, LIMIT).unwrap();

@@ -69,9 +69,8 @@ impl SecureBroker {
 fn kafkajs_works_with_the_printed_settings() {
     let secure = SecureBroker::start();
     let script = secure.settings("kafkajs", "shop.js", USE_OF_KAFKAJS);
-    let modules = Path::new(env!("CARGO_MANIFEST_DIR")).join("clients/kafkajs/node_modules");
     let run = node("kafkajs", &script.display().to_string(), &secure.elsewhere());
-    assert!(run.env("NODE_PATH", &modules.display().to_string()).run().contains("two coffees\n"));
+    assert!(run.run().contains("two coffees\n"));
 }
 
 const USE_OF_KAFKAJS: &str = "
@@ -209,9 +208,8 @@ fn kafkajs_shows_a_signed_token() {
     let broker = launch.start().unwrap();
     let script = folder.path().join("bearer.js");
     fs::write(&script, USE_OF_A_TOKEN).unwrap();
-    let modules = Path::new(env!("CARGO_MANIFEST_DIR")).join("clients/kafkajs/node_modules");
     let run = node("kafkajs", &script.display().to_string(), &TestBroker::Elsewhere(broker.address()));
-    let run = run.env("NODE_PATH", &modules.display().to_string()).env("TOKEN", &token);
+    let run = run.env("TOKEN", &token);
     assert_eq!(run.run(), "[ 'orders' ]\n");
 }
 

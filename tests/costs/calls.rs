@@ -7,7 +7,7 @@ use std::process::Command;
 
 use rustix::process::Signal;
 use support::LIMIT;
-use testkit::process::{Broker, Child, Usage};
+use testkit::process::{Broker, Child, Usage, require};
 
 use crate::budget::{Column, check};
 use crate::requests;
@@ -44,7 +44,8 @@ pub(crate) fn exchange(stream: &mut TcpStream, frame: &[u8]) -> Vec<u8> {
 /// Counts the system calls of a process while `work` runs: all, or those that strace's arguments choose.
 pub(crate) fn calls(process: u32, folder: &Path, which: &[&str], work: impl FnOnce()) -> f64 {
     let summary = folder.join("calls");
-    let mut strace = Command::new("strace");
+    let mut strace = Command::new(require::program("strace"));
+    require::ptrace_attach();
     strace.args(["-f", "-c", "-p", &process.to_string()]).args(which).arg("-o").arg(&summary);
     let mut strace = Child::spawn(&mut strace).expect("strace starts");
     strace

@@ -9,10 +9,10 @@ use std::time::{Duration, Instant};
 
 use rdkafka::producer::BaseRecord;
 use support::librdkafka::{acknowledged, create_replicated_topic, producer};
-use support::{LIMIT, unique};
+use support::{LIMIT, alone, unique};
 use testkit::process::{Broker, Cluster};
 
-use crate::cluster::{BROKERS, alone, broker_output, status_until};
+use crate::cluster::{BROKERS, broker_output, status_until};
 use support::load::{Load, PARTITIONS, assert_sound};
 
 /// The value of `journal.checkpoint.bytes`. The journal keeps eight times as much for brokers that are away.

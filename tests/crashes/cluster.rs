@@ -1,27 +1,17 @@
 //! Brokers of a cluster are killed, frozen and stopped in turn under load. The clients' history is then checked.
 
 use std::io::Write;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 use support::librdkafka::create_replicated_topic;
-use support::{LIMIT, Program, unique};
+use support::{LIMIT, Program, alone, unique};
 use testkit::process::{Broker, Cluster, Launch, ProcessError};
 
 use support::load::{Library, Load, PARTITIONS, assert_sound};
 
 pub(crate) const BROKERS: usize = 3;
-
-/// Held while a cluster runs. Three brokers and their clients use a whole small machine. With two clusters at a time,
-/// brokers would wait longer for a processor than for a new leader, and the tests would only measure that.
-static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
-
-/// Waits until no other test runs a cluster.
-pub(crate) fn alone() -> MutexGuard<'static, ()> {
-    ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner)
-}
 
 /// The number of records that must be acknowledged and read between two faults.
 const STEP: usize = 300;

@@ -1,9 +1,6 @@
 //! Debezium copies the changes of a PostgreSQL table exactly once, while Connect's worker and the broker are killed.
 
 use std::collections::BTreeMap;
-use std::os::unix::fs::chown;
-use std::os::unix::process::CommandExt;
-use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use rdkafka::consumer::Consumer;
@@ -12,7 +9,7 @@ use rdkafka::{Message, Offset};
 use serde_json::Value;
 use support::librdkafka::{create_topic, read_messages, reader};
 use support::{LIMIT, Program};
-use testkit::process::{Broker, Child};
+use testkit::process::{Broker, Child, require};
 
 use crate::connect::Worker;
 
@@ -56,12 +53,13 @@ impl Postgres {
         let directory = tempfile::tempdir().unwrap();
         let data = directory.path().join("data");
         let command = |program: &str| {
-            let mut command = Command::new(programs().join(program));
-            // PostgreSQL refuses to run as root.
+            let program = require::program(program);
+            let mut command = Command::new(&program);
+            // PostgreSQL refuses to run as root. In a user namespace it sees another user, and can still read root's files.
             if rustix::process::geteuid().is_root() {
-                const NOBODY: u32 = 65534;
-                chown(directory.path(), Some(NOBODY), Some(NOBODY)).unwrap();
-                command.uid(NOBODY).gid(NOBODY);
+                require::namespaces();
+                command = Command::new("unshare");
+                command.args(["--map-user=65534", "--map-group=65534"]).arg(program);
             }
             command.current_dir(directory.path()).stdin(Stdio::null()).arg("-D").arg(&data);
             command
@@ -83,12 +81,6 @@ impl Postgres {
         let options = ["--username=postgres", "--no-align", "--tuples-only", "--quiet", "--set=ON_ERROR_STOP=1"];
         Program::new("psql").args(["--host", &self.address]).args(options).args(["--command", sql])
     }
-}
-
-/// Returns the directory with the server's programs. Debian keeps one for each version, and none on the path.
-fn programs() -> PathBuf {
-    let versions = Path::new("/usr/lib/postgresql").read_dir().expect("./test.sh installs PostgreSQL");
-    versions.map(|version| version.unwrap().path().join("bin")).max().unwrap()
 }
 
 /// Returns the committed changes from the beginning, as many as are there and some more.

@@ -3,10 +3,9 @@
 use std::path::Path;
 
 use support::librdkafka::create_replicated_topic;
-use support::{LIMIT, Tools, unique};
+use support::{LIMIT, Tools, alone, unique};
 use testkit::process::{Broker, Cluster};
 
-use crate::cluster::alone;
 use support::load::{Load, PARTITIONS, assert_sound};
 
 const BROKERS: usize = 3;

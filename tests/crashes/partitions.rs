@@ -3,7 +3,8 @@
 
 use testkit::process::{Cluster, Network};
 
-use crate::cluster::{BROKERS, alone, each_in_turn, launches};
+use crate::cluster::{BROKERS, each_in_turn, launches};
+use support::alone;
 use support::load::Library;
 
 /// For each broker in turn, cuts the links that `ways` returns, each as a pair (sender, receiver).

@@ -11,10 +11,10 @@ use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::producer::BaseRecord;
 use rdkafka::{Message, Offset};
 use support::librdkafka::{acknowledged, config, create_replicated_topic, producer, reader};
-use support::{LIMIT, unique};
+use support::{LIMIT, alone, unique};
 use testkit::process::Cluster;
 
-use crate::cluster::{BROKERS, alone, broker_output, launches, restart, tidelog};
+use crate::cluster::{BROKERS, broker_output, launches, restart, tidelog};
 
 const WORKERS: usize = 4;
 

@@ -8,11 +8,11 @@ use std::time::{Duration, Instant};
 use rdkafka::Offset;
 use rdkafka::producer::BaseRecord;
 use support::librdkafka::{acknowledged, create_replicated_topic, producer, reader};
-use support::{LIMIT, unique};
+use support::{LIMIT, alone, unique};
 use testkit::process::{Broker, Cluster, Launch};
 
 use crate::catching_up::{CHECKPOINT_BYTES, entries, wait_until_alike, write};
-use crate::cluster::{alone, broker_output, status_until};
+use crate::cluster::{broker_output, status_until};
 use support::load::{Load, PARTITIONS, assert_sound};
 
 /// The number of records that must be acknowledged and read between two faults.

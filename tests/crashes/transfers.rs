@@ -13,10 +13,10 @@ use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
 use rdkafka::types::RDKafkaErrorCode;
 use rdkafka::{Message, Offset};
 use support::librdkafka::{config, create_replicated_topic, reader};
-use support::{LIMIT, TestBroker, java_client, unique};
+use support::{LIMIT, TestBroker, alone, java_client, unique};
 use testkit::process::Cluster;
 
-use crate::cluster::{BROKERS, alone, broker_output, launches, restart};
+use crate::cluster::{BROKERS, broker_output, launches, restart};
 
 /// The accounts. Each is a partition.
 const ACCOUNTS: usize = 6;

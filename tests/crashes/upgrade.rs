@@ -11,10 +11,10 @@ use std::fs;
 use std::path::Path;
 
 use support::librdkafka::create_replicated_topic;
-use support::{LIMIT, Program, unique};
+use support::{LIMIT, Program, alone, unique};
 use testkit::process::{Broker, Cluster, binary};
 
-use crate::cluster::{BROKERS, alone, broker_output, launches, status_until, tidelog};
+use crate::cluster::{BROKERS, broker_output, launches, status_until, tidelog};
 use support::load::{Load, PARTITIONS, assert_sound};
 
 /// The number of records that must be acknowledged and read between two replacements.

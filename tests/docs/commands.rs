@@ -2,10 +2,11 @@
 
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use support::{Program, TestBroker};
+use support::{Program, TestBroker, node_modules};
 use tempfile::TempDir;
+use testkit::process::require;
 
 /// Kafka's scripts, with the classes that they start.
 const KAFKA_SCRIPTS: &[(&str, &str)] = &[
@@ -29,9 +30,9 @@ impl Commands {
         let bin = folder.path().join("bin");
         fs::create_dir(&bin).unwrap();
         symlink(testkit::process::binary(), bin.join("tidelog")).unwrap();
-        let python = installed("python/.venv/bin/python");
+        let python = require::tool("python").join("bin/python");
         write_script(&bin.join("python"), &format!("exec '{}'", python.display()));
-        let jars = installed("java/tools/target/lib");
+        let jars = require::tool("java").join("tools/lib");
         for (script, class) in KAFKA_SCRIPTS {
             let java = "exec java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xmx256m";
             let command = format!("{java} -cp '{}/*' org.apache.kafka.tools.{class}", jars.display());
@@ -57,7 +58,7 @@ impl Commands {
         let finished = Program::new("bash")
             .args(["-euo", "pipefail", "-c", &script])
             .env("PATH", &self.path)
-            .env("NODE_PATH", &installed("kafkajs/node_modules").display().to_string())
+            .env("NODE_PATH", &node_modules("kafkajs").display().to_string())
             .env("TIDELOG_BOOTSTRAP", &self.bootstrap)
             .finish();
         finished.success().unwrap_or_else(|error| panic!("{place}: {error}")).stdout
@@ -67,11 +68,4 @@ impl Commands {
 fn write_script(path: &Path, command: &str) {
     fs::write(path, format!("#!/bin/sh\n{command} \"$@\"\n")).unwrap();
     fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
-}
-
-/// Returns the path of a file that `./test.sh` has installed for the clients' programs.
-fn installed(file: &str) -> PathBuf {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("clients").join(file);
-    assert!(path.exists(), "{} is missing: run ./test.sh once, it installs what the clients need", path.display());
-    path
 }

@@ -1,8 +1,7 @@
 //! The real binary with damaged data and failing disks: wrong directories, full and broken disks, damaged files, and
 //! kills at any system call.
 //!
-//! The tests need root, to mount small file systems, and strace, which `./test.sh` installs. Without them they fail
-//! with a message that says so.
+//! Some of the tests mount small file systems, and some need strace.
 #![expect(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
 
 mod damage;

@@ -32,6 +32,7 @@
   </dependencies>
 
   <build>
+    <directory>../../target/tools/kafka</directory>
     <plugins>
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>

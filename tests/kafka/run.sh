@@ -13,14 +13,15 @@ data=${2:-}
 shift $(($# < 2 ? $# : 2))
 
 # The nodes of a cluster start at the same time: the first one fetches for all.
-mkdir -p "$here/target"
+jars=$here/../../target/tools/kafka
+mkdir -p "$jars"
 (
   flock 9
-  [ -e "$here/target/lib/.complete" ] || {
+  [ -e "$jars/.installed" ] || {
     mvn -B -q -f "$here/pom.xml" package
-    touch "$here/target/lib/.complete"
+    touch "$jars/.installed"
   }
-) 9>"$here/target/.fetching"
+) 9>"$jars.lock"
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -42,7 +43,7 @@ mkdir -p "$data"
   for setting in "$@"; do echo "$setting"; done
 } >"$work/server.properties"
 
-export CLASSPATH="$here/target/lib/*"
+export CLASSPATH="$jars/lib/*"
 java=(java "-Xms${KAFKA_HEAP:-1g}" "-Xmx${KAFKA_HEAP:-1g}" -XX:+UseG1GC "-Dlog4j2.configurationFile=$here/log4j2.properties")
 [ -e "$data/meta.properties" ] ||
   "${java[@]}" kafka.tools.StorageTool format --ignore-formatted -t tidelogPeerKafka000000 -c "$work/server.properties"

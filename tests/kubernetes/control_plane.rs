@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 use support::LIMIT;
 use tempfile::TempDir;
-use testkit::process::Child;
+use testkit::process::{Child, require};
 
 use crate::dns::{self, RESOLVER};
 use crate::kubelet::Kubelet;
@@ -37,6 +37,7 @@ impl Kubernetes {
         let path = directory.path().display();
         std::fs::write(directory.path().join("tokens"), "admin,admin,admin,system:masters").unwrap();
         std::fs::write(directory.path().join("config"), KUBECONFIG).unwrap();
+        require::program("openssl");
         run(&format!("openssl genrsa -out {path}/key 2048"));
         let start = |command: String| {
             let mut words = command.split_whitespace();
@@ -120,9 +121,7 @@ pub(crate) fn deploy() -> PathBuf {
 
 /// Returns the path of one of the programs that `./test.sh` installs.
 pub(crate) fn program(name: &str) -> PathBuf {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("kubernetes/target/bin").join(name);
-    assert!(path.exists(), "{} is missing: run ./test.sh once, it installs what the tests need", path.display());
-    path
+    require::tool("kubernetes").join("bin").join(name)
 }
 
 /// Sends a request to the API server. Returns its answer, or null if that is no JSON.

@@ -1,7 +1,7 @@
 //! The Helm chart on Kubernetes. The control plane is Kubernetes' own, and so are the StatefulSet's decisions. Only the kubelet is
 //! a small one of this test: a pod is a process in a network namespace.
 //!
-//! This needs root, and the programs that `./test.sh` installs.
+//! Pods need root. All tests need the programs that `./test.sh` installs.
 //!
 //! | module | job |
 //! |---|---|

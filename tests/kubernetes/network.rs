@@ -4,7 +4,7 @@ use std::net::Ipv4Addr;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use testkit::process::Child;
+use testkit::process::{Child, require};
 
 /// The address of Kubernetes itself and of the clients. Pods get the ones after it.
 pub(crate) const HOST: Ipv4Addr = Ipv4Addr::new(10, 1, 0, 1);
@@ -23,7 +23,10 @@ pub(crate) fn in_own_network(name: &str, test: impl FnOnce()) {
         build();
         return test();
     }
-    let mut command = Command::new("setpriv");
+    require::tool("kubernetes");
+    require::program("ip");
+    require::namespaces();
+    let mut command = Command::new(require::program("setpriv"));
     command.args([
         "--pdeathsig",
         "KILL",

@@ -5,13 +5,14 @@ use std::io::Write;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use support::Program;
-use testkit::process::binary;
+use testkit::process::{binary, require};
 
 use crate::control_plane::Kubernetes;
 use crate::network::in_own_network;
 
 #[test]
 fn by_default_clients_log_in_with_the_secret_which_upgrades_keep() {
+    require::root(); // pods run as another user
     in_own_network("security::by_default_clients_log_in_with_the_secret_which_upgrades_keep", || {
         let (kubernetes, _kubelet) = Kubernetes::start();
         kubernetes.run("helm install tidelog helm/tidelog --set minReadySeconds=0");

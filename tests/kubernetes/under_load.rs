@@ -8,7 +8,7 @@ use serde_json::Value;
 use support::librdkafka::create_replicated_topic;
 use support::load::{Library, Load, PARTITIONS, assert_sound};
 use support::{LIMIT, Program};
-use testkit::process::binary;
+use testkit::process::{binary, require};
 
 use crate::control_plane::Kubernetes;
 use crate::network::in_own_network;
@@ -22,6 +22,7 @@ const STEP: usize = 100;
 
 #[test]
 fn restarts_a_lost_volume_and_other_sizes_lose_nothing_acknowledged() {
+    require::root(); // pods run as another user
     in_own_network("under_load::restarts_a_lost_volume_and_other_sizes_lose_nothing_acknowledged", || {
         let (kubernetes, kubelet) = Kubernetes::start();
         // librdkafka is built without TLS here.

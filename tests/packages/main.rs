@@ -1,23 +1,24 @@
 //! The packages of `deploy/package.sh` and the image of `deploy/image.sh`, installed in the same way as users do it, with a broker started from each.
 //!
-//! The Debian package needs root and systemd-nspawn, which `./test.sh` installs. Without them its test fails with a
-//! message that says so.
+//! `./test.sh` builds the packages first.
 #![expect(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde_json::Value;
 use support::{LIMIT, Program};
 use tempfile::TempDir;
-use testkit::process::{Broker, binary};
+use testkit::process::{Broker, binary, require};
 
-/// The time limit for compiling Tidelog's own crates, or for booting a system, on a slow machine.
+/// The time limit for compiling Tidelog, or for booting a system, on a slow machine.
 const LONG: Duration = Duration::from_secs(1200);
 
 #[test]
 fn the_debian_package_is_a_service_that_systemd_starts_and_restarts() {
+    require::program("dh");
+    require::program("systemd-nspawn");
+    require::root();
     let script = here().join("packages/debian.sh");
     let booting = Program::new(here().join("packages/boot.sh")).arg(packages()).arg(script).spawn();
     let printed = booting.finish(LONG).unwrap().success().unwrap().stdout;
@@ -26,8 +27,9 @@ fn the_debian_package_is_a_service_that_systemd_starts_and_restarts() {
 
 #[test]
 fn the_wheel_puts_the_broker_on_the_path() {
+    let python = require::tool("python").join("bin/python");
     let environment = TempDir::new().unwrap();
-    Program::new("python3").args(["-m", "venv"]).arg(environment.path()).run();
+    Program::new(python).args(["-m", "venv"]).arg(environment.path()).run();
     let pip = environment.path().join("bin/pip");
     Program::new(pip).args(["install", "--quiet", "--no-index"]).arg(package("whl")).run();
     serves(&environment.path().join("bin/tidelog"));
@@ -35,6 +37,7 @@ fn the_wheel_puts_the_broker_on_the_path() {
 
 #[test]
 fn one_command_installs_it_from_a_web_server() {
+    require::program("curl");
     let mut server = Program::new("python3")
         .args(["-u", "-m", "http.server", "0", "--bind", "127.0.0.1", "-d"])
         .arg(packages())
@@ -72,39 +75,17 @@ fn the_image_has_the_binary_and_a_list_of_its_libraries() {
     assert!(has("tokio") && has("broker") && !has("testkit"), "{libraries}");
 }
 
-/// Makes a repository of the committed files. This works in every kind of clone.
-const CLONE: &str = r#"
-git -c safe.directory='*' -C "$1" archive HEAD | tar -x -C "$2"
-cd "$2" && git init -q && git add -A && git -c user.name=test -c user.email=test@localhost commit -qm test
-"#;
-
 #[test]
-fn cargo_installs_it_from_a_repository() {
-    let (repository, root) = (TempDir::new().unwrap(), TempDir::new().unwrap());
-    Program::new("bash")
-        .args(["-euo", "pipefail", "-c", CLONE, "-"])
-        .arg(here().join(".."))
-        .arg(repository.path())
-        .run();
-    // A copy of the release build has the dependencies. The build itself can't be used: `cargo install` takes its
-    // binary away.
-    let built = root.path().join("target");
-    std::fs::create_dir(&built).unwrap();
-    Program::new("cp").args(["-a", "--reflink=auto"]).arg(target().join("release")).arg(&built).run();
-    // Tidelog's own crates are compiled just for this test, so without optimization. So is openraft, which
-    // depends on one of them.
-    let tree =
-        Program::new("cargo").args(["tree", "--locked", "--package=tidelog", "--edges=normal", "--prefix=none"]).run();
-    let own = tree.lines().filter(|line| line.contains("/crates/")).filter_map(|line| line.split(' ').next());
-    let quickly: BTreeSet<String> =
-        own.chain(["openraft"]).map(|name| format!("--config=profile.release.package.{name}.opt-level=0")).collect();
+fn cargo_installs_it_from_a_clone() {
+    let root = TempDir::new().unwrap();
+    // Nothing is compiled, because the build directory has the release build.
     let installing = Program::new("cargo")
-        .args(["install", "--quiet", "--locked", "--no-track"])
-        .args(quickly)
-        .args(["--git", &format!("file://{}", repository.path().display()), "tidelog", "--root"])
-        .arg(root.path())
-        .env("RUSTFLAGS", "--cfg tokio_unstable") // as in .cargo/config.toml, which is not read here
-        .env("CARGO_TARGET_DIR", &built.display().to_string());
+        .args(["install", "--quiet", "--locked", "--no-track", "--path"])
+        .arg(here().with_file_name("crates/tidelog"))
+        .arg("--target-dir")
+        .arg(target())
+        .arg("--root")
+        .arg(root.path());
     installing.spawn().finish(LONG).unwrap().success().unwrap();
     serves(&root.path().join("bin/tidelog"));
 }

@@ -5,21 +5,13 @@
 mod tls;
 
 use std::process::{Command, Stdio};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use rdkafka::producer::BaseRecord;
 use rustix::process::Signal;
-use support::LIMIT;
 use support::librdkafka::{acknowledged, create_topic, producer};
+use support::{LIMIT, alone};
 use testkit::process::{Broker, Child, Finished, binary};
-
-/// Waits until no other test of this program runs.
-fn alone() -> MutexGuard<'static, ()> {
-    static RUNNING: Mutex<()> = Mutex::new(());
-    // A poisoned lock is harmless, because it protects no data.
-    RUNNING.lock().unwrap_or_else(PoisonError::into_inner)
-}
 
 /// Runs `tidelog serve` with arguments that it must refuse. The exit code must be 1, and the error one line. Returns
 /// the error.

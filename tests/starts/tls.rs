@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
 use support::librdkafka::{acknowledged, create_replicated_topic, producer};
-use support::unique;
+use support::{alone, unique};
 use tempfile::TempDir;
 use testkit::process::{Broker, Cluster, Launch};
 
-use crate::{alone, refusal};
+use crate::refusal;
 
 /// A directory with the certificate of an authority, a broker's certificate, and the broker's key.
 struct Certificates(TempDir);

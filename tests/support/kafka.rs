@@ -4,9 +4,9 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use testkit::process::Child;
+use testkit::process::{Child, require};
 
-/// The time limit for Kafka's start. It includes the download, if `./test.sh` has not done it.
+/// The time limit for Kafka's start.
 const START_LIMIT: Duration = Duration::from_secs(120);
 
 /// The time limit for Kafka's stop.
@@ -23,6 +23,7 @@ impl Kafka {
     /// Starts Kafka on a free port. `settings` gets that port. The next one is the controller's, and the one after it is
     /// free, too.
     pub fn start(settings: impl FnOnce(u16) -> Vec<String>) -> Self {
+        require::tool("kafka");
         let port = free_port();
         let mut command = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("kafka/run.sh"));
         command.args([&port.to_string(), ""]).args(settings(port)).env("KAFKA_HEAP", "512m").stdin(Stdio::null());

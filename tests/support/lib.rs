@@ -5,6 +5,7 @@
 //!
 //! The helpers panic on errors, as tests do.
 
+mod alone;
 mod broker;
 mod kafka;
 pub mod librdkafka;
@@ -14,10 +15,11 @@ mod tools;
 
 use std::time::Duration;
 
+pub use alone::alone;
 pub use broker::{TestBroker, unique};
 pub use kafka::Kafka;
 pub use program::{
-    Program, go, java_client, jvm_of_tools, kafka_program, kafka_tool, kcat, node, python, python_program,
+    Program, go, java_client, jvm_of_tools, kafka_program, kafka_tool, kcat, node, node_modules, python, python_program,
 };
 pub use tools::Tools;
 

@@ -5,7 +5,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{ChildStdin, Command, Stdio};
 
-use testkit::process::{Child, Finished};
+use testkit::process::{Child, Finished, require};
 
 use crate::{LIMIT, TestBroker};
 
@@ -18,8 +18,14 @@ pub struct Program {
 
 /// Returns a script in `tests/clients/<library>` for Node. BOOTSTRAP has the broker's address.
 pub fn node(library: &str, script: &str, broker: &TestBroker) -> Program {
-    let folder = installed(&format!("{library}/node_modules")).with_file_name("");
-    Program::new("node").env("BOOTSTRAP", &broker.address()).arg(folder.join(script))
+    let packages = node_modules(library).display().to_string();
+    let program = Program::new("node").env("BOOTSTRAP", &broker.address()).env("NODE_PATH", &packages);
+    program.arg(clients().join(library).join(script))
+}
+
+/// Returns the directory with the npm packages of `tests/clients/<library>`.
+pub fn node_modules(library: &str) -> PathBuf {
+    require::tool(library).join("node_modules")
 }
 
 /// Returns a script in `tests/clients/python`. BOOTSTRAP has the broker's address.
@@ -29,19 +35,17 @@ pub fn python(script: &str, broker: &TestBroker) -> Program {
 
 /// Returns a script in `tests/clients/python` that needs no broker.
 pub fn python_program(script: &str) -> Program {
-    Program::new(installed("python/.venv/bin/python")).arg(clients().join("python").join(script))
+    Program::new(require::tool("python").join("bin/python")).arg(clients().join("python").join(script))
 }
 
 /// Returns a walk of the program in `tests/clients/go/<library>`. BOOTSTRAP has the broker's address.
 pub fn go(library: &str, walk: &str, broker: &TestBroker) -> Program {
-    Program::new(installed(&format!("go/target/{library}"))).env("BOOTSTRAP", &broker.address()).arg(walk)
+    Program::new(require::tool("go").join(library)).env("BOOTSTRAP", &broker.address()).arg(walk)
 }
 
 /// Returns a walk in `tests/clients/java/client`. BOOTSTRAP has the broker's address.
 pub fn java_client(walk: &str, broker: &TestBroker) -> Program {
-    let jars = installed("java/client/target/lib").join("*");
-    let classes = clients().join("java/client/target/classes");
-    Program::from(java(&[classes, jars])).env("BOOTSTRAP", &broker.address()).arg(format!("tidelog.{walk}"))
+    Program::from(java("client")).env("BOOTSTRAP", &broker.address()).arg(format!("tidelog.{walk}"))
 }
 
 /// Returns one of Kafka's own tools, by its class in `org.apache.kafka.tools`. It runs in its own JVM.
@@ -56,7 +60,7 @@ pub fn kafka_program(class: &str) -> Program {
 
 /// Returns a JVM with Kafka's tools, and with the shell that runs several of them.
 pub fn jvm_of_tools() -> Command {
-    java(&[clients().join("java/tools/target/classes"), installed("java/tools/target/lib").join("*")])
+    java("tools")
 }
 
 /// Returns kcat with the broker's address as an argument.
@@ -64,23 +68,17 @@ pub fn kcat(broker: &TestBroker) -> Program {
     Program::new("kcat").args(["-b", &broker.address()])
 }
 
-/// Returns a JVM for short programs. The optimizing compiler is off, because it would take more time than it saves.
-fn java(class_path: &[PathBuf]) -> Command {
-    let class_path = class_path.iter().map(|path| path.display().to_string()).collect::<Vec<_>>().join(":");
-    let mut command = Command::new("java");
+/// Returns a JVM with the classes and jars of a module in `tests/clients/java`. The optimizing compiler is off, because it
+/// would take these short programs more time than it saves.
+fn java(module: &str) -> Command {
+    let class_path = format!("{0}/classes:{0}/lib/*", require::tool("java").join(module).display());
+    let mut command = Command::new(require::program("java"));
     command.args(["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", "-cp", &class_path]);
     command
 }
 
 fn clients() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("clients")
-}
-
-/// Returns the path of a file that `./test.sh` has installed in `tests/clients`.
-fn installed(file: &str) -> PathBuf {
-    let path = clients().join(file);
-    assert!(path.exists(), "{} is missing: run ./test.sh once, it installs what the clients need", path.display());
-    path
 }
 
 impl From<Command> for Program {
@@ -93,8 +91,12 @@ impl From<Command> for Program {
 }
 
 impl Program {
-    /// Returns any program.
+    /// Returns any program. One that is given by its name alone is a requirement of the test; see [`require`].
+    #[track_caller]
     pub fn new(program: impl AsRef<std::ffi::OsStr>) -> Self {
+        if let Some(name) = program.as_ref().to_str().filter(|name| !name.contains('/')) {
+            require::program(name);
+        }
         Self::from(Command::new(program))
     }
 

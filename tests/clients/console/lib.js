@@ -9,8 +9,8 @@ const axe = readFileSync(require.resolve("axe-core/axe.min.js"), "utf8");
 /** Opens a browser, passes a page to `work`, and fails if a script of the console did. */
 async function withPage(work, options = {}) {
   const browser = await chromium.launch({
-    executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium",
-    args: ["--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage"],
+    executablePath: process.env.CHROMIUM,
+    args: ["--disable-gpu", "--disable-dev-shm-usage"],
   });
   try {
     const context = await browser.newContext({ baseURL: CONSOLE, bypassCSP: false, ignoreHTTPSErrors: true, ...options });

@@ -1,6 +1,6 @@
 <?xml version="1.0" encoding="UTF-8"?>
 <!-- Kafka's own tools (tools/) and a program on Kafka's Java client (client/), run by tests/clients/java*.rs.
-     `mvn package` puts what each needs into its target/lib. -->
+     `mvn package` puts the classes and jars of each into target/tools/java of the repository. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>tidelog.tests</groupId>
@@ -19,6 +19,8 @@
   </properties>
 
   <build>
+    <!-- The path is relative to a module. -->
+    <directory>../../../../target/tools/java/${project.artifactId}</directory>
     <plugins>
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>

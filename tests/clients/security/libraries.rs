@@ -3,9 +3,9 @@
 
 use std::fs;
 use std::os::unix::fs::symlink;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use support::{Program, go, node, python};
+use support::{Program, go, node, node_modules, python};
 
 use super::SecureBroker;
 
@@ -25,8 +25,7 @@ fn with_variables(program: Program, secure: &SecureBroker) -> Program {
 
 /// Writes a script beside the packages of a JavaScript library, where it finds them.
 fn script_beside_packages(secure: &SecureBroker, library: &str, name: &str, text: &str) -> PathBuf {
-    let packages = Path::new(env!("CARGO_MANIFEST_DIR")).join("clients").join(library).join("node_modules");
-    symlink(packages, secure.folder.path().join("node_modules")).unwrap();
+    symlink(node_modules(library), secure.folder.path().join("node_modules")).unwrap();
     let script = secure.folder.path().join(name);
     fs::write(&script, text).unwrap();
     script

@@ -5,13 +5,15 @@ use std::path::Path;
 
 use support::{Program, kafka_tool};
 use tempfile::TempDir;
-use testkit::process::{Broker, Launch};
+use testkit::process::{Broker, Launch, require};
 
 /// The passwords of stores that are not in PEM format.
 const PASSWORDS: &str = "ssl.keystore.password=test1234\nssl.truststore.password=test1234\n";
 
 /// Runs a script in a new folder.
 fn made_by(script: &str) -> TempDir {
+    require::tool("java"); // for keytool
+    require::program("openssl");
     let folder = tempfile::tempdir().unwrap();
     let script = format!("exec 2>&1; cd '{}'; {script}", folder.path().display());
     Program::new("bash").args(["-ec", &script]).run();

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use tempfile::TempDir;
+use testkit::process::require;
 
 /// A file system in memory. Dropping it unmounts the file system, so drop everything that uses it first.
 #[derive(Debug)]
@@ -13,9 +14,10 @@ pub(crate) struct Tmpfs {
 }
 
 impl Tmpfs {
-    /// Mounts a file system of `mib` MiB, which needs root.
+    /// Mounts a file system of `mib` MiB.
     #[track_caller]
     pub(crate) fn of_mib(mib: usize) -> Self {
+        require::namespaces();
         let at = tempfile::Builder::new().prefix("tidelog-mount-").tempdir().unwrap();
         mount(&["-t", "tmpfs", "-o", &format!("size={mib}m"), "tmpfs"], at.path());
         Self { at }
@@ -43,8 +45,7 @@ impl Tmpfs {
 #[track_caller]
 fn mount(arguments: &[&str], at: &Path) {
     let output = Command::new("mount").args(arguments).arg(at).output().unwrap();
-    let words = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "these tests mount file systems, and must run as root with that right: {words}");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }
 
 impl Drop for Tmpfs {

@@ -2,9 +2,8 @@
 
 use std::path::PathBuf;
 use std::process::Command;
-use std::sync::OnceLock;
 
-use testkit::process::Launch;
+use testkit::process::{Launch, require};
 
 /// The command. With -D strace is not the parent, so the started process is the broker itself.
 const STRACE: [&str; 6] = ["strace", "-D", "-f", "-qqq", "-o", "/dev/null"];
@@ -50,7 +49,7 @@ impl Fault {
 
     #[track_caller]
     fn injected(&self, launch: &Launch, strace: &[&str], what: &str) -> Launch {
-        check_rights();
+        require_strace();
         let Self { call, number, files } = self;
         let inject = format!("inject={call}:{what}:when={number}");
         let mut strace: Vec<String> = strace.iter().copied().map(str::to_owned).collect();
@@ -61,15 +60,11 @@ impl Fault {
     }
 }
 
-/// Fails if strace cannot trace a process, with the reason.
+/// Requires strace, and the privilege to trace a process with it.
 #[track_caller]
-fn check_rights() {
-    static COMPLAINT: OnceLock<String> = OnceLock::new();
-    let complaint = COMPLAINT.get_or_init(|| match Command::new(STRACE[0]).args(&STRACE[1..]).arg("true").output() {
-        Ok(output) if output.status.success() => String::new(),
-        Ok(output) => format!("{}: {}", output.status, String::from_utf8_lossy(&output.stderr)),
-        Err(error) => error.to_string(),
-    });
-    let needed = "these tests break system calls with strace, which must be installed and allowed to";
-    assert!(complaint.is_empty(), "{needed}: {complaint}");
+fn require_strace() {
+    let traced = Command::new(require::program(STRACE[0])).args(&STRACE[1..]).arg("true").output().unwrap();
+    if !traced.status.success() {
+        require::missing("ptrace", &String::from_utf8_lossy(&traced.stderr));
+    }
 }

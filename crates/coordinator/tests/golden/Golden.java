@@ -1,7 +1,7 @@
 // Prints the golden bytes of records.txt: one line a record, its name and its bytes in hex, made by Kafka's own classes.
 //
 // With the jars of org.apache.kafka:kafka-group-coordinator:4.4.0, kafka-share-coordinator, kafka-transaction-coordinator and
-// their dependencies in lib/ (`mvn package` in tests/kafka puts them into target/lib):
+// their dependencies in lib/ (`mvn package` in tests/kafka puts them into target/tools/kafka/lib):
 //
 //     java -cp 'lib/*' Golden.java > records.txt
 

@@ -9,6 +9,7 @@
 //! | `broker`, `cluster` | one broker, and several that form a cluster |
 //! | `child`, `error` | any process with its output; errors |
 //! | `network` | a network between brokers that can lose packets |
+//! | [`require`] | programs and privileges that not every machine has |
 //! | `usage` | the resources that a process has used |
 
 mod broker;
@@ -16,6 +17,7 @@ mod child;
 mod cluster;
 mod error;
 mod network;
+pub mod require;
 #[cfg(test)]
 mod tests;
 mod usage;

@@ -2,7 +2,7 @@
 //!
 //! A host is a network namespace. It exists as long as a process waits in it. That process ends together with this one,
 //! even if this one is killed, so no namespace is left behind. There is no bridge and no forwarding: each pair of hosts
-//! has its own cable, and each host has one to the tests. This needs root, and Debian's iproute2.
+//! has its own cable, and each host has one to the tests. This needs iproute2, and [`require::namespaces`].
 
 use std::borrow::Borrow;
 use std::ffi::OsStr;
@@ -11,7 +11,7 @@ use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use super::{Child, ProcessError};
+use super::{Child, ProcessError, require};
 
 /// The time limit for one step of building the network.
 const LIMIT: Duration = Duration::from_secs(20);
@@ -43,8 +43,14 @@ impl Network {
     /// Creates this number of hosts, with cables between all of them and to the tests.
     ///
     /// # Errors
-    /// Fails without root, or if `unshare`, `nsenter` or `ip` is missing.
+    /// [`ProcessError::Ended`] of `ip`.
+    ///
+    /// # Panics
+    /// If this machine lacks a program or a privilege; see [`require`].
     pub fn of(hosts: usize) -> Result<Network, ProcessError> {
+        require::program("ip");
+        require::program("nsenter");
+        require::namespaces();
         let hosts: Vec<Host> = (1..=hosts).map(Host::new).collect::<Result<_, _>>()?;
         for (at, host) in hosts.iter().enumerate() {
             hosts[..at].iter().try_for_each(|other| host.connect_to(other))?;

@@ -67,7 +67,7 @@ fn shell(line: &str) -> Child {
 #[test]
 fn the_version_names_the_commit() {
     let output = |command: &mut Command| {
-        let output = command.output().unwrap();
+        let output = command.output().ok()?;
         output.status.success().then(|| String::from_utf8(output.stdout).unwrap().trim().to_owned())
     };
     let version = output(Command::new(TIDELOG).arg("--version")).unwrap();

@@ -1,15 +1,15 @@
-//! Questions and output on a terminal. The terminal is that of `script`, which is part of every Debian.
+//! Questions and output on a terminal. The terminal is that of `script`.
 
 use std::io::Write;
 use std::process::{Command, Stdio};
 
-use testkit::process::Child;
+use testkit::process::{Child, require};
 
 use crate::support::{LIMIT, TIDELOG, run, start_broker, write};
 
 /// Runs a command line on its own terminal, and types `typed`. Returns the exit code and all that the terminal showed.
 fn at_terminal(address: &str, line: &str, typed: &str) -> (Option<i32>, String) {
-    let mut script = Command::new("script");
+    let mut script = Command::new(require::program("script"));
     script.args(["--quiet", "--return", "--echo", "never", "--command", &format!("{TIDELOG} {line}"), "/dev/null"]);
     script.env("TIDELOG_BOOTSTRAP", address).env_remove("TIDELOG_OUTPUT").env("TERM", "xterm").env("COLUMNS", "100");
     let mut child = Child::spawn(script.stdin(Stdio::piped())).unwrap();
