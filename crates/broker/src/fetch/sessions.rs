@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use model::{CollectTree, ErrorCode, Mutex, Random};
+use model::{ErrorCode, Mutex, Random};
 
 use super::Key;
 use super::part::{Read, Wanted};
@@ -130,8 +130,8 @@ impl Sessions {
                 break id;
             }
         };
-        let partitions =
-            wanted.iter().map(|wanted| (wanted.key.clone(), Remembered::new(wanted.clone()))).collect_tree();
+        // Not `collect_tree`: a session lives long, and `collect` needs about half the memory.
+        let partitions = wanted.iter().map(|wanted| (wanted.key.clone(), Remembered::new(wanted.clone()))).collect();
         let session = Session { epoch: INITIAL_EPOCH + 1, used_ms: now_ms, by_id, partitions, last_served: None };
         sessions.insert(id, session);
         id
