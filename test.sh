@@ -57,7 +57,10 @@ crate_tests() {
   step "The other crates' tests"
   build_tests --workspace --tests || return
   # The tests of the command line start other programs, which may be missing, so each gets a result of its own.
-  pool "$cores" < <(grep -v -e $'^journal/journal\t' -e $'^tidelog/cli\t' "$BUILT" | as_programs --skip $SIMULATION)
+  pool "$cores" < <(
+    grep -v -e $'^journal/journal\t' -e $'^tidelog/cli\t' -e $'^testkit/testkit\t' "$BUILT" | as_programs
+    grep $'^testkit/testkit\t' "$BUILT" | as_programs --skip $SIMULATION
+  )
   pool $((2 * cores)) < <(grep $'^tidelog/cli\t' "$BUILT" | as_tests)
   step "The examples in doc comments"
   count_tests "doc comments" cargo test --locked --quiet --no-fail-fast --workspace --doc -- "${names[@]}"

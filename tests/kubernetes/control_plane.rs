@@ -42,6 +42,7 @@ impl Kubernetes {
         let start = |command: String| {
             let mut words = command.split_whitespace();
             let mut command = Command::new(program(words.next().unwrap()));
+            command.env("ETCD_UNSUPPORTED_ARCH", "arm64"); // etcd 3.4 does not start on ARM64 without it
             Child::spawn(command.args(words).env("HOME", directory.path()).stdin(Stdio::null())).unwrap()
         };
         let etcd = start(format!("etcd --data-dir {path}/etcd --unsafe-no-fsync"));

@@ -59,6 +59,8 @@ run_job() {
     not_run "$requirement" "$label"
     echo "not run        $label (needs $requirement)"
   else
+    # A single test that is ignored, or that ends its process early, has not passed.
+    [ "${job[3]:-}" != --exact ] || grep -q '^test result: ok. 1 passed' "$output" || status=1
     report "$label" $status "$output"
   fi
   rm -f "$output"
@@ -99,4 +101,4 @@ report() {
   fi
 }
 
-export -f run_job in_user_namespace report passed fail not_run has
+export -f run_job in_user_namespace report record passed fail not_run has

@@ -3,7 +3,7 @@
 # The files of this run. Background jobs and the pool's processes append to them.
 RUN=$(mktemp -d)
 export RUN
-touch "$RUN"/{durations,passed,failed,not-run}
+touch "$RUN"/{durations,passed,failed,not-run,complete}
 
 declare -A background_jobs=()
 step_name=
@@ -12,10 +12,11 @@ step_start=0
 finish_run() {
   local job
   for job in "${background_jobs[@]}"; do kill -- "-$job" 2>/dev/null; done
+  pkill --parent $$ 2>/dev/null
   rm -rf "$RUN"
 }
 trap finish_run EXIT
-trap 'exit 130' INT TERM
+trap 'exit 130' INT
 
 has() { command -v "$1" >/dev/null; }
 minutes() { printf '%3d:%02d' $(($1 / 60)) $(($1 % 60)); }
@@ -60,9 +61,12 @@ keep_sudo() {
 }
 
 # passed COUNT; fail WHAT; not_run REQUIREMENT TEST: record results.
-passed() { echo "$1" >>"$RUN/passed"; }
-fail() { echo "$1" >>"$RUN/failed"; }
-not_run() { printf '%s\t%s\n' "$1" "$2" >>"$RUN/not-run"; }
+passed() { record passed "$1"; }
+fail() { record failed "$1"; }
+not_run() { record not-run "$1"$'	'"$2"; }
+
+# On a full disk a result can't be written, but a file can still be removed.
+record() { echo "$2" >>"$RUN/$1" || rm -f "$RUN/complete"; }
 
 # Prints the durations and all tests that did not pass. Returns the exit code of ./test.sh.
 summary() {
@@ -83,6 +87,10 @@ summary() {
   failed=$(wc -l <"$RUN/failed")
   skipped=$(wc -l <"$RUN/not-run")
   [ "$failed" = 0 ] || { printf '\n== Failed. The output of each is above.\n'; sed 's/^/  /' "$RUN/failed"; }
+  if [ ! -e "$RUN/complete" ]; then
+    printf '\nSome results could not be recorded. Free some space in %s, or set TMPDIR.\n' "${RUN%/*}"
+    failed=$((failed + 1))
+  fi
   if [ "${CI:-}" = true ] && [ "$skipped" != 0 ]; then
     printf '\nWith CI=true, a test that did not run is a failure.\n'
     failed=$((failed + skipped)) skipped=0

@@ -9,8 +9,13 @@ TOOLS=$PWD/target/tools
 PATH=$TOOLS/bin:$PATH:/usr/sbin:/sbin$(printf ':%s' /usr/lib/postgresql/*/bin)
 
 install_tools() {
+  export GOTOOLCHAIN=auto # since 1.21, Go downloads the version that go.mod specifies
+  unset JAVA_HOME         # Maven must use the JDK on the PATH, as the tests do
+  # The tools contain their own path, so they can't move with the repository.
+  [ "$(cat "$TOOLS/path" 2>/dev/null || echo "$TOOLS")" = "$TOOLS" ] || rm -rf "$TOOLS"
   rm -rf "$TOOLS/missing"
   mkdir -p "$TOOLS"/{bin,logs,missing}
+  echo "$TOOLS" >"$TOOLS/path"
   install_programs
   install_node_libraries
   install_java_libraries
@@ -20,8 +25,11 @@ install_tools() {
   else
     needs python python
   fi
-  if has micromamba; then try install_kubernetes; fi
-  is_installed kubernetes || needs micromamba kubernetes
+  if has micromamba; then
+    try kubernetes install_kubernetes || needs failed kubernetes
+  elif ! is_installed kubernetes; then
+    needs micromamba kubernetes
+  fi
 }
 
 # how_to_get REQUIREMENT: prints the command that provides it.
@@ -82,10 +90,10 @@ install() {
   fi
 }
 
-# try FUNCTION ARGUMENT...: calls a function whose error only means that a source does not have something.
+# try NAME COMMAND...: runs an installation whose error only means that a source does not have something.
 try() {
-  local log=$TOOLS/logs/$1${2:+-$2}.log
-  "$@" >"$log" 2>&1 || { echo "$* did not work: see ${log#"$PWD"/}"; return 1; }
+  echo "Looking for $1"
+  "${@:2}" >"$TOOLS/logs/$1.log" 2>&1 || { echo "Could not install $1: see target/tools/logs/$1.log"; return 1; }
 }
 
 # expose EXECUTABLE [VARIABLE=VALUE...]: puts a program on the PATH, with these variables.
@@ -103,13 +111,13 @@ works() {
   case $1 in
     node) has npm && node -e 'process.exit(process.features.require_module ? 0 : 1)' ;;
     jdk) has mvn && javac --release 17 --version ;;
-    go) go env GOTOOLCHAIN | grep . ;; # since 1.21, Go downloads the version that go.mod specifies
+    go) go list -C tests/clients/go -m ;;
     python) python3 -c 'import ensurepip, sys; sys.exit(sys.version_info < (3, 10))' ;;
   esac >/dev/null 2>&1
 }
 
 # provide TOOLCHAIN CONDA_PACKAGES PROGRAM...: succeeds if the toolchain works, if need be after installing it.
-provide() { works "$1" || { has micromamba && try from_conda "$@" && works "$1"; }; }
+provide() { works "$1" || { has micromamba && try "$1-from-conda" from_conda "$@" && works "$1"; }; }
 
 # from_conda NAME PACKAGES PROGRAM...
 from_conda() {
@@ -120,7 +128,8 @@ from_conda() {
 
 conda_environment() {
   rm -rf "$1"
-  MAMBA_ROOT_PREFIX=$TOOLS/conda/root micromamba create --yes --quiet --prefix "$1" --channel conda-forge "${@:2}"
+  MAMBA_ROOT_PREFIX=$TOOLS/conda/root MAMBA_REGISTER_ENVS=false \
+    micromamba create --yes --quiet --prefix "$1" --override-channels --channel conda-forge "${@:2}"
 }
 
 # Programs
@@ -135,7 +144,8 @@ install_programs() {
   install_program kcat "" usr/bin/kcat
   install_program prometheus prometheus usr/bin/{prometheus,promtool}
   install_program postgresql postgresql usr/lib/postgresql/*/bin/{initdb,postgres,psql}
-  install_program chromium "" usr/lib/chromium/chromium
+  # Ubuntu's package only installs a snap.
+  grep -qs '^ID=ubuntu' /etc/os-release || install_program chromium "" usr/lib/chromium/chromium
 }
 
 # install_program DEBIAN_PACKAGE CONDA_PACKAGE PATH_IN_DEBIAN...: provides programs, unless the first one is on the PATH.
@@ -143,8 +153,8 @@ install_program() {
   local programs=("${@:3}")
   programs=("${programs[@]##*/}")
   ! has "${programs[0]}" || return 0
-  if has apt-get && echo "Unpacking $1" && try from_debian "$1" "${@:3}"; then return; fi
-  if [ -n "$2" ] && has micromamba; then try from_conda "$2" "$2" "${programs[@]}"; fi
+  if has apt-get && try "$1-from-debian" from_debian "$1" "${@:3}"; then return; fi
+  if [ -n "$2" ] && has micromamba; then try "$2-from-conda" from_conda "$2" "$2" "${programs[@]}"; fi
 }
 
 DEBIAN=$TOOLS/debian

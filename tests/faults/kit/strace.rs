@@ -64,7 +64,9 @@ impl Fault {
 #[track_caller]
 fn require_strace() {
     let traced = Command::new(require::program(STRACE[0])).args(&STRACE[1..]).arg("true").output().unwrap();
-    if !traced.status.success() {
-        require::missing("ptrace", &String::from_utf8_lossy(&traced.stderr));
+    let error = String::from_utf8_lossy(&traced.stderr);
+    if error.contains("Operation not permitted") {
+        require::missing("ptrace", &error);
     }
+    assert!(traced.status.success(), "strace does not work: {error}");
 }
