@@ -40,11 +40,12 @@ done
 if $USE_SUDO; then keep_sudo || exit 1; fi
 
 echo "The plan, with the minutes that a first run takes on two cores. Later runs skip most of the compiling."
-! runs fast || echo "   10  the crates' own tests; the first results come after a minute"
-! runs clients || echo "   20  real clients, crashes and packages; downloads about 1 GB of tools into target/tools"
-! runs fast || echo "    5  the simulation"
+! runs fast || echo "   15  the crates' own tests; the first results come after a minute"
+! runs clients || echo "   20  real clients, crashes and packages; installs 2.5 GB of tools into target/tools"
+! runs fast || echo "    7  the simulation"
 ! runs fuzz || echo "    3  fuzzing"
 
+unset PYTHONDONTWRITEBYTECODE # or each test would compile its Python packages again
 cores=$(nproc)
 # The simulation's tests are in testkit, but are too slow without optimization.
 SIMULATION=sim::tests::
@@ -96,7 +97,6 @@ fuzz() {
 # Compilers and the simulation only compute, so they get the CPU time that the other steps leave.
 spare_time() {
   if runs clients && runs fast; then cargo build --locked --quiet --release -p tidelog; fi
-  if runs fuzz; then tests/fuzz/run.sh 0; fi
   if runs fast; then simulation; fi
 }
 
@@ -129,8 +129,11 @@ if runs clients && build_system_tests; then
   step "Real clients, faults, packages, and the manual's commands"
   system_tests $((2 * cores)) "${pooled_programs[@]}"
 fi
+# The simulation's last crates leave a core idle, so the fuzz targets are built beside them.
+if runs fuzz; then in_background fuzz at_low_priority tests/fuzz/run.sh 0; fi
 if runs fast; then step "The simulation"; fi
 wait_for spare
+if runs fuzz; then wait_for fuzz; fi
 if $has_system_tests; then
   step "Startup, and the cost of a request"
   system_tests 1 "${quiet_programs[@]}"

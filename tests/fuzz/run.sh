@@ -9,8 +9,9 @@
 set -euo pipefail
 cd "$(dirname "$0")"
 
-# The fixed number of inputs for each target.
-declare -A RUNS=([requests]=20000 [batches]=20000 [segments]=20000 [journals]=20000 [manifests]=20000 [group_records]=20000 [logins]=20000)
+# The fixed number of inputs for each target: about 20 seconds of one core.
+declare -A RUNS=([requests]=200000 [batches]=200000 [segments]=10000 [journals]=25000 [manifests]=60000 [group_records]=60000
+  [logins]=5000)
 
 seconds=
 if [[ ${1:-} =~ ^[0-9]+$ ]]; then seconds=$1; shift; fi

@@ -27,6 +27,7 @@ impl Kafka {
         let port = free_port();
         let mut command = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("kafka/run.sh"));
         command.args([&port.to_string(), ""]).args(settings(port)).env("KAFKA_HEAP", "512m").stdin(Stdio::null());
+        command.env("JDK_JAVA_OPTIONS", "-XX:TieredStopAtLevel=1"); // no test runs long enough to gain from more
         let mut process = Child::spawn(&mut command).unwrap_or_else(|why| panic!("{why}"));
         let started = |line: &str| line.contains("Kafka Server started").then_some(());
         process.wait_for_line("start Kafka", START_LIMIT, started).unwrap_or_else(|why| panic!("{why}"));
