@@ -123,13 +123,14 @@ provide() { works "$1" || { has micromamba && try "$1-from-conda" from_conda "$@
 from_conda() {
   local program
   conda_environment "$TOOLS/conda/$1" $2 || return
-  for program in "${@:3}"; do expose "$TOOLS/conda/$1/bin/$program"; done
+  for program in "${@:3}"; do
+    [ -x "$TOOLS/conda/$1/bin/$program" ] && expose "$TOOLS/conda/$1/bin/$program" || return
+  done
 }
 
 conda_environment() {
   rm -rf "$1"
-  MAMBA_ROOT_PREFIX=$TOOLS/conda/root MAMBA_REGISTER_ENVS=false \
-    micromamba create --yes --quiet --prefix "$1" --override-channels --channel conda-forge "${@:2}"
+  MAMBA_ROOT_PREFIX=$TOOLS/conda/root micromamba create --yes --quiet --prefix "$1" --override-channels --channel conda-forge "${@:2}"
 }
 
 # Programs
@@ -142,7 +143,7 @@ install_programs() {
   install_program strace strace usr/bin/strace
   install_program iproute2 "" bin/ip
   install_program kcat "" usr/bin/kcat
-  install_program prometheus prometheus usr/bin/{prometheus,promtool}
+  install_program prometheus "" usr/bin/{prometheus,promtool}
   install_program postgresql postgresql usr/lib/postgresql/*/bin/{initdb,postgres,psql}
   # Ubuntu's package only installs a snap.
   grep -qs '^ID=ubuntu' /etc/os-release || install_program chromium "" usr/lib/chromium/chromium
