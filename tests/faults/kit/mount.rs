@@ -30,7 +30,8 @@ impl Tmpfs {
     /// Makes the file system read-only.
     #[track_caller]
     pub(crate) fn make_read_only(&self) {
-        mount(&["-o", "remount,ro"], self.at.path());
+        // Only this mount: in a user namespace, `mount` would pass options of the file system that the kernel rejects.
+        mount(&["-o", "remount,bind,ro"], self.at.path());
     }
 
     /// Creates a file that takes all free space.
