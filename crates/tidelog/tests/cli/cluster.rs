@@ -31,6 +31,17 @@ fn of_broker(status: &Value, id: i64) -> &Value {
     brokers.into_iter().find(|broker| broker["broker"] == id).unwrap_or(&Value::Null)
 }
 
+/// Returns the number of shards that a broker carries, without those that are newer than the status `before`. A new cluster
+/// creates shards in the background, even while it is healthy.
+fn carries(status: &Value, id: i64, before: &Value) -> usize {
+    let shards = |status: &Value| status["shards"].as_array().unwrap().clone();
+    let is_new = |shard: &Value| shards(before).iter().all(|old| old["shard"] != shard["shard"]);
+    let has_broker =
+        |shard: &Value| ["members", "learners"].iter().any(|role| shard[role].as_array().unwrap().contains(&id.into()));
+    let new = shards(status).iter().filter(|shard| is_new(shard) && has_broker(shard)).count();
+    usize::try_from(of_broker(status, id)["carries"].as_u64().unwrap()).unwrap() - new
+}
+
 /// Returns the number of replicas of each partition.
 fn replicas(at: &str, topic: &str) -> Vec<usize> {
     let described = json(at, &["topic", "describe", topic]);
@@ -125,8 +136,7 @@ fn a_broker_that_is_away_is_told_with_what_to_do() {
     let status = wait_for(at, "told to be away", |status| {
         of_broker(status, 3)["state"] == "away" && status["problems"].as_array().unwrap().iter().any(is_told)
     });
-    let carries = |status| &of_broker(status, 3)["carries"];
-    assert_eq!(carries(&status), carries(&before), "shards that nobody leads now count, too");
+    assert_eq!(carries(&status, 3, &before), carries(&before, 3, &before), "shards that nobody leads now count, too");
     cluster.broker(3).restart().unwrap();
     wait_for(at, "healthy again", |status| status["healthy"] == true);
 }
@@ -140,7 +150,13 @@ fn a_broker_that_has_lost_the_others_tells_what_is_missing() {
     let before = wait_for(at, "healthy", |status| status["healthy"] == true);
     (2..=3).for_each(|id| cluster.broker(id).kill().unwrap());
     let status = wait_for(at, "without the others", |status| {
-        (2..=3).all(|id| of_broker(status, id)["state"] == "away") && of_broker(status, 1)["state"] == "serves"
+        // Each shard loses its leader when its own lease ends, which may be after the others count as down.
+        let has_no_leaders = status["shards"].as_array().is_some_and(|shards| {
+            let is_replicated = |shard: &&Value| shard["members"].as_array().unwrap().len() > 1;
+            shards.iter().filter(is_replicated).all(|shard| shard["leader"].is_null())
+        });
+        let is_alone = (2..=3).all(|id| of_broker(status, id)["state"] == "away");
+        has_no_leaders && is_alone && of_broker(status, 1)["state"] == "serves"
     });
     let problems: Vec<&str> =
         status["problems"].as_array().unwrap().iter().filter_map(|it| it["problem"].as_str()).collect();
@@ -148,7 +164,7 @@ fn a_broker_that_has_lost_the_others_tells_what_is_missing() {
     assert_eq!(problems[1], "3 partitions have no leader, and can't be written or read");
     assert!(problems[2].starts_with("broker 2 (127.") && problems[3].starts_with("broker 3 (127."), "{problems:?}");
     assert_eq!(problems.len(), 4, "{problems:?}");
-    assert_eq!(of_broker(&status, 1)["carries"], of_broker(&before, 1)["carries"]);
+    assert_eq!(carries(&status, 1, &before), carries(&before, 1, &before));
     (2..=3).for_each(|id| cluster.broker(id).restart().unwrap());
     wait_for(at, "healthy again", |status| status["healthy"] == true);
 }
