@@ -40,7 +40,8 @@ done
 if $USE_SUDO; then keep_sudo || exit 1; fi
 
 echo "The plan, with the minutes that a first run takes on two cores. Later runs skip most of the compiling."
-! runs fast || echo "   15  the crates' own tests; the first results come after a minute"
+echo "All of it takes about 15 GB in target/."
+! runs fast || echo "   18  the crates' own tests; the first results come within 3 minutes"
 ! runs clients || echo "   20  real clients, crashes and packages; installs 2.5 GB of tools into target/tools"
 ! runs fast || echo "    7  the simulation"
 ! runs fuzz || echo "    3  fuzzing"

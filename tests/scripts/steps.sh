@@ -55,7 +55,7 @@ at_low_priority() {
 
 # keep_sudo: asks for the password now, and renews it until this script ends.
 keep_sudo() {
-  sudo --validate || { echo "test.sh: --sudo needs a working sudo" >&2; return 1; }
+  has sudo && sudo --validate || { echo "test.sh: --sudo needs a working sudo" >&2; return 1; }
   renew_sudo() { while sleep 60; do sudo --non-interactive --validate; done; }
   in_background sudo renew_sudo
 }
