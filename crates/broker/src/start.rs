@@ -26,7 +26,8 @@ use crate::clients::budget::Budget;
 use crate::clients::connections::Connections;
 use crate::clients::listener::{self, Bound, Listener};
 use crate::clients::threads::ClientThreads;
-use crate::cold::{COLD, Cold};
+use crate::cluster::calls;
+use crate::cold::COLD;
 use crate::fetch::Sessions;
 use crate::groups::Groups;
 use crate::produce::disk_space::DiskSpace;
@@ -55,8 +56,7 @@ const COMPACTION_AT_STOP: Duration = Duration::from_millis(300);
 
 /// A start or a stop in progress.
 ///
-/// The future is boxed, so that the broker is compiled once, with this crate. Otherwise each crate that awaits the
-/// future of an `async fn` would compile everything inside it again.
+/// The future is boxed. Otherwise each test program that awaits it would compile everything inside it again.
 type Step<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 /// A running broker with the lock on its data directory.
@@ -71,14 +71,10 @@ impl Running {
     /// Starts a broker. It serves clients when the future resolves.
     #[cfg_attr(not(debug_assertions), inline)] // see `cold`
     pub fn start(config: Arc<BrokerConfig>, env: Env) -> Step<Result<Running, StartError>> {
-        Running::start_with(config, env, COLD)
+        Box::pin(Running::start_listening(config, env))
     }
 
-    fn start_with(config: Arc<BrokerConfig>, env: Env, cold: Cold) -> Step<Result<Running, StartError>> {
-        Box::pin(Running::start_listening(config, env, cold))
-    }
-
-    async fn start_listening(config: Arc<BrokerConfig>, env: Env, cold: Cold) -> Result<Running, StartError> {
+    async fn start_listening(config: Arc<BrokerConfig>, env: Env) -> Result<Running, StartError> {
         let backlog = u32::try_from(config.socket_listen_backlog_size()).unwrap_or(1);
         let mut bound = Vec::new();
         for listener in config.listeners() {
@@ -93,7 +89,7 @@ impl Running {
             None => Workers::together(env.executor.clone()).await,
             Some(_) => Workers::apart(env.executor.clone()),
         };
-        let (broker, lock) = open(config, env, workers, listeners, port, cold).await?;
+        let (broker, lock) = open(config, env, workers, listeners, port).await?;
         serve(&broker, bound).await;
         Ok(Running { broker, lock })
     }
@@ -114,7 +110,7 @@ impl Running {
             let cluster = config.cluster_config().zip(incoming);
             let port = cluster.map(|(cluster, incoming)| Port::elsewhere(cluster, incoming));
             let workers = Workers::apart(env.executor.clone());
-            let (broker, lock) = open(config, env, workers, listeners, port, COLD).await?;
+            let (broker, lock) = open(config, env, workers, listeners, port).await?;
             background::start(&broker);
             Ok(Running { broker, lock })
         })
@@ -143,6 +139,7 @@ impl Running {
 
     /// Stops the broker: hands over its leaderships, ends all requests, and takes a last checkpoint, so that the next
     /// start has nothing to replay.
+    #[cfg_attr(not(debug_assertions), inline)] // see `cold`
     pub fn stop(self) -> Step<()> {
         Box::pin(self.end())
     }
@@ -178,7 +175,6 @@ pub(crate) async fn open(
     workers: Arc<Workers>,
     listeners: Vec<Arc<Listener>>,
     port: Option<Port>,
-    cold: Cold,
 ) -> Result<(Arc<Broker>, Lock), StartError> {
     let advertised =
         listeners.iter().map(|listener| (listener.name.clone(), listener.advertised.clone())).collect_tree();
@@ -210,10 +206,10 @@ pub(crate) async fn open(
         connections: Connections::new(descriptors.connections),
         accept_rate: AcceptRate::default(),
         node,
-        cold,
+        cold: COLD,
     });
     let callee: Weak<Broker> = Arc::downgrade(&broker); // weak, because the broker owns the node that gets it
-    broker.set_clients(Box::new(move |kind, body| (cold.answer_call)(callee.upgrade(), kind, body)));
+    broker.set_clients(Box::new(move |kind, body| calls::answer(callee.upgrade(), kind, body)));
     broker.quotas.take(&broker.image());
     warn_of_settings_without_effect(&broker.config());
     warn_of_groups_out_of_bounds(&broker);
@@ -263,11 +259,11 @@ fn request_budget(config: &BrokerConfig) -> usize {
 
 /// Starts the background work and accepts clients.
 async fn serve(broker: &Arc<Broker>, bound: Vec<Bound>) {
-    (broker.cold.start_background)(broker);
+    background::start(broker);
     let threads = ClientThreads::start(broker).await;
     for Bound { listener, sockets } in bound {
         for socket in sockets {
-            model::spawn(accept::run(broker.clone(), listener.clone(), socket, threads.clone()));
+            accept::start(broker.clone(), listener.clone(), socket, threads.clone());
         }
     }
 }

@@ -259,6 +259,7 @@ impl Member {
     }
 
     /// Starts to send heartbeats.
+    #[cfg_attr(not(debug_assertions), inline)] // the task needs no optimization
     fn begin_session(&self, connection: Connection, generation: i32, counts: BTreeMap<String, usize>) -> Session {
         let (changes, state) = watch::channel(SessionState::Steady);
         let heartbeats = heartbeat::Heartbeats {

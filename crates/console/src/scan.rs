@@ -9,7 +9,7 @@ use std::fmt;
 use std::time::Duration;
 
 use admin::Decoder;
-use client::{Client, ClientError, Topic};
+use client::{Client, ClientError, Fetched, Topic};
 use model::CollectTree;
 use record::RecordView;
 use schemas::payload;
@@ -213,24 +213,7 @@ impl Scan<'_> {
                 let index = fetched.partition();
                 let Some((_, end)) = chunks.get(&index) else { continue };
                 let (rows, edge) = seen.entry(index).or_default();
-                let mut next = fetched.next_offset();
-                let read = fetched.for_each(|record| {
-                    if record.offset < *end {
-                        // The scan goes on from the last record of a chunk, or from its first one.
-                        *edge = edge.filter(|_| self.newest_first).or(Some(record.timestamp));
-                        if self.filter.matches(&record) {
-                            rows.push(Row::of(index, &record, self.most_bytes));
-                        }
-                    }
-                    Ok::<(), ClientError>(())
-                });
-                match read {
-                    Err(ClientError::Unreadable { offset, skip_to, why, .. }) => {
-                        damage.push(format!("{}-{index} cannot be read at offset {offset}: {why}", self.topic.name));
-                        next = skip_to;
-                    }
-                    read => read?,
-                }
+                let next = self.look_through(&fetched, *end, rows, edge, damage)?;
                 if next < *end {
                     positions.insert(index, next)
                 } else {
@@ -248,6 +231,35 @@ impl Scan<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Adds the matching records before `end` to `rows`, and returns the offset of the next fetch.
+    fn look_through(
+        &self,
+        fetched: &Fetched,
+        end: i64,
+        rows: &mut Vec<Row>,
+        edge: &mut Option<i64>,
+        damage: &mut Vec<String>,
+    ) -> Result<i64, ClientError> {
+        let index = fetched.partition();
+        let read = fetched.for_each(|record| {
+            if record.offset < end {
+                // The scan goes on from the last record of a chunk, or from its first one.
+                *edge = edge.filter(|_| self.newest_first).or(Some(record.timestamp));
+                if self.filter.matches(&record) {
+                    rows.push(Row::of(index, &record, self.most_bytes));
+                }
+            }
+            Ok::<(), ClientError>(())
+        });
+        match read {
+            Err(ClientError::Unreadable { offset, skip_to, why, .. }) => {
+                damage.push(format!("{}-{index} cannot be read at offset {offset}: {why}", self.topic.name));
+                Ok(skip_to)
+            }
+            read => read.map(|()| fetched.next_offset()),
+        }
     }
 
     /// Returns the first records over all partitions by their time, as the partition and the place in it. Records of one

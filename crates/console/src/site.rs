@@ -112,6 +112,7 @@ impl Console {
 
     /// Returns the table of all URLs.
     // Inline, so that the handlers named here are compiled with the caller, which the `release` profile does not optimize.
+    // Those that read records leave the loop over the records to a function that is not async, which stays in this crate.
     #[cfg_attr(not(debug_assertions), inline)]
     pub fn router(&self) -> Router {
         let registry = registry::PLACES.iter().fold(Router::new(), |router, place| {
@@ -123,6 +124,9 @@ impl Console {
             .route("/login", get(login::form).post(login::log_in))
             .route("/logout", post(login::log_out))
             .route("/topics", get(topics::show).post(topics::create))
+            .route("/topics/{topic}", get(records::show))
+            .route("/topics/{topic}/records", get(stream::read))
+            .route("/topics/{topic}/download", get(records::download))
             .route("/topics/new", get(topics::form))
             .route("/topics/{topic}/send", get(send::form).post(send::send))
             .route("/topics/{topic}/partitions", get(topic::partitions).post(topic::add_partitions))
@@ -161,17 +165,16 @@ impl Console {
                 get(|| asset("text/javascript; charset=utf-8", include_str!("assets/console.js"))),
             )
             .route("/assets/icon.svg", get(|| asset("image/svg+xml", include_str!("assets/icon.svg"))));
-        self.with_record_routes(pages)
+        self.with_write_routes(pages)
     }
 
-    /// Adds the URLs that read and write records, and the layers that all requests pass through.
-    fn with_record_routes(&self, pages: Router<Arc<Site>>) -> Router {
+    /// Adds the URLs that write records, and the layers that all requests pass through.
+    fn with_write_routes(&self, pages: Router<Arc<Site>>) -> Router {
         pages
-            .route("/topics/{topic}", get(records::show).post(stream::write_v2))
-            .route("/topics/{topic}/records", get(stream::read).post(stream::write))
+            .route("/topics/{topic}", post(stream::write_v2))
+            .route("/topics/{topic}/records", post(stream::write))
             .route("/v3/clusters/{cluster}/topics/{topic}/records", post(stream::write_v3))
             .route("/kafka/v3/clusters/{cluster}/topics/{topic}/records", post(stream::write_v3))
-            .route("/topics/{topic}/download", get(records::download))
             .fallback(|| async { Failure::Missing("there is no page with this address".to_owned()) })
             .layer(DefaultBodyLimit::disable()) // `Change` has a limit of its own
             .layer(from_fn_with_state(self.0.clone(), guard))

@@ -119,6 +119,7 @@ macro_rules! structures {
         }
 
         impl $crate::flexible::Field for $name {
+            #[cfg_attr(not(debug_assertions), inline)]
             fn read(body: &mut ::bytes::Bytes, version: i16) -> Result<Self, String> {
                 let mut value = $name::default();
                 $(if $crate::flexible::structures!(@has version $($versions)?) {
@@ -128,6 +129,7 @@ macro_rules! structures {
                 Ok(value)
             }
 
+            #[cfg_attr(not(debug_assertions), inline)]
             fn write(&self, out: &mut ::bytes::BytesMut, version: i16) {
                 $(if $crate::flexible::structures!(@has version $($versions)?) {
                     $crate::flexible::Field::write(&self.$field, out, version);
@@ -137,6 +139,7 @@ macro_rules! structures {
         }
 
         impl $crate::flexible::Nullable for $name {
+            #[cfg_attr(not(debug_assertions), inline)]
             fn read(body: &mut ::bytes::Bytes, version: i16) -> Result<Option<Self>, String> {
                 match <i8 as $crate::flexible::Field>::read(body, version)? {
                     ..0 => Ok(None),
@@ -144,6 +147,7 @@ macro_rules! structures {
                 }
             }
 
+            #[cfg_attr(not(debug_assertions), inline)]
             fn write(value: Option<&Self>, out: &mut ::bytes::BytesMut, version: i16) {
                 $crate::flexible::Field::write(&if value.is_some() { 1i8 } else { -1 }, out, version);
                 if let Some(value) = value {
@@ -161,16 +165,19 @@ macro_rules! flexible_apis {
             const API: $crate::ApiKey = $crate::ApiKey::$api;
             type Response = $response;
 
+            #[cfg_attr(not(debug_assertions), inline)]
             fn read(body: &mut ::bytes::Bytes, version: i16) -> Result<Self, $crate::Malformed> {
                 let read = $crate::flexible::Field::read(body, version);
                 read.map_err(|reason| $crate::Malformed::Value { api: Self::API, version, reason })
             }
 
+            #[cfg_attr(not(debug_assertions), inline)]
             fn write(&self, out: &mut ::bytes::BytesMut, version: i16) -> Result<(), $crate::Unencodable> {
                 $crate::flexible::Field::write(self, out, version);
                 Ok(())
             }
 
+            #[cfg_attr(not(debug_assertions), inline)]
             fn read_response(body: &mut ::bytes::Bytes, version: i16) -> Result<$response, $crate::Malformed> {
                 let read = $crate::flexible::Field::read(body, version);
                 read.map_err(|reason| $crate::Malformed::Value { api: Self::API, version, reason })
@@ -187,6 +194,7 @@ macro_rules! flexible_apis {
                 Some(&mut self.throttle_time_ms)
             }
 
+            #[cfg_attr(not(debug_assertions), inline)]
             fn write(&self, out: &mut $crate::pieces::Pieces, version: i16) -> Result<(), $crate::Unencodable> {
                 $crate::flexible::Field::write(self, out.fields(), version);
                 Ok(())

@@ -60,6 +60,9 @@ pub use txn_offset_commit::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
 pub use write_txn_markers::{TxnMarker, WriteTxnMarkersRequest};
 
 /// A request, which the broker decodes and clients encode.
+///
+/// The methods that encode and decode are inline, here and in [`Response`]. So each is compiled only where it is used, with
+/// the optimization of that crate. With debug assertions they are not, or each test program would compile them again.
 pub trait Request: Sized {
     /// The API of the request.
     const API: ApiKey;

@@ -20,13 +20,13 @@ use crate::clients::tls::check_client;
 /// The pause after a failed accept, for example if the process has no file descriptors left.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Accepts connections until the broker stops.
-pub(crate) async fn run(
-    broker: Arc<Broker>,
-    listener: Arc<Listener>,
-    socket: TcpListener,
-    threads: Arc<ClientThreads>,
-) {
+/// Starts a task that accepts connections until the broker stops. This function is not async, so that the code for
+/// connections is compiled with this crate (see [`crate::cold`]).
+pub(crate) fn start(broker: Arc<Broker>, listener: Arc<Listener>, socket: TcpListener, threads: Arc<ClientThreads>) {
+    model::spawn(run(broker, listener, socket, threads));
+}
+
+async fn run(broker: Arc<Broker>, listener: Arc<Listener>, socket: TcpListener, threads: Arc<ClientThreads>) {
     loop {
         let accepted = tokio::select! {
             biased;
@@ -98,6 +98,7 @@ fn close_later(broker: &Arc<Broker>, address: SocketAddr, stream: TcpStream, wai
 }
 
 /// Serves a new client that does not connect by a socket.
+#[cfg_attr(not(debug_assertions), inline)] // only tests need it
 pub(crate) fn admit(
     broker: &Arc<Broker>,
     listener: &Arc<Listener>,

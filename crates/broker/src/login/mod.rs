@@ -20,6 +20,7 @@ use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use config::ListenerSecurity;
+use futures::future::BoxFuture;
 use model::ErrorCode;
 use security::{
     BEARER_GIVES_UP, Bearer, Credential, LoginError, Scram, ScramServer, TOKEN_REFUSED, Token, TokenError, read_plain,
@@ -72,14 +73,14 @@ impl Mechanism {
 }
 
 /// The next step of a login.
-enum Step {
+pub(crate) enum Step {
     Challenge(Bytes),
     /// The client is this user. The bytes are the last message to it.
     Done(User, Bytes),
 }
 
 /// A user who has logged in.
-struct User {
+pub(crate) struct User {
     name: String,
     /// The time at which the user's token expires, in milliseconds since 1970.
     expires_ms: Option<i64>,
@@ -104,7 +105,7 @@ pub(crate) struct LoggedIn {
 }
 
 /// The login of one connection.
-struct Login<'a> {
+pub(crate) struct Login<'a> {
     broker: &'a Arc<Broker>,
     peer: &'a Peer,
     security: &'a ListenerSecurity,
@@ -163,7 +164,7 @@ where
             }
             false => (None, frame),
         };
-        match login.step(message).await.and_then(|step| login.same_user(step)) {
+        match (broker.cold.step_login)(&mut login, message).await.and_then(|step| login.same_user(step)) {
             Ok(Step::Challenge(challenge)) => write(stream, answer(header.as_ref(), challenge, 0)?).await?,
             Ok(Step::Done(user, last)) => {
                 let lifetime_ms = login.lifetime_ms(&user);
@@ -273,6 +274,14 @@ fn answer(header: Option<&RequestHeader>, message: Bytes, lifetime_ms: i64) -> R
 async fn write<S: AsyncWrite + Unpin>(stream: &mut S, mut response: impl Buf) -> Result<(), Close> {
     stream.write_all_buf(&mut response).await?;
     Ok(stream.flush().await?)
+}
+
+pub(crate) type PendingStep<'a> = BoxFuture<'a, Result<Step, LoginError>>;
+
+/// Starts to handle one message of the mechanism.
+#[cfg_attr(not(debug_assertions), inline)] // see `cold`
+pub(crate) fn step<'a>(login: &'a mut Login<'_>, message: Bytes) -> PendingStep<'a> {
+    Box::pin(login.step(message))
 }
 
 impl Login<'_> {

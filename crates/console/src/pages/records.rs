@@ -10,7 +10,7 @@ use axum::extract::{Path, Query};
 use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::IntoResponse;
 use bytes::Bytes;
-use client::{Client, ClientError, OffsetAt, Topic};
+use client::{Client, ClientError, Fetched, OffsetAt, Topic};
 use futures::stream;
 use maud::{Markup, html};
 use model::CollectTree;
@@ -270,19 +270,25 @@ impl Download {
                 continue;
             };
             self.left.0.insert(partition, (fetched.next_offset(), end));
-            let mut lines = Vec::new();
-            fetched.for_each(|record| {
-                if record.offset < end && self.filter.matches(&record) {
-                    let json = RecordJson { topic: &self.topic.name, partition, record: &record };
-                    serde_json::to_writer(&mut lines, &json).map_err(|why| ClientError::Invalid(why.to_string()))?;
-                    lines.push(b'\n');
-                }
-                Ok::<(), ClientError>(())
-            })?;
+            let lines = self.lines(fetched, end)?;
             if !lines.is_empty() {
                 return Ok(Some(lines.into()));
             }
         }
         Ok(None)
+    }
+
+    /// Returns the matching records before `end` as lines of JSON.
+    fn lines(&self, fetched: &Fetched, end: i64) -> Result<Vec<u8>, ClientError> {
+        let mut lines = Vec::new();
+        fetched.for_each(|record| {
+            if record.offset < end && self.filter.matches(&record) {
+                let json = RecordJson { topic: &self.topic.name, partition: fetched.partition(), record: &record };
+                serde_json::to_writer(&mut lines, &json).map_err(|why| ClientError::Invalid(why.to_string()))?;
+                lines.push(b'\n');
+            }
+            Ok::<(), ClientError>(())
+        })?;
+        Ok(lines)
     }
 }

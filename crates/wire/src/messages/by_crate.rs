@@ -78,8 +78,6 @@ fn crate_version(api: ApiKey, version: i16) -> i16 {
     version.min(highest)
 }
 
-// The methods that encode and decode are inline, so each is compiled only where it is used, with the optimization of that
-// crate. With debug assertions they are not, or each test program would compile them again.
 macro_rules! messages {
     ($(
         $api:ident $request:ident $(($old_request:ident))? $response:ident $(($old_response:ident))? $($unthrottled:ident)?;

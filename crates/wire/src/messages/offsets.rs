@@ -22,6 +22,7 @@ impl Request for OffsetCommitRequest {
     const API: ApiKey = ApiKey::OffsetCommit;
     type Response = OffsetCommitResponse;
 
+    #[cfg_attr(not(debug_assertions), inline)]
     fn read(body: &mut Bytes, version: i16) -> Result<Self, Malformed> {
         if version <= BY_NAME {
             return decode(Self::API, body, version);
@@ -29,6 +30,7 @@ impl Request for OffsetCommitRequest {
         read_commit(body).map_err(|reason| Malformed::Value { api: Self::API, version, reason })
     }
 
+    #[cfg_attr(not(debug_assertions), inline)]
     fn write(&self, out: &mut BytesMut, version: i16) -> Result<(), Unencodable> {
         if version <= BY_NAME {
             return write(Self::API, self, out, version);
@@ -36,6 +38,7 @@ impl Request for OffsetCommitRequest {
         write_commit(out, self).map_err(|reason| unencodable(Self::API, version, reason))
     }
 
+    #[cfg_attr(not(debug_assertions), inline)]
     fn read_response(body: &mut Bytes, version: i16) -> Result<OffsetCommitResponse, Malformed> {
         read(Self::API, body, version)
     }
@@ -45,6 +48,7 @@ impl Request for OffsetFetchRequest {
     const API: ApiKey = ApiKey::OffsetFetch;
     type Response = OffsetFetchResponse;
 
+    #[cfg_attr(not(debug_assertions), inline)]
     fn read(body: &mut Bytes, version: i16) -> Result<Self, Malformed> {
         if version <= BY_NAME {
             return read(Self::API, body, version);
@@ -52,6 +56,7 @@ impl Request for OffsetFetchRequest {
         read_fetch(body).map_err(|reason| Malformed::Value { api: Self::API, version, reason })
     }
 
+    #[cfg_attr(not(debug_assertions), inline)]
     fn write(&self, out: &mut BytesMut, version: i16) -> Result<(), Unencodable> {
         if version <= BY_NAME {
             return write_downgraded(Self::API, self, out, version);
@@ -60,6 +65,7 @@ impl Request for OffsetFetchRequest {
         Ok(())
     }
 
+    #[cfg_attr(not(debug_assertions), inline)]
     fn read_response(body: &mut Bytes, version: i16) -> Result<OffsetFetchResponse, Malformed> {
         read(Self::API, body, version)
     }

@@ -69,6 +69,7 @@ impl Request for TxnOffsetCommitRequest {
     const API: ApiKey = ApiKey::TxnOffsetCommit;
     type Response = TxnOffsetCommitResponse;
 
+    #[cfg_attr(not(debug_assertions), inline)]
     fn read(body: &mut Bytes, version: i16) -> Result<Self, Malformed> {
         if version <= BY_NAME {
             return decode(Self::API, body, version).map(from_old);
@@ -76,6 +77,7 @@ impl Request for TxnOffsetCommitRequest {
         read_request(body).map_err(|reason| Malformed::Value { api: Self::API, version, reason })
     }
 
+    #[cfg_attr(not(debug_assertions), inline)]
     fn write(&self, out: &mut BytesMut, version: i16) -> Result<(), Unencodable> {
         if version <= BY_NAME {
             return write(Self::API, &to_old(self), out, version);
@@ -83,6 +85,7 @@ impl Request for TxnOffsetCommitRequest {
         write_request(out, self).map_err(|reason| unencodable(Self::API, version, reason))
     }
 
+    #[cfg_attr(not(debug_assertions), inline)]
     fn read_response(body: &mut Bytes, version: i16) -> Result<TxnOffsetCommitResponse, Malformed> {
         if version <= BY_NAME {
             return decode(Self::API, body, version).map(response_from_old);
@@ -101,6 +104,7 @@ impl Response for TxnOffsetCommitResponse {
         Some(&mut self.throttle_time_ms)
     }
 
+    #[cfg_attr(not(debug_assertions), inline)]
     fn write(&self, out: &mut Pieces, version: i16) -> Result<(), Unencodable> {
         if version <= BY_NAME {
             return write(Self::API, &response_to_old(self), out.fields(), version);

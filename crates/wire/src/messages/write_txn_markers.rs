@@ -39,6 +39,7 @@ impl Request for WriteTxnMarkersRequest {
     const API: ApiKey = ApiKey::WriteTxnMarkers;
     type Response = WriteTxnMarkersResponse;
 
+    #[cfg_attr(not(debug_assertions), inline)]
     fn read(body: &mut Bytes, version: i16) -> Result<Self, Malformed> {
         if version > WITHOUT_VERSION {
             return read_request(body).map_err(|reason| Malformed::Value { api: Self::API, version, reason });
@@ -49,6 +50,7 @@ impl Request for WriteTxnMarkersRequest {
         Ok(WriteTxnMarkersRequest { markers, unknown_tagged_fields: old.unknown_tagged_fields })
     }
 
+    #[cfg_attr(not(debug_assertions), inline)]
     fn write(&self, out: &mut BytesMut, version: i16) -> Result<(), Unencodable> {
         if version > WITHOUT_VERSION {
             return write_request(out, self).map_err(|reason| unencodable(Self::API, version, reason));
@@ -58,6 +60,7 @@ impl Request for WriteTxnMarkersRequest {
         write(Self::API, &old.with_unknown_tagged_fields(self.unknown_tagged_fields.clone()), out, version)
     }
 
+    #[cfg_attr(not(debug_assertions), inline)]
     fn read_response(body: &mut Bytes, version: i16) -> Result<WriteTxnMarkersResponse, Malformed> {
         read(Self::API, body, version)
     }

@@ -12,7 +12,6 @@ use tokio::time::timeout;
 use super::*;
 use crate::clients::accept;
 use crate::clients::listener::{self, Bound};
-use crate::cold::COLD;
 use crate::start::{Running, open};
 
 /// Starts a broker, and a separate listener with two threads whose load is not measured.
@@ -22,11 +21,11 @@ async fn start() -> (Running, Arc<ClientThreads>, SocketAddr) {
     let env = Env { disk: Arc::new(SimDisk::new(0)), ..Env::real() };
     let Bound { listener, mut sockets } = listener::bind(&config.listeners()[0], 16, &env).await.unwrap();
     let (broker, lock) =
-        open(config, env.clone(), Workers::apart(env.executor), vec![listener.clone()], None, COLD).await.unwrap();
+        open(config, env.clone(), Workers::apart(env.executor), vec![listener.clone()], None).await.unwrap();
     let threads = ClientThreads::start_some(&broker, 2).await;
     let socket = sockets.remove(0);
     let address = socket.local_addr().unwrap();
-    model::spawn(accept::run(broker.clone(), listener, socket, threads.clone()));
+    accept::start(broker.clone(), listener, socket, threads.clone());
     (Running { broker, lock }, threads, address)
 }
 
