@@ -61,7 +61,7 @@ run_job() {
   else
     # A single test that is ignored, or that ends its process early, has not passed.
     [ "${job[3]:-}" != --exact ] || grep -q '^test result: ok. 1 passed' "$output" || status=1
-    report "$label" $status "$output"
+    report "$label" $status "$output" $SECONDS
   fi
   rm -f "$output"
 }
@@ -73,16 +73,16 @@ in_user_namespace() {
 
 # count_tests LABEL COMMAND...: runs a command that prints results in the format of `cargo test`, and records them.
 count_tests() {
-  local SECONDS_BEFORE=$SECONDS
+  local start=$SECONDS
   "${@:2}" </dev/null >"$RUN/output" 2>&1
-  report "$1" $? "$RUN/output"
+  report "$1" $? "$RUN/output" $((SECONDS - start))
 }
 
-# report LABEL STATUS OUTPUT: records the results in a test program's output, and prints one line, or all after a failure.
+# report LABEL STATUS OUTPUT SECONDS: records the results in a test's output, and prints one line, or all after a failure.
 report() {
   local count failures seconds
   count=$(awk '/^test result:/ { sum += $4 } END { print sum + 0 }' "$3")
-  seconds=$(printf '%4d s' $((SECONDS - ${SECONDS_BEFORE:-0})))
+  seconds=$(printf '%4d s' "$4")
   passed "$count"
   if [ "$2" = 0 ]; then
     case $count in
