@@ -1,8 +1,9 @@
 //! The result of a call of [`Groups`](crate::Groups): replies to send, and records to write.
 
+use internal_topic::KeyValue;
+
 use crate::reply::Reply;
 use crate::request::InTransaction;
-use crate::schema::KeyValue;
 
 /// The id of a request that waits for its reply. The driver (`crates/broker/src/groups`) chooses it, and knows by it
 /// who gets the reply. Each request gets exactly one [`Reply`], unless the process ends.

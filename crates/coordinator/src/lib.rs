@@ -1,5 +1,5 @@
-//! The coordinators: the members of groups, their assignments and committed offsets, the records that share groups have
-//! in flight, and the rules of transactions.
+//! The coordinators: the members of groups, their assignments and committed offsets, and the rules of transactions.
+//! The records that share groups have in flight are in the crate `share`.
 //!
 //! The crate has two halves. Both are pure: they do no I/O, and have no clock and no randomness of their own.
 //!
@@ -20,9 +20,8 @@
 //! | `offsets` | the committed offsets of groups of all types |
 //! | `group_type`, `request`, `reply`, `context`, `effects`, `outbox`, `timers`, `cluster` | what all types of groups share |
 //! | `placement` | chooses the partition that keeps the state of a group or transactional id |
-//! | [`share`] | the records that a share group has in flight |
 //! | [`transaction`] | the rules of transactions |
-//! | `schema`, `store` | the records of `__consumer_offsets`, `__transaction_state` and `__share_group_state`, and the state that they make |
+//! | `schema`, `store` | the records of `__consumer_offsets` and `__transaction_state`, and the state that they make |
 //!
 //! ```
 //! use std::sync::Arc;
@@ -85,7 +84,6 @@ mod placement;
 mod reply;
 mod request;
 pub mod schema;
-pub mod share;
 pub mod store;
 mod timers;
 pub mod transaction;
@@ -109,8 +107,6 @@ pub use request::{
     InTransaction, JoinRequest, LeaveRequest, LeavingMember, Protocol, Request, StreamsHeartbeat, SyncRequest,
     TaskOffsets, VisibleTopics,
 };
-pub use schema::{KeyValue, RecordError};
 pub use store::{
-    CommittedOffset, Delivery, GroupStore, LaterRecord, Producer, RecordStore, ShareKey, ShareState, ShareStore,
-    StateBatch, StoredGroup, StoredMember, Transaction, TransactionStatus, TransactionStore,
+    CommittedOffset, GroupStore, Producer, StoredGroup, StoredMember, Transaction, TransactionStatus, TransactionStore,
 };

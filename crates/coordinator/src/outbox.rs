@@ -4,13 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use internal_topic::KeyValue;
 use model::{ErrorCode, TopicId};
 
 use crate::classic;
 use crate::effects::{CallerId, Effects, Write, WriteId};
 use crate::reply::Reply;
 use crate::request::InTransaction;
-use crate::schema::KeyValue;
 
 /// The next step after a write, besides its replies.
 pub(crate) enum After {

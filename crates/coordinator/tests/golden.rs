@@ -4,25 +4,27 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use coordinator::schema::{
-    Key, ShareRecord, decode_consumer_group, decode_consumer_member, decode_current, decode_group, decode_offset,
-    decode_pattern, decode_share_current, decode_share_group, decode_share_key, decode_share_leader,
-    decode_share_member, decode_share_state, decode_streams_current, decode_streams_group, decode_streams_member,
-    decode_target, decode_target_epoch, decode_task_target, decode_topology, decode_transaction,
+    Key, decode_consumer_group, decode_consumer_member, decode_current, decode_group, decode_offset, decode_pattern,
+    decode_share_current, decode_share_group, decode_share_member, decode_streams_current, decode_streams_group,
+    decode_streams_member, decode_target, decode_target_epoch, decode_task_target, decode_topology, decode_transaction,
     decode_transactional_id, encode_consumer_group, encode_consumer_member, encode_current, encode_group,
-    encode_offset, encode_pattern, encode_share_current, encode_share_group, encode_share_key, encode_share_leader,
-    encode_share_member, encode_share_state, encode_streams_current, encode_streams_group, encode_streams_member,
-    encode_target, encode_target_epoch, encode_task_target, encode_topology, encode_transaction,
-    encode_transactional_id, subscribed_topics,
+    encode_offset, encode_pattern, encode_share_current, encode_share_group, encode_share_member,
+    encode_streams_current, encode_streams_group, encode_streams_member, encode_target, encode_target_epoch,
+    encode_task_target, encode_topology, encode_transaction, encode_transactional_id, subscribed_topics,
 };
 use coordinator::store::{
     ClassicMember, ConsumerGroup, CopartitionGroup, CurrentAssignment, InternalTopic, MemberProfile, MemberState,
     ResolvedPattern, Role, StreamsMember, Subtopology, Task, Topology,
 };
 use coordinator::{
-    CommittedOffset, Delivery, GroupType, Producer, Protocol, ShareKey, ShareState, StateBatch, StoredGroup,
-    StoredMember, Transaction, TransactionStatus,
+    CommittedOffset, GroupType, Producer, Protocol, StoredGroup, StoredMember, Transaction, TransactionStatus,
 };
 use model::{PartitionId, TopicId};
+use share::schema::{
+    ShareRecord, decode_share_key, decode_share_leader, decode_share_state, encode_share_key, encode_share_leader,
+    encode_share_state,
+};
+use share::{Delivery, ShareKey, ShareState, StateBatch};
 
 /// Returns Kafka's bytes of each record by its name in `golden/records.txt`.
 fn golden() -> BTreeMap<&'static str, Vec<u8>> {

@@ -1,6 +1,7 @@
 //! Applies the records of internal topics to the coordinators' state.
 
-use coordinator::RecordStore;
+use internal_topic::RecordStore;
+
 use record::{BatchView, Marker, Records};
 
 use crate::limits::COORDINATOR_BATCH_BYTES;

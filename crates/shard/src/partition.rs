@@ -3,10 +3,12 @@
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, MutexGuard};
 
-use coordinator::{GroupStore, RecordStore, ShareStore, TransactionStore};
+use coordinator::{GroupStore, TransactionStore};
+use internal_topic::RecordStore;
 use log::{AbortedTransaction, PartitionLog};
 use model::{Mutex, PartitionId, RaftGroupId, TopicName};
 use serde::{Deserialize, Serialize};
+use share::ShareStore;
 
 use crate::entry::PartitionSettings;
 use crate::transactions::Transactions;

@@ -5,24 +5,30 @@
 //! | `serve`, `cluster_secret`, `log_levels` | the broker as a process |
 //! | `console` | the console of a broker in this process |
 //! | `secure` | the first certificate and user of `--secure` |
-//! | `commands` | all other commands, except those in the crate `cli` |
+//! | `authority`, `password` | certificates and passwords |
+//! | `user_file` | files of the user who runs the program |
+//! | `text` | configuration files in any encoding |
+//! | `commands` | all other commands |
 //! | `reference` | the page `docs/reference/command-line.md` |
 
+mod authority;
 mod cluster_secret;
 mod commands;
 mod console;
 mod greeting;
 mod log_levels;
+mod password;
 #[cfg(test)]
 mod reference;
 mod secure;
 mod serve;
+mod text;
+mod user_file;
 
 use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
-use cli::{authority, password, text, user_file};
 
 /// A durable commit log that Kafka clients use.
 #[derive(Parser)]
@@ -44,9 +50,9 @@ enum Command {
     /// Start a broker (what `tidelog` alone does)
     Serve(serve::Serve),
     /// Write records to a topic, from files or standard input
-    Produce(cli::Produce),
+    Produce(commands::Produce),
     /// Print the records of topics, and wait for new ones
-    Consume(cli::Consume),
+    Consume(commands::Consume),
     /// Create, list, describe, change and delete topics
     #[command(subcommand, alias = "topics")]
     Topic(commands::Topic),
@@ -75,7 +81,7 @@ enum Command {
     Console(commands::Console),
     /// Measure the speed of writing and reading
     #[command(subcommand)]
-    Bench(cli::Bench),
+    Bench(commands::Bench),
     /// Show what is in a bucket, and check it
     #[command(subcommand)]
     Remote(commands::Remote),

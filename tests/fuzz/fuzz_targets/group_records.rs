@@ -1,27 +1,29 @@
 //! Records of `__consumer_offsets` and `__share_group_state`. No decoder may panic.
 #![no_main]
 
+use coordinator::schema::*;
 use libfuzzer_sys::fuzz_target;
+use share::schema::*;
 
 /// Checks that a value is the same after it was encoded and decoded again.
 macro_rules! same_again {
     ($bytes:ident, $($decode:ident $encode:ident;)*) => {$(
-        if let Ok(value) = coordinator::schema::$decode($bytes) {
-            let encoded = coordinator::schema::$encode(&value);
-            assert_eq!(coordinator::schema::$decode(&encoded).expect("what was encoded can be decoded"), value);
+        if let Ok(value) = $decode($bytes) {
+            let encoded = $encode(&value);
+            assert_eq!($decode(&encoded).expect("what was encoded can be decoded"), value);
         }
     )*};
 }
 
 fuzz_target!(|bytes: &[u8]| {
-    drop(coordinator::schema::Key::decode(bytes));
-    drop(coordinator::schema::decode_consumer_group(bytes));
-    drop(coordinator::schema::decode_target_epoch(bytes));
-    drop(coordinator::schema::decode_share_group(bytes));
-    drop(coordinator::schema::decode_share_key(bytes));
-    drop(coordinator::schema::decode_share_leader(bytes));
-    drop(coordinator::schema::decode_assignment(bytes));
-    drop(coordinator::schema::decode_subscription(bytes));
+    drop(Key::decode(bytes));
+    drop(decode_consumer_group(bytes));
+    drop(decode_target_epoch(bytes));
+    drop(decode_share_group(bytes));
+    drop(decode_share_key(bytes));
+    drop(decode_share_leader(bytes));
+    drop(decode_assignment(bytes));
+    drop(decode_subscription(bytes));
     same_again! {
         bytes,
         decode_group encode_group;

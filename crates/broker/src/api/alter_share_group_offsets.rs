@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use controller::Refusal;
+use coordinator::GroupType;
 use coordinator::schema::{Key, encode_share_group};
-use coordinator::{GroupType, ShareState};
 use model::{CollectTree, ErrorCode, PartitionId, TopicName};
 use security::Operation::Read;
+use share::ShareState;
 use wire::messages::alter_share_group_offsets_request::{
     AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
 };

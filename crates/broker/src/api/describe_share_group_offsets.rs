@@ -6,9 +6,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use coordinator::ShareState;
 use model::{CollectTree, ErrorCode, PartitionId};
 use security::Operation::Describe;
+use share::ShareState;
 use uuid::Uuid;
 use wire::StrBytes;
 use wire::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;

@@ -7,9 +7,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use coordinator::share::Acquired;
 use model::{ErrorCode, PartitionId, TopicId};
 use security::Operation::Read;
+use share::Acquired;
 use tokio::time::{Instant, timeout};
 use wire::messages::share_fetch_request::{FetchPartition, FetchTopic};
 use wire::messages::share_fetch_response::{AcquiredRecords, LeaderIdAndEpoch, PartitionData};

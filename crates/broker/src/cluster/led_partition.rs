@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use coordinator::InTransaction;
-use coordinator::schema::KeyValue;
+use internal_topic::KeyValue;
 use model::{ErrorCode, PartitionId};
 use node::{Replica, ShardHere};
 use record::BatchBuilder;

@@ -8,9 +8,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use coordinator::share::Verdict;
 use model::{ErrorCode, PartitionId};
 use record::{BatchBuilder, Header};
+use share::Verdict;
 use tokio::time::Instant;
 
 use super::lane::Lane;

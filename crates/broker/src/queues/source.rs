@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use coordinator::share::Verdict;
 use futures::future::{join_all, select_all};
 use model::{BrokerId, ErrorCode, PartitionId};
 use node::{ByLeader, kinds};
@@ -13,6 +12,7 @@ use peer::BoxFuture;
 use serde::{Deserialize, Serialize};
 use shard::Wait;
 use shard::entry::{self, AdvanceStart, LogStart};
+use share::Verdict;
 use tokio::time::{Instant, timeout_at};
 
 use super::reference::Reference;

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use coordinator::share::Verdict;
 use model::{CollectTree, ErrorCode, PartitionId};
 use record::{BatchError, BatchView, Header, MAX_DECOMPRESSED_BATCH_BYTES, Records};
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
+use share::Verdict;
 use tokio::time::Instant;
 
 use super::reference::Reference;

@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use coordinator::share::{AcknowledgedBatch, Acknowledgement};
 use futures::future::join_all;
 use model::{CollectTree, ErrorCode, PartitionId};
+use share::{AcknowledgedBatch, Acknowledgement};
 
 use super::{Member, ShareSettings};
 use crate::broker::Broker;

@@ -14,11 +14,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use config::parse_short_ms;
-use coordinator::share::{Acquired, Acquirer, InFlight, Order, Traits};
 use disk::Chunk;
 use log::{AbortedTransaction, LogError, ReadRange};
 use model::ErrorCode;
 use record::{BatchHead, BatchView, HEADER_BYTES, MAX_DECOMPRESSED_BATCH_BYTES, RecordView, Records};
+use share::{Acquired, Acquirer, InFlight, Order, Traits};
 use tokio::time::Instant;
 
 use super::ShareSettings;

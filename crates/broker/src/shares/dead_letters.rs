@@ -12,10 +12,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use config::{ALLOWS_DEAD_LETTERS, BrokerConfig, DEAD_LETTER_TOPIC, TopicConfig};
 use controller::{ClusterImage, Defaults, Layout, Settings, TopicSpec};
-use coordinator::share::{Failure, Undeliverable};
 use model::{ErrorCode, PartitionId, TopicName};
 use record::{BatchBuilder, BatchView, Header, MAX_DECOMPRESSED_BATCH_BYTES, RecordView, Records};
 use shard::Partition;
+use share::{Failure, Undeliverable};
 
 use super::ShareSettings;
 use super::partition::SharePartition;

@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use config::group_values_out_of_bounds;
 use controller::Resource;
-use coordinator::share::{Lock, MAX_LATER};
 use futures::future::join_all;
 use model::{CollectTree, PartitionId};
 use node::kinds;
 use peer::BoxFuture;
 use record::BatchHead;
 use serde::{Deserialize, Serialize};
+use share::{Lock, MAX_LATER};
 use tokio::time::{Instant, timeout};
 use wire::StrBytes;
 use wire::messages::{ShareFigures, ShareLock};

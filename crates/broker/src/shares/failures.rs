@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use coordinator::share::Failures;
+use share::Failures;
+
 use tokio::time::Instant;
 
 use super::partition::SharePartition;

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use coordinator::share::Acquirer;
 use futures::future::{FutureExt, join_all, pending, select_all};
 use model::{ErrorCode, PartitionId};
 use node::Stop;
+use share::Acquirer;
 use tokio::time::{Instant, timeout_at};
 
 use super::partition::SharePartition;

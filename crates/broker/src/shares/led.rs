@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use coordinator::ShareKey;
-use coordinator::share::Verdict;
+use share::{ShareKey, Verdict};
+
 use model::{ErrorCode, PartitionId};
 
 use super::partition::SharePartition;

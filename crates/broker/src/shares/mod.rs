@@ -42,8 +42,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
-use coordinator::ShareKey;
 use model::{ErrorCode, Mutex, PartitionId, RwLock, TopicId};
+use share::ShareKey;
 use tokio::time::Instant;
 
 use crate::clients::client_peer::Peer;

@@ -6,10 +6,9 @@
 use std::sync::MutexGuard;
 use std::sync::atomic::AtomicBool;
 
-use coordinator::share::InFlight;
-use coordinator::{ShareKey, ShareState};
 use model::Mutex;
 use shard::Wait;
+use share::{InFlight, ShareKey, ShareState};
 
 use super::ShareSettings;
 use super::failures::Dropped;

@@ -7,10 +7,11 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use coordinator::share::{AcknowledgedBatch, Acknowledgement, InFlight, Order, Stored, Undeliverable, Verdict};
-use coordinator::{ShareKey, ShareState};
 use model::{ErrorCode, Mutex};
 use shard::{Partition, Wait};
+use share::{
+    AcknowledgedBatch, Acknowledgement, InFlight, Order, ShareKey, ShareState, Stored, Undeliverable, Verdict,
+};
 
 use super::partition::{Flight, Saved, SharePartition};
 use super::settings::Begins;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use config::{BrokerConfig, group_value, parse_iso_8601_ms};
 use controller::{ClusterImage, Resource, SHARE_VERSION, Settings};
-use coordinator::share::{Order, Pause, ShareLimits};
+use share::{Order, Pause, ShareLimits};
 
 use crate::broker::Broker;
 

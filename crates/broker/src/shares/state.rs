@@ -10,15 +10,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use coordinator::schema::{
-    KeyValue, ShareRecord, decode_later_record, decode_share_key, decode_share_state, encode_later_record,
-    encode_share_key, encode_share_leader, encode_share_state,
-};
-use coordinator::{LaterRecord, RecordStore, ShareKey, ShareState};
+use internal_topic::{KeyValue, RecordStore};
 use model::{ErrorCode, PartitionId, TopicName};
 use node::kinds;
 use peer::BoxFuture;
 use serde::{Deserialize, Serialize};
+use share::schema::{
+    ShareRecord, decode_later_record, decode_share_key, decode_share_state, encode_later_record, encode_share_key,
+    encode_share_leader, encode_share_state,
+};
+use share::{LaterRecord, ShareKey, ShareState};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::broker::Broker;

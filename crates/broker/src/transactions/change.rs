@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use coordinator::Transaction;
-use coordinator::schema::{MAX_STRING_BYTES, encode_transaction, encode_transactional_id};
+use coordinator::schema::{encode_transaction, encode_transactional_id};
+use internal_topic::MAX_STRING_BYTES;
 use model::{ErrorCode, TopicName};
 use shard::Partition;
 

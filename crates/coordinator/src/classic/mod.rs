@@ -51,6 +51,7 @@ mod turn;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use internal_topic::MAX_STRING_BYTES;
 use model::{ErrorCode, Random};
 
 pub use config::Config;
@@ -66,7 +67,6 @@ use crate::effects::{CallerId, WriteId};
 use crate::outbox::Outbox;
 use crate::reply::{JoinReply, JoinedMember, LeaveReply, LeftMember, Reply, SyncReply};
 use crate::request::{self, HeartbeatRequest, Request};
-use crate::schema::MAX_STRING_BYTES;
 use crate::store::{GroupStore, StoredGroup};
 
 /// The classic groups of one partition of `__consumer_offsets`, at its leader.

@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ::bytes::Bytes;
+use internal_topic::KeyValue;
 use model::{CollectTree, ErrorCode, Random, TopicId};
 use uuid::Builder;
 
@@ -20,7 +21,7 @@ use super::{Assignor, ConsumerConfig, pattern, share, streams};
 use crate::cluster::{Cluster, GroupSettings};
 use crate::group_type::GroupType;
 use crate::request::VisibleTopics;
-use crate::schema::{Key, KeyValue, encode_pattern, encode_target, encode_target_epoch};
+use crate::schema::{Key, encode_pattern, encode_target, encode_target_epoch};
 use crate::store::{
     ConsumerGroup, ConsumerMember, CurrentAssignment, MemberProfile, MemberState, ResolvedPattern, TopicPartition,
 };

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use internal_topic::MAX_STRING_BYTES;
 use model::{CollectTree, ErrorCode};
 
 use super::draft::{AWAY, Draft};
@@ -12,7 +13,6 @@ use crate::cluster::GroupSettings;
 use crate::group_type::GroupType;
 use crate::reply::ConsumerHeartbeatReply;
 use crate::request::ConsumerHeartbeatRequest;
-use crate::schema::MAX_STRING_BYTES;
 use crate::store::{ConsumerGroup, ConsumerMember, CurrentAssignment, MemberProfile, MemberState, TopicPartition};
 
 /// The member epochs by which a request joins the group or leaves it (KIP-848). With [`AWAY`], a static member leaves

@@ -8,12 +8,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use internal_topic::KeyValue;
 use model::CollectTree;
 
 use super::{ConsumerGroups, Context, classic};
 use crate::group_type::GroupType;
 use crate::outbox::Outbox;
-use crate::schema::{CONSUMER_PROTOCOL_TYPE, Key, KeyValue, decode_assignment, encode_group};
+use crate::schema::{CONSUMER_PROTOCOL_TYPE, Key, decode_assignment, encode_group};
 use crate::store::{ConsumerGroup, ConsumerMember, CurrentAssignment, MemberProfile, StoredGroup, StoredMember};
 
 /// A classic group with its members, taken when it changes its type.

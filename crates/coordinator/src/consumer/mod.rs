@@ -49,6 +49,7 @@ pub(crate) mod tests;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use internal_topic::KeyValue;
 use model::{ErrorCode, Random};
 
 pub use assignor::Assignor;
@@ -68,7 +69,6 @@ use crate::reply::{ConsumerHeartbeatReply, JoinReply, Reply, SyncReply};
 use crate::request::{
     CommitPartition, CommitRequest, CommitTopic, ConsumerHeartbeatRequest, HeartbeatRequest, Request, SyncRequest,
 };
-use crate::schema::KeyValue;
 use crate::store::ConsumerGroup;
 use crate::timers::Timers;
 use draft::Draft;

@@ -1,6 +1,7 @@
 //! OffsetCommit and TxnOffsetCommit, for groups of all types, and for consumers that use a group only to store their
 //! offsets. The reply waits until the offsets are durable.
 
+use internal_topic::{KeyValue, MAX_STRING_BYTES};
 use model::ErrorCode;
 
 use crate::classic::{Config, check_name};
@@ -11,7 +12,7 @@ use crate::groups::Groups;
 use crate::outbox::After;
 use crate::reply::{CommitReply, CommittedPartition, CommittedTopic, Reply};
 use crate::request::{CommitPartition, CommitRequest, CommitTopic};
-use crate::schema::{Key, KeyValue, MAX_STRING_BYTES, encode_offset};
+use crate::schema::{Key, encode_offset};
 use crate::store::CommittedOffset;
 
 impl Groups {

@@ -18,11 +18,12 @@ mod tests;
 
 use std::collections::BTreeSet;
 
+use internal_topic::KeyValue;
 use model::{CollectTree, ErrorCode};
 
 use crate::groups::Groups;
 use crate::outbox::After;
-use crate::schema::{Key, KeyValue};
+use crate::schema::Key;
 use crate::store::GroupStore;
 
 /// The most records of one write. Each takes about 100 bytes, so the batch stays well below `max.message.bytes`.

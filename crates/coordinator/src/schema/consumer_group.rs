@@ -4,10 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ::bytes::Bytes;
+use internal_topic::{Reader, RecordError, Writer};
 use model::CollectTree;
 
-use super::RecordError;
-use super::bytes::{Reader, Writer};
 use crate::request::Protocol;
 use crate::store::{ClassicMember, CurrentAssignment, MemberProfile, MemberState, ResolvedPattern, TopicPartition};
 

@@ -2,9 +2,8 @@
 //! compares them.
 
 use ::bytes::Bytes;
+use internal_topic::{Reader, RecordError, Writer};
 
-use super::RecordError;
-use super::bytes::{Reader, Writer};
 use crate::store::{StoredGroup, StoredMember};
 
 const WHAT: &str = "the value of a group's metadata";

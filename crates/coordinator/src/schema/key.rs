@@ -1,9 +1,8 @@
 //! The keys of records in `__consumer_offsets`. The bytes are Kafka's, and `tests/golden.rs` compares them.
 
 use ::bytes::Bytes;
+use internal_topic::{Reader, RecordError, Writer};
 
-use super::RecordError;
-use super::bytes::{Reader, Writer};
 use crate::group_type::GroupType;
 
 /// The key of a record in `__consumer_offsets`, which says what the record is about. The records of consumer groups, share

@@ -2,10 +2,9 @@
 //! `tests/golden.rs` compares them.
 
 use ::bytes::Bytes;
+use internal_topic::{Reader, RecordError, Writer};
 use model::TopicId;
 
-use super::RecordError;
-use super::bytes::{Reader, Writer};
 use crate::store::CommittedOffset;
 
 const WHAT: &str = "the value of a committed offset";

@@ -2,10 +2,9 @@
 //! version 0, and are flexible. The bytes are Kafka's, and `tests/golden.rs` compares them.
 
 use ::bytes::Bytes;
+use internal_topic::{RecordError, Writer};
 use model::CollectTree;
 
-use super::RecordError;
-use super::bytes::Writer;
 use super::consumer_group::{VERSION, open, read_strings, read_topics, write_strings, write_topics};
 use crate::store::{CurrentAssignment, MemberProfile, MemberState};
 

@@ -5,9 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ::bytes::Bytes;
+use internal_topic::{Reader, RecordError, Writer};
 
-use super::RecordError;
-use super::bytes::{Reader, Writer};
 use super::consumer_group::{VERSION, open};
 use crate::store::{
     ConsumerGroup, CopartitionGroup, CurrentAssignment, InternalTopic, MemberProfile, MemberState, Role, StreamsMember,

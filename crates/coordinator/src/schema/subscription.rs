@@ -4,9 +4,7 @@
 //! assigns partitions to them, so it reads and writes all of it.
 
 use ::bytes::Bytes;
-
-use super::RecordError;
-use super::bytes::{Reader, Writer};
+use internal_topic::{Reader, RecordError, Writer};
 
 /// The protocol type of consumers. The broker reads no metadata of other types.
 pub(crate) const CONSUMER_PROTOCOL_TYPE: &str = "consumer";

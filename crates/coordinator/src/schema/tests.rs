@@ -1,6 +1,7 @@
 //! Tests with invalid bytes, and round trips. `tests/golden.rs` checks the formats themselves.
 
 use ::bytes::Bytes;
+use internal_topic::{MAX_STRING_BYTES, RecordError};
 use model::TopicId;
 use proptest::prelude::*;
 use uuid::Uuid;

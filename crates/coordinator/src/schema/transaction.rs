@@ -4,9 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ::bytes::Bytes;
+use internal_topic::{Reader, RecordError, Writer};
 
-use super::RecordError;
-use super::bytes::{Reader, Writer};
 use crate::store::{Producer, Transaction, TransactionStatus};
 
 const KEY: &str = "the key of a transaction's record";

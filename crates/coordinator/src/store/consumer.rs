@@ -6,17 +6,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use internal_topic::{KeyValue, RecordError};
 use model::{CollectTree, ErrorCode, TopicId};
 
 use crate::group_type::GroupType;
 use crate::request::Protocol;
 use crate::schema::{
-    CONSUMER_PROTOCOL_TYPE, Key, KeyValue, RecordError, decode_consumer_group, decode_consumer_member, decode_current,
-    decode_pattern, decode_share_current, decode_share_group, decode_share_member, decode_streams_current,
-    decode_streams_group, decode_streams_member, decode_target, decode_target_epoch, decode_task_target,
-    decode_topology, encode_consumer_group, encode_consumer_member, encode_current, encode_pattern,
-    encode_share_current, encode_share_group, encode_share_member, encode_streams_current, encode_streams_group,
-    encode_streams_member, encode_target, encode_target_epoch, encode_task_target, encode_topology,
+    CONSUMER_PROTOCOL_TYPE, Key, decode_consumer_group, decode_consumer_member, decode_current, decode_pattern,
+    decode_share_current, decode_share_group, decode_share_member, decode_streams_current, decode_streams_group,
+    decode_streams_member, decode_target, decode_target_epoch, decode_task_target, decode_topology,
+    encode_consumer_group, encode_consumer_member, encode_current, encode_pattern, encode_share_current,
+    encode_share_group, encode_share_member, encode_streams_current, encode_streams_group, encode_streams_member,
+    encode_target, encode_target_epoch, encode_task_target, encode_topology,
 };
 use crate::store::{Role, StreamsGroup, StreamsMember, Subtopology, Task};
 

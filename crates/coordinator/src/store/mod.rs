@@ -10,8 +10,6 @@
 
 mod consumer;
 mod pending;
-mod shares;
-mod snapshot;
 mod stored_group;
 mod streams;
 #[cfg(test)]
@@ -23,17 +21,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use bytes::Bytes;
+use internal_topic::RecordError;
+use internal_topic::RecordStore;
 use model::TopicId;
 
 use crate::group_type::GroupType;
-use crate::schema::{Key, RecordError, decode_group, decode_offset, encode_group, encode_offset};
+use crate::schema::{Key, decode_group, decode_offset, encode_group, encode_offset};
 pub use consumer::{
     ClassicMember, ConsumerGroup, ConsumerMember, CurrentAssignment, MemberProfile, MemberState, ResolvedPattern,
     TopicPartition,
 };
 use pending::Pending;
-pub use shares::{Delivery, LaterRecord, ShareKey, ShareState, ShareStore, StateBatch};
-pub use snapshot::RecordStore;
 pub use stored_group::{CommittedOffset, StoredGroup, StoredMember};
 pub use streams::{CopartitionGroup, InternalTopic, Role, StreamsGroup, StreamsMember, Subtopology, Task, Topology};
 pub use transaction::{Producer, Transaction, TransactionStatus};

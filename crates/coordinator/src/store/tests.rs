@@ -1,9 +1,10 @@
 //! Tests of the replicated state of groups and transactions, and of its entries in the manifest.
 
+use internal_topic::KeyValue;
 use uuid::Uuid;
 
 use super::*;
-use crate::schema::{KeyValue, encode_group, encode_offset};
+use crate::schema::{encode_group, encode_offset};
 
 fn offset(offset: i64) -> CommittedOffset {
     CommittedOffset {

@@ -3,12 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use internal_topic::{RecordError, RecordStore};
 
-use super::RecordStore;
 use super::transaction::{Transaction, TransactionStatus};
-use crate::schema::{
-    RecordError, decode_transaction, decode_transactional_id, encode_transaction, encode_transactional_id,
-};
+use crate::schema::{decode_transaction, decode_transactional_id, encode_transaction, encode_transactional_id};
 
 /// The state of all transactional ids in one partition of `__transaction_state`.
 #[derive(Debug, Default)]

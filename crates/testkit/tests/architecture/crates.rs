@@ -68,7 +68,7 @@ fn libraries_are_used_only_by_the_crates_that_may() {
         ("libc", &["disk"], "`unsafe` stands in one module"),
         (
             "rustix",
-            &["disk", "node", "broker", "cli", "tidelog", "testkit"],
+            &["disk", "node", "broker", "tidelog", "testkit"],
             "files are behind `disk`; sockets, host name, signals are not",
         ),
         (
@@ -87,7 +87,7 @@ fn libraries_are_used_only_by_the_crates_that_may() {
                 "console",
                 "httpd",
                 "client",
-                "cli",
+                "cli-records",
                 "tidelog",
                 "testkit",
             ],
@@ -95,7 +95,7 @@ fn libraries_are_used_only_by_the_crates_that_may() {
         ),
         ("hyper", &["httpd", "broker"], "one crate serves HTTP, and the broker fetches the keys of tokens"),
         ("axum", &["console", "httpd", "tidelog"], "only the console has pages"),
-        ("clap", &["cli", "tidelog", "testkit"], "only programs have a command line"),
+        ("clap", &["cli-records", "tidelog", "testkit"], "only programs have a command line"),
         ("tracing-subscriber", &["tidelog", "testkit"], "only programs decide where logs go"),
         ("testkit", &[], "nothing but tests depends on testkit"),
     ];

@@ -13,7 +13,7 @@ struct Rule {
 }
 
 /// The test tools and the command line are separate processes, which are never simulated.
-const PROCESSES: [&str; 3] = ["crates/testkit/", "crates/tidelog/", "crates/cli/"];
+const PROCESSES: [&str; 3] = ["crates/testkit/", "crates/tidelog/", "crates/cli-records/"];
 
 /// Fails if code uses a name in a place that neither its rule nor `exempt` allows.
 #[track_caller]
@@ -38,7 +38,7 @@ fn only_disk_touches_files() {
         names: &["fs", "memmap2", "pwritev", "O_DIRECT"],
         // These are the program's own files: configuration, `--ready-file`, the input of `tidelog produce`, manual
         // pages. A bucket may be a directory, and the tools of AWS keep credentials in files. It has a simulated twin, too.
-        only: &["crates/disk/src/", "crates/tidelog/src/", "crates/cli/src/", "crates/bucket/src/"],
+        only: &["crates/disk/src/", "crates/tidelog/src/", "crates/bucket/src/"],
         why: "files are behind `disk::Disk`, whose simulated twin crashes and fills up on demand:",
     };
     check(&[files], &["crates/testkit/"]);
@@ -169,7 +169,7 @@ fn unsafe_stands_in_one_module() {
 fn only_the_binary_prints() {
     let rule = Rule {
         names: &["println!", "eprintln!", "print!", "eprint!", "process::exit"],
-        only: &["crates/tidelog/", "crates/cli/"],
+        only: &["crates/tidelog/"],
         why: "a library tells by `tracing` or by an error:",
     };
     check(&[rule], &["crates/testkit/"]);

@@ -5,36 +5,46 @@
 //!
 //! | module | job |
 //! |---|---|
+//! | `produce`, `consume`, `bench` | writing and printing records, and a load test; their inner loops are in [`cli_records`] |
 //! | `topic`, `group`, `queue`, `schema`, `config`, `cluster` | administration |
 //! | `user`, `acl` | users, and what they may do |
 //! | `console` | the console of any Kafka cluster |
 //! | `remote` | what is in a bucket |
 //! | `repair`, `shell` | repair of a data directory, shell completion and manual pages |
+//! | `connect`, `login`, `output` | arguments that many commands share |
 //! | `confirm` | the question before a deletion |
-//!
-//! `produce`, `consume`, `bench` and the arguments that many commands share are in the crate `cli`.
+//! | `stop` | ending a command in order |
 
 mod acl;
+mod bench;
 mod cluster;
 mod config;
 mod confirm;
+mod connect;
 mod console;
+mod consume;
 mod group;
+pub(crate) mod login;
+mod output;
+mod produce;
 mod queue;
 mod remote;
 mod repair;
 mod schema;
 mod shell;
+mod stop;
 mod topic;
 mod user;
 
 pub(crate) use acl::Acl;
-pub(crate) use cli::login;
+pub(crate) use bench::Bench;
 pub(crate) use cluster::Cluster;
 pub(crate) use config::Config;
 pub(crate) use console::Console;
+pub(crate) use consume::Consume;
 pub(crate) use group::Group;
 pub(crate) use output::count;
+pub(crate) use produce::Produce;
 pub(crate) use queue::Queue;
 pub(crate) use remote::Remote;
 pub(crate) use repair::Repair;
@@ -43,4 +53,4 @@ pub(crate) use shell::{Completions, Man};
 pub(crate) use topic::Topic;
 pub(crate) use user::User;
 
-use cli::{Failure, connect, output, stop};
+use cli_records::Failure;

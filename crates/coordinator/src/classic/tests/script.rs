@@ -38,6 +38,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
+use internal_topic::{KeyValue, RecordStore};
 use model::{ErrorCode, Random};
 
 use super::super::*;
@@ -47,8 +48,7 @@ use crate::context::Context;
 use crate::effects::{Effects, Write};
 use crate::groups::Groups;
 use crate::request::*;
-use crate::schema::{Key, KeyValue, decode_group, decode_offset};
-use crate::store::RecordStore;
+use crate::schema::{Key, decode_group, decode_offset};
 use requests::{Args, commit, delete_offsets, heartbeat, join, leave, topic_id};
 
 /// A counter in place of random bytes, so that ids are numbered in the order in which they are created.

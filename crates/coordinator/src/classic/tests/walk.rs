@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
+use internal_topic::RecordStore;
 use model::{ErrorCode, Random, TopicId};
 
 use super::super::*;
@@ -16,7 +17,6 @@ use crate::effects::{Effects, Write};
 use crate::groups::Groups;
 use crate::request::*;
 use crate::schema::Key;
-use crate::store::RecordStore;
 
 /// The number of runs, and of steps in each.
 const SEEDS: u64 = 300;

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use internal_topic::MAX_STRING_BYTES;
 use model::ErrorCode;
 
 use crate::consumer::draft::AWAY;
 use crate::consumer::refusal::{Refusal, refuse};
 use crate::request::{ConsumerHeartbeatRequest, StreamsHeartbeat};
-use crate::schema::MAX_STRING_BYTES;
 use crate::store::{InternalTopic, Role, Subtopology, Topology};
 
 /// Checks a request as a whole.

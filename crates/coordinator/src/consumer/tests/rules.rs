@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use internal_topic::RecordStore;
 use model::ErrorCode;
 
 use super::{Counter, Topics, id_of};
@@ -11,7 +12,7 @@ use crate::consumer::{ConsumerConfig, ConsumerGroups, Migration};
 use crate::effects::Effects;
 use crate::outbox::Outbox;
 use crate::request::{CommitPartition, CommitRequest, CommitTopic};
-use crate::store::{RecordStore, TopicPartition};
+use crate::store::TopicPartition;
 use crate::{CallerId, ConsumerHeartbeatReply, ConsumerHeartbeatRequest, Context, GroupStore, Groups, Reply, Request};
 
 struct Scene {

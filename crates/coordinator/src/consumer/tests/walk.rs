@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use internal_topic::RecordStore;
 use model::ErrorCode;
 
 use super::{Counter, Topics, id_of};
@@ -13,7 +14,7 @@ use crate::classic::Config;
 use crate::consumer::ConsumerConfig;
 use crate::effects::{Effects, Write};
 use crate::schema::{decode_assignment, encode_assignment};
-use crate::store::{RecordStore, TopicPartition};
+use crate::store::TopicPartition;
 use crate::{
     CallerId, ConsumerHeartbeatRequest, Context, GroupStore, Groups, HeartbeatRequest, JoinReply, JoinRequest,
     LeaveRequest, LeavingMember, Protocol, Reply, Request, SyncRequest,

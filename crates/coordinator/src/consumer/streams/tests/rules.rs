@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use internal_topic::RecordStore;
 use model::ErrorCode;
 
 use super::{task, word_count};
@@ -12,7 +13,7 @@ use crate::consumer::ConsumerConfig;
 use crate::consumer::tests::{Counter, Topics, id_of};
 use crate::group_type::GroupType;
 use crate::request::{CommitPartition, CommitRequest, CommitTopic};
-use crate::store::{RecordStore, Role, Task};
+use crate::store::{Role, Task};
 use crate::{
     CallerId, ConsumerHeartbeatReply, ConsumerHeartbeatRequest, Context, Effects, GroupStore, Groups, Reply, Request,
     StreamsHeartbeat, StreamsStatus,

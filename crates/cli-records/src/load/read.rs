@@ -1,0 +1,41 @@
+//! Reads records, and measures the time that each response takes.
+
+use std::collections::BTreeMap;
+use std::time::Instant;
+
+use client::{ClientError, Fetched, Reader};
+
+use super::Latencies;
+
+/// The records that were read.
+#[derive(Default)]
+pub struct Read {
+    /// Their number.
+    pub records: u64,
+    /// The size of their values.
+    pub bytes: u64,
+    /// The waiting time for each response.
+    pub latencies: Latencies,
+}
+
+/// Reads all records before these offsets.
+pub async fn read_to(mut reader: Reader, ends: BTreeMap<i32, i64>) -> Result<Read, ClientError> {
+    let mut read = Read::default();
+    while reader.positions().iter().any(|(partition, position)| position < &ends[partition]) {
+        let requested_at = Instant::now();
+        let fetched = reader.next().await?;
+        read.latencies.record(requested_at.elapsed());
+        fetched.iter().try_for_each(|fetched| read.count(fetched))?;
+    }
+    Ok(read)
+}
+
+impl Read {
+    fn count(&mut self, fetched: &Fetched) -> Result<(), ClientError> {
+        fetched.for_each(|record| {
+            self.records += 1;
+            self.bytes += record.value.map_or(0, <[u8]>::len) as u64;
+            Ok(())
+        })
+    }
+}

@@ -1,0 +1,60 @@
+//! The times at which a connection sends its records.
+
+use std::time::{Duration, Instant};
+
+/// The times at which a run begins, its measurement begins, and both end.
+#[derive(Clone, Copy)]
+pub struct Schedule {
+    /// The scheduled time of the first record.
+    pub begin: Instant,
+    /// The end of the warm-up. Records that are scheduled earlier do not count.
+    pub measure_from: Instant,
+    /// No record is sent from here on.
+    pub end: Instant,
+    /// The time between two records of a connection. `None` if records are sent without a pause.
+    pub interval: Option<Duration>,
+}
+
+impl Schedule {
+    /// Returns this schedule, delayed by a part of the interval.
+    pub fn shifted(self, place: u32, of: u32) -> Self {
+        let shift = self.interval.map_or(Duration::ZERO, |interval| interval * place / of);
+        Schedule { begin: self.begin + shift, ..self }
+    }
+
+    /// Returns the scheduled time of a record.
+    pub(super) fn due(&self, number: u64) -> Instant {
+        match self.interval {
+            Some(interval) => {
+                self.begin
+                    + Duration::from_nanos(
+                        u64::try_from(interval.as_nanos()).unwrap_or(u64::MAX).saturating_mul(number),
+                    )
+            }
+            None => Instant::now(),
+        }
+    }
+
+    /// Returns the number of records that were scheduled before the end, but not sent. `number` is the first of them.
+    /// Without a rate, no record was scheduled.
+    pub(super) fn missed_from(&self, number: u64) -> u64 {
+        let Some(interval) = self.interval else { return 0 };
+        let left = self.end.saturating_duration_since(self.due(number));
+        u64::try_from(left.as_nanos() / interval.as_nanos().max(1)).unwrap_or(u64::MAX)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn records_are_due_at_even_intervals() {
+        let begin = Instant::now();
+        let second = Duration::from_secs(1);
+        let schedule = Schedule { begin, measure_from: begin, end: begin + 10 * second, interval: Some(second / 100) };
+        assert_eq!(schedule.due(250), begin + 5 * second / 2);
+        assert_eq!(schedule.shifted(1, 2).due(0), begin + second / 200);
+        assert_eq!(schedule.missed_from(900), 100, "what was not sent is missed");
+    }
+}

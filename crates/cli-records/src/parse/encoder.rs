@@ -1,0 +1,30 @@
+//! Encoding values with a schema.
+
+use admin::Schemas;
+use client::Client;
+use schemas::{Json, Schema, Selector, Shown, payload};
+
+use crate::Failure;
+
+/// A schema, and its id for the beginning of each value.
+pub struct Encoder {
+    id: i32,
+    schema: Schema,
+}
+
+impl Encoder {
+    /// Finds the latest schema of a subject.
+    pub async fn find(client: &Client, subject: &str) -> Result<Self, Failure> {
+        let registry = Schemas::default().now(client).await?;
+        let version = registry.version(subject, Selector::Latest, Shown::Live);
+        let version = version.map_err(|why| format!("{why} Add it with `tidelog schema register {subject} FILE`"))?;
+        Ok(Encoder { id: version.id, schema: registry.parsed(version)? })
+    }
+
+    /// Encodes a value. An error is the rest of a sentence that begins with "line 7".
+    pub(super) fn encode(&self, value: &[u8]) -> Result<Vec<u8>, String> {
+        let json: Json = serde_json::from_slice(value).map_err(|why| format!("has a value that is no JSON: {why}"))?;
+        let value = self.schema.encode(&json).map_err(|why| format!("does not fit the schema: {why}"))?;
+        Ok(payload::join(self.id, &value))
+    }
+}

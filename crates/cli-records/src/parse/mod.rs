@@ -1,0 +1,264 @@
+//! Parsing lines, and sending them as records.
+
+mod encoder;
+mod format;
+mod json;
+mod lines;
+
+use std::borrow::Cow;
+
+use client::{Producer, Record};
+use futures::future::BoxFuture;
+use memchr::memmem::Finder;
+use record::Header;
+
+use crate::Failure;
+pub use encoder::Encoder;
+use format::Format;
+pub use format::InputFormat;
+use json::JsonRecord;
+pub use lines::{Lines, MAX_LINE_BYTES};
+
+/// Parses lines in the format that the arguments name.
+pub struct Parser<'a> {
+    input_format: &'a InputFormat,
+    key_separator: Option<Finder<'a>>,
+    headers_separator: Option<Finder<'a>>,
+    /// The headers of all records.
+    headers: Vec<Header<'a>>,
+    partition: Option<i32>,
+    /// The schema of all values.
+    encoder: Option<Encoder>,
+}
+
+type Bytes<'l> = Cow<'l, [u8]>;
+
+/// A record parsed from a line.
+#[derive(Default)]
+struct Parsed<'l> {
+    partition: Option<i32>,
+    timestamp: Option<i64>,
+    key: Option<Bytes<'l>>,
+    value: Option<Bytes<'l>>,
+    /// The record's own headers.
+    headers: Vec<(Bytes<'l>, Option<Bytes<'l>>)>,
+}
+
+impl<'a> Parser<'a> {
+    /// Creates a parser of records for this partition, or else for the one that the producer chooses.
+    pub fn new(input_format: &'a InputFormat, partition: Option<i32>, encoder: Option<Encoder>) -> Self {
+        let header = |(key, value): &'a (String, String)| Header { key: key.as_bytes(), value: Some(value.as_bytes()) };
+        Parser {
+            key_separator: input_format.key_separator.as_ref().map(Finder::new),
+            headers_separator: input_format.headers_separator.as_ref().map(Finder::new),
+            headers: input_format.headers.iter().map(header).collect(),
+            partition,
+            encoder,
+            input_format,
+        }
+    }
+
+    /// Sends the lines that end in `chunk`. An empty chunk is the end of the input. Errors in a line begin with `prefix`.
+    pub fn send_lines<'s>(
+        &'s self,
+        prefix: &'s str,
+        lines: &'s mut Lines,
+        mut chunk: &'s [u8],
+        producer: &'s mut Producer,
+    ) -> BoxFuture<'s, Result<(), Failure>> {
+        let is_end = chunk.is_empty();
+        Box::pin(async move {
+            while let Some(line) = if is_end { lines.last() } else { lines.next(&mut chunk) } {
+                let parsed = self.parse(line.bytes).map_err(|why| format!("{prefix}line {} {why}", line.number))?;
+                if let Some(parsed) = parsed {
+                    producer.send(parsed.record(&self.headers(&parsed))).await?;
+                }
+            }
+            match lines.too_long() {
+                Some(number) => Err(format!("{prefix}line {number} is longer than {MAX_LINE_BYTES} bytes").into()),
+                None => Ok(()),
+            }
+        })
+    }
+
+    /// Sends the content of the file `name` as one record.
+    pub async fn send_whole(&self, name: &str, content: &[u8], producer: &mut Producer) -> Result<(), Failure> {
+        let parsed = self.whole(content).map_err(|why| format!("{name} {why}"))?;
+        let sent = producer.send(parsed.record(&self.headers(&parsed))).await;
+        Ok(sent.map_err(|why| format!("{name}: {why}"))?)
+    }
+
+    /// Parses a line. An empty line is no record, unless lines are plain values. An error is the rest of a sentence
+    /// that begins with "line 7".
+    fn parse<'l>(&'l self, line: &'l [u8]) -> Result<Option<Parsed<'l>>, String> {
+        let has_parts = self.key_separator.is_some() || self.headers_separator.is_some();
+        let parsed = match self.input_format.input {
+            Format::Text if (has_parts || self.encoder.is_some()) && line.is_empty() => return Ok(None),
+            Format::Text => self.text(line)?,
+            Format::Json if line.trim_ascii().is_empty() => return Ok(None),
+            Format::Json => self.json(line)?,
+        };
+        self.encoded(parsed).map(Some)
+    }
+
+    /// Builds a record from unparsed bytes.
+    fn whole<'l>(&'l self, value: &'l [u8]) -> Result<Parsed<'l>, String> {
+        let whole =
+            Parsed { partition: self.partition, key: self.key(), value: Some(value.into()), ..Parsed::default() };
+        self.encoded(whole)
+    }
+
+    /// Encodes the value, if it has a schema.
+    fn encoded<'l>(&self, parsed: Parsed<'l>) -> Result<Parsed<'l>, String> {
+        match (&self.encoder, &parsed.value) {
+            (Some(encoder), Some(value)) => Ok(Parsed { value: Some(encoder.encode(value)?.into()), ..parsed }),
+            _ => Ok(parsed),
+        }
+    }
+
+    /// Returns the record's own headers, followed by those of all records.
+    fn headers<'l>(&'l self, parsed: &'l Parsed<'_>) -> Cow<'l, [Header<'l>]> {
+        if parsed.headers.is_empty() {
+            return Cow::Borrowed(&self.headers);
+        }
+        let own = parsed.headers.iter().map(|(key, value)| Header { key, value: value.as_deref() });
+        Cow::Owned(own.chain(self.headers.iter().copied()).collect())
+    }
+
+    fn text<'l>(&'l self, line: &'l [u8]) -> Result<Parsed<'l>, String> {
+        let (headers, rest) = match &self.headers_separator {
+            None => (Vec::new(), line),
+            Some(separator) => {
+                let (headers, rest) = split(line, separator).ok_or_else(|| missing("headers", separator))?;
+                (self.own_headers(headers)?, rest)
+            }
+        };
+        let (key, value) = match &self.key_separator {
+            None => (self.key(), rest),
+            Some(separator) => {
+                let (key, value) = split(rest, separator).ok_or_else(|| missing("key", separator))?;
+                (self.or_null(key), value)
+            }
+        };
+        Ok(Parsed { partition: self.partition, key, value: self.or_null(value), headers, ..Parsed::default() })
+    }
+
+    /// Parses headers in the format of `tidelog consume --print-headers`.
+    fn own_headers<'l>(&self, text: &'l [u8]) -> Result<Vec<(Bytes<'l>, Option<Bytes<'l>>)>, String> {
+        let headers = text.split(|byte| *byte == b',').filter(|header| !header.is_empty()).map(|header| {
+            let at = memchr::memchr(b'=', header);
+            let at = at.ok_or_else(|| format!("has a header without '=': {}", String::from_utf8_lossy(header)))?;
+            Ok((header[..at].into(), self.or_null(&header[at + 1..])))
+        });
+        headers.collect()
+    }
+
+    fn json<'l>(&'l self, line: &'l [u8]) -> Result<Parsed<'l>, String> {
+        let record: JsonRecord<'l> = serde_json::from_slice(line).map_err(|why| format!("is not a record: {why}"))?;
+        Ok(Parsed {
+            partition: if self.input_format.keep_partitions { record.partition } else { self.partition },
+            timestamp: record.timestamp,
+            key: record.key.map(|key| key.0).or_else(|| self.key()),
+            value: record.value.map(|value| value.0),
+            headers: record.headers.into_iter().map(|one| (one.key.0, one.value.map(|value| value.0))).collect(),
+        })
+    }
+
+    fn key(&self) -> Option<Bytes<'a>> {
+        self.input_format.key.as_ref().map(|key| key.as_bytes().into())
+    }
+
+    fn or_null<'l>(&self, bytes: &'l [u8]) -> Option<Bytes<'l>> {
+        let is_null = self.input_format.null.as_ref().is_some_and(|null| null.as_bytes() == bytes);
+        (!is_null).then_some(bytes.into())
+    }
+}
+
+impl Parsed<'_> {
+    /// Returns the record with these headers.
+    fn record<'l>(&'l self, headers: &'l [Header<'l>]) -> Record<'l> {
+        let Parsed { partition, timestamp, key, value, .. } = self;
+        Record { partition: *partition, timestamp: *timestamp, key: key.as_deref(), value: value.as_deref(), headers }
+    }
+}
+
+fn split<'l>(line: &'l [u8], separator: &Finder<'_>) -> Option<(&'l [u8], &'l [u8])> {
+    let at = separator.find(line)?;
+    Some((&line[..at], &line[at + separator.needle().len()..]))
+}
+
+fn missing(what: &str, separator: &Finder<'_>) -> String {
+    format!("has no {what}: there is no '{}' in it", String::from_utf8_lossy(separator.needle()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn input_format(input: Format) -> InputFormat {
+        InputFormat {
+            input,
+            key_separator: None,
+            headers_separator: None,
+            null: None,
+            key: None,
+            headers: Vec::new(),
+            keep_partitions: false,
+        }
+    }
+
+    /// Returns a parsed record as text.
+    fn parsed(input_format: &InputFormat, line: &str) -> Result<String, String> {
+        let parser = Parser::new(input_format, Some(1), None);
+        let Some(parsed) = parser.parse(line.as_bytes())? else { return Ok("nothing".to_owned()) };
+        let headers = parser.headers(&parsed);
+        let Record { partition, timestamp, key, value, headers } = parsed.record(&headers);
+        let text = |bytes: Option<&[u8]>| bytes.map_or("-".to_owned(), |bytes| bytes.escape_ascii().to_string());
+        let headers: Vec<String> =
+            headers.iter().map(|header| format!("{}={}", text(Some(header.key)), text(header.value))).collect();
+        Ok(format!("{} @{timestamp:?} p{partition:?} [{}] {}", text(key), headers.join(","), text(value)))
+    }
+
+    #[test]
+    fn a_line_has_headers_then_a_key_then_the_value() {
+        let all = InputFormat {
+            key_separator: Some("::".to_owned()),
+            headers_separator: Some("\t".to_owned()),
+            null: Some("null".to_owned()),
+            headers: vec![("of".to_owned(), "all".to_owned())],
+            ..input_format(Format::Text)
+        };
+        assert_eq!(parsed(&all, "a=1,b=,c=null\tk::v::w").unwrap(), "k @None pSome(1) [a=1,b=,c=-,of=all] v::w");
+        assert_eq!(parsed(&all, "\tnull::null").unwrap(), "- @None pSome(1) [of=all] -");
+        assert_eq!(parsed(&all, "k::v").unwrap_err(), "has no headers: there is no '\t' in it");
+        assert_eq!(parsed(&all, "\tk").unwrap_err(), "has no key: there is no '::' in it");
+        assert_eq!(parsed(&all, "").unwrap(), "nothing");
+        assert_eq!(parsed(&all, "x\tk::v").unwrap_err(), "has a header without '=': x");
+        assert_eq!(parsed(&input_format(Format::Text), "null").unwrap(), "- @None pSome(1) [] null");
+    }
+
+    #[test]
+    fn an_object_has_all_of_a_record() {
+        let line = r#"{"topic":"t","partition":3,"offset":9,"timestamp":5,"key":{"base64":"/wA="},"value":"v\"","headers":[{"key":"a","value":null}]}"#;
+        assert_eq!(parsed(&input_format(Format::Json), line).unwrap(), r#"\xff\x00 @Some(5) pSome(1) [a=-] v\""#);
+        let keep = InputFormat { keep_partitions: true, ..input_format(Format::Json) };
+        assert!(parsed(&keep, line).unwrap().contains("pSome(3)"));
+        assert_eq!(parsed(&input_format(Format::Json), "{}").unwrap(), "- @None pSome(1) [] -");
+        assert_eq!(parsed(&input_format(Format::Json), " ").unwrap(), "nothing");
+    }
+
+    #[test]
+    fn what_is_no_record_is_said() {
+        for (line, said) in [
+            ("x", "is not a record: expected value"),
+            (r#"{"vlaue":"x"}"#, "unknown field `vlaue`"),
+            (r#"{"value":{"base64":"!"}}"#, "'!' is not valid base64"),
+            (r#"{"value":{"hex":"00"}}"#, "other than {\"base64\""),
+            (r#"{"value":7}"#, "expected a text, or {\"base64\""),
+            (r#"{"headers":[{"value":"x"}]}"#, "missing field `key`"),
+        ] {
+            let why = parsed(&input_format(Format::Json), line).unwrap_err();
+            assert!(why.contains(said), "{line}: {why}");
+        }
+    }
+}

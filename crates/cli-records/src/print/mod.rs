@@ -1,0 +1,192 @@
+//! Printing records.
+
+mod headers;
+mod pattern;
+mod style;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::io::{self, BufWriter, Write};
+
+use admin::{Decoder, RecordJson, Schemas, print_moment};
+use client::{Client, ClientError, Fetched, TopicPartition};
+use record::RecordView;
+
+use crate::Failure;
+use headers::{NULL, write_headers};
+pub use pattern::Pattern;
+pub use style::{Parts, Style};
+
+/// The size of the output buffer. It is large enough to make the cost of system calls small.
+const BUFFER_BYTES: usize = 256 * 1024;
+
+/// The reason why printing ended.
+#[derive(Debug)]
+pub enum Halt {
+    /// All requested records are printed.
+    Done,
+    /// Standard output cannot be written.
+    Output(io::Error),
+    /// The cluster cannot be read.
+    Client(ClientError),
+    /// Any other error.
+    Failed(Failure),
+}
+
+impl From<Failure> for Halt {
+    fn from(why: Failure) -> Self {
+        Halt::Failed(why)
+    }
+}
+
+impl From<ClientError> for Halt {
+    fn from(why: ClientError) -> Self {
+        Halt::Client(why)
+    }
+}
+
+impl From<io::Error> for Halt {
+    fn from(why: io::Error) -> Self {
+        Halt::Output(why)
+    }
+}
+
+/// Prints records.
+pub struct Printer<'a> {
+    out: BufWriter<Box<dyn Write + Send + 'a>>,
+    style: Style<'a>,
+    /// The number of records left to print. `None` means no limit.
+    left: Option<u64>,
+    /// The offset after the last printed record of each partition.
+    printed: BTreeMap<TopicPartition, i64>,
+    /// The schemas of keys and values, if they are decoded.
+    decoder: Option<Decoder>,
+}
+
+impl<'a> Printer<'a> {
+    /// Creates a printer of at most `count` records.
+    pub fn new(out: Box<dyn Write + Send + 'a>, style: Style<'a>, count: Option<u64>) -> Self {
+        let out = BufWriter::with_capacity(BUFFER_BYTES, out);
+        Printer { out, style, left: count, printed: BTreeMap::new(), decoder: None }
+    }
+
+    /// Prints keys and values that were written with a schema of this cluster as JSON.
+    pub fn with_schemas_of(self, client: &Client) -> Self {
+        Printer { decoder: Some(Decoder::new(client.clone(), Schemas::default())), ..self }
+    }
+
+    /// Reads the schemas of these records.
+    ///
+    /// # Errors
+    /// Fails if they can't be read, for example without the permission. All records are then printed as they are.
+    pub async fn prepare(&mut self, fetched: &[Fetched]) -> Result<(), ClientError> {
+        let Some(decoder) = &mut self.decoder else { return Ok(()) };
+        let prepared = decoder.prepare(fetched).await;
+        prepared.inspect_err(|_| self.decoder = None)
+    }
+
+    /// Prints the fetched records, up to the end offsets if there are any. Flushes the output even if a record causes
+    /// an error.
+    pub fn print(&mut self, fetched: &[Fetched], ends: &BTreeMap<TopicPartition, i64>) -> Result<(), Halt> {
+        let printed = fetched.iter().try_for_each(|fetched| self.print_one(fetched, ends));
+        self.out.flush()?;
+        printed
+    }
+
+    fn print_one(&mut self, fetched: &Fetched, ends: &BTreeMap<TopicPartition, i64>) -> Result<(), Halt> {
+        let partition = (fetched.topic().to_owned(), fetched.partition());
+        let (mut next, end) = (None, ends.get(&partition).copied());
+        let printed = fetched.for_each(|record| {
+            if self.is_done() || end.is_some_and(|end| record.offset >= end) {
+                return Err(Halt::Done);
+            }
+            self.print_record(fetched.topic(), fetched.partition(), &record)?;
+            next = Some(record.offset + 1);
+            Ok(())
+        });
+        // Compaction may have removed the last records of a batch. Their offsets count as printed, too.
+        let next = if printed.is_ok() { Some(fetched.next_offset()) } else { next };
+        if let Some(next) = next {
+            self.printed.insert(partition, next);
+        }
+        match printed {
+            Err(Halt::Done) => Ok(()),
+            printed => printed,
+        }
+    }
+
+    /// Returns true if the requested number of records is printed. It is always false without `--count`.
+    pub fn is_done(&self) -> bool {
+        self.left == Some(0)
+    }
+
+    /// Returns the offset after the last printed record of each partition.
+    pub fn printed(&self) -> &BTreeMap<TopicPartition, i64> {
+        &self.printed
+    }
+
+    /// Clears the printed offsets. A member calls it when it gets other partitions or other records, so that it does
+    /// not commit or acknowledge with old offsets.
+    pub fn clear_printed(&mut self) {
+        self.printed.clear();
+    }
+
+    fn print_record(&mut self, topic: &str, partition: i32, record: &RecordView<'_>) -> io::Result<()> {
+        let Printer { out, style, decoder, .. } = self;
+        let decode = |bytes: Option<&[u8]>| Some(decoder.as_ref()?.decode(bytes?)?.to_string());
+        let (key, value) = (decode(record.key), decode(record.value));
+        let record = &RecordView {
+            key: key.as_deref().map(str::as_bytes).or(record.key),
+            value: value.as_deref().map(str::as_bytes).or(record.value),
+            ..*record
+        };
+        match style {
+            Style::Text(parts) => print_text(out, parts, topic, partition, record)?,
+            Style::Json => {
+                serde_json::to_writer(&mut *out, &RecordJson { topic, partition, record })?;
+                out.write_all(b"\n")?;
+            }
+            Style::Raw => out.write_all(record.value.unwrap_or_default())?,
+            Style::Pattern(pattern) => pattern.write(out, topic, partition, record)?,
+        }
+        self.left = self.left.map(|left| left - 1);
+        Ok(())
+    }
+}
+
+fn print_text(
+    out: &mut impl Write,
+    parts: &Parts,
+    topic: &str,
+    partition: i32,
+    record: &RecordView<'_>,
+) -> io::Result<()> {
+    let separator = parts.separator.as_bytes();
+    if parts.print_topic {
+        out.write_all(topic.as_bytes())?;
+        out.write_all(separator)?;
+    }
+    if parts.print_timestamp {
+        out.write_all(print_moment(record.timestamp).as_bytes())?;
+        out.write_all(separator)?;
+    }
+    if parts.print_partition {
+        write!(out, "{partition}")?;
+        out.write_all(separator)?;
+    }
+    if parts.print_offset {
+        write!(out, "{}", record.offset)?;
+        out.write_all(separator)?;
+    }
+    if parts.print_headers {
+        write_headers(out, record)?;
+        out.write_all(separator)?;
+    }
+    if parts.print_key {
+        out.write_all(record.key.unwrap_or(NULL))?;
+        out.write_all(separator)?;
+    }
+    out.write_all(record.value.unwrap_or(NULL))?;
+    out.write_all(b"\n")
+}

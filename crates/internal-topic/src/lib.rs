@@ -1,0 +1,45 @@
+//! The parts that `__consumer_offsets`, `__transaction_state` and `__share_group_state` have in common. The crates
+//! `coordinator` and `share` define their records.
+//!
+//! | module | job |
+//! |---|---|
+//! | `fields` | reads and writes the fields of keys and values |
+//! | `store` | a state that is computed from the records of a partition |
+
+mod fields;
+mod store;
+
+use bytes::Bytes;
+
+pub use fields::{Reader, Writer};
+pub use store::RecordStore;
+
+/// The key and the value of a record. A record without a value is a tombstone.
+pub type KeyValue = (Bytes, Option<Bytes>);
+
+/// The longest string in a record. The older formats have a signed length of 16 bits.
+pub const MAX_STRING_BYTES: usize = i16::MAX as usize;
+
+/// The reason why bytes are not a coordinator's record that this version can read.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum RecordError {
+    /// A length or a fixed field reaches beyond the end of the bytes.
+    #[error("{0} ends in the middle of a field; the record is damaged")]
+    Truncated(&'static str),
+    /// A field has an impossible value: a negative length, text that is not UTF-8, or a varint without end.
+    #[error("{what} has an impossible {field}; the record is damaged")]
+    Malformed {
+        /// The kind of key or value.
+        what: &'static str,
+        /// The field.
+        field: &'static str,
+    },
+    /// The record was written by a newer version of the broker.
+    #[error("{what} has version {version}, which this version of the broker does not know; upgrade it")]
+    UnknownVersion {
+        /// The kind of key or value.
+        what: &'static str,
+        /// The version in the record.
+        version: i16,
+    },
+}

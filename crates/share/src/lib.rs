@@ -1,0 +1,17 @@
+//! The delivery state of share groups (KIP-932) and queues: which records of a partition are available, acquired or done.
+//!
+//! The crate is pure: it does no I/O, and has no clock. It is separate from `coordinator`, which has the members of share
+//! groups, because it runs for every record, so the `release` profile optimizes it.
+//!
+//! | module | job |
+//! |---|---|
+//! | `in_flight` | [`InFlight`], the live state at the leader of a partition |
+//! | `store` | [`ShareStore`], the replicated state |
+//! | [`schema`] | the records of `__share_group_state` |
+
+mod in_flight;
+pub mod schema;
+mod store;
+
+pub use in_flight::*;
+pub use store::{Delivery, LaterRecord, ShareKey, ShareState, ShareStore, StateBatch};

@@ -1,0 +1,294 @@
+//! The replicated state of share groups, computed from the records of one partition of `__share_group_state`: how far
+//! each group is in each partition that it reads.
+//!
+//! The leader of a partition writes the states of its groups. For a moment, two brokers may believe that they lead it.
+//! So a new leader first writes its epoch, and the store ignores what a leader with a lower epoch writes after that.
+//!
+//! A record that is delivered later has an entry of its own (`later`). It is written in one batch with the state of its
+//! partition, and right after that. It counts if the state does.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use internal_topic::{RecordError, RecordStore};
+use model::{PartitionId, TopicId};
+
+use crate::schema::{
+    ShareRecord, decode_later_record, decode_share_key, decode_share_leader, decode_share_state, encode_later_record,
+    encode_share_key, encode_share_state,
+};
+
+/// A share group, and a partition that it reads.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ShareKey {
+    /// The group.
+    pub group: Box<str>,
+    /// The partition.
+    pub partition: PartitionId,
+}
+
+/// A share-partition state: how far a group is in a partition, with the records in flight.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct ShareState {
+    /// The number of the snapshot. Each one has a greater number than those before it. Others are ignored.
+    pub snapshot_epoch: i32,
+    /// The number of times that an administrator has set the start offset.
+    pub state_epoch: i32,
+    /// The epoch of the partition's leader that wrote the state.
+    pub leader_epoch: i32,
+    /// The start offset, before which the group has processed all records, or -1 if the group has not begun.
+    pub start_offset: i64,
+    /// The time at which the group began, in milliseconds.
+    pub created_ms: i64,
+    /// The time of this snapshot, in milliseconds.
+    pub written_ms: i64,
+    /// The number of records from the start offset on that are acknowledged or archived.
+    pub complete: i32,
+    /// The records in flight, without gaps.
+    pub batches: Vec<StateBatch>,
+}
+
+/// Neighbouring records in the same state.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct StateBatch {
+    /// The first offset.
+    pub first: i64,
+    /// The last offset.
+    pub last: i64,
+    /// The state of the records.
+    pub delivery: Delivery,
+    /// The number of times that the records were delivered.
+    pub deliveries: i16,
+}
+
+/// The state of a record. The numbers are stored in `__share_group_state`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[repr(i8)]
+pub enum Delivery {
+    /// The record waits for a member.
+    Available = 0,
+    /// A member has accepted the record.
+    Acknowledged = 2,
+    /// The record is not delivered any more, and its dead letter must be written.
+    Archiving = 3,
+    /// The record was rejected, was delivered too often, or does not exist. Or it is delivered later, and has a
+    /// [`LaterRecord`].
+    Archived = 4,
+}
+
+impl Delivery {
+    /// Returns the state with this number.
+    pub fn from_code(code: i8) -> Option<Self> {
+        use Delivery::{Acknowledged, Archived, Archiving, Available};
+        [Available, Acknowledged, Archiving, Archived].into_iter().find(|state| *state as i8 == code)
+    }
+}
+
+/// A record that is delivered later: because it is delayed, or after a pause. It exists until the record is acknowledged or archived.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct LaterRecord {
+    /// The time before which the record is not delivered, in milliseconds, or 0 if it was due already.
+    pub due_ms: i64,
+    /// The number of times that the record was delivered.
+    pub deliveries: i16,
+    /// The hash of the record's key, or its priority. 0 if it has neither.
+    pub rank: u32,
+    /// The record's state.
+    pub delivery: Delivery,
+}
+
+/// The states of all share groups in one partition of `__share_group_state`.
+#[derive(Debug, Default)]
+pub struct ShareStore {
+    states: BTreeMap<ShareKey, ShareState>,
+    /// The records that are due later, by offset.
+    later: BTreeMap<ShareKey, BTreeMap<i64, LaterRecord>>,
+    /// The group and partition of the last snapshot, or `None` if the snapshot was ignored. The `later` records that follow
+    /// it in its batch belong to it.
+    last_snapshot: Option<ShareKey>,
+    dirty: BTreeSet<Bytes>,
+}
+
+impl ShareStore {
+    /// Returns the state of a group in a partition.
+    pub fn get(&self, key: &ShareKey) -> Option<&ShareState> {
+        self.states.get(key)
+    }
+
+    /// Returns the states of a group in all its partitions.
+    pub fn of_group<'a>(&'a self, group: &'a str) -> impl Iterator<Item = (PartitionId, &'a ShareState)> {
+        let first = ShareKey { group: group.into(), partition: PartitionId { topic: TopicId::NIL, index: i32::MIN } };
+        let states = self.states.range(first..).take_while(move |(key, _)| *key.group == *group);
+        states.map(|(key, state)| (key.partition, state))
+    }
+
+    /// Returns each group with each partition for which there is a state, in the order of the groups.
+    pub fn share_partitions(&self) -> impl Iterator<Item = &ShareKey> {
+        self.states.keys()
+    }
+
+    /// Returns the records of a group in a partition that are due later, from an offset on.
+    pub fn later(&self, key: &ShareKey, from: i64) -> impl Iterator<Item = (i64, &LaterRecord)> {
+        let later = self.later.get(key).into_iter().flat_map(move |later| later.range(from..));
+        later.map(|(offset, record)| (*offset, record))
+    }
+
+    /// Returns the number of records of a group in a partition that are due later.
+    pub fn count_later(&self, key: &ShareKey) -> usize {
+        self.later.get(key).map_or(0, BTreeMap::len)
+    }
+
+    fn forget_later(&mut self, key: &ShareKey) {
+        for offset in self.later.remove(key).unwrap_or_default().into_keys() {
+            self.dirty.insert(encode_share_key(ShareRecord::Later(offset), key));
+        }
+    }
+
+    fn put_later(&mut self, key: &ShareKey, offset: i64, record: Option<LaterRecord>) {
+        match record {
+            Some(record) => drop(self.later.entry(key.clone()).or_default().insert(offset, record)),
+            None => {
+                if let Some(later) = self.later.get_mut(key) {
+                    later.remove(&offset);
+                    if later.is_empty() {
+                        self.later.remove(key);
+                    }
+                }
+            }
+        }
+    }
+}
+
+impl RecordStore for ShareStore {
+    fn apply(&mut self, _record_offset: i64, key: &[u8], value: Option<&[u8]>) -> Result<(), RecordError> {
+        let Some((kind, key)) = decode_share_key(key)? else { return Ok(()) };
+        match (kind, value) {
+            (ShareRecord::Snapshot, Some(value)) => {
+                let next = decode_share_state(value)?;
+                let is_next = |now: &ShareState| {
+                    next.leader_epoch >= now.leader_epoch && next.snapshot_epoch > now.snapshot_epoch
+                };
+                let before = self.states.get(&key);
+                let counts = before.is_none_or(is_next);
+                let is_moved = before.is_some_and(|before| before.state_epoch != next.state_epoch);
+                self.last_snapshot = counts.then(|| key.clone());
+                if counts {
+                    if is_moved {
+                        self.forget_later(&key); // an administrator has set the start offset
+                    }
+                    self.states.insert(key.clone(), next);
+                }
+            }
+            (ShareRecord::Snapshot, None) => {
+                self.states.remove(&key);
+                self.forget_later(&key);
+            }
+            (ShareRecord::Later(offset), value) => {
+                let record = value.map(decode_later_record).transpose()?;
+                if self.last_snapshot.as_ref() == Some(&key) {
+                    self.put_later(&key, offset, record);
+                    self.dirty.insert(encode_share_key(kind, &key));
+                }
+                return Ok(());
+            }
+            // A new leader announces itself, perhaps before the group has begun.
+            (ShareRecord::Update, Some(value)) => {
+                let leader_epoch = decode_share_leader(value)?;
+                let not_begun = || ShareState { start_offset: -1, ..ShareState::default() };
+                let state = self.states.entry(key.clone()).or_insert_with(not_begun);
+                state.leader_epoch = state.leader_epoch.max(leader_epoch);
+            }
+            (ShareRecord::Update, None) => return Ok(()),
+        }
+        self.dirty.insert(encode_share_key(ShareRecord::Snapshot, &key));
+        Ok(())
+    }
+
+    /// The topic has no transactional records.
+    fn apply_in_transaction(&mut self, _: i64, _: i64, _: &[u8], _: Option<&[u8]>) {}
+
+    fn end_transaction(&mut self, _: i64, _: bool) -> Result<(), RecordError> {
+        Ok(())
+    }
+
+    fn keys(&self) -> Vec<Bytes> {
+        let later = self.later.iter().flat_map(|(key, later)| {
+            later.keys().map(move |offset| encode_share_key(ShareRecord::Later(*offset), key))
+        });
+        self.states.keys().map(|key| encode_share_key(ShareRecord::Snapshot, key)).chain(later).collect()
+    }
+
+    fn record(&self, key: &[u8]) -> Option<(i64, Bytes)> {
+        match decode_share_key(key).ok()?? {
+            (ShareRecord::Later(offset), key) => Some((-1, encode_later_record(self.later.get(&key)?.get(&offset)?))),
+            (_, key) => Some((-1, encode_share_state(self.get(&key)?))),
+        }
+    }
+
+    fn load(&mut self, record_offset: i64, key: &[u8], value: &[u8]) -> Result<(), RecordError> {
+        match decode_share_key(key)? {
+            Some((ShareRecord::Later(offset), key)) => self.put_later(&key, offset, Some(decode_later_record(value)?)),
+            _ => self.apply(record_offset, key, Some(value))?,
+        }
+        Ok(())
+    }
+
+    fn forget_all(&mut self) {
+        *self = ShareStore { dirty: std::mem::take(&mut self.dirty), ..ShareStore::default() };
+    }
+
+    fn dirty(&mut self) -> &mut BTreeSet<Bytes> {
+        &mut self.dirty
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::schema::encode_share_leader;
+
+    #[test]
+    fn a_place_is_replaced_only_by_a_later_snapshot_of_the_newest_leader() {
+        let key = ShareKey { group: "g".into(), partition: PartitionId { topic: TopicId::NIL, index: 0 } };
+        let mut store = ShareStore::default();
+        let mut put = |snapshot_epoch, leader_epoch, start_offset| {
+            let state = ShareState { snapshot_epoch, leader_epoch, start_offset, ..ShareState::default() };
+            let (kind, value) = match start_offset {
+                -1 => (ShareRecord::Update, encode_share_leader(snapshot_epoch, leader_epoch)),
+                _ => (ShareRecord::Snapshot, encode_share_state(&state)),
+            };
+            store.apply(0, &encode_share_key(kind, &key), Some(&value)).unwrap();
+            store.get(&key).unwrap().start_offset
+        };
+        assert_eq!(put(1, 5, 10), 10);
+        assert_eq!(put(1, 5, 11), 10, "a number counts once");
+        assert_eq!(put(2, 5, 12), 12);
+        assert_eq!(put(0, 6, -1), 12, "another leader goes on from there");
+        assert_eq!(put(3, 5, 13), 12, "the old leader writes nothing any more");
+        assert_eq!(put(3, 6, 14), 14);
+    }
+
+    #[test]
+    fn a_record_that_is_due_later_counts_if_the_state_before_it_does() {
+        let key = ShareKey { group: "g".into(), partition: PartitionId { topic: TopicId::NIL, index: 0 } };
+        let mut store = ShareStore::default();
+        let mut put = |snapshot_epoch, state_epoch, leader_epoch, offset, record: Option<LaterRecord>| {
+            let state = ShareState { snapshot_epoch, state_epoch, leader_epoch, ..ShareState::default() };
+            store.apply(0, &encode_share_key(ShareRecord::Snapshot, &key), Some(&encode_share_state(&state))).unwrap();
+            let record = record.map(|record| encode_later_record(&record));
+            store.apply(0, &encode_share_key(ShareRecord::Later(offset), &key), record.as_deref()).unwrap();
+            let mut copy = ShareStore::default();
+            let all = store.all();
+            copy.take_over(&all.iter().map(|(key, value)| (&key[..], &value[..])).collect::<Vec<_>>()).unwrap();
+            let offsets = |store: &ShareStore| store.later(&key, 0).map(|(offset, _)| offset).collect::<Vec<_>>();
+            assert_eq!(offsets(&copy), offsets(&store), "a checkpoint has all of them");
+            offsets(&store)
+        };
+        let record = || Some(LaterRecord { due_ms: 5, deliveries: 1, rank: 7, delivery: Delivery::Available });
+        assert_eq!(put(1, 0, 5, 10, record()), [10]);
+        assert_eq!(put(2, 0, 5, 11, record()), [10, 11]);
+        assert_eq!(put(3, 0, 4, 10, None), [10, 11], "an old leader removes nothing");
+        assert_eq!(put(3, 0, 5, 10, None), [11]);
+        assert_eq!(put(4, 1, 5, 12, None), [0; 0], "an administrator has moved the group");
+    }
+}

@@ -1,0 +1,91 @@
+//! The certificate authority of the user who runs the program. It signs the certificates of brokers that were started
+//! with `--secure` and have none from elsewhere.
+//!
+//! Its certificate and key are files that belong to the user, and are created once, unless another tool has made them. So
+//! clients of the same user trust these brokers without any setting. Other machines need a copy of the certificate, and
+//! other brokers also of the key.
+
+use std::error::Error;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use rcgen::{
+    BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
+    date_time_ymd,
+};
+
+use crate::user_file;
+
+/// The authority's files. Other versions of the program use the same ones, so their names can't change.
+const CERTIFICATE: &str = "authority.pem";
+const KEY: &str = "authority.key";
+
+const REMEDY: &str = "set ssl.keystore.location to a PEM file with a certificate and its key";
+
+/// The years for which a certificate is valid. Each start of a broker makes a new one for it.
+const YEARS: i32 = 2;
+
+/// Returns the path of the authority's certificate, if there is one.
+pub(crate) fn certificate_path() -> Option<PathBuf> {
+    user_file::path(CERTIFICATE).filter(|path| path.exists())
+}
+
+/// Creates a certificate for a broker that clients reach at these hosts. Returns the certificate and its key in PEM
+/// format.
+pub(crate) fn issue(hosts: &[String]) -> Result<(String, String), Box<dyn Error>> {
+    let name = hosts.first().map_or("broker", String::as_str);
+    sign(name, CertificateParams::new(hosts)?, ExtendedKeyUsagePurpose::ServerAuth)
+}
+
+/// Creates a certificate for a client. Returns the certificate and its key in PEM format.
+pub(crate) fn issue_for_client(user: &str) -> Result<(String, String), Box<dyn Error>> {
+    sign(user, CertificateParams::new(Vec::new())?, ExtendedKeyUsagePurpose::ClientAuth)
+}
+
+/// Returns the authority's certificate in PEM format. Both files are created if they are missing.
+pub(crate) fn certificate_pem() -> Result<String, Box<dyn Error>> {
+    Ok(certificate_and_key()?.0)
+}
+
+fn sign(
+    name: &str,
+    mut params: CertificateParams,
+    purpose: ExtendedKeyUsagePurpose,
+) -> Result<(String, String), Box<dyn Error>> {
+    let ((authority, authority_key), key) = (certificate_and_key()?, KeyPair::generate()?);
+    params.distinguished_name.push(DnType::CommonName, name);
+    // The certificate is valid from a year ago on, so clients whose clocks are behind accept it.
+    let today = jiff::Zoned::now().date();
+    let (year, month) = (i32::from(today.year()), today.month().unsigned_abs());
+    (params.not_before, params.not_after) = (date_time_ymd(year - 1, month, 1), date_time_ymd(year + YEARS, month, 1));
+    params.extended_key_usages = vec![purpose];
+    params.use_authority_key_identifier_extension = true;
+    let signed = params.signed_by(&key, &Issuer::from_ca_cert_pem(&authority, authority_key)?)?;
+    Ok((signed.pem(), key.serialize_pem()))
+}
+
+/// Reads the authority's certificate and its key. They are created if they are missing.
+fn certificate_and_key() -> Result<(String, KeyPair), Box<dyn Error>> {
+    let (certificate, key) = user_file::path(CERTIFICATE).zip(user_file::path(KEY)).ok_or_else(|| {
+        format!("HOME is not set, so there is no place for the authority that signs certificates; {REMEDY}")
+    })?;
+    let failed = |path: &Path, why: &dyn std::fmt::Display| format!("cannot use {}: {why}; {REMEDY}", path.display());
+    let new_key = KeyPair::generate()?;
+    user_file::create_once(&key, 0o600, || new_key.serialize_pem()).map_err(|why| failed(&key, &why))?;
+    // Another process may have made the file.
+    let stored_key = fs::read_to_string(&key).map_err(|why| failed(&key, &why))?;
+    let stored_key = security::key_to_pkcs8(&stored_key).unwrap_or(stored_key);
+    let stored_key = KeyPair::from_pem(&stored_key).map_err(|why| failed(&key, &why))?;
+    let signed = authority_params()?.self_signed(&stored_key)?.pem();
+    user_file::create_once(&certificate, 0o644, || signed).map_err(|why| failed(&certificate, &why))?;
+    Ok((fs::read_to_string(&certificate).map_err(|why| failed(&certificate, &why))?, stored_key))
+}
+
+/// Returns the parameters of a new authority's certificate.
+fn authority_params() -> Result<CertificateParams, rcgen::Error> {
+    let mut params = CertificateParams::new(Vec::new())?;
+    params.distinguished_name.push(DnType::CommonName, "Tidelog authority");
+    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+    params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+    Ok(params)
+}

@@ -1,0 +1,90 @@
+//! `tidelog bench consume`: reads records, and measures the time that each response takes.
+
+use std::collections::BTreeMap;
+use std::time::Instant;
+
+use cli_records::load::{Read, fill, read_to};
+use client::{Client, OffsetAt, Producer, ProducerOptions, Reader, ReaderOptions};
+use tokio::task::JoinSet;
+
+use super::Consume;
+use super::report::Report;
+use super::topic::{BenchTopic, payload};
+use crate::commands::Failure;
+use crate::commands::stop::Stop;
+
+impl Consume {
+    pub(super) async fn measure(&self, client: Client) -> Result<(), Failure> {
+        let topic = BenchTopic::open(&client, &self.common).await?;
+        let outcome = self.run(&client, &topic).await;
+        topic.close(outcome).await?.print(self.common.output).map_err(Failure::from)
+    }
+
+    async fn run(&self, client: &Client, topic: &BenchTopic) -> Result<Report, Failure> {
+        let mut stop = Stop::new()?;
+        tokio::select! {
+            biased;
+            () = stop.next_signal() => Err("stopped before the measurement ended".into()),
+            report = self.fill_and_read(client, topic) => report,
+        }
+    }
+
+    async fn fill_and_read(&self, client: &Client, topic: &BenchTopic) -> Result<Report, Failure> {
+        if topic.is_temporary {
+            self.fill(client, topic).await?;
+        }
+        let shares = self.shares(client, topic).await?;
+        let mut clients = Vec::new();
+        for _ in &shares {
+            let client = client.another();
+            // The lookup of the topic also finds the brokers, before the measurement begins.
+            clients.push((client.topic(&topic.topic.name).await?, client));
+        }
+        let begin = Instant::now();
+        let mut running = JoinSet::new();
+        for ((topic, client), (starts, ends)) in clients.into_iter().zip(shares) {
+            let reader = Reader::new(client, topic, starts, ReaderOptions::default());
+            running.spawn(read_to(reader, ends));
+        }
+        let mut all = Read::default();
+        while let Some(read) = running.join_next().await {
+            let read = read??;
+            all.records += read.records;
+            all.bytes += read.bytes;
+            all.latencies.add(&read.latencies);
+        }
+        Ok(Report {
+            topic: topic.topic.name.clone(),
+            records: all.records,
+            record_bytes: all.bytes.checked_div(all.records).unwrap_or(0),
+            took: begin.elapsed(),
+            missed: None,
+            latencies: all.latencies,
+            latency_is: "the waiting time for each response of the broker",
+        })
+    }
+
+    async fn fill(&self, client: &Client, topic: &BenchTopic) -> Result<(), Failure> {
+        let options = ProducerOptions { compression: self.common.compression, ..ProducerOptions::default() };
+        let producer = Producer::start(client.clone(), topic.topic.clone(), options).await?;
+        Ok(fill(producer, self.records, payload(self.common.record_bytes)).await?)
+    }
+
+    /// Divides the partitions among the connections. Returns the start and end offsets for each connection.
+    async fn shares(&self, client: &Client, topic: &BenchTopic) -> Result<Vec<(Offsets, Offsets)>, Failure> {
+        let partitions = topic.topic.choose(&[])?;
+        let starts = client.list_offsets(&topic.topic, &partitions, OffsetAt::Start).await?;
+        let ends = client.list_offsets(&topic.topic, &partitions, OffsetAt::End).await?;
+        let connections = (self.common.connections as usize).min(partitions.len());
+        let mut shares = vec![(Offsets::new(), Offsets::new()); connections];
+        for (place, partition) in partitions.iter().enumerate() {
+            let (share_starts, share_ends) = &mut shares[place % connections];
+            share_starts.insert(*partition, starts[partition]);
+            share_ends.insert(*partition, ends[partition]);
+        }
+        Ok(shares)
+    }
+}
+
+/// Offsets by partition.
+type Offsets = BTreeMap<i32, i64>;

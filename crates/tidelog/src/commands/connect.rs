@@ -1,0 +1,163 @@
+//! The connection to a cluster, for every command that needs one.
+
+use std::error::Error;
+use std::future::Future;
+use std::path::{Path, PathBuf};
+use std::pin::Pin;
+use std::str::FromStr;
+use std::time::Duration;
+
+use clap::Args;
+use client::{Address, Client, InvalidAddress, Options};
+use config::{DEFAULT_PORT, Property, parse_properties};
+
+use crate::commands::Failure;
+use crate::commands::login::{LoginAndTls, LoginArgs, LoginProperties, environment};
+use crate::text;
+
+/// The environment variable with the addresses of brokers. clap does not read it, because a file of settings wins over
+/// it.
+const BOOTSTRAP: &str = "TIDELOG_BOOTSTRAP";
+
+/// Arguments of every command that talks to a broker.
+#[derive(Args, Default)]
+pub(crate) struct Connect {
+    /// Address of any broker of the cluster, or several separated by commas [default: localhost:9092] [env: TIDELOG_BOOTSTRAP]
+    #[arg(long, value_name = "HOST:PORT")]
+    bootstrap: Option<Bootstrap>,
+    /// Time limit for retries, for example while a broker restarts [default: 30s]
+    #[arg(long, value_name = "DURATION", value_parser = admin::parse_duration)]
+    timeout: Option<Duration>,
+    /// File with settings of a Kafka client: addresses, login, trusted authority, client.id, default.api.timeout.ms
+    #[arg(long, value_name = "FILE")]
+    command_config: Option<PathBuf>,
+    #[command(flatten)]
+    login: LoginArgs,
+}
+
+#[derive(Clone)]
+struct Bootstrap(Vec<Address>);
+
+impl FromStr for Bootstrap {
+    type Err = InvalidAddress;
+
+    fn from_str(text: &str) -> Result<Self, InvalidAddress> {
+        Address::parse_list(text).map(Bootstrap)
+    }
+}
+
+/// Settings of the connection that a command may need beside the client.
+pub(crate) struct Place {
+    /// Addresses of brokers, separated by commas.
+    pub(crate) bootstrap: String,
+    /// The file with the authority of the brokers' certificates. `None` without TLS, and for public authorities.
+    pub(crate) authority: Option<PathBuf>,
+    /// True if the file of settings has `isolation.level=read_committed`.
+    pub(crate) reads_committed: bool,
+}
+
+impl Connect {
+    /// Returns true if the command line has a time limit.
+    pub(crate) fn has_timeout(&self) -> bool {
+        self.timeout.is_some()
+    }
+
+    /// Runs `work` with a client of the cluster.
+    pub(crate) fn run<F>(&self, work: impl FnOnce(Client) -> F) -> Result<(), Box<dyn Error>>
+    where
+        F: Future<Output = Result<(), Failure>>,
+    {
+        self.run_at(|client, _| work(client))
+    }
+
+    /// Does the same as [`run`](Self::run), and passes the settings of the connection to `work`.
+    pub(crate) fn run_at<F>(&self, work: impl FnOnce(Client, Place) -> F) -> Result<(), Box<dyn Error>>
+    where
+        F: Future<Output = Result<(), Failure>>,
+    {
+        let (client, place) = self.client()?;
+        finish(Box::pin(work(client, place)))
+    }
+
+    /// Creates a client. Arguments win over the file of settings, the file wins over the environment, and all win over
+    /// the defaults.
+    fn client(&self) -> Result<(Client, Place), String> {
+        let file = self.command_config.as_deref().map(ClientProperties::read).transpose()?.unwrap_or_default();
+        let Bootstrap(addresses) = match self.bootstrap.clone().or(file.bootstrap) {
+            Some(given) => given,
+            None => bootstrap_of_environment()?,
+        };
+        let LoginAndTls { login, tls, authority } = self.login.login_and_tls(file.login)?;
+        let defaults = Options::default();
+        let options = Options {
+            timeout: self.timeout.or(file.timeout).unwrap_or(defaults.timeout),
+            client_id: file.client_id.unwrap_or(defaults.client_id),
+            login,
+            tls,
+            ..defaults
+        };
+        let bootstrap = addresses.iter().map(Address::to_string).collect::<Vec<_>>().join(",");
+        Ok((Client::new(addresses, options), Place { bootstrap, authority, reads_committed: file.reads_committed }))
+    }
+}
+
+/// Returns the addresses in the environment, or the default.
+fn bootstrap_of_environment() -> Result<Bootstrap, String> {
+    match environment(BOOTSTRAP) {
+        Some(text) => text.parse().map_err(|why: InvalidAddress| format!("{BOOTSTRAP}: {why}")),
+        None => Ok(Bootstrap(vec![Address { host: "localhost".to_owned(), port: DEFAULT_PORT }])),
+    }
+}
+
+/// The settings of a Kafka client that a command uses.
+#[derive(Default)]
+struct ClientProperties {
+    bootstrap: Option<Bootstrap>,
+    client_id: Option<String>,
+    timeout: Option<Duration>,
+    reads_committed: bool,
+    login: LoginProperties,
+}
+
+impl ClientProperties {
+    fn read(path: &Path) -> Result<Self, String> {
+        let text = text::read(path).map_err(|why| format!("cannot read {}: {why}", path.display()))?;
+        let mut found = ClientProperties::default();
+        for Property { line, key, value } in parse_properties(&text) {
+            let bad = |why: String| format!("{}:{line}: {key} = {value}: {why}", path.display());
+            match key.as_str() {
+                "bootstrap.servers" => {
+                    found.bootstrap = Some(value.parse().map_err(|why: InvalidAddress| bad(why.to_string()))?)
+                }
+                "client.id" => found.client_id = Some(value),
+                "default.api.timeout.ms" => {
+                    let ms = value.parse().map_err(|_| bad("must be a number of milliseconds".to_owned()))?;
+                    found.timeout = Some(Duration::from_millis(ms));
+                }
+                "isolation.level" => {
+                    found.reads_committed = match value.as_str() {
+                        "read_committed" => true,
+                        "read_uncommitted" => false,
+                        _ => return Err(bad("must be read_committed or read_uncommitted".to_owned())),
+                    }
+                }
+                // This ignores settings that are not for the login, such as those of serializers.
+                _ => found.login.read(&key, &value).map_err(|why| match key.as_str() {
+                    // These values are secret, so no message shows them.
+                    "sasl.jaas.config" | "ssl.keystore.key" => format!("{}:{line}: {key}: {why}", path.display()),
+                    _ => bad(why),
+                })?,
+            }
+        }
+        Ok(found)
+    }
+}
+
+/// Runs the work to its end. The work is boxed, so that the runtime is compiled once and not for each command.
+fn finish(work: Pin<Box<dyn Future<Output = Result<(), Failure>> + '_>>) -> Result<(), Box<dyn Error>> {
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
+    let done = runtime.block_on(work);
+    // A pending read of standard input must not delay the exit.
+    runtime.shutdown_background();
+    done.map_err(|why| why as Box<dyn Error>)
+}

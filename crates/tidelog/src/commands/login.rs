@@ -1,0 +1,207 @@
+//! The login of a command: who connects, and whom it trusts.
+
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use client::{Login, Tls};
+use config::parse_jaas;
+use security::{StorePasswords, read_key_store, read_trust_store};
+
+use crate::{authority, password};
+
+/// The environment variables with a user, the user's password, an authority, and a certificate. clap does not read
+/// them, because a file of settings wins over them, and arguments win over the file.
+const USER: &str = "TIDELOG_USER";
+const PASSWORD: &str = "TIDELOG_PASSWORD";
+const CA: &str = "TIDELOG_CA";
+const CERTIFICATE: &str = "TIDELOG_CERTIFICATE";
+
+/// The mechanisms with a user and a password.
+const MECHANISMS: [&str; 3] = ["SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN"];
+
+/// The mechanism if the file of settings names none.
+const DEFAULT_MECHANISM: &str = "SCRAM-SHA-512";
+
+/// The places where systems keep the certificates of public authorities.
+const PUBLIC_AUTHORITIES: [&str; 4] = [
+    "/etc/ssl/certs/ca-certificates.crt",
+    "/etc/pki/tls/certs/ca-bundle.crt",
+    "/etc/ssl/ca-bundle.pem",
+    "/etc/ssl/cert.pem",
+];
+
+/// Arguments for the login.
+#[derive(Args, Clone, Default)]
+pub(crate) struct LoginArgs {
+    /// User to log in as, over TLS; the password comes from --password-file, TIDELOG_PASSWORD, or a prompt [env: TIDELOG_USER]
+    #[arg(long, value_name = "NAME")]
+    user: Option<String>,
+    /// File with the user's password in its first line
+    #[arg(long, value_name = "FILE")]
+    password_file: Option<PathBuf>,
+    /// Connect by TLS without a user
+    #[arg(long)]
+    tls: bool,
+    /// PEM file with the authority of the brokers' certificates [default: this user's own, and the public ones] [env: TIDELOG_CA]
+    #[arg(long, value_name = "FILE")]
+    ca: Option<PathBuf>,
+    /// PEM file with a certificate to show to the broker, and its private key [env: TIDELOG_CERTIFICATE]
+    #[arg(long, value_name = "FILE")]
+    certificate: Option<PathBuf>,
+}
+
+/// The security settings of a Kafka client. `ca` is its trust store, and `certificate` its key store.
+#[derive(Default)]
+pub(crate) struct LoginProperties {
+    protocol: Option<String>,
+    mechanism: Option<String>,
+    jaas: Option<String>,
+    ca: Option<PathBuf>,
+    ca_text: Option<String>,
+    certificate: Option<PathBuf>,
+    /// The passwords of the key store.
+    passwords: StorePasswords,
+    /// The password of the trust store.
+    ca_passwords: StorePasswords,
+    /// True if a broker's certificate may be for another host.
+    allows_any_name: bool,
+}
+
+impl LoginProperties {
+    /// Stores a setting that is for the login, and ignores all others.
+    pub(crate) fn read(&mut self, key: &str, value: &str) -> Result<(), String> {
+        let value = value.to_owned();
+        match key {
+            "security.protocol" => match value.to_uppercase() {
+                known if ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"].contains(&known.as_str()) => {
+                    self.protocol = Some(known);
+                }
+                _ => return Err("must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL".to_owned()),
+            },
+            "sasl.mechanism" if !MECHANISMS.contains(&value.as_str()) => {
+                return Err(format!("must be one of {}", MECHANISMS.join(", ")));
+            }
+            "sasl.mechanism" => self.mechanism = Some(value),
+            "sasl.jaas.config" => self.jaas = Some(value),
+            "ssl.truststore.location" => self.ca = Some(value.into()),
+            "ssl.truststore.certificates" => self.ca_text = Some(value),
+            "ssl.truststore.password" => self.ca_passwords.store = Some(value),
+            "ssl.keystore.password" => self.passwords.store = Some(value),
+            "ssl.key.password" => self.passwords.key = Some(value),
+            "ssl.keystore.location" => self.certificate = Some(value.into()),
+            // Kafka's clients check the host's name unless this is empty.
+            "ssl.endpoint.identification.algorithm" => self.allows_any_name = value.is_empty(),
+            "ssl.keystore.key" => return Err("must be in a file; set ssl.keystore.location to its path".to_owned()),
+            _ => {}
+        }
+        Ok(())
+    }
+}
+
+/// The login and the TLS settings that arguments, files and the environment give.
+pub(crate) struct LoginAndTls {
+    /// The credentials, if the client authenticates with SASL.
+    pub(crate) login: Option<Login>,
+    /// The TLS settings, if connections are encrypted.
+    pub(crate) tls: Option<Tls>,
+    /// The file with the authority of the brokers' certificates. `None` without TLS, and for public authorities. Clients
+    /// on other machines need a copy.
+    pub(crate) authority: Option<PathBuf>,
+}
+
+/// Returns the value of an environment variable, unless it is empty.
+pub(crate) fn environment(variable: &str) -> Option<String> {
+    std::env::var(variable).ok().filter(|value| !value.is_empty())
+}
+
+impl LoginArgs {
+    /// Returns the login and the TLS settings, or `None` for each that the command does not need. Arguments win over
+    /// the file of settings, and the file wins over the environment. May ask for the password.
+    pub(crate) fn login_and_tls(&self, file: LoginProperties) -> Result<LoginAndTls, String> {
+        let login = self.login(&file)?;
+        let ca = self.ca.clone().or_else(|| file.ca.clone());
+        // An authority in the text of the file wins over the environment, too.
+        let ca = ca.or_else(|| environment(CA).filter(|_| file.ca_text.is_none()).map(PathBuf::from));
+        let certificate = self.certificate.clone().or_else(|| file.certificate.clone());
+        let certificate = certificate.or_else(|| environment(CERTIFICATE).map(PathBuf::from));
+        // Without a protocol in the file, a login goes over TLS, so that nobody can read along. Certificates that the file
+        // names mean nothing then, as for Kafka's tools.
+        let wants_tls = match &file.protocol {
+            Some(protocol) => protocol.contains("SSL"),
+            None => login.is_some() || ca != file.ca || certificate != file.certificate,
+        };
+        if !wants_tls && !self.tls {
+            return Ok(LoginAndTls { login, tls: None, authority: None });
+        }
+        let tls = Some(tls_settings(ca.as_deref(), certificate.as_deref(), &file)?);
+        let authority = ca.or_else(|| authority::certificate_path().filter(|_| file.ca_text.is_none()));
+        Ok(LoginAndTls { login, tls, authority })
+    }
+
+    fn login(&self, file: &LoginProperties) -> Result<Option<Login>, String> {
+        let jaas = parse_jaas(file.jaas.as_deref().unwrap_or_default());
+        let wants_login = file.protocol.as_deref().map(|protocol| protocol.contains("SASL"));
+        let in_file = jaas.get("username").filter(|_| wants_login == Some(true));
+        // A file whose protocol has no login wins over the environment, too.
+        let in_environment = || environment(USER).filter(|_| wants_login != Some(false));
+        let Some(user) = self.user.clone().or_else(|| in_file.cloned()).or_else(in_environment) else {
+            return match wants_login {
+                Some(true) => Err("the file of settings names no user; add --user".to_owned()),
+                _ => Ok(None),
+            };
+        };
+        // The file's password is only for the file's user.
+        let of_file = jaas.get("password").filter(|_| jaas.get("username") == Some(&user));
+        let is_token = jaas.get("tokenauth").is_some_and(|value| value.eq_ignore_ascii_case("true"));
+        Ok(Some(Login {
+            password: self.password(&user, of_file)?,
+            mechanism: file.mechanism.clone().unwrap_or_else(|| DEFAULT_MECHANISM.to_owned()),
+            by_token: is_token && jaas.get("username") == Some(&user),
+            user,
+        }))
+    }
+
+    fn password(&self, user: &str, of_file: Option<&String>) -> Result<String, String> {
+        if let Some(path) = &self.password_file {
+            return password::read_file(path);
+        }
+        // If the environment names a user, its password is only for that user.
+        let of_environment = || environment(PASSWORD).filter(|_| environment(USER).is_none_or(|named| named == user));
+        if let Some(password) = of_file.cloned().or_else(of_environment) {
+            return Ok(password);
+        }
+        let remedy = format!("there is no password for '{user}'; use --password-file, or set {USER} and {PASSWORD}");
+        password::ask(&format!("Password of {user}"), &remedy).map_err(|why| why.to_string())
+    }
+}
+
+/// Returns this user's own authority and the public ones, in PEM format.
+pub(crate) fn known_authorities() -> Result<Vec<u8>, String> {
+    let public = PUBLIC_AUTHORITIES.iter().map(PathBuf::from).find(|path| path.exists());
+    let all = authority::certificate_path().into_iter().chain(public);
+    let all = all.map(|path| std::fs::read(&path).map_err(|why| format!("cannot read {}: {why}", path.display())));
+    Ok(all.collect::<Result<Vec<_>, _>>()?.join(&b'\n'))
+}
+
+/// Reads the trusted authorities from `ca`, or from the text in the file of settings. Without either, the client trusts
+/// this user's own authority and the public ones.
+fn tls_settings(ca: Option<&Path>, certificate: Option<&Path>, file: &LoginProperties) -> Result<Tls, String> {
+    let read = |path: &Path| std::fs::read(path).map_err(|why| format!("cannot read {}: {why}", path.display()));
+    let (text, from) = match (ca, &file.ca_text) {
+        (Some(path), _) => (read(path)?, path.display().to_string()),
+        (None, Some(text)) => (text.clone().into_bytes(), "ssl.truststore.certificates".to_owned()),
+        (None, None) => (known_authorities()?, "this machine".to_owned()),
+    };
+    let checks_names = !file.allows_any_name;
+    let remedy = "name a PEM file with the authority of the brokers' certificates with --ca";
+    let text = read_trust_store(&text, &file.ca_passwords).map_err(|why| format!("cannot open {from}: {why}"))?;
+    let tls = Tls::trusting(&text, checks_names);
+    let tls = tls.ok_or_else(|| format!("there is no certificate of an authority in {from}; {remedy}"))?;
+    let Some(path) = certificate else { return Ok(tls) };
+    let own = read_key_store(&read(path)?, &file.passwords);
+    let own = own.map_err(|why| format!("cannot open {}: {why}", path.display()))?;
+    Tls::trusting_and_showing(&text, checks_names, &own).ok_or_else(|| {
+        let remedy = "name a file with a certificate and its private key";
+        format!("{} can't be used as a client's certificate; {remedy}", path.display())
+    })
+}

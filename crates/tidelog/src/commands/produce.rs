@@ -1,0 +1,222 @@
+//! `tidelog produce`: writes records from files or standard input to a topic.
+//!
+//! It takes constant memory: the producer's buffer limits the unacknowledged records, and nothing is read while the
+//! buffer is full.
+
+use std::error::Error;
+use std::io::{self, IsTerminal};
+
+use clap::builder::{PossibleValuesParser, TypedValueParser};
+use clap::{Args, ValueEnum};
+use cli_records::parse::{Encoder, InputFormat, Lines, Parser};
+use client::{Acks, Client, Producer, ProducerOptions, Topic};
+use model::{Random, SystemRandom};
+use record::Compression;
+use tokio::io::AsyncBufReadExt;
+
+mod input;
+mod progress;
+
+use crate::commands::Failure;
+use crate::commands::connect::Connect;
+use crate::commands::output::{Facts, Output, count, print_if_terminal};
+use crate::commands::stop::Stop;
+use input::Input;
+use progress::Progress;
+
+/// Arguments of `tidelog produce`.
+#[derive(Args)]
+#[command(after_help = "\
+Examples:
+  echo hello | tidelog produce greetings
+  tidelog produce orders orders.txt --key-separator :         (lines such as 'customer-7:2 apples')
+  tidelog produce logs *.log --compression zstd --header host=web-1
+  tidelog produce pictures --whole cat.jpg dog.jpg
+  echo '{\"id\": 7}' | tidelog produce orders --schema orders-value
+  tidelog consume orders -b --no-follow --read-committed -o json | tidelog produce copy --input json
+
+The command ends when all records are acknowledged. A majority of the replicas then have the records on disk. \
+Records with the same key go to the same partition, as with Kafka's own clients. If the topic does not exist and the \
+broker allows it, the topic is created.")]
+pub(crate) struct Produce {
+    /// Name of the topic
+    topic: String,
+    /// Files to read; - is standard input [default: standard input]
+    #[arg(value_name = "FILE")]
+    files: Vec<String>,
+    #[command(flatten)]
+    input_format: InputFormat,
+    /// Write each whole file as one record
+    #[arg(long, conflicts_with_all = ["key_separator", "headers_separator", "null", "input"])]
+    whole: bool,
+    /// Encode each value, which must be JSON, with the latest schema of this subject, such as orders-value
+    #[arg(long, value_name = "SUBJECT")]
+    schema: Option<String>,
+    /// The partition for all records [default: chosen by the key; without a key, all partitions in turn]
+    #[arg(long, short, value_name = "N", value_parser = clap::value_parser!(i32).range(0..))]
+    partition: Option<i32>,
+    /// Compression of batches: none, gzip, snappy, lz4, zstd
+    #[arg(long, short, default_value = "none", value_parser = compression(), value_name = "CODEC", hide_possible_values = true)]
+    compression: Compression,
+    /// Replicas that must have a record before it is acknowledged: all in-sync replicas, 1 (the leader) or 0 (none)
+    #[arg(long, value_enum, default_value_t = AcksArg::All, value_name = "all|1|0", hide_possible_values = true)]
+    acks: AcksArg,
+    #[command(flatten)]
+    output: Output,
+    #[command(flatten)]
+    connect: Connect,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(super) enum AcksArg {
+    All,
+    #[value(name = "1")]
+    One,
+    #[value(name = "0")]
+    Zero,
+}
+
+impl From<AcksArg> for Acks {
+    fn from(acks: AcksArg) -> Self {
+        match acks {
+            AcksArg::All => Acks::All,
+            AcksArg::One => Acks::Leader,
+            AcksArg::Zero => Acks::None,
+        }
+    }
+}
+
+impl Produce {
+    /// Writes the input to the topic.
+    pub(crate) fn run(self) -> Result<(), Box<dyn Error>> {
+        self.connect.run(|client| self.produce(client))
+    }
+
+    async fn produce(&self, client: Client) -> Result<(), Failure> {
+        let mut stop = Stop::new()?;
+        // The files are opened first, so a wrong file name has no effect on the cluster.
+        let mut inputs = input::open_all(&self.files).await?;
+        for file in inputs.iter_mut().filter(|input| !self.whole && !input.is_standard_input()) {
+            file.skip_byte_order_mark().await?;
+        }
+        let encoder = match &self.schema {
+            Some(subject) => Some(Encoder::find(&client, subject).await?),
+            None => None,
+        };
+        let topic = self.topic(&client).await?;
+        if self.files.is_empty() && io::stdin().is_terminal() && !self.whole {
+            print_if_terminal("one record a line; Ctrl-D ends");
+        }
+        let mut producer = Producer::start(client, topic, self.options()).await?;
+        let mut progress = Progress::new(&inputs);
+        let read = tokio::select! {
+            read = self.send_all(inputs, encoder, &mut producer, &mut progress) => read,
+            () = stop.next_signal() => Ok(()),
+        };
+        // Records read before an error or before Ctrl-C are still written. A second Ctrl-C ends the wait.
+        let flushed = tokio::select! {
+            flushed = producer.flush() => flushed,
+            () = stop.next_signal() => Ok(producer.written()),
+        };
+        progress.end();
+        let records = producer.written().records;
+        match (read, flushed) {
+            (Ok(()), Ok(_)) => self.report(records),
+            (Err(why), _) => Err(format!("{why} ({records} records were written)").into()),
+            (_, Err(why)) => Err(format!("{why} ({records} records were written)").into()),
+        }
+    }
+
+    async fn topic(&self, client: &Client) -> Result<Topic, Failure> {
+        let topic = match client.topic(&self.topic).await {
+            Err(client::ClientError::UnknownTopic { .. }) => {
+                let made = client.topic_or_create(&self.topic).await?;
+                print_if_terminal(&format!("created the topic {}, which did not exist", self.topic));
+                made
+            }
+            found => found?,
+        };
+        if let Some(partition) = self.partition {
+            topic.partition(partition)?;
+        }
+        Ok(topic)
+    }
+
+    fn options(&self) -> ProducerOptions {
+        let [a, b, c, d, ..] = SystemRandom.bytes();
+        ProducerOptions {
+            acks: self.acks.into(),
+            compression: self.compression,
+            first_partition: u32::from_be_bytes([a, b, c, d]),
+            ..ProducerOptions::default()
+        }
+    }
+
+    /// Prints the number of written records: as JSON on standard output, or as a message for a person.
+    fn report(&self, records: u64) -> Result<(), Failure> {
+        if self.output.is_json() {
+            let mut facts = Facts::new();
+            facts.fact("topic", self.topic.as_str());
+            facts.fact("records", records);
+            return Ok(self.output.print_facts(&facts, None)?);
+        }
+        let records = count(i64::try_from(records).unwrap_or(i64::MAX), "record");
+        print_if_terminal(&format!("{records} written to {}", self.topic));
+        Ok(())
+    }
+
+    async fn send_all(
+        &self,
+        inputs: Vec<Input>,
+        encoder: Option<Encoder>,
+        producer: &mut Producer,
+        progress: &mut Progress,
+    ) -> Result<(), Failure> {
+        let parser = Parser::new(&self.input_format, self.partition, encoder);
+        for input in inputs {
+            match self.whole {
+                true => {
+                    let name = input.name.clone();
+                    let value = input.read_whole().await?;
+                    parser.send_whole(&name, &value, producer).await?;
+                    progress.read(value.len(), producer);
+                }
+                false => send_lines(input, &parser, producer, progress).await?,
+            }
+        }
+        Ok(())
+    }
+}
+
+async fn send_lines(
+    mut input: Input,
+    parser: &Parser<'_>,
+    producer: &mut Producer,
+    progress: &mut Progress,
+) -> Result<(), Failure> {
+    if input.is_standard_input() {
+        input.skip_byte_order_mark().await?; // the first line may be typed only now
+    }
+    let Input { name, bytes: mut input, .. } = input;
+    let mut lines = Lines::default();
+    loop {
+        let chunk = input.fill_buf().await.map_err(|why| format!("cannot read {name}: {why}"))?;
+        let length = chunk.len();
+        parser.send_lines(&of_file(&name), &mut lines, chunk, producer).await?;
+        progress.read(length, producer);
+        if length == 0 {
+            return Ok(());
+        }
+        input.consume(length);
+    }
+}
+
+/// Returns the prefix of an error: the file's name, or nothing for standard input.
+fn of_file(name: &str) -> String {
+    if name == input::STANDARD_INPUT { String::new() } else { format!("{name}: ") }
+}
+
+pub(super) fn compression() -> impl TypedValueParser<Value = Compression> {
+    let names = PossibleValuesParser::new(Compression::ALL.map(Compression::name));
+    names.map(|name| name.parse().expect("one of the codecs' own names"))
+}

@@ -1,0 +1,45 @@
+//! Signals to stop.
+
+use std::fs::File;
+use std::io;
+use std::os::fd::AsFd;
+
+use tokio::io::Interest;
+use tokio::net::unix::pipe::Sender;
+use tokio::signal::unix::{Signal, SignalKind, signal};
+
+/// Ctrl-C and SIGTERM. Once this exists, they no longer kill the command, so the command can end in order.
+pub(crate) struct Stop {
+    interrupt: Signal,
+    terminate: Signal,
+}
+
+impl Stop {
+    /// Starts to listen for the signals.
+    pub(crate) fn new() -> io::Result<Self> {
+        Ok(Stop { interrupt: signal(SignalKind::interrupt())?, terminate: signal(SignalKind::terminate())? })
+    }
+
+    /// Waits for the next Ctrl-C or SIGTERM.
+    pub(crate) async fn next_signal(&mut self) {
+        tokio::select! {
+            _ = self.interrupt.recv() => {}
+            _ = self.terminate.recv() => {}
+        }
+    }
+}
+
+/// Returns when the reader of standard output closes the pipe. A writer would notice that only at its next line. Never
+/// returns if standard output is not a pipe.
+pub(crate) async fn output_closed() {
+    match watched_output() {
+        Ok(output) => drop(output.ready(Interest::ERROR).await),
+        // Standard output is a file, which accepts everything.
+        Err(_) => std::future::pending().await,
+    }
+}
+
+/// Opens standard output to watch it. "Unchecked" leaves it in blocking mode, because other processes may share it.
+fn watched_output() -> io::Result<Sender> {
+    Sender::from_file_unchecked(File::from(io::stdout().as_fd().try_clone_to_owned()?))
+}
