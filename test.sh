@@ -39,6 +39,16 @@ for program in cargo cc; do
 done
 if $USE_SUDO; then keep_sudo || exit 1; fi
 
+# librdkafka and libFuzzer are compiled from source.
+if runs clients && ! { has c++ && has make; }; then
+  not_run compilers "all tests with real clients, crashes and packages"
+  parts=("${parts[@]/clients/}")
+fi
+if runs fuzz && ! has c++; then
+  not_run compilers "all fuzz tests"
+  parts=("${parts[@]/fuzz/}")
+fi
+
 echo "The plan, with the minutes that a first run takes on two cores. Later runs skip most of the compiling."
 echo "All of it takes about 15 GB in target/."
 ! runs fast || echo "   18  the crates' own tests; the first results come within 3 minutes"
@@ -100,16 +110,6 @@ spare_time() {
   if runs clients && runs fast; then cargo build --locked --quiet --release -p tidelog; fi
   if runs fast; then simulation; fi
 }
-
-# librdkafka and libFuzzer are compiled from source.
-if runs clients && ! { has c++ && has make; }; then
-  not_run compilers "all tests with real clients, crashes and packages"
-  parts=("${parts[@]/clients/}")
-fi
-if runs fuzz && ! has c++; then
-  not_run compilers "all fuzz tests"
-  parts=("${parts[@]/fuzz/}")
-fi
 
 mapfile -t system_programs < <(sed -n '/^\[\[test]]$/ { n; s/^name = "\(.*\)"$/\1/p }' tests/Cargo.toml)
 # These count times and sleeps, so nothing else runs beside them.
