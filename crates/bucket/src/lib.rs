@@ -9,6 +9,7 @@
 //! | `stored` | the real object stores |
 //! | `http` | their HTTP connections |
 //! | `aws_profile` | the credentials that the tools of AWS keep in files |
+//! | `validate` | checks endpoints and credentials before the first request |
 //! | `encrypted`, `keys` | objects that only the owner of a key can read; the file with the keys |
 //! | `sim` | the simulated store |
 
@@ -21,6 +22,8 @@ mod keys;
 mod sim;
 #[cfg(feature = "stores")]
 mod stored;
+#[cfg(feature = "stores")]
+mod validate;
 
 use std::io;
 use std::ops::Range;

@@ -18,7 +18,7 @@ use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::time::timeout;
 
 use crate::http::Connector;
-use crate::{Bucket, Reading, aws_profile};
+use crate::{Bucket, Reading, aws_profile, validate};
 
 /// Bytes of each part of a large object. Stores take at most 10,000 parts, and S3 at least 5 MiB.
 const PART_BYTES: usize = 8 << 20;
@@ -65,14 +65,17 @@ impl StoredObjects {
             "s3" => {
                 let builder = aws_profile::fill_in(AmazonS3Builder::from_env()).with_allow_http(true);
                 let builder = builder.with_bucket_name(bucket).with_retry(retry).with_http_connector(http);
+                validate::s3(&builder)?;
                 builder.build().map(|store| Arc::new(store) as _)
             }
             "gs" => {
                 let builder = GoogleCloudStorageBuilder::from_env().with_bucket_name(bucket).with_retry(retry);
+                validate::google(&builder)?;
                 builder.with_http_connector(http).build().map(|store| Arc::new(store) as _)
             }
             "az" => {
                 let builder = MicrosoftAzureBuilder::from_env().with_container_name(bucket).with_retry(retry);
+                validate::azure(&builder)?;
                 builder.with_allow_http(true).with_http_connector(http).build().map(|store| Arc::new(store) as _)
             }
             "file" => {

@@ -152,3 +152,39 @@ fn wrong_arguments_are_exit_code_2() {
         assert!(ended.stderr.contains("--help") && ended.stdout.is_empty(), "{arguments:?}: {}", ended.stderr);
     }
 }
+
+#[test]
+fn an_invalid_setting_of_an_object_store_is_named_and_not_quoted() {
+    let at = &nobody();
+    let endpoint = format!("http://{at}");
+    let valid = [
+        ("AWS_ENDPOINT_URL", &*endpoint),
+        ("AWS_ACCESS_KEY_ID", "id"),
+        ("AWS_SECRET_ACCESS_KEY", "key"),
+        ("AZURE_STORAGE_ENDPOINT", &endpoint),
+        ("AZURE_STORAGE_ACCOUNT_NAME", "account"),
+        ("AZURE_STORAGE_ACCOUNT_KEY", "a2V5"),
+        ("GOOGLE_SKIP_SIGNATURE", "true"),
+    ];
+    let error = |url: &str, variable: &str, value: &str| {
+        let mut command = command(at, &["remote", "status", url]);
+        command.env_clear().envs(valid).env(variable, value);
+        failure(Child::spawn(&mut command).unwrap().finish(LIMIT).unwrap())
+    };
+    for (url, variable, value) in [
+        ("s3://b", "AWS_ENDPOINT_URL", "localhost:1/secret"),
+        ("s3://b", "AWS_ENDPOINT_URL", "http://localhost:1/secret "),
+        ("s3://b", "AWS_ENDPOINT_URL", "http://localhost:99999/secret"),
+        ("s3://b", "AWS_ENDPOINT_URL_S3", "http://bücher.localhost:1/secret"),
+        ("s3://b", "AWS_REGION", "secret\r"),
+        ("s3://b", "AWS_ACCESS_KEY_ID", "secret\r"),
+        ("s3://b", "AWS_SESSION_TOKEN", "secret\n"),
+        ("az://b", "AZURE_STORAGE_ENDPOINT", "localhost:1/secret"),
+        ("az://b", "AZURE_STORAGE_TOKEN", "secret\n"),
+        ("gs://b", "GOOGLE_BASE_URL", "localhost:1/secret"),
+    ] {
+        let error = error(url, variable, value);
+        assert!(error.contains(variable) && !error.contains("secret"), "{error}");
+    }
+    assert!(error("s3://a b", "AWS_REGION", "region").contains("the bucket's name has a space"));
+}
