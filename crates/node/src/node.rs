@@ -115,6 +115,7 @@ impl Stop {
     }
 
     /// Returns true if the signal was sent.
+    #[inline]
     pub fn is_requested(&self) -> bool {
         *self.stopped.borrow()
     }

@@ -108,6 +108,7 @@ pub(crate) fn handle(request: RawRequest) -> Result<PendingResponse, Close> {
         AddPartitionsToTxn add_partitions_to_txn
         EndTxn end_txn
         Fetch fetch
+        Metadata metadata
         OffsetCommit offset_commit
         ShareAcknowledge share_acknowledge
         ShareFetch share_fetch
@@ -166,7 +167,6 @@ pub(crate) fn handle_cold(request: RawRequest) -> Result<PendingResponse, Close>
         ListOffsets list_offsets
         ListPartitionReassignments list_partition_reassignments
         ListTransactions list_transactions
-        Metadata metadata
         OffsetDelete offset_delete
         OffsetFetch offset_fetch
         OffsetForLeaderEpoch offset_for_leader_epoch

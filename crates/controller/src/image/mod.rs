@@ -126,6 +126,7 @@ impl ClusterImage {
     }
 
     /// Returns the shard of a partition.
+    #[inline]
     pub fn shard_of(&self, partition: &PartitionImage) -> Option<&Arc<ShardImage>> {
         self.shards.get(&partition.shard)
     }
@@ -186,6 +187,7 @@ impl ClusterImage {
     }
 
     /// Returns the brokers that are not fenced, sorted by id. Clients may be sent to them.
+    #[inline]
     pub fn live_brokers(&self) -> impl Iterator<Item = &Arc<BrokerImage>> {
         self.brokers().filter(|broker| !broker.fenced)
     }
@@ -250,6 +252,7 @@ impl ClusterImage {
     }
 
     /// Returns the finalized feature levels, with their epoch.
+    #[inline]
     pub fn features(&self) -> &FinalizedFeatures {
         &self.features
     }

@@ -163,6 +163,7 @@ impl PartitionImage {
     }
 
     /// Returns the partition's leader epoch while its shard is in `term`.
+    #[inline]
     pub fn leader_epoch(&self, term: u64) -> i32 {
         model::leader_epoch(self.base_epoch, term)
     }

@@ -18,6 +18,7 @@ impl Node {
     ///
     /// Its knowledge of leaders is then out of date, except for groups that it leads under a valid lease. Of the living
     /// brokers it knows only those that it still reaches.
+    #[inline]
     pub fn is_cut_off(&self, image: &ClusterImage) -> bool {
         let controllers = image.voters(RaftGroupId::CONTROLLER);
         let reached = controllers.iter().filter(|voter| !self.has_lost(voter.broker())).count();

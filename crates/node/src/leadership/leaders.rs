@@ -57,6 +57,7 @@ impl Leaders {
 
     /// Notes a leader that this broker's own member of the group knows. The in-sync replicas stay those of the leader
     /// before, until this one reports.
+    #[inline]
     pub(crate) fn note_leader(&self, group: RaftGroupId, term: u64, leader: BrokerId) {
         if self.of(group).is_none_or(|known| known.term < term) {
             let mut latest = self.latest.write();

@@ -160,6 +160,7 @@ impl Node {
     /// Returns true if clients may be told that this broker leads a partition: it has applied the partition's opening, and
     /// holds its lease, so that no other broker is elected. Otherwise clients would come back again and again to a broker
     /// that has lost its connections.
+    #[inline]
     fn leads_here(&self, shard: RaftGroupId, partition: PartitionId) -> bool {
         let shards = self.shards.load();
         shards.get(&shard).is_some_and(|here| here.holds_lease() && here.shard.view().get(partition).is_some())
@@ -174,10 +175,12 @@ impl Node {
     ///
     /// # Errors
     /// UNKNOWN_TOPIC_ID, and LEADER_NOT_AVAILABLE if no leader is known.
+    #[inline]
     pub fn leader_at(&self, id: PartitionId) -> Result<BrokerId, ErrorCode> {
         self.leader_in(&self.image(), id)
     }
 
+    #[inline]
     fn leader_in(&self, image: &ClusterImage, id: PartitionId) -> Result<BrokerId, ErrorCode> {
         let topic = image.topic_by_id(id.topic).ok_or(ErrorCode::UnknownTopicId)?;
         self.leader_of(image, topic, id.index).ok_or(ErrorCode::LeaderNotAvailable)
