@@ -84,15 +84,12 @@ impl StoredObjects {
             }
             _ => return Err(form.to_owned()),
         };
-        let prefix = if scheme == "file" { "" } else { prefix };
+        let store = store.map_err(|why| why.to_string())?;
+        let prefix = Path::parse(if scheme == "file" { "" } else { prefix }).map_err(|why| why.to_string())?;
+        // Nothing may fail after this: only `StoredObjects` can drop the runtime on a thread of another one.
         let runtime = Builder::new_multi_thread().worker_threads(2).thread_name("bucket").enable_all().build();
         let runtime = runtime.map_err(|why| why.to_string())?;
-        Ok(StoredObjects {
-            store: store.map_err(|why| why.to_string())?,
-            prefix: Path::parse(prefix).map_err(|why| why.to_string())?,
-            threads: runtime.handle().clone(),
-            runtime: Some(runtime),
-        })
+        Ok(StoredObjects { store, prefix, threads: runtime.handle().clone(), runtime: Some(runtime) })
     }
 
     fn path(&self, name: &str) -> Path {

@@ -1,5 +1,7 @@
-//! Checks the settings that go into each request, because object_store panics on invalid ones. No error quotes a value:
-//! it may contain a secret.
+//! Checks the settings that go into requests, because object_store panics on invalid ones. No error quotes a value: it
+//! may contain a secret.
+
+use std::env;
 
 use http::{HeaderValue, Uri};
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
@@ -13,9 +15,11 @@ pub(crate) fn s3(builder: &AmazonS3Builder) -> Result<(), String> {
     if format!("/{bucket}").parse::<Uri>().is_err() {
         return Err("the bucket's name has a space or another character that a URL can't contain".to_owned());
     }
-    header("AWS_REGION", value(AmazonS3ConfigKey::Region))?;
-    header("AWS_ACCESS_KEY_ID", value(AmazonS3ConfigKey::AccessKeyId))?;
-    header("AWS_SESSION_TOKEN", value(AmazonS3ConfigKey::Token))?;
+    if !is_true(value(AmazonS3ConfigKey::SkipSignature)) {
+        header("AWS_REGION", value(AmazonS3ConfigKey::Region))?;
+        header("AWS_ACCESS_KEY_ID", value(AmazonS3ConfigKey::AccessKeyId))?;
+        header("AWS_SESSION_TOKEN", value(AmazonS3ConfigKey::Token))?;
+    }
     match (value(AmazonS3ConfigKey::S3Endpoint), value(AmazonS3ConfigKey::Endpoint), value(AmazonS3ConfigKey::Region)) {
         (Some(url), ..) => endpoint("AWS_ENDPOINT_URL_S3", Some(url)),
         (None, Some(url), _) => endpoint("AWS_ENDPOINT_URL (or the profile's endpoint_url)", Some(url)),
@@ -27,20 +31,45 @@ pub(crate) fn s3(builder: &AmazonS3Builder) -> Result<(), String> {
 }
 
 pub(crate) fn google(builder: &GoogleCloudStorageBuilder) -> Result<(), String> {
-    endpoint("GOOGLE_BASE_URL", builder.get_config_value(&GoogleConfigKey::BaseUrl))
+    let value = |key| builder.get_config_value(&key);
+    // object_store's errors for these mistakes would quote the private key.
+    for (name, key) in [
+        ("GOOGLE_APPLICATION_CREDENTIALS", GoogleConfigKey::ApplicationCredentials),
+        ("GOOGLE_SERVICE_ACCOUNT", GoogleConfigKey::ServiceAccount),
+    ] {
+        if value(key).is_some_and(|path| path.contains("private_key\"")) {
+            return Err(format!("{name} must be the path of a file; set GOOGLE_SERVICE_ACCOUNT_KEY to the key itself"));
+        }
+    }
+    if value(GoogleConfigKey::ServiceAccountKey).is_some_and(|key| !key.trim_start().starts_with('{')) {
+        return Err("GOOGLE_SERVICE_ACCOUNT_KEY must be the JSON object in a key file, without quotes".to_owned());
+    }
+    endpoint("GOOGLE_BASE_URL", value(GoogleConfigKey::BaseUrl))
 }
 
 pub(crate) fn azure(builder: &MicrosoftAzureBuilder) -> Result<(), String> {
     let value = |key| builder.get_config_value(&key);
     header("AZURE_STORAGE_ACCOUNT_NAME", value(AzureConfigKey::AccountName))?;
     header("AZURE_STORAGE_TOKEN", value(AzureConfigKey::Token))?;
-    // Unlike the others, this client ignores spaces around its endpoint.
-    endpoint("AZURE_STORAGE_ENDPOINT", value(AzureConfigKey::Endpoint).map(|url| url.trim().to_owned()))
+    endpoint("AZURE_AUTHORITY_HOST", value(AzureConfigKey::AuthorityHost))?;
+    if value(AzureConfigKey::AuthorityId).is_some_and(|tenant| format!("/{tenant}").parse::<Uri>().is_err()) {
+        return Err("AZURE_TENANT_ID has a space or another character that a URL can't contain".to_owned());
+    }
+    let (name, url) = match is_true(value(AzureConfigKey::UseEmulator)) {
+        true => ("AZURITE_BLOB_STORAGE_URL", env::var("AZURITE_BLOB_STORAGE_URL").ok()),
+        false => ("AZURE_STORAGE_ENDPOINT", value(AzureConfigKey::Endpoint)),
+    };
+    // Unlike the others, this client normalizes its endpoint before it uses it.
+    endpoint(name, url.map(|url| Url::parse(&url).map_or(url, String::from)))
+}
+
+fn is_true(value: Option<String>) -> bool {
+    value.is_some_and(|value| ["1", "true", "on", "yes", "y"].contains(&&*value.to_lowercase()))
 }
 
 fn header(name: &str, value: Option<String>) -> Result<(), String> {
     match value.as_deref().map(HeaderValue::from_str) {
-        Some(Err(_)) => Err(format!("{name} contains a line break or another control character; remove it")),
+        Some(Err(_)) => Err(format!("{name} has a line break or another character that is not printable ASCII")),
         _ => Ok(()),
     }
 }

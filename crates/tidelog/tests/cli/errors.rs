@@ -164,6 +164,7 @@ fn an_invalid_setting_of_an_object_store_is_named_and_not_quoted() {
         ("AZURE_STORAGE_ENDPOINT", &endpoint),
         ("AZURE_STORAGE_ACCOUNT_NAME", "account"),
         ("AZURE_STORAGE_ACCOUNT_KEY", "a2V5"),
+        ("GOOGLE_BASE_URL", &endpoint),
         ("GOOGLE_SKIP_SIGNATURE", "true"),
     ];
     let error = |url: &str, variable: &str, value: &str| {
@@ -181,10 +182,24 @@ fn an_invalid_setting_of_an_object_store_is_named_and_not_quoted() {
         ("s3://b", "AWS_SESSION_TOKEN", "secret\n"),
         ("az://b", "AZURE_STORAGE_ENDPOINT", "localhost:1/secret"),
         ("az://b", "AZURE_STORAGE_TOKEN", "secret\n"),
+        ("az://b", "AZURE_TENANT_ID", "a secret"),
         ("gs://b", "GOOGLE_BASE_URL", "localhost:1/secret"),
+        ("gs://b", "GOOGLE_APPLICATION_CREDENTIALS", r#"{"private_key":"secret"}"#),
+        ("gs://b", "GOOGLE_SERVICE_ACCOUNT_KEY", r#""secret""#),
     ] {
         let error = error(url, variable, value);
         assert!(error.contains(variable) && !error.contains("secret"), "{error}");
     }
     assert!(error("s3://a b", "AWS_REGION", "region").contains("the bucket's name has a space"));
+}
+
+#[test]
+fn a_broker_with_an_invalid_key_of_its_object_store_says_so() {
+    let (at, directory) = (&nobody(), tempfile::tempdir().unwrap());
+    let mut serve = command(at, &["serve", "--listen", at, "--http", "off", "--set", "remote.storage.url=az://b"]);
+    serve.current_dir(&directory).env_clear().env("AZURE_STORAGE_ENDPOINT", format!("http://{at}"));
+    serve.env("AZURE_STORAGE_ACCOUNT_NAME", "account").env("AZURE_STORAGE_ACCOUNT_KEY", "not base64!");
+    let finished = Child::spawn(&mut serve).unwrap().finish(LIMIT).unwrap();
+    assert_eq!(finished.status.code(), Some(1), "{}", finished.stderr);
+    assert!(finished.stderr.contains("cannot use remote.storage.url=az://b"), "{}", finished.stderr);
 }
