@@ -36,9 +36,7 @@ fn brokers_with_different_settings_are_named_and_each_gives_new_topics_three_rep
         let replicas = &json(at, &["topic", "describe", topic])["partitions"][0]["replicas"];
         assert_eq!(replicas.as_array().map(Vec::len), Some(3), "{replicas}");
     }
-    assert_eq!(
-        json(at, &["cluster", "status"])["upgrades"],
-        Value::Array(Vec::new()),
-        "a new cluster has all features"
-    );
+    // A shard that the cluster has just created in the background has no leader yet.
+    let status = wait_for(at, "healthy", |status| status["healthy"] == true);
+    assert_eq!(status["upgrades"], Value::Array(Vec::new()), "a new cluster has all features");
 }
