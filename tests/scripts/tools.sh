@@ -214,6 +214,10 @@ install_npm_packages() {
   if grep -q @confluentinc/kafka-javascript "$1/package.json" && has apt-get; then
     [ -e "$DEBIAN/root/usr/include/zstd.h" ] || unpack --reinstall zlib1g zlib1g-dev libzstd1 libzstd-dev
   fi
+  # Node.js usually comes with its own headers. Otherwise node-gyp downloads them, which a registry's proxy can't serve.
+  local node
+  node=$(node --print 'path.resolve(process.execPath, "../..")')
+  [ ! -e "$node/include/node/node.h" ] || local -x npm_config_nodedir=$node
   CPATH=$DEBIAN/root/usr/include LIBRARY_PATH=$(echo "$DEBIAN"/root/usr/lib/*-linux-gnu) \
     CKJS_LINKING=dynamic CFLAGS='-O0 -g0' CXXFLAGS='-O0 -g0' npm ci --prefix "$1"
 }
