@@ -11,10 +11,7 @@ use url::Url;
 
 pub(crate) fn s3(builder: &AmazonS3Builder) -> Result<(), String> {
     let value = |key| builder.get_config_value(&key);
-    let bucket = value(AmazonS3ConfigKey::Bucket).unwrap_or_default();
-    if format!("/{bucket}").parse::<Uri>().is_err() {
-        return Err("the bucket's name has a space or another character that a URL can't contain".to_owned());
-    }
+    path_segment("the bucket's name", value(AmazonS3ConfigKey::Bucket))?;
     if !is_true(value(AmazonS3ConfigKey::SkipSignature)) {
         header("AWS_REGION", value(AmazonS3ConfigKey::Region))?;
         header("AWS_ACCESS_KEY_ID", value(AmazonS3ConfigKey::AccessKeyId))?;
@@ -52,9 +49,7 @@ pub(crate) fn azure(builder: &MicrosoftAzureBuilder) -> Result<(), String> {
     header("AZURE_STORAGE_ACCOUNT_NAME", value(AzureConfigKey::AccountName))?;
     header("AZURE_STORAGE_TOKEN", value(AzureConfigKey::Token))?;
     endpoint("AZURE_AUTHORITY_HOST", value(AzureConfigKey::AuthorityHost))?;
-    if value(AzureConfigKey::AuthorityId).is_some_and(|tenant| format!("/{tenant}").parse::<Uri>().is_err()) {
-        return Err("AZURE_TENANT_ID has a space or another character that a URL can't contain".to_owned());
-    }
+    path_segment("AZURE_TENANT_ID", value(AzureConfigKey::AuthorityId))?;
     let (name, url) = match is_true(value(AzureConfigKey::UseEmulator)) {
         true => ("AZURITE_BLOB_STORAGE_URL", env::var("AZURITE_BLOB_STORAGE_URL").ok()),
         false => ("AZURE_STORAGE_ENDPOINT", value(AzureConfigKey::Endpoint)),
@@ -70,6 +65,13 @@ fn is_true(value: Option<String>) -> bool {
 fn header(name: &str, value: Option<String>) -> Result<(), String> {
     match value.as_deref().map(HeaderValue::from_str) {
         Some(Err(_)) => Err(format!("{name} has a line break or another character that is not printable ASCII")),
+        _ => Ok(()),
+    }
+}
+
+fn path_segment(name: &str, value: Option<String>) -> Result<(), String> {
+    match value.map(|value| format!("/{value}").parse::<Uri>()) {
+        Some(Err(_)) => Err(format!("{name} has a space or another character that a URL can't contain")),
         _ => Ok(()),
     }
 }
