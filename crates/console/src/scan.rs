@@ -131,7 +131,7 @@ pub(crate) struct Scan<'a> {
     /// The number of records that end the scan.
     pub(crate) limit: usize,
     /// The most bytes to keep of each key, value and header.
-    pub(crate) most_bytes: usize,
+    pub(crate) max_bytes: usize,
     /// The time after which the scan returns what it has found so far.
     pub(crate) time: Duration,
 }
@@ -248,7 +248,7 @@ impl Scan<'_> {
                 // The scan goes on from the last record of a chunk, or from its first one.
                 *edge = edge.filter(|_| self.newest_first).or(Some(record.timestamp));
                 if self.filter.matches(&record) {
-                    rows.push(Row::of(index, &record, self.most_bytes));
+                    rows.push(Row::of(index, &record, self.max_bytes));
                 }
             }
             Ok::<(), ClientError>(())

@@ -159,8 +159,8 @@ impl<T: DeserializeOwned> FromRequest<Arc<Site>> for Change<T> {
     async fn from_request(request: Request, site: &Arc<Site>) -> Result<Self, Failure> {
         let (mut parts, content) = request.into_parts();
         let visit = Visit::from_request_parts(&mut parts, site).await?;
-        let most_bytes = if parts.uri.path() == "/login" { MAX_LOGIN_BYTES } else { MAX_FORM_BYTES };
-        let form = site.bodies.read(content, most_bytes).await?;
+        let max_bytes = if parts.uri.path() == "/login" { MAX_LOGIN_BYTES } else { MAX_FORM_BYTES };
+        let form = site.bodies.read(content, max_bytes).await?;
         let fields: Vec<(String, String)> = serde_urlencoded::from_bytes(&form).unwrap_or_default();
         // Browsers name the origin of each change. Programs have no page that somebody could misuse.
         let is_browser = parts.headers.contains_key(ORIGIN) || parts.headers.contains_key("sec-fetch-site");

@@ -18,19 +18,19 @@ use crate::visit::{Answer, Visit};
 /// The most bytes of a key or a value on a page. There is a link to the rest.
 const MOST_BYTES: usize = 256 * 1024;
 
-/// Reads one record, and keeps up to `most_bytes` of each of its contents.
+/// Reads one record, and keeps up to `max_bytes` of each of its contents.
 pub(crate) async fn read(
     client: &Client,
     topic: &Topic,
     partition: i32,
     offset: i64,
-    most_bytes: usize,
+    max_bytes: usize,
 ) -> Result<Row, Failure> {
     let mut found = None;
     for fetched in client.fetch_now(topic, &BTreeMap::from([(partition, offset)])).await? {
         fetched.for_each(|record| {
             if record.offset == offset {
-                found = Some(Row::of(partition, &record, most_bytes));
+                found = Some(Row::of(partition, &record, max_bytes));
             }
             Ok::<(), ClientError>(())
         })?;

@@ -145,8 +145,8 @@ pub(crate) async fn show(visit: Visit, Path(name): Path<String>, Query(asked): Q
     let filter = asked.filter();
     let newest_first = asked.order != "oldest";
     // A value with a schema can only be read as a whole, and is cut later.
-    let most_bytes = JSON_BYTES;
-    let scan = Scan { client, topic: &topic, filter: &filter, newest_first, limit: ROWS, most_bytes, time: TIME };
+    let max_bytes = JSON_BYTES;
+    let scan = Scan { client, topic: &topic, filter: &filter, newest_first, limit: ROWS, max_bytes, time: TIME };
     let mut found = scan.run(left).await?;
     visit.decode(&mut found.rows).await;
     if !visit.wants_json() {
