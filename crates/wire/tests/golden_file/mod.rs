@@ -26,7 +26,6 @@ impl fmt::Display for Golden {
 }
 
 /// Returns every message in the file.
-#[allow(dead_code, reason = "not every test that shares this file needs it")]
 pub(crate) fn all() -> impl Iterator<Item = Golden> {
     TEXT.lines().map(parse)
 }
