@@ -29,7 +29,7 @@ const MAX_META_BYTES: u64 = 64 << 10;
 /// Objects after which a new state is stored, so that a restore need not read more of them one after the other.
 const MAX_FOLLOWING: u64 = 256;
 
-/// Bytes of pieces after which a new object begins. An error costs at most this much, and a heartbeat may follow.
+/// Bytes of pieces after which a new object begins. An error costs at most this much.
 const OBJECT_BYTES: u64 = 64 << 20;
 
 /// Times that a step begins again because files were replaced meanwhile.
@@ -97,6 +97,8 @@ pub enum StepError {
 pub struct Backup {
     pub(crate) location: BackupLocation,
     pub(crate) origin: Origin,
+    /// The id under which this process writes the backup.
+    pub(crate) process: Uuid,
     /// `None` until the first step has read the bucket.
     pub(crate) stream: Option<Stream>,
     /// The manifests that the published state includes. `None` if the next step must store a new state.
@@ -126,8 +128,9 @@ impl Backup {
     /// Prepares a backup. Sends no request.
     pub fn new(location: BackupLocation, origin: Origin) -> Self {
         let (manifest_ids, segments) = Default::default();
-        let check_position = origin.new_id().as_u64_pair().0 / 2;
-        Backup { location, origin, stream: None, manifests: None, manifest_ids, segments, check_position }
+        let process = origin.new_id();
+        let check_position = process.as_u64_pair().0 / 2;
+        Backup { location, origin, process, stream: None, manifests: None, manifest_ids, segments, check_position }
     }
 
     /// Sets the brokers whose backups a restore of the whole cluster needs.
@@ -154,7 +157,8 @@ impl Backup {
     }
 
     fn run(&mut self, request: Request) -> Result<Step, StepError> {
-        let mut stream = self.stream.take().map_or_else(|| Stream::open(&self.location, &self.origin), Ok)?;
+        let mut stream =
+            self.stream.take().map_or_else(|| Stream::open(&self.location, &self.origin, self.process), Ok)?;
         let step = self.upload_with_retries(&mut stream, request).map(|bytes| Step {
             bytes,
             undeletable: stream.delete_expired(),

@@ -17,7 +17,7 @@ use crate::location::{BackupLocation, ObjectId};
 use crate::mark::Mark;
 
 /// Steps between two heartbeats, if no new state is stored.
-pub(crate) const HEARTBEAT_STEPS: i64 = 6;
+const HEARTBEAT_STEPS: i64 = 6;
 
 /// Steps after which a heartbeat is overdue.
 const OVERDUE_STEPS: i64 = 8;
@@ -40,7 +40,7 @@ pub struct Owner {
     pub(crate) directory: Uuid,
     /// Changes with each restore, so that the previous broker can tell that it was replaced.
     pub(crate) owner: Uuid,
-    /// Changes with each start. It tells apart two brokers that run on copies of one directory.
+    /// Changes with each start and each restore. It tells apart two brokers that run on copies of one directory.
     #[serde(default)]
     pub(crate) process: Uuid,
     /// The stream that is being written, its first object, and the number after the objects that it certainly has.
@@ -74,6 +74,11 @@ pub struct Current {
 }
 
 impl Owner {
+    /// Returns true if the next heartbeat is due, or the clock has gone back.
+    pub(crate) fn is_heartbeat_due(&self, now_ms: i64) -> bool {
+        !(0..self.gone_after_ms / GONE_STEPS * HEARTBEAT_STEPS).contains(&now_ms.saturating_sub(self.written_ms))
+    }
+
     /// Returns true if the next heartbeat should have come by now.
     pub(crate) fn is_overdue(&self, now_ms: i64) -> bool {
         now_ms.saturating_sub(self.written_ms) > self.overdue_after_ms()
@@ -118,6 +123,11 @@ impl Current {
         self.owner.as_ref().map(|owner| owner.written_ms.saturating_add(owner.gone_after_ms))
     }
 
+    /// Returns the ids of all brokers in the owner's cluster. Backups of early versions don't have them.
+    pub fn brokers(&self) -> BTreeSet<i32> {
+        self.owner.as_ref().map(|owner| owner.brokers.clone()).unwrap_or_default()
+    }
+
     pub(crate) fn state(&self) -> Option<ObjectId> {
         self.owner.as_ref()?.state
     }
@@ -154,8 +164,7 @@ impl BackupLocation {
     /// Errors of the disk and of the bucket.
     pub fn is_taken_over(&self, disk: &dyn Disk, dir: &Path, directory: Uuid) -> io::Result<bool> {
         let Some(mark) = Mark::read(disk, dir)? else { return Ok(false) };
-        let is_replaced = |found: Owner| found.owner != mark.owner || mark.is_older_than(&found);
-        Ok(self.current()?.owner.filter(|found| found.directory == directory).is_some_and(is_replaced))
+        Ok(self.current()?.owner.is_some_and(|found| found.directory == directory && !mark.owns(&found)))
     }
 
     /// Writes `current`. Fails with `AlreadyExists` unless it has the `expected` version.
@@ -186,7 +195,7 @@ impl BackupLocation {
         self.bucket.ensure_id()?;
         let Some(previous) = &current.owner else { return Ok(()) };
         if previous.owner != id {
-            let owner = Owner { owner: id, written_ms: now_ms, is_stopped: false, ..previous.clone() };
+            let owner = Owner { owner: id, process: id, written_ms: now_ms, is_stopped: false, ..previous.clone() };
             self.write_current(&owner, current.version.as_ref())?;
         }
         self.seal(previous)

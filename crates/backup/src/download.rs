@@ -116,12 +116,15 @@ impl Download {
             report(done, total);
             Ok(())
         });
-        let (saved, losses) = (self.save(), Vec::from_iter(losses));
+        let (saved, mut losses) = (self.save(), Vec::from_iter(losses));
         if !accept_loss && !losses.is_empty() {
             return Err(RestoreError::Damaged(losses));
         }
         read.and(saved)?;
-        lost_of_journal.first().iter().try_for_each(|(name, at)| self.cut_journal(state, name, *at))?;
+        if let Some((name, at)) = lost_of_journal.first() {
+            self.cut_journal(state, name, *at)?;
+            losses.push("the journal after its first lost part, with what no checkpoint has saved".to_owned());
+        }
         Ok(losses)
     }
 

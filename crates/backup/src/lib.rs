@@ -11,7 +11,7 @@
 //! |---|---|
 //! | `location`, `current`, `header`, `state` | the format: names, the owner, the header of an object, the map of files |
 //! | `chain`, `pieces` | reading: from a state to the last object; the content of files |
-//! | `backup`, `stream`, `directory`, `mark` | writing: the steps; ownership and fencing; the local files |
+//! | `backup`, `stream`, `heartbeat`, `directory`, `mark` | writing: the steps; ownership and fencing; the local files |
 //! | `check` | the broker's check of its own backup |
 //! | `plan`, `download` | a restore: choosing the state; writing the files |
 //! | `segments` | the tiered segments that backups need |
@@ -24,6 +24,7 @@ mod current;
 mod directory;
 mod download;
 mod header;
+mod heartbeat;
 mod location;
 mod mark;
 mod pieces;
@@ -38,6 +39,7 @@ pub use backup::{Backup, Origin, Step, StepError};
 pub use check::{Findings, Inventory};
 pub use current::{Current, Owner};
 pub use download::{Download, is_restoring};
+pub use heartbeat::Heartbeat;
 pub use location::{BackupLocation, brokers, is_damage};
 pub use plan::{Plan, RestoreError};
 pub use segments::{missing_segments, probe_segments};

@@ -27,9 +27,11 @@ pub(crate) struct Mark {
 }
 
 impl Mark {
-    /// Returns true if the backup has a later state than this directory ever stored. So the directory is an old copy.
-    pub(crate) fn is_older_than(&self, found: &Owner) -> bool {
-        found.state.zip(self.states.iter().max()).is_some_and(|(newest, known)| newest.number > *known)
+    /// Returns false if the backup has another owner, or a later state than this directory ever stored. The latter
+    /// means that the directory is an old copy.
+    pub(crate) fn owns(&self, found: &Owner) -> bool {
+        let is_old = found.state.zip(self.states.iter().max()).is_some_and(|(newest, known)| newest.number > *known);
+        found.owner == self.owner && !is_old
     }
 
     pub(crate) fn read(disk: &dyn Disk, dir: &Path) -> io::Result<Option<Mark>> {

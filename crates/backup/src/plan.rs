@@ -1,11 +1,12 @@
 //! Chooses the state that a restore brings back.
 
+use std::collections::BTreeSet;
 use std::io;
 
 use crate::chain::Chain;
 use crate::current::Current;
 use crate::location::{BackupLocation, ObjectId, is_damage};
-use crate::state::EarlierState;
+use crate::state::{EarlierState, is_manifest};
 
 /// The files of a backup at one point in time.
 #[derive(Clone)]
@@ -30,6 +31,9 @@ pub enum RestoreError {
     /// Objects are missing or corrupt.
     #[error("{}", .0.join("; "))]
     Damaged(Vec<String>),
+    /// No state has all of its manifests. The problems are those of the objects with the manifests.
+    #[error("{}", .0.join("; "))]
+    NoManifests(Vec<String>),
     /// The directory has data that does not come from a restore.
     #[error("the directory is not empty")]
     NotEmpty,
@@ -65,19 +69,57 @@ impl BackupLocation {
                 None => newest,
             };
             let lost_state = lost_state.filter(|_| chain.end.is_some());
-            return Ok(Plan { gaps: lost_state.into_iter().chain(self.gap(owner, &chain)?).collect(), chain });
+            let gaps: BTreeSet<String> = lost_state.into_iter().chain(self.gap(owner, &chain)?).collect();
+            return Ok(Plan { gaps: Vec::from_iter(gaps), chain });
         }
-        let earlier = earlier_states(current, &newest).rfind(|(earlier, _)| earlier.time_ms <= until_ms);
-        let chain = match earlier.map(|(_, id)| self.follow(id, until_ms)) {
-            Some(Err(error)) if !is_damage(&error) => return Err(error.into()),
-            Some(Ok(chain)) => chain,
-            _ => return Err(RestoreError::TooEarly(self.oldest_ms(current, &newest)?)),
-        };
+        let (chain, mut gaps) = self.earlier(current, &newest, until_ms)?;
         // An object without a header has only the name that a failed upload has used.
         let next = newest.state.objects.get(&chain.next.number);
         let was_written = next.is_some_and(|next| next.stream == chain.next.stream && next.head_bytes > 0);
-        let gaps = chain.end.iter().filter(|_| was_written).map(|(_, problem)| problem.clone()).collect();
+        gaps.extend(chain.end.iter().filter(|_| was_written).map(|(_, problem)| problem.clone()));
+        gaps.dedup();
         Ok(Plan { chain, gaps })
+    }
+
+    /// Like [`plan`](Self::plan), but goes back to the last state whose manifests can be read. A broker starts without
+    /// parts of any other file, but not without these. Blocks.
+    ///
+    /// # Errors
+    /// Those of `plan`, and `NoManifests`.
+    pub fn plan_with_losses(&self, current: &Current, mut until_ms: Option<i64>) -> Result<Plan, RestoreError> {
+        let mut lost = BTreeSet::new();
+        loop {
+            let mut plan = match self.plan(current, until_ms) {
+                Err(RestoreError::TooEarly(_)) if !lost.is_empty() => {
+                    return Err(RestoreError::NoManifests(Vec::from_iter(lost)));
+                }
+                plan => plan?,
+            };
+            let (mut pieces, mut is_whole) = (plan.chain.state.located_pieces()?, true);
+            pieces.retain(|piece| is_manifest(&piece.file));
+            self.read_pieces(&pieces, &mut |_, content| {
+                is_whole &= content.is_ok();
+                lost.extend(content.err());
+                Ok(())
+            })?;
+            if is_whole {
+                plan.gaps = Vec::from_iter(&lost | &BTreeSet::from_iter(plan.gaps));
+                return Ok(plan);
+            }
+            until_ms = Some(plan.chain.state.time_ms - 1);
+        }
+    }
+
+    /// Reads the last earlier state up to `until_ms` that is not lost. Also returns the problems of the lost ones.
+    fn earlier(&self, current: &Current, newest: &Chain, until_ms: i64) -> Result<(Chain, Vec<String>), RestoreError> {
+        let mut lost = Vec::new();
+        for (_, id) in earlier_states(current, newest).rev().filter(|(earlier, _)| earlier.time_ms <= until_ms) {
+            match self.follow(id, until_ms) {
+                Err(error) if is_damage(&error) => lost.push(error.to_string()),
+                chain => return Ok((chain?, lost)),
+            }
+        }
+        Err(RestoreError::TooEarly(self.oldest_ms(current, newest)?))
     }
 
     /// Reads the newest state. If that is lost, returns the last one that can be found, and the problem.

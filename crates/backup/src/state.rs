@@ -14,6 +14,9 @@ const PIECE_BYTES: u64 = 8 << 20;
 /// Pieces below this size are copied once more together with what follows them, so that no file has too many.
 const SMALL_PIECE_BYTES: u64 = 1 << 20;
 
+/// Manifests up to this size are copied with each state, so that the loss of an old object can't cost all metadata.
+const SMALL_MANIFEST_BYTES: u64 = 256 << 10;
+
 /// Bytes of the checksum behind each piece.
 pub(crate) const CRC_BYTES: u64 = 4;
 
@@ -103,7 +106,7 @@ impl State {
             source.is_some_and(|source| {
                 file.pieces.retain(|at, piece| at + piece.bytes <= source.used_bytes);
                 file.join_small_pieces(source.used_bytes);
-                true
+                !is_manifest(name) || source.used_bytes > SMALL_MANIFEST_BYTES
             })
         });
         let needed = self.needed_bytes();
@@ -180,4 +183,9 @@ impl CopiedFile {
             last.remove();
         }
     }
+}
+
+/// Returns true if a path in the data directory is that of a manifest. A backup has no other file of a group.
+pub(crate) fn is_manifest(name: &str) -> bool {
+    name.starts_with("groups/")
 }

@@ -12,10 +12,11 @@ use std::sync::Arc;
 
 use bucket::{Parts, Version, is_transient};
 use model::Clock;
+use uuid::Uuid;
 
 use crate::backup::{Origin, StepError};
 use crate::chain::Chain;
-use crate::current::{Current, GONE_STEPS, HEARTBEAT_STEPS, Owner};
+use crate::current::{Current, GONE_STEPS, Owner};
 use crate::header::Header;
 use crate::location::{BackupLocation, ObjectId, is_damage};
 use crate::mark::Mark;
@@ -36,7 +37,7 @@ pub(crate) struct Stream {
     clock: Arc<dyn Clock>,
     /// The next content of `current`.
     pub(crate) owner: Owner,
-    /// The version of `current`. `None` after an error.
+    /// The version of `current` as the steps have last written it. `None` after an error.
     version: Option<Version>,
     pub(crate) state: State,
     /// The object that has the last state, even if `current` does not name it yet.
@@ -51,7 +52,7 @@ pub(crate) struct Stream {
 
 impl Stream {
     /// Checks that the backup is this directory's, reads its state, and makes this process the writer.
-    pub(crate) fn open(location: &BackupLocation, origin: &Origin) -> Result<Stream, StepError> {
+    pub(crate) fn open(location: &BackupLocation, origin: &Origin, process: Uuid) -> Result<Stream, StepError> {
         let (mut current, mark) = (location.current()?, Mark::read(&*origin.disk, &origin.dir)?);
         if current.is_claim() {
             current.owner = None;
@@ -68,7 +69,7 @@ impl Stream {
             brokers: origin.brokers.clone(),
             directory: origin.directory,
             owner: mark.owner,
-            process: origin.new_id(),
+            process,
             stream: origin.new_id(),
             first: next,
             next,
@@ -106,7 +107,7 @@ impl Stream {
         }
         let current = self.location.current()?;
         match &current.owner {
-            Some(found) if self.is_mine(found) => self.owner.state = found.state,
+            Some(found) if found.process == self.owner.process => self.owner.state = found.state,
             Some(_) => return Err(StepError::Fenced),
             None => {
                 tracing::warn!("the backup's object `current` is missing or corrupt; everything is uploaded again");
@@ -121,8 +122,14 @@ impl Stream {
         Ok(())
     }
 
-    fn is_mine(&self, found: &Owner) -> bool {
-        (found.owner, found.process) == (self.owner.owner, self.owner.process)
+    /// Reads the version of `current`. Fails with `AlreadyExists` unless this process owns the backup.
+    fn owned_version(&self) -> io::Result<Version> {
+        match self.location.current()? {
+            Current { owner: Some(found), version: Some(version) } if found.process == self.owner.process => {
+                Ok(version)
+            }
+            _ => Err(io::Error::new(ErrorKind::AlreadyExists, "`current` was changed by another writer")),
+        }
     }
 
     pub(crate) fn next_id(&self) -> ObjectId {
@@ -140,9 +147,7 @@ impl Stream {
         } else {
             bucket.put(&name, &mut parts)?;
             // A takeover writes `current` before it reads the stream. So it has either seen this object, or is seen here.
-            if self.location.current()?.version != self.version {
-                return Err(io::Error::new(ErrorKind::AlreadyExists, "`current` was changed by another writer"));
-            }
+            self.owned_version()?;
         }
         self.owner.next += 1;
         match header.state {
@@ -153,17 +158,21 @@ impl Stream {
         Ok(object.bytes)
     }
 
-    /// Returns true if the next heartbeat is due, or the clock has gone back.
     pub(crate) fn is_heartbeat_due(&self) -> bool {
-        let interval_ms = self.owner.gone_after_ms / GONE_STEPS * HEARTBEAT_STEPS;
-        !(0..interval_ms).contains(&(self.clock.now_ms() - self.owner.written_ms))
+        self.owner.is_heartbeat_due(self.clock.now_ms())
     }
 
     /// Writes `current`. What was replaced more than `history_ms` ago may be deleted afterwards.
     pub(crate) fn publish(&mut self, history_ms: i64) -> io::Result<()> {
         self.owner.written_ms = self.clock.now_ms();
         self.owner.expired_ms = self.owner.written_ms.saturating_sub(history_ms);
-        self.version = Some(self.location.write_current(&self.owner, self.version.as_ref())?);
+        self.version = Some(match self.location.write_current(&self.owner, self.version.as_ref()) {
+            // A `Heartbeat` may have changed the version.
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => {
+                self.location.write_current(&self.owner, Some(&self.owned_version()?))?
+            }
+            written => written?,
+        });
         self.may_delete = true;
         Ok(())
     }
@@ -201,7 +210,7 @@ fn own_mark(current: &Current, mark: Option<Mark>, origin: &Origin) -> Result<Ma
     match (&current.owner, mark) {
         (None, mark) => Ok(mark.unwrap_or_else(new)),
         (Some(found), _) if found.cluster != origin.cluster => Err(StepError::OtherCluster),
-        (Some(found), Some(mark)) if found.owner == mark.owner && !mark.is_older_than(found) => Ok(mark),
+        (Some(found), Some(mark)) if mark.owns(found) => Ok(mark),
         // The cluster has replaced this broker's directory.
         (Some(found), _) if found.directory != origin.directory => Ok(new()),
         // The operator has stopped the restored broker and deleted the mark, to go back to this directory.

@@ -156,7 +156,8 @@ impl SharedLog {
     /// index leads to.
     pub(crate) fn unreadable(&self, segment: &Segment, error: ScanError, from: i64) -> LogError {
         let object = segment.facts.object_name(&self.dir).filter(|_| !segment.is_here);
-        let in_bucket = object.map(|name| format!("{name} in the bucket").into());
+        let in_bucket =
+            object.map(|name| format!("{name} in the bucket (up to offset {})", self.end_of(segment) - 1).into());
         let path = in_bucket.unwrap_or_else(|| Kind::Log.path(&self.dir, segment.name()));
         match error {
             ScanError::Io(source) => LogError::Io { path, source },

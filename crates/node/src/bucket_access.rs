@@ -142,7 +142,7 @@ impl Node {
 fn unfencing(dir: &Path) -> String {
     format!(
         "stop this broker, and use the other one or restore the backup; to go back to this directory and lose the newer \
-         data, stop both, delete {}, and start this one",
+         data, stop both, delete {}, and start this one (after remote.history.ms, some of its tiered segments may be gone)",
         dir.join("tidelog.backup").display()
     )
 }

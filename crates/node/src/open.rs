@@ -26,7 +26,7 @@ use crate::copies::repair_requests::RepairRequests;
 use crate::directory::boot;
 use crate::directory::bucket_record::BucketRecord;
 use crate::directory::meta::Meta;
-use crate::directory::restore::{is_taken_over, refuse_unrestored};
+use crate::directory::restore::ownership::{is_taken_over, refuse_unrestored};
 use crate::directory::sizes::{Sizes, journal_options, shards_per_broker};
 use crate::directory::{self, Lock, group_dir};
 use crate::error::StartError;

@@ -62,6 +62,9 @@ fn a_whole_cluster_is_restored_from_backups_of_different_ages_after_a_drill() {
     real.brokers().iter().for_each(|broker| wait_until_released(broker, "tiered"));
     wait_for_backups(&nas);
 
+    let error = nas.restoring().start().unwrap_err().to_string();
+    assert!(error.contains("a cluster with the brokers 1, 2, 3"), "{error}");
+
     // Each copy knows the addresses of the real brokers, and has the identity of one.
     let mut drill = start(&nas.restoring().argument("--drill"));
     wait_until("a healthy drill", || status(drill.broker(1)).0);

@@ -67,6 +67,53 @@ fn a_write_that_is_slower_than_a_takeover_is_not_acknowledged_and_its_broker_is_
 }
 
 #[test]
+fn a_standby_takes_over_neither_during_a_slow_upload_nor_after_an_outage_of_the_store() {
+    /// The standby polls every 2 s, and takes over after 7.5 s of silence.
+    const POLLS: u32 = 7;
+    let minio = Minio::start();
+    let (first, second) = (Proxy::to(minio.address), Proxy::to(minio.address));
+    let mut running = through(&first).set("remote.sync.ms", 500).start().unwrap();
+    command(&running, "topic create orders").run();
+    let is_backed_up = || outcome(tidelog(&["remote", "verify", URL], &second.url())).0;
+    wait_until("the first backup", is_backed_up);
+    let data_dir = tempfile::tempdir().unwrap();
+    let serve = ["serve", "--restore", URL, "--http", "off", "--listen", "127.0.0.1:0", "--data-dir"];
+    let standby = tidelog(&serve, &second.url()).arg(data_dir.path()).spawn();
+    let has_taken_over = || data_dir.path().join("tidelog.meta").exists();
+    let count_polls = |proxy: &Proxy, count: u32, action: fn() -> Action| {
+        let polls = Arc::new(AtomicU32::new(0));
+        let counter = polls.clone();
+        proxy.set_rule(move |head| {
+            counter.fetch_add(u32::from(head.contains("/current ")), Ordering::Relaxed);
+            action()
+        });
+        wait_until("the polls", || has_taken_over() || polls.load(Ordering::Relaxed) >= count);
+        assert!(!has_taken_over(), "{}", standby.printed());
+    };
+
+    let (gate, is_waiting) = gate(&first, |head| head.starts_with("PUT ") && !head.contains("/current "));
+    let closed = gate.write().unwrap();
+    produce(&running, "orders", 0..10);
+    wait_until("the upload", || is_waiting.load(Ordering::Relaxed));
+    count_polls(&second, POLLS, || Action::Forward);
+    drop(closed);
+
+    // The store is down for longer than the silence that is required. The standby is the first to reach it again.
+    let outage = || Action::Fail(503, "SlowDown");
+    first.set_rule(move |_| outage());
+    let begun = Instant::now();
+    while begun.elapsed() < Duration::from_secs(8) {
+        count_polls(&second, 1, outage);
+    }
+    count_polls(&second, 1, || Action::Forward);
+    first.set_rule(|_| Action::Forward);
+    count_polls(&second, POLLS, || Action::Forward);
+
+    running.kill().unwrap();
+    wait_until("the takeover", has_taken_over);
+}
+
+#[test]
 fn a_slow_bucket_delays_no_other_partition_and_is_read_in_parallel() {
     const TIERED: usize = 6;
     let minio = Minio::start();

@@ -93,6 +93,37 @@ fn a_gap_in_a_backup_stops_a_restore_and_a_mistyped_url_is_no_success() {
 }
 
 #[test]
+fn whichever_object_is_lost_an_accepted_loss_gives_a_working_broker() {
+    let nas = Nas::new();
+    let launch = nas.launch().set("remote.sync.ms", 0).set("journal.file.bytes", 4 << 20);
+    let mut broker = launch.set("journal.checkpoint.bytes", 1 << 20).start().unwrap();
+    command(&broker, "topic create local").run();
+    let filler: String = (0..1500).map(|number| format!("{number:0999}\n")).collect();
+    for round in 0..4 {
+        produce(&broker, "local", round * 40..round * 40 + 40);
+        command(&broker, "produce filler").input(filler.clone()).run();
+    }
+    broker.stop().unwrap();
+    let mut restores = 0;
+    for lost in nas.backup_objects() {
+        let copy = Nas::new();
+        Program::new("cp").arg("-rT").arg(nas.path()).arg(copy.path()).run();
+        fs::remove_file(copy.path().join(lost.strip_prefix(nas.path()).unwrap())).unwrap();
+        if copy.remote("verify", &[]).0 {
+            continue;
+        }
+        let restored = copy.restoring().argument("--accept-loss").start().unwrap();
+        assert!(restored.printed().contains("accepted the loss"), "{}", restored.printed());
+        produce(&restored, "new", 0..10);
+        assert_eq!(consume(&restored, "new"), lines(0..10));
+        let (is_whole, records) = outcome(command(&restored, "consume local -b --no-follow --timeout 1s"));
+        assert!(!is_whole || lines(0..160).starts_with(&records), "without {lost:?}: {records}");
+        restores += 1;
+    }
+    assert!(restores >= 2, "{restores}");
+}
+
+#[test]
 fn a_running_broker_uploads_again_whatever_is_deleted_of_its_backup_and_its_local_segments() {
     let nas = Nas::new();
     let mut broker = filled(nas.launch());

@@ -1,9 +1,10 @@
 //! Objects that are deleted or changed behind the broker's back.
 
 use bucket::{Condition, Store};
+use model::Clock;
 
 use super::{Data, HOUR_MS};
-use crate::{Backup, verify};
+use crate::{Backup, RestoreError, verify};
 
 /// Returns a backup with several states, and with objects after the last one that a heartbeat has confirmed.
 async fn backed_up() -> (Data, Backup) {
@@ -73,6 +74,31 @@ async fn a_gap_is_found_before_a_heartbeat_has_confirmed_the_later_objects() {
     data.run(&mut data.backup(), 3, 0).await;
     assert!(damage(&data, 1, DAMAGES[0]));
     assert!(data.restorable(None).unwrap_err().to_string().contains("is missing"));
+}
+
+#[tokio::test]
+async fn with_losses_a_restore_goes_back_to_the_last_state_that_has_its_manifests() {
+    for (is_large, history_ms) in [(false, 0), (true, HOUR_MS), (true, 0)] {
+        let mut data = Data::new();
+        let (mut backup, location) = (data.backup(), data.location());
+        data.run(&mut backup, 4, history_ms).await;
+        let (before_ms, before) = (data.clock.now_ms(), data.store.names("brokers"));
+        data.pass(5000);
+        if is_large {
+            data.enlarge_manifest(1);
+        }
+        data.checkpoint().await;
+        backup.step(history_ms).unwrap();
+        let lost = data.store.names("brokers").into_iter().find(|name| !before.contains(name)).unwrap();
+        data.run(&mut backup, 8, history_ms).await;
+        data.store.remove(&lost);
+        match (location.plan_with_losses(&location.current().unwrap(), None), is_large) {
+            (Ok(plan), false) => assert_eq!(plan.time_ms(), data.clock.now_ms()),
+            (Ok(plan), true) => assert!(history_ms > 0 && plan.time_ms() == before_ms && plan.gaps[0].contains(&lost)),
+            (Err(RestoreError::NoManifests(problems)), true) => assert!(history_ms == 0 && problems[0].contains(&lost)),
+            (Err(error), _) => panic!("{error}"),
+        }
+    }
 }
 
 #[tokio::test]

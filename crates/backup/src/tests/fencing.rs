@@ -159,3 +159,23 @@ async fn only_one_of_two_first_starts_claims_an_empty_location() {
     data.run(&mut data.backup(), 1, 0).await;
     assert_eq!(data.restorable(None).unwrap(), data.next);
 }
+
+#[tokio::test]
+async fn a_heartbeat_beside_the_steps_delays_a_standby_and_costs_no_upload_and_undoes_no_takeover() {
+    let mut data = Data::new();
+    let (mut backup, location) = (data.backup(), data.location());
+    data.run(&mut backup, 1, 0).await;
+    let before = location.current().unwrap();
+    data.pass(60_000);
+    backup.heartbeat().send_if_due().unwrap();
+    let after = location.current().unwrap();
+    assert_eq!(after.silence_required_ms(data.clock.now_ms()), 75_000);
+    assert_eq!(backup.step(0).unwrap().bytes, 0);
+    assert!(location.current().unwrap().state() == before.state());
+
+    data.restore();
+    let taken_over = location.current().unwrap();
+    data.pass(60_000);
+    backup.heartbeat().send_if_due().unwrap();
+    assert!(location.current().unwrap().is_same_as(&taken_over) && is_fenced(&mut backup));
+}

@@ -119,6 +119,11 @@ impl Data {
         written.await.unwrap().unwrap();
     }
 
+    /// Makes the manifest so large that each state copies only its new end.
+    fn enlarge_manifest(&self, byte: u8) {
+        self.manifest.commit(vec![("large".into(), Some(vec![byte; 300 << 10].into()))]).unwrap();
+    }
+
     /// Takes steps 5 s apart, each after five entries. A checkpoint comes before every fourth.
     async fn run(&mut self, backup: &mut Backup, steps: u32, history_ms: i64) {
         for step in 1..=steps {
@@ -253,10 +258,13 @@ async fn an_object_that_cannot_be_deleted_is_reported_and_blocks_no_other() {
 async fn a_manifest_that_begins_again_under_its_old_name_is_uploaded_again() {
     let mut data = Data::new();
     let mut backup = data.backup();
+    data.enlarge_manifest(1);
     data.run(&mut backup, 4, 0).await;
     let dir = Path::new("data/groups/0");
     data.disk.list(dir).unwrap().iter().for_each(|file| data.disk.remove_file(&dir.join(&file.name)).unwrap());
     data.manifest = Manifest::open(data.disk.clone(), dir).unwrap().0;
+    data.enlarge_manifest(2);
+    data.enlarge_manifest(3);
     data.append(80).await;
     data.checkpoint().await;
     backup.step(0).unwrap();

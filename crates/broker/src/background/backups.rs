@@ -1,12 +1,13 @@
 //! Uploads this broker's newest data to the bucket every `remote.sync.ms`, or whenever a response waits for it.
 
 use std::collections::BTreeSet;
+use std::convert::Infallible;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
-use backup::{Backup, BackupLocation, Origin, Step, StepError};
+use backup::{Backup, BackupLocation, Heartbeat, Origin, Step, StepError};
 use model::Mutex;
 use node::Node;
 use tokio::sync::{Notify, watch};
@@ -33,6 +34,7 @@ pub(crate) struct Backups {
 
 struct Active {
     backup: Arc<Mutex<Backup>>,
+    heartbeat: Heartbeat,
     period: Duration,
     started_ms: i64,
     /// The time up to which the bucket has everything. 0 before the first step.
@@ -62,8 +64,10 @@ impl Backups {
                 clock: node.env.clock.clone(),
                 random: node.env.random.clone(),
             };
+            let backup = Backup::new(BackupLocation::new(bucket, node.meta.node_id), origin);
             Active {
-                backup: Arc::new(Mutex::new(Backup::new(BackupLocation::new(bucket, node.meta.node_id), origin))),
+                heartbeat: backup.heartbeat(),
+                backup: Arc::new(Mutex::new(backup)),
                 period,
                 started_ms: node.env.clock.now_ms(),
                 uploaded_ms: 0.into(),
@@ -168,7 +172,23 @@ impl Broker {
             backup.set_brokers(brokers);
             if is_last { backup.finish(history_ms) } else { backup.step(history_ms) }
         };
-        self.env.blocking(step).await
+        // If responses wait for the step, a takeover loses nothing, and makes a hung broker's clients work again.
+        tokio::select! {
+            biased;
+            step = self.env.blocking(step) => step,
+            never = self.send_heartbeats(active), if !active.is_awaited => match never {},
+        }
+    }
+
+    /// Keeps a standby from taking over while a step takes long and the broker acknowledges writes.
+    async fn send_heartbeats(&self, active: &Active) -> Infallible {
+        loop {
+            sleep(active.period).await;
+            let heartbeat = active.heartbeat.clone();
+            if let Err(error) = self.env.blocking(move || heartbeat.send_if_due()).await {
+                tracing::debug!(%error, "a heartbeat of the backup has failed");
+            }
+        }
     }
 
     /// Uploads the rest, once everything else has stopped.

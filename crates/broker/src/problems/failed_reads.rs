@@ -53,8 +53,8 @@ impl FailedReads {
             all => format!(" (and {} more partitions)", all - 1),
         };
         let what = format!("{name}-{} can't be read here from offset {offset} on: {why}{more}", partition.index);
-        let remedy = "make the file or the object readable again, or restore it; a client that reads there again shows if \
-                      that has helped";
+        let remedy = "make the file or the object readable again, or restore it; the next read there shows if that has \
+                      helped. If the records are lost, move consumers past them";
         Some(Problem::limited(what, remedy))
     }
 }

@@ -25,6 +25,7 @@ use config::BrokerConfig;
 use disk::Disk;
 use manifest::{Manifest, ManifestError};
 use model::RaftGroupId;
+use raft::Applied;
 
 use crate::error::StartError;
 use crate::machine::env::Env;
@@ -39,6 +40,16 @@ pub type Lock = Box<dyn Send + Sync>;
 /// Returns the directory with the manifest of a group.
 pub(crate) fn group_dir(dir: &Path, group: RaftGroupId) -> PathBuf {
     dir.join("groups").join(group.0.to_string())
+}
+
+/// Returns the last entry that the manifest of a group includes. The group must not run.
+pub(crate) fn checkpointed(disk: &dyn Disk, data_dir: &Path, group: RaftGroupId) -> io::Result<Option<Applied>> {
+    let dir = group_dir(data_dir, group);
+    let content = Manifest::read(disk, &dir).map_err(io::Error::other)?.map(|it| it.content).unwrap_or_default();
+    match group {
+        RaftGroupId::CONTROLLER => controller::checkpointed(&content).map_err(io::Error::other),
+        _ => Ok(shard::describe(group, &content, &dir).map_err(io::Error::other)?.applied),
+    }
 }
 
 /// Locks a directory and creates its folders, or returns the reason why it can't be used. A new directory has no

@@ -86,7 +86,7 @@ impl Node {
         let decisions = self.start_restored_replicas(image).await;
         needs_restart |= decisions.values().any(|decision| *decision == Decision::Start);
         let mut distrusted = self.untrusted.all();
-        distrusted.retain(|group, _| decisions.get(group).is_none_or(|it| matches!(it, Decision::Rejoin(_))));
+        distrusted.retain(|group, _| !matches!(decisions.get(group), Some(Decision::Start | Decision::Wait)));
         let has_others = |group: &RaftGroupId| {
             image.shard(*group).is_some_and(|shard| shard.members.iter().any(|member| *member != self.id()))
         };
@@ -98,6 +98,9 @@ impl Node {
                     && !unreported.is_empty() =>
                 {
                     self.untrusted.log_state(group, &restored::waiting_for(unreported));
+                }
+                None if let Some(Decision::NoMajority(absent)) = decisions.get(&group) => {
+                    self.untrusted.log_state(group, &restored::lacking_majority(absent));
                 }
                 _ if !has_others(&group) => {
                     self.untrusted.log_state(group, "no other broker has its records; see `tidelog repair`")

@@ -105,6 +105,7 @@ impl UnstartedController<'_> {
                     None if !unreported.is_empty() => restored::waiting_for(&unreported),
                     _ => "it was restored, and is replaced by a copy of the leader's".to_owned(),
                 },
+                Some(Decision::NoMajority(absent)) => restored::lacking_majority(&absent),
                 Some(Decision::Wait) | None => "it was restored, and waits until the newest replica leads".to_owned(),
             };
             if begun.elapsed() > FIRST_WARNING_AFTER {

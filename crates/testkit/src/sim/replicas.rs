@@ -1,6 +1,6 @@
 //! A check at the end of a run: the replicas of a partition are the same, byte for byte.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -81,14 +81,17 @@ async fn compare(context: &Context, admin: &mut Admin, fetcher: &mut Fetcher, pl
     // Each broker removes deleted records at its own time, and a power cut may bring some back. So they are not
     // compared.
     let (start, _) = fetcher.bounds(place).await.ok_or("nobody says where it begins")?;
-    // With a bucket, each broker also decides for itself when old records leave its disk.
-    let all_have = match context.fleet.nodes().iter().any(|node| node.has_bucket()) {
-        true => replicas.iter().filter_map(|(_, batches)| batches.keys().next().copied()).max().unwrap_or(start),
-        false => start,
-    };
-    let start = start.max(all_have);
     let is_deleted = |batch: &[u8]| BatchHead::copy_of(batch).is_none_or(|head| head.last_offset() < start);
     replicas.iter_mut().for_each(|(_, batches)| batches.retain(|_, batch| !is_deleted(batch)));
+    // Each broker decides which tiered segments it keeps. After copying the leader's state, it may have any of them.
+    if context.fleet.nodes().iter().any(|node| node.has_bucket()) {
+        let tiered_end = fetcher.tiered_end(place).await.ok_or("nobody says what the bucket has")?;
+        let offsets = replicas.iter().map(|(_, batches)| BTreeSet::from_iter(batches.keys().copied()));
+        let common = offsets.reduce(|one, other| &one & &other).unwrap_or_default();
+        for (_, batches) in &mut replicas {
+            batches.retain(|offset, _| *offset >= tiered_end || common.contains(offset));
+        }
+    }
     let Some(((first, expected), others)) = replicas.split_first() else { return Ok(()) };
     for (other, batches) in others {
         let (mut one, mut another) = (expected.iter(), batches.iter());

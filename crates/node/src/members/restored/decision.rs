@@ -50,6 +50,8 @@ pub(crate) enum Decision {
     Wait,
     /// Ask the leader, if there is one, for removal, and come back as a new replica. The listed brokers have not reported.
     Rejoin(BTreeSet<i32>),
+    /// Wait for the operator: the listed brokers have lost their replicas, and the others are no majority.
+    NoMajority(BTreeSet<i32>),
 }
 
 /// Returns the next step of the replica `me`. `expected` are the voters in the cluster image, if that is known. `halt` is
@@ -72,6 +74,9 @@ pub(super) fn decide(
         return Decision::Rejoin(&required - &reported);
     }
     let voters: Vec<&LogReport> = all().filter(|report| is_voter(report)).collect();
+    if !is_majority(&config, voters.iter().copied()) {
+        return Decision::NoMajority(&required - &voters.iter().map(|report| report.member.0).collect());
+    }
     halt.take_if(|halt| !required.is_subset(&halt.reported));
     if halt.is_none() && is_majority(&config, voters.iter().copied().filter(|report| report.role == Role::Running)) {
         return Decision::Rejoin(BTreeSet::new());
@@ -103,7 +108,7 @@ fn is_majority<'a>(config: &[BTreeSet<Member>], replicas: impl Iterator<Item = &
 
 #[cfg(test)]
 mod tests {
-    use super::Decision::{Rejoin, Start, Wait};
+    use super::Decision::{NoMajority, Rejoin, Start, Wait};
     use super::Role::{Absent, Restored, Running};
     use super::*;
 
@@ -154,6 +159,12 @@ mod tests {
     fn an_empty_broker_lets_the_others_start() {
         let group = group(&[(Restored, 5), (Running, 9), (Absent, 0)]);
         assert_eq!(decision_of(1, &group, &mut None), Start);
+    }
+
+    #[test]
+    fn one_backup_of_three_is_no_majority() {
+        let group = group(&[(Restored, 5), (Absent, 0), (Absent, 0)]);
+        assert_eq!(decision_of(1, &group, &mut None), NoMajority([2, 3].into()));
     }
 
     #[test]

@@ -24,7 +24,6 @@ use controller::{ClusterImage, Controller};
 use disk::Disk;
 use futures::future::join_all;
 use journal::Journal;
-use manifest::Manifest;
 use model::{BrokerId, Mutex, RaftGroupId};
 use raft::{LogSummary, MemberId};
 use shard::{distrust, trust};
@@ -35,7 +34,7 @@ use decision::{Halt, LogReport, Member, Role, decide};
 
 use crate::calls::kinds;
 use crate::calls::links::Links;
-use crate::directory::group_dir;
+use crate::directory::{checkpointed, group_dir};
 use crate::leadership::report::{decode_groups, encode_groups};
 use crate::machine::env::Env;
 use crate::members::untrusted::Why;
@@ -119,16 +118,8 @@ impl Links {
         dir: &Path,
         group: RaftGroupId,
     ) -> io::Result<()> {
-        let (disk, log, dir) = (env.disk.clone(), journal.group(group), group_dir(dir, group));
-        let read = move || {
-            let content =
-                Manifest::read(&*disk, &dir).map_err(io::Error::other)?.map(|it| it.content).unwrap_or_default();
-            let applied = match group {
-                RaftGroupId::CONTROLLER => controller::checkpointed(&content).map_err(io::Error::other)?,
-                _ => shard::describe(group, &content, &dir).map_err(io::Error::other)?.applied,
-            };
-            LogSummary::read(&log, applied.as_ref())
-        };
+        let (disk, log, dir) = (env.disk.clone(), journal.group(group), dir.to_owned());
+        let read = move || LogSummary::read(&log, checkpointed(&*disk, &dir, group)?.as_ref());
         let summary = env.blocking(read).await?;
         self.add_report(group, self.report(Role::Restored, summary));
         Ok(())
@@ -247,12 +238,25 @@ impl Node {
 
 /// Returns the reason why a restored replica waits, for the log.
 pub(crate) fn waiting_for(brokers: &BTreeSet<i32>) -> String {
-    let brokers: Vec<String> = brokers.iter().map(i32::to_string).collect();
     format!(
         "it was restored, and waits for broker {}, which may have newer data; start each one as it is, with --restore, or \
          with an empty data directory",
-        brokers.join(", ")
+        list(brokers)
     )
+}
+
+/// Returns the reason why a restored replica can't get a majority, for the log.
+pub(crate) fn lacking_majority(absent: &BTreeSet<i32>) -> String {
+    format!(
+        "it was restored, but has no majority, because broker {} has lost its replica; start that broker with its old data \
+         directory, or with an empty one and --restore",
+        list(absent)
+    )
+}
+
+/// Returns the ids of brokers, separated by commas.
+pub(crate) fn list(brokers: &BTreeSet<i32>) -> String {
+    brokers.iter().map(i32::to_string).collect::<Vec<_>>().join(", ")
 }
 
 fn member(id: &MemberId) -> Member {

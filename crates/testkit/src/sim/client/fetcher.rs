@@ -28,6 +28,7 @@ const READ_COMMITTED: i8 = 1;
 /// The timestamps in ListOffsets that mean the start and the end of a partition, and no time.
 const EARLIEST: i64 = -2;
 const LATEST: i64 = -1;
+const LATEST_TIERED: i64 = -5;
 
 /// The pause before a consumer retries.
 const BACKOFF_MS: std::ops::Range<u64> = 10..300;
@@ -427,6 +428,11 @@ impl Fetcher {
         Some((self.list_offset(place, EARLIEST).await?, self.list_offset(place, LATEST).await?))
     }
 
+    /// Returns the offset after the last record in the bucket, or 0 if there is none.
+    pub(crate) async fn tiered_end(&mut self, place: &Place) -> Option<i64> {
+        Some(self.list_offset(place, LATEST_TIERED).await? + 1)
+    }
+
     async fn list_offset(&mut self, place: &Place, timestamp: i64) -> Option<i64> {
         let leader = self.contacts.leader(place).await?;
         let epoch = if self.sends_epoch { leader.epoch } else { -1 };
@@ -437,8 +443,8 @@ impl Fetcher {
         let topic = ListOffsetsTopic::default().with_name(topic_name(place)).with_partitions(vec![partition]);
         let request = |_| ListOffsetsRequest::default().with_replica_id(BrokerId(-1)).with_topics(vec![topic]);
         let known = self.known_bounds(place);
-        let response = self.contacts.call(&leader.address, (1, i16::MAX), request, REQUEST_TIMEOUT).await;
-        let (_, response) = response.ok()?;
+        let versions = (if timestamp == LATEST_TIERED { 9 } else { 1 }, i16::MAX);
+        let (_, response) = self.contacts.call(&leader.address, versions, request, REQUEST_TIMEOUT).await.ok()?;
         let partition = response.topics.first().and_then(|topic| topic.partitions.first())?;
         if self.context.check_error(&self.process, ApiKey::ListOffsets, partition.error_code, &[]).is_err() {
             self.contacts.forget_leader(place);
@@ -446,6 +452,7 @@ impl Fetcher {
         }
         self.context.world.check(|promises| match timestamp {
             EARLIEST => promises.bounds.check_start(&place.at, known, partition.offset),
+            LATEST_TIERED => None,
             _ => promises.bounds.check_end(&place.at, known, partition.offset),
         });
         Some(partition.offset)

@@ -84,6 +84,9 @@ impl Worker {
         match fault {
             Fault::Down(how) => self.take_down(node, how).await,
             Fault::Pause => self.pause(node).await,
+            // A restored broker may take long to start, and a start may fail on a bad disk.
+            Fault::FullDisk | Fault::FailedSync(_) | Fault::FailedOperation | Fault::Unreadable(_)
+                if node.has_bucket() && !node.is_up() => {}
             Fault::FullDisk => self.fill_disk(node).await,
             Fault::FailedSync(path) => self.fail_a_sync(node, path).await,
             Fault::FailedOperation => self.fail_an_operation(node).await,

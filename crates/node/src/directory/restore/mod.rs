@@ -5,37 +5,28 @@
 //! 3. Take the backup over. That fails if the previous broker has come back, and the restore starts again.
 //! 4. Download what that broker has written until the takeover.
 
+mod journal;
+pub(crate) mod ownership;
+
 use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use backup::{BackupLocation, Current, Download, Plan, RestoreError};
 use bucket::{Bucket, MissingKey, is_transient};
 use config::BrokerConfig;
-use journal::Journal;
 use model::{BrokerId, Mutex};
-use raft::MemberId;
-use tokio::sync::oneshot;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
 use crate::directory::boot;
 use crate::directory::bucket_record::BucketRecord;
 use crate::directory::meta::Meta;
-use crate::directory::sizes::{Sizes, journal_options};
 use crate::error::StartError;
 use crate::machine;
 use crate::machine::env::Env;
-use crate::members::restored;
-
-/// Terms between the last one in the backup and the next one. The broker may have begun a few that the bucket never saw, and
-/// no term may be used twice: consumers tell by it that records are gone.
-const SKIPPED_TERMS: u64 = 1000;
-
-/// The maximum time to ask the bucket whose data it has.
-const OWNER_TIMEOUT: Duration = Duration::from_secs(3);
+use crate::members::restored::{self, list};
 
 /// The time for which a restore retries without any progress, and the backoff.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(600);
@@ -146,7 +137,7 @@ pub async fn restore(
         }
     };
     restore.blocking(|it| it.download.lock().release_journal()).await.map_err(unusable)?;
-    skip_terms(config, env, &dir, &Meta::parse(&dir, plan.meta().as_bytes(), None)?).await?;
+    journal::prepare(config, env, &Meta::parse(&dir, plan.meta().as_bytes(), None)?, !losses.is_empty()).await?;
     let is_alone = !restore.is_in_cluster && !options.is_drill;
     let orphans_until_ms = restore.last_active_ms.lock().filter(|_| is_alone);
     let record = BucketRecord { url: url.clone(), id: None, is_drill: options.is_drill, orphans_until_ms };
@@ -218,6 +209,13 @@ impl Restore {
     /// Returns `None` if another broker has written to the backup meanwhile.
     async fn attempt(self: &Arc<Self>) -> Result<Option<(Plan, Vec<String>)>, RestoreError> {
         let mut current = self.blocking(|it| it.location.current()).await?;
+        if !self.is_in_cluster && current.brokers().len() > 1 {
+            let message = format!(
+                "it has the backup of a cluster with the brokers {}; start each of them with its --node-id and with --cluster",
+                list(&current.brokers())
+            );
+            return Err(io::Error::other(message).into());
+        }
         if !self.options.is_drill && !current.is_owned_by(self.id) {
             current = self.wait_for_silence(current).await?;
         }
@@ -277,8 +275,12 @@ impl Restore {
 
     /// Gives the directory the files that `current` leads to. Blocks.
     fn download(&self, current: &Current) -> Result<(Plan, Vec<String>), RestoreError> {
-        let plan = self.location.plan(current, self.options.until_ms)?;
-        let mut losses = [plan.gaps.clone(), self.segment_losses()?].concat();
+        let plan = match self.options.accept_loss {
+            true => self.location.plan_with_losses(current, self.options.until_ms)?,
+            false => self.location.plan(current, self.options.until_ms)?,
+        };
+        let until_ms = if plan.gaps.is_empty() { self.options.until_ms } else { Some(plan.time_ms()) };
+        let mut losses = [plan.gaps.clone(), self.segment_losses(until_ms)?].concat();
         if !losses.is_empty() && !self.options.accept_loss {
             return Err(RestoreError::Damaged(losses));
         }
@@ -290,14 +292,14 @@ impl Restore {
         Ok((plan, losses))
     }
 
-    fn segment_losses(&self) -> io::Result<Vec<String>> {
+    fn segment_losses(&self, until_ms: Option<i64>) -> io::Result<Vec<String>> {
         let mut known = self.segment_losses.lock();
         if known.is_none() {
             let mut brokers = BTreeSet::from([self.node.0]);
             if self.is_in_cluster {
                 brokers.extend(backup::brokers(&self.bucket)?);
             }
-            let errors = backup::missing_segments(&self.bucket, &brokers, self.options.until_ms, &|_| false)?;
+            let errors = backup::missing_segments(&self.bucket, &brokers, until_ms, &|_| false)?;
             let losses: Vec<String> = errors.iter().map(io::Error::to_string).collect();
             if let Some(error) = errors.into_iter().find(|it| MissingKey::is_cause_of(it) && !self.options.accept_loss)
             {
@@ -321,14 +323,12 @@ impl Restore {
         others.remove(&self.node.0);
         let has_segments = || self.bucket.list("topics", None).map(|it| !it.is_empty()).map_err(|it| it.to_string());
         let expects_backup = self.options.is_drill || self.options.until_ms.is_some();
-        let others: Vec<String> = others.iter().map(i32::to_string).collect();
         let node = self.node;
         match (expects_backup, self.is_in_cluster) {
             (false, true) => Ok(()),
-            _ if !others.is_empty() => Err(format!(
-                "it has no backup of broker {node}, only of {}; choose one with --node-id",
-                others.join(", ")
-            )),
+            _ if !others.is_empty() => {
+                Err(format!("it has no backup of broker {node}, only of {}; choose one with --node-id", list(&others)))
+            }
             _ if has_segments()? => Err("it has tiered segments, but no backup (remote.sync.ms was -1)".to_owned()),
             (true, _) => Err("it has no backup; check the URL".to_owned()),
             (false, false) => Ok(()),
@@ -346,15 +346,18 @@ fn describe(error: RestoreError, config: &BrokerConfig, env: &Env, options: Rest
             format!("{error}: its oldest state is from {} min {} s ago", seconds / 60, seconds % 60)
         }
         RestoreError::Damaged(problems) => {
-            let more = problems.len().checked_sub(MAX_LISTED).filter(|more| *more > 0);
-            let more = more.map(|more| format!(" (and {more} more)")).unwrap_or_default();
             let other_time = if options.until_ms.is_some() { "another" } else { "an earlier" };
             format!(
-                "the backup is incomplete: {}{more}; put the objects back, choose {other_time} time with --until, or \
+                "the backup is incomplete: {}; put the objects back, choose {other_time} time with --until, or \
                  restore the rest with --accept-loss",
-                problems[..problems.len().min(MAX_LISTED)].join("; ")
+                summary(&problems)
             )
         }
+        RestoreError::NoManifests(problems) => format!(
+            "every state of the backup needs metadata that is lost: {}; put the objects back, for example from earlier \
+             versions in the bucket",
+            summary(&problems)
+        ),
         RestoreError::NotEmpty => {
             format!("{} has data of another broker; choose an empty --data-dir", config.data_dir().display())
         }
@@ -362,66 +365,9 @@ fn describe(error: RestoreError, config: &BrokerConfig, env: &Env, options: Rest
     }
 }
 
-/// Rejects an empty standalone broker if the bucket has a backup: the operator has forgotten `--restore`.
-pub(crate) async fn refuse_unrestored(config: &BrokerConfig, env: &Env, bucket: &Bucket) -> Result<(), StartError> {
-    if config.remote_sync().is_none() || config.cluster_config().is_some() {
-        return Ok(());
+fn summary(problems: &[String]) -> String {
+    match problems.split_at_checked(MAX_LISTED) {
+        Some((first, rest)) if !rest.is_empty() => format!("{} (and {} more)", first.join("; "), rest.len()),
+        _ => problems.join("; "),
     }
-    let location = BackupLocation::new(bucket.clone(), config.node_id().0);
-    // A bucket that does not respond does not keep a broker from starting. The first upload would notice the backup.
-    if !matches!(timeout(OWNER_TIMEOUT, env.blocking(move || location.exists())).await, Ok(Ok(true))) {
-        return Ok(());
-    }
-    let url = config.remote_storage_url().unwrap_or_default().to_owned();
-    let why = format!(
-        "it has the data of a broker, and the data directory is empty: start with --restore {url} to bring the data back, or \
-         set another prefix"
-    );
-    Err(StartError::Bucket { url, why })
-}
-
-/// Returns true if another broker was restored from this one's backup. In a cluster that is an error, because both have
-/// the same identity. If the bucket does not respond, the first upload finds out.
-pub(crate) async fn is_taken_over(
-    config: &BrokerConfig,
-    env: &Env,
-    bucket: &Bucket,
-    meta: &Meta,
-) -> Result<bool, StartError> {
-    if config.remote_sync().is_none() {
-        return Ok(false);
-    }
-    let (location, directory) = (BackupLocation::new(bucket.clone(), meta.node_id), meta.directory_id);
-    let (disk, dir) = (env.disk.clone(), config.data_dir());
-    let checked = timeout(OWNER_TIMEOUT, env.blocking(move || location.is_taken_over(&*disk, &dir, directory))).await;
-    let is_taken_over = matches!(checked, Ok(Ok(true)));
-    if is_taken_over && config.cluster_config().is_some() {
-        let url = config.remote_storage_url().unwrap_or_default().to_owned();
-        let why = "another broker was restored from this one's backup, or this data directory is an old copy; to use \
-                   this machine again, stop the other broker, and start this one with an empty data directory";
-        return Err(StartError::Bucket { url, why: why.to_owned() });
-    }
-    Ok(is_taken_over)
-}
-
-/// Lets each group begin with a term that the broker has never had.
-async fn skip_terms(config: &BrokerConfig, env: &Env, dir: &Path, meta: &Meta) -> Result<(), StartError> {
-    let options = journal_options(config, Sizes::new(config, u64::MAX));
-    let identity = *meta.directory_id.as_bytes();
-    let (journal, recovery) =
-        Journal::open(env.disk.clone(), &dir.join("journal"), identity, options, env.executor.clone())?;
-    tracing::debug!(?recovery, "restored journal opened");
-    let me = MemberId::new(BrokerId(meta.node_id), meta.directory_id);
-    let mut saved = Vec::new();
-    for group in journal.groups() {
-        let (done, result) = oneshot::channel();
-        raft::skip_terms(&journal.group(group), me, SKIPPED_TERMS, Box::new(move |written| drop(done.send(written))));
-        saved.push(result);
-    }
-    for result in saved {
-        let written = result.await.unwrap_or_else(|_| Err(io::Error::other("the journal has ended")));
-        written.map_err(|why| StartError::DataDirectory { path: dir.to_owned(), why })?;
-    }
-    journal.shutdown().await;
-    Ok(())
 }

@@ -1,0 +1,79 @@
+//! Prepares a downloaded journal for the first start.
+
+use std::io;
+use std::path::Path;
+
+use config::BrokerConfig;
+use journal::{Done, Journal, JournalError};
+use model::{BrokerId, RaftGroupId};
+use raft::{Applied, MemberId};
+use tokio::sync::oneshot;
+
+use crate::directory::checkpointed;
+use crate::directory::meta::Meta;
+use crate::directory::sizes::{Sizes, journal_options};
+use crate::error::StartError;
+use crate::machine::env::Env;
+
+/// Terms between the last one in the backup and the next one. The broker may have begun a few that the bucket never saw, and
+/// no term may be used twice: consumers tell by it that records are gone.
+const SKIPPED_TERMS: u64 = 1000;
+
+/// Lets each group begin with a term that the broker has never had. With `has_losses` the journal may be cut at any
+/// position, and a group that it lacks continues from its manifest.
+pub(super) async fn prepare(config: &BrokerConfig, env: &Env, meta: &Meta, has_losses: bool) -> Result<(), StartError> {
+    let dir = config.data_dir();
+    let unusable = |why| StartError::DataDirectory { path: dir.clone(), why };
+    let journal = open(config, env, meta, has_losses).await?;
+    let me = MemberId::new(BrokerId(meta.node_id), meta.directory_id);
+    let mut results = Vec::new();
+    let mut done = || -> Done {
+        let (sender, result) = oneshot::channel();
+        results.push(result);
+        Box::new(move |written| drop(sender.send(written)))
+    };
+    if has_losses {
+        for (group, applied) in checkpoints(env, &dir).map_err(unusable)? {
+            let log = journal.group(group);
+            if log.state().vote.is_none() {
+                log.purge(applied.id, done());
+                log.save_vote(raft::vote_after(applied.id.term, me), done());
+            }
+        }
+    }
+    for group in journal.groups() {
+        raft::skip_terms(&journal.group(group), me, SKIPPED_TERMS, done());
+    }
+    for result in results {
+        result.await.unwrap_or_else(|_| Err(io::Error::other("the journal has ended"))).map_err(unusable)?;
+    }
+    journal.shutdown().await;
+    Ok(())
+}
+
+/// Opens the journal. With `has_losses`, an empty one replaces it if the rest is not consistent.
+async fn open(config: &BrokerConfig, env: &Env, meta: &Meta, has_losses: bool) -> Result<Journal, StartError> {
+    let (disk, dir) = (&env.disk, config.data_dir().join("journal"));
+    let open = || {
+        let options = journal_options(config, Sizes::new(config, u64::MAX));
+        Journal::open(disk.clone(), &dir, *meta.directory_id.as_bytes(), options, env.executor.clone())
+    };
+    match open() {
+        Ok((journal, recovery)) if has_losses && !recovery.damage.is_empty() => journal.shutdown().await,
+        Err(JournalError::Damaged(_)) if has_losses => {}
+        opened => return Ok(opened?.0),
+    }
+    let remove = || disk.list(&dir)?.iter().try_for_each(|file| disk.remove_file(&dir.join(&file.name)));
+    remove().map_err(|why| StartError::DataDirectory { path: dir.clone(), why })?;
+    Ok(open()?.0)
+}
+
+/// Returns the last entry that each group's manifest includes.
+fn checkpoints(env: &Env, dir: &Path) -> io::Result<Vec<(RaftGroupId, Applied)>> {
+    let (groups, mut found) = (dir.join("groups"), Vec::new());
+    let entries = if env.disk.exists(&groups)? { env.disk.list(&groups)? } else { Vec::new() };
+    for group in entries.iter().filter_map(|entry| entry.name.parse().ok()).map(RaftGroupId) {
+        found.extend(checkpointed(&*env.disk, dir, group)?.map(|applied| (group, applied)));
+    }
+    Ok(found)
+}

@@ -1,0 +1,57 @@
+//! Checks at the start of a broker that the backup in the bucket is that of its data directory.
+
+use std::time::Duration;
+
+use backup::BackupLocation;
+use bucket::Bucket;
+use config::BrokerConfig;
+use tokio::time::timeout;
+
+use crate::directory::meta::Meta;
+use crate::error::StartError;
+use crate::machine::env::Env;
+
+/// The maximum time to ask the bucket whose data it has.
+const OWNER_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Rejects an empty standalone broker if the bucket has a backup: the operator has forgotten `--restore`.
+pub(crate) async fn refuse_unrestored(config: &BrokerConfig, env: &Env, bucket: &Bucket) -> Result<(), StartError> {
+    if config.remote_sync().is_none() || config.cluster_config().is_some() {
+        return Ok(());
+    }
+    let location = BackupLocation::new(bucket.clone(), config.node_id().0);
+    // A bucket that does not respond does not keep a broker from starting. The first upload would notice the backup.
+    if !matches!(timeout(OWNER_TIMEOUT, env.blocking(move || location.exists())).await, Ok(Ok(true))) {
+        return Ok(());
+    }
+    let url = config.remote_storage_url().unwrap_or_default().to_owned();
+    let why = format!(
+        "it has the data of a broker, and the data directory is empty: start with --restore {url} to bring the data back, or \
+         set another prefix"
+    );
+    Err(StartError::Bucket { url, why })
+}
+
+/// Returns true if another broker was restored from this one's backup. In a cluster that is an error, because both have
+/// the same identity. If the bucket does not respond, the first upload finds out.
+pub(crate) async fn is_taken_over(
+    config: &BrokerConfig,
+    env: &Env,
+    bucket: &Bucket,
+    meta: &Meta,
+) -> Result<bool, StartError> {
+    if config.remote_sync().is_none() {
+        return Ok(false);
+    }
+    let (location, directory) = (BackupLocation::new(bucket.clone(), meta.node_id), meta.directory_id);
+    let (disk, dir) = (env.disk.clone(), config.data_dir());
+    let checked = timeout(OWNER_TIMEOUT, env.blocking(move || location.is_taken_over(&*disk, &dir, directory))).await;
+    let is_taken_over = matches!(checked, Ok(Ok(true)));
+    if is_taken_over && config.cluster_config().is_some() {
+        let url = config.remote_storage_url().unwrap_or_default().to_owned();
+        let why = "another broker was restored from this one's backup, or this data directory is an old copy; to use \
+                   this machine again, stop the other broker, and start this one with an empty data directory";
+        return Err(StartError::Bucket { url, why: why.to_owned() });
+    }
+    Ok(is_taken_over)
+}
