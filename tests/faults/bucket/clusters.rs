@@ -45,11 +45,11 @@ fn a_restored_broker_and_one_that_is_behind_wait_for_the_one_with_the_newest_dat
         second.restart().unwrap();
         behind.join().unwrap();
     });
-    assert!(first.printed().contains("waits for broker 2"), "{}", first.printed());
     wait_until("a healthy cluster", || status(first).0);
     for (broker, topic) in cluster.brokers().iter().flat_map(|broker| [(broker, "orders"), (broker, "later")]) {
         assert_eq!(consume(broker, topic), lines(0..100));
     }
+    assert!(cluster.broker(1).printed().contains("waits for broker 2"), "{}", cluster.broker(1).printed());
 }
 
 #[test]

@@ -26,6 +26,10 @@ fn tidelog(arguments: &[&str], endpoint: &str) -> Program {
     CREDENTIALS.into_iter().fold(program, |program, (name, value)| program.env(name, value))
 }
 
+fn is_upload(head: &str) -> bool {
+    head.starts_with("PUT ") && !head.contains("/current ")
+}
+
 /// Holds back the requests that `is_meant`, while the returned lock is held. The flag is set once there is one.
 fn gate(proxy: &Proxy, is_meant: fn(&str) -> bool) -> (Arc<RwLock<()>>, Arc<AtomicBool>) {
     let (gate, is_waiting) = <(Arc<RwLock<()>>, Arc<AtomicBool>)>::default();
@@ -49,7 +53,7 @@ fn a_write_that_is_slower_than_a_takeover_is_not_acknowledged_and_its_broker_is_
     produce(&old, "orders", 0..10);
     let writer =
         producer(&old.address(), &[("message.timeout.ms", "60000"), ("enable.idempotence", "false"), ("retries", "0")]);
-    let (gate, is_waiting) = gate(&slow, |head| head.starts_with("PUT ") && head.contains("if-none-match"));
+    let (gate, is_waiting) = gate(&slow, is_upload);
     let closed = gate.write().unwrap();
     writer.send(BaseRecord::<(), _>::to("orders").payload("too late")).unwrap();
     wait_until("the upload", || is_waiting.load(Ordering::Relaxed));
@@ -91,7 +95,7 @@ fn a_standby_takes_over_neither_during_a_slow_upload_nor_after_an_outage_of_the_
         assert!(!has_taken_over(), "{}", standby.printed());
     };
 
-    let (gate, is_waiting) = gate(&first, |head| head.starts_with("PUT ") && !head.contains("/current "));
+    let (gate, is_waiting) = gate(&first, is_upload);
     let closed = gate.write().unwrap();
     produce(&running, "orders", 0..10);
     wait_until("the upload", || is_waiting.load(Ordering::Relaxed));
