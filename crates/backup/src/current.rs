@@ -91,7 +91,7 @@ impl Owner {
 
 impl Current {
     /// Returns true if the object exists.
-    pub(crate) fn exists(&self) -> bool {
+    pub fn exists(&self) -> bool {
         self.version.is_some() && !self.is_claim()
     }
 
@@ -116,6 +116,16 @@ impl Current {
             let remaining = owner.written_ms.saturating_add(owner.gone_after_ms).saturating_sub(now_ms);
             remaining.min(owner.gone_after_ms).max(owner.overdue_after_ms())
         })
+    }
+
+    /// Returns the time within which a running owner writes the object again, also if it was deleted.
+    pub fn heartbeat_timeout_ms(&self) -> i64 {
+        self.owner.as_ref().map_or(0, |owner| owner.gone_after_ms)
+    }
+
+    /// Returns true if the object is missing or corrupt.
+    pub fn is_lost(&self) -> bool {
+        self.owner.is_none()
     }
 
     /// Returns the time until which the owner may have run without another heartbeat.

@@ -123,7 +123,9 @@ impl Download {
         read.and(saved)?;
         if let Some((name, at)) = lost_of_journal.first() {
             self.cut_journal(state, name, *at)?;
-            losses.push("the journal after its first lost part, with what no checkpoint has saved".to_owned());
+            losses.push(
+                "no complete state is left, so topics end at different times, and some may be missing".to_owned(),
+            );
         }
         Ok(losses)
     }

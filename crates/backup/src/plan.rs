@@ -31,9 +31,9 @@ pub enum RestoreError {
     /// Objects are missing or corrupt.
     #[error("{}", .0.join("; "))]
     Damaged(Vec<String>),
-    /// No state has all of its manifests. The problems are those of the objects with the manifests.
+    /// Each state lacks something without which it can't be restored, not even in part.
     #[error("{}", .0.join("; "))]
-    NoManifests(Vec<String>),
+    NoUsableState(Vec<String>),
     /// The directory has data that does not come from a restore.
     #[error("the directory is not empty")]
     NotEmpty,
@@ -58,7 +58,7 @@ impl BackupLocation {
     /// Returns the newest files, or those at `until_ms` or not long before. Blocks.
     ///
     /// # Errors
-    /// `Nothing`, `NoState`, `TooEarly` or `Io`.
+    /// `Nothing`, `NoState`, `TooEarly`, `NoUsableState` or `Io`.
     pub fn plan(&self, current: &Current, until_ms: Option<i64>) -> Result<Plan, RestoreError> {
         let (newest, lost_state) = self.newest(current)?;
         let owner = current.owner.as_ref();
@@ -81,32 +81,44 @@ impl BackupLocation {
         Ok(Plan { chain, gaps })
     }
 
-    /// Like [`plan`](Self::plan), but goes back to the last state whose manifests can be read. A broker starts without
-    /// parts of any other file, but not without these. Blocks.
+    /// Like [`plan`](Self::plan), but goes back to the last time at which no manifest has a lost piece. With
+    /// `needs_journal` the same holds for the journal; without it, the groups may end at different times. Blocks.
     ///
     /// # Errors
-    /// Those of `plan`, and `NoManifests`.
-    pub fn plan_with_losses(&self, current: &Current, mut until_ms: Option<i64>) -> Result<Plan, RestoreError> {
-        let mut lost = BTreeSet::new();
+    /// Those of `plan`.
+    pub fn plan_with_losses(
+        &self,
+        current: &Current,
+        mut until_ms: Option<i64>,
+        needs_journal: bool,
+    ) -> Result<Plan, RestoreError> {
+        let is_needed = |file: &str| is_manifest(file) || (needs_journal && file.starts_with("journal/"));
+        let (mut good, mut problems) = (BTreeSet::new(), BTreeSet::new());
         loop {
             let mut plan = match self.plan(current, until_ms) {
-                Err(RestoreError::TooEarly(_)) if !lost.is_empty() => {
-                    return Err(RestoreError::NoManifests(Vec::from_iter(lost)));
+                Err(RestoreError::TooEarly(_) | RestoreError::NoUsableState(_)) if !problems.is_empty() => {
+                    return Err(RestoreError::NoUsableState(Vec::from_iter(problems)));
                 }
                 plan => plan?,
             };
-            let (mut pieces, mut is_whole) = (plan.chain.state.located_pieces()?, true);
-            pieces.retain(|piece| is_manifest(&piece.file));
-            self.read_pieces(&pieces, &mut |_, content| {
-                is_whole &= content.is_ok();
-                lost.extend(content.err());
+            problems.extend(std::mem::take(&mut plan.gaps));
+            let (mut pieces, mut lost) = (plan.chain.state.located_pieces()?, Vec::new());
+            pieces.retain(|piece| is_needed(&piece.file) && !good.contains(piece));
+            self.read_pieces(&pieces, &mut |piece, content| {
+                match content {
+                    Ok(_) => drop(good.insert(piece.clone())),
+                    Err(problem) => {
+                        problems.insert(problem);
+                        lost.push(piece.object);
+                    }
+                }
                 Ok(())
             })?;
-            if is_whole {
-                plan.gaps = Vec::from_iter(&lost | &BTreeSet::from_iter(plan.gaps));
-                return Ok(plan);
-            }
-            until_ms = Some(plan.chain.state.time_ms - 1);
+            let Some(first) = lost.into_iter().min_by_key(|object| object.number) else {
+                return Ok(Plan { gaps: Vec::from_iter(problems), ..plan });
+            };
+            let follows_state = plan.chain.id.is_some_and(|state| first.number > state.number);
+            until_ms = Some(if follows_state { self.header(first)?.0.time_ms } else { plan.chain.state.time_ms } - 1);
         }
     }
 
@@ -119,7 +131,10 @@ impl BackupLocation {
                 chain => return Ok((chain?, lost)),
             }
         }
-        Err(RestoreError::TooEarly(self.oldest_ms(current, newest)?))
+        Err(match lost.is_empty() {
+            true => RestoreError::TooEarly(self.oldest_ms(current, newest)?),
+            false => RestoreError::NoUsableState(lost),
+        })
     }
 
     /// Reads the newest state. If that is lost, returns the last one that can be found, and the problem.

@@ -20,7 +20,7 @@ use crate::cold::Cold;
 use crate::fetch::{RemoteReads, Sessions};
 use crate::groups::Groups;
 use crate::metrics::Metrics;
-use crate::problems::{CatchUp, FailedReads};
+use crate::problems::{CatchUp, Crashes, FailedReads};
 use crate::produce::disk_space::DiskSpace;
 use crate::produce::recompression::Recompressions;
 use crate::produce::schemas::KnownSchemas;
@@ -55,6 +55,7 @@ pub struct Broker {
     pub(crate) remote_reads: RemoteReads,
     pub(crate) backups: Backups,
     pub(crate) bucket_checks: BucketChecks,
+    pub(crate) crashes: Crashes,
     pub(crate) listeners: Vec<Arc<Listener>>,
     pub(crate) connections: Arc<Connections>,
     pub(crate) accept_rate: AcceptRate,

@@ -201,6 +201,7 @@ pub(crate) async fn open(
         remote_reads: Default::default(),
         backups: Backups::of(&node),
         bucket_checks: BucketChecks::new(node.env.clock.now_ms()),
+        crashes: Default::default(),
         authorizer: config.authorizer().cloned(),
         audit: Default::default(),
         telemetry: Telemetry::default(),

@@ -84,6 +84,25 @@ fn a_whole_cluster_is_restored_from_backups_of_different_ages_after_a_drill() {
     assert!(error.contains("another broker was restored"), "{error}");
 }
 
+#[test]
+fn partitions_that_only_a_broker_without_a_backup_had_are_reported_as_lost() {
+    let nas = Nas::new();
+    let mut real = start(&nas.launch());
+    command(real.broker(1), "topic create alone --partitions 3 --replication-factor 1").run();
+    command(real.broker(1), "topic create safe --replication-factor 3").run();
+    produce(real.broker(1), "safe", 0..40);
+    wait_for_backups(&nas);
+    real.brokers_mut().iter_mut().for_each(|broker| drop(broker.stop().unwrap()));
+    fs::remove_dir_all(nas.path().join("brokers/3")).unwrap();
+
+    let mut restored = start(&nas.restoring());
+    wait_for_problem(restored.broker(1), "accept-loss");
+    command(restored.broker(1), "cluster accept-loss --yes").run();
+    wait_until("a healthy cluster", || status(restored.broker(1)).0);
+    assert_eq!(consume(restored.broker(3), "safe"), lines(0..40));
+    command(restored.broker(1), "topic describe alone").run();
+}
+
 /// Fills a topic, waits for a problem, and checks that each broker can serve all records by itself.
 fn assert_nothing_is_lost(launches: &[Launch], problem: &str) {
     let launches: Vec<Launch> = launches.iter().map(|launch| launch.clone().set("remote.sync.ms", -1)).collect();

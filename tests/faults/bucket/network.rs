@@ -103,7 +103,7 @@ fn a_standby_takes_over_neither_during_a_slow_upload_nor_after_an_outage_of_the_
     drop(closed);
 
     // The store is down for longer than the silence that is required. The standby is the first to reach it again.
-    let outage = || Action::Fail(503, "SlowDown");
+    let outage = || Action::Status(503);
     first.set_rule(move |_| outage());
     let begun = Instant::now();
     while begun.elapsed() < Duration::from_secs(8) {
@@ -112,6 +112,7 @@ fn a_standby_takes_over_neither_during_a_slow_upload_nor_after_an_outage_of_the_
     count_polls(&second, 1, || Action::Forward);
     first.set_rule(|_| Action::Forward);
     count_polls(&second, POLLS, || Action::Forward);
+    assert!(status(&running).0 && !running.printed().contains("panicked"), "{}", running.printed());
 
     running.kill().unwrap();
     wait_until("the takeover", has_taken_over);

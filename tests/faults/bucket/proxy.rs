@@ -16,6 +16,8 @@ pub(super) enum Action {
     Cut(u64),
     /// Responds with a status and the code of an S3 error.
     Fail(u16, &'static str),
+    /// Responds with a status and an empty body, as a load balancer does.
+    Status(u16),
 }
 
 /// Gets the request line and the headers. It may block, to delay the request.
@@ -75,6 +77,9 @@ fn serve(mut client: TcpStream, server: SocketAddr, rule: &Mutex<Rule>, sent_byt
         Action::Forward => (Duration::ZERO, u64::MAX),
         Action::Throttle(pause) => (pause, u64::MAX),
         Action::Cut(bytes) => (Duration::ZERO, bytes),
+        Action::Status(status) => {
+            return write!(client, "HTTP/1.1 {status} No\r\nconnection: close\r\ncontent-length: 0\r\n\r\n");
+        }
         Action::Fail(status, code) => {
             let xml =
                 format!("<Error><Code>{code}</Code><Message>No</Message><Token-0>a secret token</Token-0></Error>");

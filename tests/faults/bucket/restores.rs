@@ -93,9 +93,9 @@ fn a_gap_in_a_backup_stops_a_restore_and_a_mistyped_url_is_no_success() {
 }
 
 #[test]
-fn whichever_object_is_lost_an_accepted_loss_gives_a_working_broker() {
+fn whichever_object_is_lost_an_accepted_loss_gives_a_working_broker_or_a_drill_with_what_is_left() {
     let nas = Nas::new();
-    let launch = nas.launch().set("remote.sync.ms", 0).set("journal.file.bytes", 4 << 20);
+    let launch = nas.launch().set("remote.sync.ms", 0).set("remote.history.ms", 0).set("journal.file.bytes", 4 << 20);
     let mut broker = launch.set("journal.checkpoint.bytes", 1 << 20).start().unwrap();
     command(&broker, "topic create local").run();
     let filler: String = (0..1500).map(|number| format!("{number:0999}\n")).collect();
@@ -112,15 +112,46 @@ fn whichever_object_is_lost_an_accepted_loss_gives_a_working_broker() {
         if copy.remote("verify", &[]).0 {
             continue;
         }
-        let restored = copy.restoring().argument("--accept-loss").start().unwrap();
+        let (before, accepting) = (Snapshot::of(copy.path()), copy.restoring().argument("--accept-loss"));
+        let restored = accepting.clone().start().or_else(|error| {
+            assert!(error.to_string().contains("no complete state is left"), "without {lost:?}: {error}");
+            before.assert_same(&Snapshot::of(copy.path()));
+            accepting.argument("--drill").start()
+        });
+        let Ok(restored) =
+            restored.inspect_err(|error| assert!(error.to_string().contains("no complete state"), "{error}"))
+        else {
+            continue; // the object had the only state
+        };
         assert!(restored.printed().contains("accepted the loss"), "{}", restored.printed());
-        produce(&restored, "new", 0..10);
-        assert_eq!(consume(&restored, "new"), lines(0..10));
+        assert!(command(&restored, "topic list").run().contains("local"), "without {lost:?}");
         let (is_whole, records) = outcome(command(&restored, "consume local -b --no-follow --timeout 1s"));
         assert!(!is_whole || lines(0..160).starts_with(&records), "without {lost:?}: {records}");
         restores += 1;
     }
     assert!(restores >= 2, "{restores}");
+}
+
+#[test]
+fn a_standby_never_starts_empty_because_the_backup_has_disappeared() {
+    let (nas, trash, data_dir) = (Nas::new(), Nas::new(), tempfile::tempdir().unwrap());
+    let mut running = filled(nas.launch().set("remote.sync.ms", 500));
+    let serve = ["serve", "--restore", &nas.url(), "--http", "off", "--listen", "127.0.0.1:0", "--data-dir"];
+    let mut standby = Program::new(binary()).args(serve).arg(data_dir.path()).spawn();
+    standby.wait_for_lines("may still run", 1, LIMIT).unwrap();
+    fs::rename(nas.path().join("brokers"), trash.path().join("first")).unwrap();
+    wait_until("the repair", || matches!(nas.remote("verify", &[]), (true, text) if text.contains("can be restored")));
+    produce(&running, "tiered", 200..240);
+    assert!(!data_dir.path().join("tidelog.meta").exists(), "{}", standby.printed());
+
+    running.kill().unwrap();
+    fs::rename(nas.path().join("brokers"), trash.path().join("second")).unwrap();
+    let finished = standby.finish(LIMIT).unwrap();
+    assert!(
+        !finished.status.success() && finished.stderr.contains("deleted during the restore"),
+        "{}",
+        finished.stderr
+    );
 }
 
 #[test]

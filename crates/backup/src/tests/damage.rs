@@ -92,13 +92,35 @@ async fn with_losses_a_restore_goes_back_to_the_last_state_that_has_its_manifest
         let lost = data.store.names("brokers").into_iter().find(|name| !before.contains(name)).unwrap();
         data.run(&mut backup, 8, history_ms).await;
         data.store.remove(&lost);
-        match (location.plan_with_losses(&location.current().unwrap(), None), is_large) {
+        match (location.plan_with_losses(&location.current().unwrap(), None, false), is_large) {
             (Ok(plan), false) => assert_eq!(plan.time_ms(), data.clock.now_ms()),
             (Ok(plan), true) => assert!(history_ms > 0 && plan.time_ms() == before_ms && plan.gaps[0].contains(&lost)),
-            (Err(RestoreError::NoManifests(problems)), true) => assert!(history_ms == 0 && problems[0].contains(&lost)),
+            (Err(RestoreError::NoUsableState(problems)), true) => {
+                assert!(history_ms == 0 && problems[0].contains(&lost))
+            }
             (Err(error), _) => panic!("{error}"),
         }
     }
+}
+
+#[tokio::test]
+async fn with_losses_a_restore_has_exactly_the_entries_of_the_time_that_it_reports() {
+    let mut earlier = 0;
+    for (kind, change) in DAMAGES.into_iter().enumerate() {
+        for position in 1.. {
+            let (data, _) = backed_up().await;
+            if !damage(&data, position, change) {
+                break;
+            }
+            let location = data.location();
+            let plan = location.plan_with_losses(&location.current().unwrap(), None, true).unwrap();
+            let entries = data.restorable_with_losses(&plan);
+            assert_eq!(entries as i64, plan.time_ms() / 1000, "damage {kind} of object {position}");
+            assert!(entries == data.next || !plan.gaps.is_empty(), "damage {kind} of object {position}");
+            earlier += usize::from(entries < data.next);
+        }
+    }
+    assert!(earlier >= 4 * DAMAGES.len(), "{earlier}");
 }
 
 #[tokio::test]

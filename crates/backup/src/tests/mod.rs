@@ -18,7 +18,7 @@ use model::{Clock, Inline, RaftGroupId, SystemRandom};
 use tokio::sync::oneshot;
 use uuid::Uuid;
 
-use crate::{Backup, BackupLocation, Download, Origin, RestoreError};
+use crate::{Backup, BackupLocation, Download, Origin, Plan, RestoreError};
 
 const IDENTITY: Uuid = Uuid::from_u128(7);
 const GROUP: RaftGroupId = RaftGroupId::CONTROLLER;
@@ -155,6 +155,14 @@ impl Data {
         let disk = Arc::new(SimDisk::new(2));
         self.download(&disk, until_ms)?;
         Ok(Data::open(disk, Arc::default(), Arc::default()).next)
+    }
+
+    fn restorable_with_losses(&self, plan: &Plan) -> u64 {
+        let disk = Arc::new(SimDisk::new(2));
+        disk.create_dir_all(Path::new("data")).unwrap();
+        let mut download = Download::open(disk.clone(), Path::new("data"), Uuid::new_v4()).unwrap();
+        download.run(&self.location(), plan, true, &mut |_, _| {}).unwrap();
+        Data::open(disk, Arc::default(), Arc::default()).next
     }
 
     /// Takes the backup over, and returns the restored directory.

@@ -13,7 +13,7 @@ use node::Node;
 use tokio::sync::{Notify, watch};
 use tokio::time::{sleep, timeout};
 
-use super::uploads::Uploads;
+use super::uploads::{Failure, Uploads};
 use crate::broker::Broker;
 
 /// The maximum time that a stop waits for the last upload. People expect Ctrl-C to work at once.
@@ -21,6 +21,9 @@ const LAST_UPLOAD_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The time between two steps with `remote.sync.ms=0` while no response waits.
 const IDLE_PERIOD: Duration = Duration::from_secs(1);
+
+/// The time after which a step that has not finished is reported.
+const MAX_STEP_TIME: Duration = Duration::from_secs(600);
 
 /// The backoff after a failed step, if a response waits for it.
 const RETRY_BACKOFF: Duration = Duration::from_millis(200);
@@ -89,6 +92,14 @@ impl Backups {
     pub(crate) fn age_ms(&self, now_ms: i64) -> Option<i64> {
         let active = self.active.as_ref()?;
         Some(now_ms - active.uploaded_ms.load(Ordering::Relaxed).max(active.started_ms))
+    }
+
+    /// Returns the reason why the backup is behind: the last step has failed, or takes too long.
+    pub(crate) fn failure(&self, now_ms: i64) -> Option<Failure> {
+        let (age_ms, period) = (self.age_ms(now_ms)?, self.active.as_ref()?.period);
+        let is_overdue = Duration::from_millis(age_ms.max(0) as u64) > period.saturating_add(MAX_STEP_TIME);
+        let overdue = || Failure { since_ms: now_ms - age_ms, why: "an upload has not finished".to_owned() };
+        self.done.failure().or_else(|| is_overdue.then(overdue))
     }
 
     /// Returns the error if an expired object of the backup can't be deleted.

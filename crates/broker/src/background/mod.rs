@@ -32,6 +32,8 @@ pub(crate) mod uploads;
 
 use std::sync::Arc;
 
+use futures::FutureExt;
+
 use crate::broker::Broker;
 use crate::login::delegation;
 use crate::{groups, transactions};
@@ -39,23 +41,24 @@ use crate::{groups, transactions};
 /// Starts all background tasks of a broker.
 #[cfg_attr(not(debug_assertions), inline)] // see `cold`
 pub(crate) fn start(broker: &Arc<Broker>) {
-    model::spawn(reconcile::run(broker.clone()));
-    model::spawn(checkpoints::run(broker.clone()));
-    model::spawn(disk_space::run(broker.clone()));
-    model::spawn(retention::run(broker.clone()));
-    model::spawn(tiering::run(broker.clone()));
-    model::spawn(backups::run(broker.clone()));
-    model::spawn(bucket_check::run(broker.clone()));
-    model::spawn(unreadable_files::run(broker.clone()));
+    let spawn = |name, task| drop(model::spawn(broker.crashes.clone().watch(name, task)));
+    spawn("reconciliation of shards", reconcile::run(broker.clone()).boxed());
+    spawn("checkpoints", checkpoints::run(broker.clone()).boxed());
+    spawn("disk space check", disk_space::run(broker.clone()).boxed());
+    spawn("retention", retention::run(broker.clone()).boxed());
+    spawn("tiered storage", tiering::run(broker.clone()).boxed());
+    spawn("backup", backups::run(broker.clone()).boxed());
+    spawn("bucket check", bucket_check::run(broker.clone()).boxed());
+    spawn("file permission check", unreadable_files::run(broker.clone()).boxed());
     if broker.config().log_cleaner_enable() {
-        model::spawn(compaction::run(broker.clone()));
+        spawn("compaction", compaction::run(broker.clone()).boxed());
     }
-    model::spawn(scrub::run(broker.clone()));
-    model::spawn(deleted_topics::run(broker.clone()));
-    model::spawn(transactions::sweep::run(broker.clone()));
+    spawn("scrub", scrub::run(broker.clone()).boxed());
+    spawn("cleanup of deleted topics", deleted_topics::run(broker.clone()).boxed());
+    spawn("transaction timeouts", transactions::sweep::run(broker.clone()).boxed());
     if broker.config().delegation_token_secret_key().is_some() {
-        model::spawn(delegation::run(broker.clone()));
+        spawn("token expiry", delegation::run(broker.clone()).boxed());
     }
-    model::spawn(groups::follow_leadership(broker.clone()));
+    spawn("group coordinator", groups::follow_leadership(broker.clone()).boxed());
     broker.node.start_background();
 }

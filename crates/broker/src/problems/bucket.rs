@@ -59,7 +59,7 @@ impl Broker {
             let what = lasting("old segments can't be moved to the bucket", failure);
             found.push(Problem::limited(what, "they stay on the disk: fix the cause before the disk is full"));
         }
-        if let Some(failure) = self.backups.done.failure() {
+        if let Some(failure) = self.backups.failure(self.env.clock.now_ms()) {
             let what = lasting("the newest data has not been copied to the bucket", failure);
             found.push(Problem::limited(what, "it would be lost with this machine: fix the cause; the broker retries"));
         }

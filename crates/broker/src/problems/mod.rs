@@ -10,10 +10,12 @@
 //! | `catch_up` | the time after a start in which this broker copies what was written without it |
 //! | `cluster` | the problems of all brokers, and differences between them |
 //! | `failed_reads` | remembers the partitions that can't be read here |
+//! | `crashes` | the background tasks that have panicked |
 
 mod bucket;
 mod catch_up;
 mod cluster;
+mod crashes;
 mod failed_reads;
 mod own;
 
@@ -21,6 +23,7 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use catch_up::CatchUp;
 pub(crate) use cluster::Describe;
+pub(crate) use crashes::Crashes;
 pub(crate) use failed_reads::FailedReads;
 pub(crate) use own::is_invalid_now;
 

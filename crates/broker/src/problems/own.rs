@@ -30,6 +30,7 @@ impl Broker {
         found.extend(self.failed_reads.problem(&self.image()));
         found.extend(self.damage());
         found.extend(self.problems_of_bucket());
+        found.extend(self.crashes.problem());
         found
     }
 

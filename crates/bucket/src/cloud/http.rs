@@ -114,7 +114,8 @@ impl HttpService for Connections {
                 };
                 Some((frame, (body, server)))
             });
-            HttpResponseBody::new(StreamBody::new(frames))
+            // An empty body is polled again after its end.
+            HttpResponseBody::new(StreamBody::new(frames.fuse()))
         }))
     }
 }

@@ -62,7 +62,7 @@ impl Node {
     pub(crate) fn held_shards(&self, question: &[u8]) -> Bytes {
         let is_held = |group: &RaftGroupId| match self.shards.load().get(group) {
             Some(here) => !here.shard.group().members().all().is_empty(),
-            None => self.has_traces(*group),
+            None => self.has_traces(*group) && !self.links.restored.is_empty(*group),
         };
         encode_groups(&decode_groups(question).filter(is_held).collect::<Vec<_>>())
     }

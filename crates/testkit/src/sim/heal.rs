@@ -9,7 +9,8 @@ use std::time::Duration;
 use disk::Disk;
 use record::{BatchBuilder, Compression};
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::error::Elapsed;
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 use wire::ApiKey;
 use wire::messages::ProduceRequest;
 use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
@@ -240,25 +241,33 @@ pub(crate) async fn read_all_records(context: &Context, process: &str, only_comm
         fetcher = fetcher.only_committed();
     }
     for place in &places {
-        let read = timeout(RECOVERY_TIMEOUT, read_to_end(&mut fetcher, place)).await;
-        if read.is_err() {
-            let what = format!("{} could not be read to its end by {process} within {RECOVERY_TIMEOUT:?}", place.at);
+        if read_to_end(&mut fetcher, place).await.is_err() {
+            let what = format!("{process} made no progress in {} for {RECOVERY_TIMEOUT:?}", place.at);
             context.world.report(Rule::NotHealed, what);
         }
     }
 }
 
-async fn read_to_end(fetcher: &mut Fetcher, place: &Place) {
-    let (start, end) = loop {
-        match fetcher.bounds(place).await {
-            Some(bounds) => break bounds,
-            None => sleep(Duration::from_millis(100)).await,
+/// Fails if the position does not advance in time. There is no limit for the whole read: some connections are slow.
+async fn read_to_end(fetcher: &mut Fetcher, place: &Place) -> Result<(), Elapsed> {
+    let bounds = async {
+        loop {
+            match fetcher.bounds(place).await {
+                Some(bounds) => break bounds,
+                None => sleep(Duration::from_millis(100)).await,
+            }
         }
     };
+    let (start, end) = timeout(RECOVERY_TIMEOUT, bounds).await?;
     fetcher.assign([(place.clone(), start)]);
-    while fetcher.positions().iter().all(|(_, at)| *at < end) {
-        if fetcher.poll(0).await.records == 0 {
-            sleep(Duration::from_millis(100)).await;
+    let (mut reached, mut deadline) = (start, Instant::now() + RECOVERY_TIMEOUT);
+    while reached < end {
+        if timeout_at(deadline, fetcher.poll(0)).await?.records == 0 {
+            timeout_at(deadline, sleep(Duration::from_millis(100))).await?;
+        }
+        if let Some((_, position)) = fetcher.positions().into_iter().find(|(_, position)| *position > reached) {
+            (reached, deadline) = (position, Instant::now() + RECOVERY_TIMEOUT);
         }
     }
+    Ok(())
 }

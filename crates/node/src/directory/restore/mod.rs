@@ -11,6 +11,7 @@ pub(crate) mod ownership;
 use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use backup::{BackupLocation, Current, Download, Plan, RestoreError};
@@ -125,6 +126,7 @@ pub async fn restore(
         segment_losses: Mutex::default(),
         last_active_ms: Mutex::default(),
         silent: Mutex::default(),
+        has_seen_backup: AtomicBool::new(false),
         progress: Mutex::new((0, Instant::now())),
     });
     let (plan, losses) = loop {
@@ -166,6 +168,8 @@ struct Restore {
     last_active_ms: Mutex<Option<i64>>,
     /// The heartbeat after which the previous broker was silent for long enough. A retry does not wait for it again.
     silent: Mutex<Current>,
+    /// True once `current` was read. If the backup disappears afterwards, this is no first start.
+    has_seen_backup: AtomicBool,
     /// The bytes that are there, and the last time that they grew or that a heartbeat was read.
     progress: Mutex<(u64, Instant)>,
 }
@@ -209,6 +213,7 @@ impl Restore {
     /// Returns `None` if another broker has written to the backup meanwhile.
     async fn attempt(self: &Arc<Self>) -> Result<Option<(Plan, Vec<String>)>, RestoreError> {
         let mut current = self.blocking(|it| it.location.current()).await?;
+        self.has_seen_backup.fetch_or(current.exists(), Ordering::Relaxed);
         if !self.is_in_cluster && current.brokers().len() > 1 {
             let message = format!(
                 "it has the backup of a cluster with the brokers {}; start each of them with its --node-id and with --cluster",
@@ -266,8 +271,12 @@ impl Restore {
             sleep(remaining.min(POLL_INTERVAL)).await;
             let next = self.blocking(|it| it.location.current()).await?;
             self.progress.lock().1 = Instant::now();
-            remaining =
-                if next.is_same_as(&current) { remaining.saturating_sub(POLL_INTERVAL) } else { silence(&next) };
+            remaining = match next.is_same_as(&current) {
+                true => remaining.saturating_sub(POLL_INTERVAL),
+                false if next.is_lost() => remaining.max(Duration::from_millis(current.heartbeat_timeout_ms() as u64)),
+                false => silence(&next),
+            };
+            self.has_seen_backup.fetch_or(next.exists(), Ordering::Relaxed);
             current = next;
         }
         Ok(current)
@@ -276,7 +285,13 @@ impl Restore {
     /// Gives the directory the files that `current` leads to. Blocks.
     fn download(&self, current: &Current) -> Result<(Plan, Vec<String>), RestoreError> {
         let plan = match self.options.accept_loss {
-            true => self.location.plan_with_losses(current, self.options.until_ms)?,
+            true => match self.location.plan_with_losses(current, self.options.until_ms, true) {
+                // Such a mixture is good for reading what is left, but must not replace the backup.
+                Err(RestoreError::NoUsableState(_)) if self.options.is_drill => {
+                    self.location.plan_with_losses(current, self.options.until_ms, false)?
+                }
+                plan => plan?,
+            },
             false => self.location.plan(current, self.options.until_ms)?,
         };
         let until_ms = if plan.gaps.is_empty() { self.options.until_ms } else { Some(plan.time_ms()) };
@@ -319,6 +334,9 @@ impl Restore {
 
     /// Allows a first start, unless the bucket or the options suggest that the operator expects a backup. Blocks.
     fn check_first_start(&self) -> Result<(), String> {
+        if self.has_seen_backup.load(Ordering::Relaxed) {
+            return Err("the backup was deleted during the restore; put its objects back".to_owned());
+        }
         let mut others = backup::brokers(&self.bucket).map_err(|error| error.to_string())?;
         others.remove(&self.node.0);
         let has_segments = || self.bucket.list("topics", None).map(|it| !it.is_empty()).map_err(|it| it.to_string());
@@ -353,11 +371,10 @@ fn describe(error: RestoreError, config: &BrokerConfig, env: &Env, options: Rest
                 summary(&problems)
             )
         }
-        RestoreError::NoManifests(problems) => format!(
-            "every state of the backup needs metadata that is lost: {}; put the objects back, for example from earlier \
-             versions in the bucket",
-            summary(&problems)
-        ),
+        RestoreError::NoUsableState(problems) => {
+            let salvage = if options.is_drill { "" } else { ", or read what is left with --drill --accept-loss" };
+            format!("no complete state is left: {}; put the objects back{salvage}", summary(&problems))
+        }
         RestoreError::NotEmpty => {
             format!("{} has data of another broker; choose an empty --data-dir", config.data_dir().display())
         }

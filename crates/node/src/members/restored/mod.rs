@@ -102,6 +102,12 @@ impl RestoredReplicas {
         self.0.lock().remove(&group);
     }
 
+    /// Returns true if a restored replica has nothing but its mark.
+    pub(crate) fn is_empty(&self, group: RaftGroupId) -> bool {
+        let is_empty = |report: &LogReport| report.role == Role::Restored && report.last.is_none();
+        self.0.lock().get(&group).is_some_and(|replica| is_empty(&replica.report))
+    }
+
     /// Returns true if a replica's log has no other voter.
     pub(crate) fn is_only_voter(&self, group: RaftGroupId) -> bool {
         let is_alone = |LogReport { member, voters, .. }: &LogReport| voters.iter().flatten().all(|it| it == member);
@@ -248,8 +254,8 @@ pub(crate) fn waiting_for(brokers: &BTreeSet<i32>) -> String {
 /// Returns the reason why a restored replica can't get a majority, for the log.
 pub(crate) fn lacking_majority(absent: &BTreeSet<i32>) -> String {
     format!(
-        "it was restored, but has no majority, because broker {} has lost its replica; start that broker with its old data \
-         directory, or with an empty one and --restore",
+        "it was restored, but has no majority, because broker {} has lost its replica; that broker needs its old data \
+         directory, or a backup and --restore with an empty one",
         list(absent)
     )
 }
