@@ -19,12 +19,12 @@ use crate::machine::env::Env;
 /// no term may be used twice: consumers tell by it that records are gone.
 const SKIPPED_TERMS: u64 = 1000;
 
-/// Lets each group begin with a term that the broker has never had. With `has_losses` the journal may be cut at any
-/// position, and a group that it lacks continues from its manifest.
-pub(super) async fn prepare(config: &BrokerConfig, env: &Env, meta: &Meta, has_losses: bool) -> Result<(), StartError> {
+/// Lets each group begin with a term that the broker has never had. If the journal `may_be_cut` at any position, a
+/// group that it lacks continues from its manifest.
+pub(super) async fn prepare(config: &BrokerConfig, env: &Env, meta: &Meta, may_be_cut: bool) -> Result<(), StartError> {
     let dir = config.data_dir();
     let unusable = |why| StartError::DataDirectory { path: dir.clone(), why };
-    let journal = open(config, env, meta, has_losses).await?;
+    let journal = open(config, env, meta, may_be_cut).await?;
     let me = MemberId::new(BrokerId(meta.node_id), meta.directory_id);
     let mut results = Vec::new();
     let mut done = || -> Done {
@@ -32,7 +32,7 @@ pub(super) async fn prepare(config: &BrokerConfig, env: &Env, meta: &Meta, has_l
         results.push(result);
         Box::new(move |written| drop(sender.send(written)))
     };
-    if has_losses {
+    if may_be_cut {
         for (group, applied) in checkpoints(env, &dir).map_err(unusable)? {
             let log = journal.group(group);
             if log.state().vote.is_none() {
@@ -51,16 +51,16 @@ pub(super) async fn prepare(config: &BrokerConfig, env: &Env, meta: &Meta, has_l
     Ok(())
 }
 
-/// Opens the journal. With `has_losses`, an empty one replaces it if the rest is not consistent.
-async fn open(config: &BrokerConfig, env: &Env, meta: &Meta, has_losses: bool) -> Result<Journal, StartError> {
+/// Opens the journal. If it `may_be_cut`, and the rest is not consistent, an empty one replaces it.
+async fn open(config: &BrokerConfig, env: &Env, meta: &Meta, may_be_cut: bool) -> Result<Journal, StartError> {
     let (disk, dir) = (&env.disk, config.data_dir().join("journal"));
     let open = || {
         let options = journal_options(config, Sizes::new(config, u64::MAX));
         Journal::open(disk.clone(), &dir, *meta.directory_id.as_bytes(), options, env.executor.clone())
     };
     match open() {
-        Ok((journal, recovery)) if has_losses && !recovery.damage.is_empty() => journal.shutdown().await,
-        Err(JournalError::Damaged(_)) if has_losses => {}
+        Ok((journal, recovery)) if may_be_cut && !recovery.damage.is_empty() => journal.shutdown().await,
+        Err(JournalError::Damaged(_)) if may_be_cut => {}
         opened => return Ok(opened?.0),
     }
     let remove = || disk.list(&dir)?.iter().try_for_each(|file| disk.remove_file(&dir.join(&file.name)));

@@ -139,7 +139,8 @@ pub async fn restore(
         }
     };
     restore.blocking(|it| it.download.lock().release_journal()).await.map_err(unusable)?;
-    journal::prepare(config, env, &Meta::parse(&dir, plan.meta().as_bytes(), None)?, !losses.is_empty()).await?;
+    let may_be_cut = options.is_drill && !losses.is_empty();
+    journal::prepare(config, env, &Meta::parse(&dir, plan.meta().as_bytes(), None)?, may_be_cut).await?;
     let is_alone = !restore.is_in_cluster && !options.is_drill;
     let orphans_until_ms = restore.last_active_ms.lock().filter(|_| is_alone);
     let record = BucketRecord { url: url.clone(), id: None, is_drill: options.is_drill, orphans_until_ms };
