@@ -92,7 +92,9 @@ fn partitions_that_only_a_broker_without_a_backup_had_are_reported_as_lost() {
     command(real.broker(1), "topic create safe --replication-factor 3").run();
     produce(real.broker(1), "safe", 0..40);
     wait_for_backups(&nas);
-    real.brokers_mut().iter_mut().for_each(|broker| drop(broker.stop().unwrap()));
+    for broker in real.brokers_mut() {
+        broker.stop().unwrap();
+    }
     fs::remove_dir_all(nas.path().join("brokers/3")).unwrap();
 
     let mut restored = start(&nas.restoring());
