@@ -197,11 +197,13 @@ impl Backup {
     fn upload(&mut self, stream: &mut Stream, request: Request) -> io::Result<u64> {
         let snapshot = self.origin.snapshot()?;
         let is_long = stream.state_id.is_none_or(|id| stream.owner.next - id.number > MAX_FOLLOWING);
-        let mut bytes = 0;
-        if self.manifests.as_ref() != Some(&snapshot.manifests) || is_long {
+        let (sources, mut bytes) = (Origin::journal_files(&snapshot), 0);
+        // The journal may drop a file long after the checkpoint. The state would keep it, perhaps without its end.
+        let is_live = |name: &String| sources.iter().any(|source| source.name == *name);
+        let has_dropped_file = stream.state.files.keys().any(|name| name.starts_with("journal/") && !is_live(name));
+        if self.manifests.as_ref() != Some(&snapshot.manifests) || is_long || has_dropped_file {
             return self.store_state(stream, snapshot, request);
         }
-        let sources = Origin::journal_files(&snapshot);
         let missing = stream.state.missing(&sources);
         if !missing.is_empty() {
             let content = Content::new(&self.origin, &sources, snapshot.journal);

@@ -122,7 +122,9 @@ pub(crate) async fn restore_all(context: &Context, store: &Arc<SimStore>) -> boo
         let [first, second] = [(); 2].map(|()| nodes.swap_remove(rng.index(nodes.len())));
         first.down(Down::Stop).await;
         heal::is_led(context, Some(first.id())).await;
-        second.down(Down::Kill).await;
+        // A shard with one replica may have just moved to it. The manual names that limit.
+        let is_replicated = context.topics.all().iter().all(|topic| topic.replicas >= 3);
+        second.down(if is_replicated { Down::Kill } else { Down::Stop }).await;
     }
     for node in &nodes {
         node.down(Down::Stop).await;
