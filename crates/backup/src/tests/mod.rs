@@ -213,20 +213,22 @@ async fn what_a_step_has_confirmed_comes_back_whatever_the_store_does() {
 
 #[tokio::test]
 async fn a_journal_file_that_is_filled_and_dropped_between_two_steps_leaves_no_gap() {
-    let mut data = Data::new();
-    let mut backup = data.backup();
-    data.append(5).await;
-    data.manifest.commit(vec![("applied".into(), Some("5".into()))]).unwrap();
-    backup.step(0).unwrap();
-    data.log.purge(EntryId { term: 1, node: 1, index: 4 }, Box::new(Result::unwrap));
-    for _ in 0..40 {
-        let (done, written) = oneshot::channel();
-        data.log.save_vote(vec![0; 2048].into(), Box::new(|result| done.send(result).unwrap()));
-        written.await.unwrap().unwrap();
+    for votes in 0..40 {
+        let mut data = Data::new();
+        let mut backup = data.backup();
+        data.append(5).await;
+        data.manifest.commit(vec![("applied".into(), Some("5".into()))]).unwrap();
+        backup.step(0).unwrap();
+        data.log.purge(EntryId { term: 1, node: 1, index: 4 }, Box::new(Result::unwrap));
+        for _ in 0..votes {
+            let (done, written) = oneshot::channel();
+            data.log.save_vote(vec![0; 2048].into(), Box::new(|result| done.send(result).unwrap()));
+            written.await.unwrap().unwrap();
+        }
+        data.append(1).await;
+        backup.step(0).unwrap();
+        assert_eq!(data.restorable(None).unwrap(), 6, "{votes} votes");
     }
-    data.append(1).await;
-    backup.step(0).unwrap();
-    assert_eq!(data.restorable(None).unwrap(), 6);
 }
 
 #[tokio::test]
