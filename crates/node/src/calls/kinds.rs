@@ -59,3 +59,5 @@ pub const DESCRIBE: u8 = 26;
 pub const SCHEMAS: u8 = 27;
 /// Asks how far the receiver's logs of these groups go. A restored replica asks this before it starts.
 pub const LOG_REPORTS: u8 = 28;
+/// Asks which of these empty shards have no objects in the bucket any more, as far as the receiver leads them.
+pub const CLEARED_SHARDS: u8 = 29;

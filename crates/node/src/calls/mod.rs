@@ -36,6 +36,7 @@ pub(crate) fn answer(node: Option<Arc<Node>>, kind: u8, body: Bytes) -> BoxFutur
             }
             kinds::LOG_REPORTS => Ok(Message::from(node.links.log_reports(&body, &|group| node.is_absent(group)))),
             kinds::HELD_SHARDS => Ok(Message::from(node.held_shards(&body))),
+            kinds::CLEARED_SHARDS => Ok(Message::from(node.cleared_shards(&body))),
             kinds::TRANSFER_LEADERSHIP => {
                 let (group, to) = transfer::decode_order(&body).ok_or("an order of another version")?;
                 node.links.transfer_leadership_to(group, to).await;

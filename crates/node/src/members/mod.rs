@@ -9,7 +9,9 @@
 //! | `untrusted`, `power_loss`, `restored` | replicas that can not be trusted |
 //! | `rejoin`, `rejoin_controller`, `removal_requests` | replaces them by new ones |
 //! | `upkeep` | automatic changes: fencing, replacement of brokers, balance |
+//! | `empty_shards` | keeps empty shards that still have objects in the bucket |
 
+mod empty_shards;
 pub(crate) mod follow;
 pub(crate) mod leave;
 pub(crate) mod lost_shards;

@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use controller::plan::{GroupSeen, Known, LeadershipTransfer, Policy, Seen, commands, leadership_transfers};
+use controller::plan::{
+    GroupSeen, Known, LeadershipTransfer, Policy, Seen, commands, leadership_transfers, unused_shards,
+};
 use controller::{ClusterImage, Command};
 use model::{BrokerId, RaftGroupId};
 use peer::PeerState;
@@ -37,9 +39,9 @@ pub(crate) async fn run(node: Arc<Node>) {
         let (brokers, empty) = (observer.look(&node, &image), observer.look_for_empty(&image));
         let groups = groups(&node, &image);
         let leaderless = observer.look_for_leaderless(&image, &groups);
-        let known = Known { brokers, groups, empty, leaderless };
+        let mut known = Known { brokers, groups, empty, leaderless };
         let policy = policy(&node);
-        act(&node, &image, &known, &policy).await;
+        act(&node, &image, &mut known, &policy).await;
         if node.config().auto_leader_rebalance_enable() {
             transfer_leadership(&node, leadership_transfers(&image, &known, &policy)).await;
         }
@@ -61,10 +63,13 @@ fn policy(node: &Node) -> Policy {
 }
 
 /// Executes the planned changes, if this broker leads the controller.
-async fn act(node: &Node, image: &ClusterImage, known: &Known, policy: &Policy) {
+async fn act(node: &Node, image: &ClusterImage, known: &mut Known, policy: &Policy) {
     let leads = node.links.led().iter().any(|(group, _, _)| *group == RaftGroupId::CONTROLLER);
     if !leads {
         return;
+    }
+    if node.bucket.is_some() && unused_shards(image, known, policy).is_some() {
+        node.keep_shards_with_objects(known, policy).await;
     }
     for command in commands(image, known, policy, node.env.clock.now_ms()) {
         log_change(&command);
