@@ -17,7 +17,7 @@ use crate::directory::{ManifestIds, Manifests, Snapshot, SourceFile};
 use crate::header::{AddedPiece, Header};
 use crate::location::BackupLocation;
 use crate::mark::Mark;
-use crate::state::{EarlierState, StoredObject};
+use crate::state::{EarlierState, StoredObject, is_journal};
 use crate::stream::Stream;
 
 /// The file with the identity of the data directory. A directory without it counts as new.
@@ -200,7 +200,7 @@ impl Backup {
         let (sources, mut bytes) = (Origin::journal_files(&snapshot), 0);
         // The journal may drop a file long after the checkpoint. The state would keep it, perhaps without its end.
         let is_live = |name: &String| sources.iter().any(|source| source.name == *name);
-        let has_dropped_file = stream.state.files.keys().any(|name| name.starts_with("journal/") && !is_live(name));
+        let has_dropped_file = stream.state.files.keys().any(|name| is_journal(name) && !is_live(name));
         if self.manifests.as_ref() != Some(&snapshot.manifests) || is_long || has_dropped_file {
             return self.store_state(stream, snapshot, request);
         }

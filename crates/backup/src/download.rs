@@ -15,7 +15,7 @@ use crate::location::BackupLocation;
 use crate::mark::Mark;
 use crate::pieces::LocatedPiece;
 use crate::plan::{Plan, RestoreError};
-use crate::state::State;
+use crate::state::{State, is_journal};
 
 /// The file with the [`Progress`] of an unfinished restore.
 const PROGRESS_FILE: &str = "tidelog.restoring";
@@ -105,7 +105,7 @@ impl Download {
                         return Err(ErrorKind::InvalidData.into());
                     }
                     file.write_all_at(&[IoSlice::new(&vec![0; piece.bytes as usize])], piece.at)?;
-                    lost_of_journal.extend(piece.file.starts_with("journal/").then(|| (piece.file.clone(), piece.at)));
+                    lost_of_journal.extend(is_journal(&piece.file).then(|| (piece.file.clone(), piece.at)));
                 }
             }
             done += piece.bytes;
@@ -133,9 +133,7 @@ impl Download {
     /// Removes the journal from a position in one of its files on. The broker then starts as after a power cut.
     fn cut_journal(&mut self, state: &State, from_file: &str, at: u64) -> io::Result<()> {
         self.release_journal()?;
-        for (name, copied) in
-            state.files.iter().filter(|(name, _)| name.starts_with("journal/") && ***name >= *from_file)
-        {
+        for (name, copied) in state.files.iter().filter(|(name, _)| is_journal(name) && ***name >= *from_file) {
             if name == from_file && at > 0 {
                 let file = self.disk.open(&self.dir.join(name), Open::Write)?;
                 file.set_len(at).and_then(|()| file.set_len(copied.bytes))?;
@@ -183,7 +181,7 @@ impl Download {
     /// # Errors
     /// Errors of the disk.
     pub fn release_journal(&mut self) -> io::Result<()> {
-        self.progress.written.retain(|piece| !piece.file.starts_with("journal/"));
+        self.progress.written.retain(|piece| !is_journal(&piece.file));
         self.disk.sync_tree(&self.dir)?;
         self.save()
     }

@@ -6,14 +6,14 @@ use std::io;
 use crate::chain::Chain;
 use crate::current::Current;
 use crate::location::{BackupLocation, ObjectId, is_damage};
-use crate::state::{EarlierState, is_manifest};
+use crate::state::{EarlierState, is_journal, is_manifest};
 
 /// The files of a backup at one point in time.
 #[derive(Clone)]
 pub struct Plan {
     pub(crate) chain: Chain,
     /// The lost objects because of which the plan is older than it should be.
-    pub gaps: Vec<String>,
+    pub gaps: BTreeSet<String>,
 }
 
 /// The reason why a backup can't be restored.
@@ -69,15 +69,14 @@ impl BackupLocation {
                 None => newest,
             };
             let lost_state = lost_state.filter(|_| chain.end.is_some());
-            let gaps: BTreeSet<String> = lost_state.into_iter().chain(self.gap(owner, &chain)?).collect();
-            return Ok(Plan { gaps: Vec::from_iter(gaps), chain });
+            let gaps = lost_state.into_iter().chain(self.gap(owner, &chain)?).collect();
+            return Ok(Plan { gaps, chain });
         }
         let (chain, mut gaps) = self.earlier(current, &newest, until_ms)?;
         // An object without a header has only the name that a failed upload has used.
         let next = newest.state.objects.get(&chain.next.number);
         let was_written = next.is_some_and(|next| next.stream == chain.next.stream && next.head_bytes > 0);
         gaps.extend(chain.end.iter().filter(|_| was_written).map(|(_, problem)| problem.clone()));
-        gaps.dedup();
         Ok(Plan { chain, gaps })
     }
 
@@ -92,7 +91,7 @@ impl BackupLocation {
         mut until_ms: Option<i64>,
         needs_journal: bool,
     ) -> Result<Plan, RestoreError> {
-        let is_needed = |file: &str| is_manifest(file) || (needs_journal && file.starts_with("journal/"));
+        let is_needed = |file: &str| is_manifest(file) || (needs_journal && is_journal(file));
         let (mut good, mut problems) = (BTreeSet::new(), BTreeSet::new());
         loop {
             let mut plan = match self.plan(current, until_ms) {
@@ -115,7 +114,7 @@ impl BackupLocation {
                 Ok(())
             })?;
             let Some(first) = lost.into_iter().min_by_key(|object| object.number) else {
-                return Ok(Plan { gaps: Vec::from_iter(problems), ..plan });
+                return Ok(Plan { gaps: problems, ..plan });
             };
             let follows_state = plan.chain.id.is_some_and(|state| first.number > state.number);
             until_ms = Some(if follows_state { self.header(first)?.0.time_ms } else { plan.chain.state.time_ms } - 1);
@@ -123,17 +122,22 @@ impl BackupLocation {
     }
 
     /// Reads the last earlier state up to `until_ms` that is not lost. Also returns the problems of the lost ones.
-    fn earlier(&self, current: &Current, newest: &Chain, until_ms: i64) -> Result<(Chain, Vec<String>), RestoreError> {
-        let mut lost = Vec::new();
+    fn earlier(
+        &self,
+        current: &Current,
+        newest: &Chain,
+        until_ms: i64,
+    ) -> Result<(Chain, BTreeSet<String>), RestoreError> {
+        let mut lost = BTreeSet::new();
         for (_, id) in earlier_states(current, newest).rev().filter(|(earlier, _)| earlier.time_ms <= until_ms) {
             match self.follow(id, until_ms) {
-                Err(error) if is_damage(&error) => lost.push(error.to_string()),
+                Err(error) if is_damage(&error) => drop(lost.insert(error.to_string())),
                 chain => return Ok((chain?, lost)),
             }
         }
         Err(match lost.is_empty() {
             true => RestoreError::TooEarly(self.oldest_ms(current, newest)?),
-            false => RestoreError::NoUsableState(lost),
+            false => RestoreError::NoUsableState(Vec::from_iter(lost)),
         })
     }
 

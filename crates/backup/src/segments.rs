@@ -5,6 +5,7 @@ use std::io::{self, ErrorKind};
 use std::path::Path;
 
 use bucket::{Bucket, is_transient};
+use controller::ClusterImage;
 use log::SegmentObject;
 use manifest::Manifest;
 use model::RaftGroupId;
@@ -14,6 +15,13 @@ use crate::location::{BackupLocation, is_damage};
 use crate::pieces::CONCURRENT_READS;
 use crate::plan::RestoreError;
 use crate::state::State;
+
+/// The content of the manifests in a backup.
+#[derive(Default)]
+pub(crate) struct Checkpoints {
+    image: ClusterImage,
+    pub(crate) shards: Vec<(RaftGroupId, Described)>,
+}
 
 /// Returns the segments that can't be read, each with its error. Blocks.
 ///
@@ -54,47 +62,49 @@ pub fn missing_segments(
 }
 
 /// Returns the segments in the newest manifest of each shard. The other replicas catch up with that one after a restore.
-/// Damaged backups are skipped; they are reported elsewhere.
+/// Skips removed shards, which an old backup may still have, and damaged backups, which are reported elsewhere.
 fn needed(bucket: &Bucket, brokers: &BTreeSet<i32>, until_ms: Option<i64>) -> io::Result<BTreeSet<SegmentObject>> {
     let mut newest: BTreeMap<RaftGroupId, Described> = BTreeMap::new();
+    let mut images = Vec::new();
     for location in brokers.iter().map(|node| BackupLocation::new(bucket.clone(), *node)) {
-        for (group, described) in location.newest_shards(until_ms)? {
+        let Checkpoints { image, shards } = location.checkpoints_at(until_ms)?;
+        images.push(image);
+        for (group, described) in shards {
             let index = |described: &Described| described.applied.as_ref().map(|applied| applied.id);
             if newest.get(&group).is_none_or(|known| index(known) <= index(&described)) {
                 newest.insert(group, described);
             }
         }
     }
+    newest.retain(|group, _| !images.iter().any(|image| image.is_removed(*group)));
     Ok(newest.into_values().flat_map(|described| described.objects).collect())
 }
 
 impl BackupLocation {
-    fn newest_shards(&self, until_ms: Option<i64>) -> io::Result<Vec<(RaftGroupId, Described)>> {
+    fn checkpoints_at(&self, until_ms: Option<i64>) -> io::Result<Checkpoints> {
         loop {
             let current = self.current()?;
-            let shards = match self.plan(&current, until_ms) {
+            let checkpoints = match self.plan(&current, until_ms) {
                 Err(RestoreError::Io(error)) => return Err(error),
-                Err(_) => return Ok(Vec::new()),
-                Ok(plan) => self.shards(&plan.chain.state),
+                Err(_) => return Ok(Checkpoints::default()),
+                Ok(plan) => self.checkpoints(&plan.chain.state),
             };
-            match shards {
+            match checkpoints {
                 Err(error) if is_damage(&error) && self.current()?.state() != current.state() => {}
-                Err(error) if is_damage(&error) => return Ok(Vec::new()),
-                shards => return shards,
+                Err(error) if is_damage(&error) => return Ok(Checkpoints::default()),
+                checkpoints => return checkpoints,
             }
         }
     }
 
-    /// Reads the manifests of the shards in a state.
-    pub(crate) fn shards(&self, state: &State) -> io::Result<Vec<(RaftGroupId, Described)>> {
+    /// Reads the manifests in a state.
+    pub(crate) fn checkpoints(&self, state: &State) -> io::Result<Checkpoints> {
         let invalid = |problem: String| io::Error::new(ErrorKind::InvalidData, problem);
         let all_pieces = state.located_pieces()?;
-        let mut shards = Vec::new();
+        let mut found = Checkpoints::default();
         for (name, file) in &state.files {
             let group = name.strip_prefix("groups/").and_then(|rest| rest.split('/').next()?.parse().ok());
-            let Some(group) = group.map(RaftGroupId).filter(|group| *group != RaftGroupId::CONTROLLER) else {
-                continue;
-            };
+            let Some(group) = group.map(RaftGroupId) else { continue };
             let pieces: Vec<_> = all_pieces.iter().filter(|piece| piece.file == *name).cloned().collect();
             let mut bytes = vec![0; file.bytes as usize];
             self.read_pieces(&pieces, &mut |piece, content| {
@@ -104,9 +114,14 @@ impl BackupLocation {
             })?;
             let content =
                 Manifest::decode(Path::new(name), &bytes.into()).map_err(|error| invalid(error.to_string()))?;
-            let described = shard::describe(group, &content, Path::new("topics"));
-            shards.push((group, described.map_err(|error| invalid(error.to_string()))?));
+            if group == RaftGroupId::CONTROLLER {
+                // Without the image, no shard counts as removed.
+                found.image = controller::checkpointed_image(&content).unwrap_or_default();
+            } else {
+                let described = shard::describe(group, &content, Path::new("topics"));
+                found.shards.push((group, described.map_err(|error| invalid(error.to_string()))?));
+            }
         }
-        Ok(shards)
+        Ok(found)
     }
 }

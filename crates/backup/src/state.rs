@@ -189,3 +189,8 @@ impl CopiedFile {
 pub(crate) fn is_manifest(name: &str) -> bool {
     name.starts_with("groups/")
 }
+
+/// Returns true if a path in the data directory is that of a file of the journal.
+pub(crate) fn is_journal(name: &str) -> bool {
+    name.starts_with("journal/")
+}

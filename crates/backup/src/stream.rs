@@ -20,7 +20,7 @@ use crate::current::{Current, GONE_STEPS, Owner};
 use crate::header::Header;
 use crate::location::{BackupLocation, ObjectId, is_damage};
 use crate::mark::Mark;
-use crate::state::{State, StoredObject};
+use crate::state::{State, StoredObject, is_journal};
 
 /// Objects below this size are written with one request. Larger ones are uploaded in parts, which take no condition.
 const SINGLE_REQUEST_BYTES: u64 = 8 << 20;
@@ -237,6 +237,6 @@ fn reusable_state(location: &BackupLocation, previous: &Owner, mark: &Mark) -> i
         false => (chain.with_unfinished(), previous.state.is_none_or(is_marked)),
     };
     // A power cut may have changed the end of the journal.
-    state.files.retain(|name, _| previous.owner == mark.owner && is_same_history && !name.starts_with("journal/"));
+    state.files.retain(|name, _| previous.owner == mark.owner && is_same_history && !is_journal(name));
     Ok((state, id))
 }

@@ -80,7 +80,7 @@ pub fn survey(bucket: &Bucket, now_ms: i64) -> io::Result<Survey> {
         let location = BackupLocation::new(bucket.clone(), node);
         let current = location.current()?;
         let (restorable_ms, problems) = match location.plan(&current, None) {
-            Ok(plan) => (Some((location.oldest_ms(&current, &plan.chain)?, plan.time_ms())), plan.gaps),
+            Ok(plan) => (Some((location.oldest_ms(&current, &plan.chain)?, plan.time_ms())), Vec::from_iter(plan.gaps)),
             Err(RestoreError::Io(error)) => return Err(error),
             Err(error) => (None, vec![error.to_string()]),
         };

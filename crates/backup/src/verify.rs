@@ -159,7 +159,7 @@ impl Verifier<'_> {
         plan: &Plan,
         good: &mut BTreeSet<LocatedPiece>,
     ) -> io::Result<Vec<String>> {
-        let (state, mut problems) = (&plan.chain.state, plan.gaps.clone());
+        let (state, mut problems) = (&plan.chain.state, Vec::from_iter(plan.gaps.clone()));
         let pieces: Vec<_> = state.located_pieces()?.into_iter().filter(|piece| !good.contains(piece)).collect();
         location.read_pieces(&pieces, &mut |piece, content| {
             match content {
@@ -170,9 +170,9 @@ impl Verifier<'_> {
             (self.report)(self.verified.read.bytes);
             Ok(())
         })?;
-        let shards = match location.shards(state) {
+        let shards = match location.checkpoints(state) {
             Err(error) if is_damage(&error) => return Ok([problems, vec![error.to_string()]].concat()),
-            shards => shards?,
+            checkpoints => checkpoints?.shards,
         };
         for file in shards.iter().flat_map(|(_, described)| &described.files) {
             let name = file.path.to_string_lossy();

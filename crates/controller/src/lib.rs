@@ -64,4 +64,4 @@ pub use image::{
 };
 pub use machine::Machine;
 pub use placement::{Defaults, Growth, Layout, TopicSpec};
-pub use store::checkpointed;
+pub use store::{checkpointed, checkpointed_image};

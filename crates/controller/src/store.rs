@@ -304,6 +304,14 @@ pub fn checkpointed(content: &BTreeMap<Bytes, Bytes>) -> Result<Option<Applied>,
     content.get(APPLIED.as_bytes()).map(|value| read_applied(value)).transpose()
 }
 
+/// Returns the image in a manifest with this content.
+///
+/// # Errors
+/// A value can't be decoded.
+pub fn checkpointed_image(content: &BTreeMap<Bytes, Bytes>) -> Result<ClusterImage, FormatError> {
+    Ok(load(content)?.0.image().clone())
+}
+
 fn write_applied(applied: &Applied) -> Bytes {
     let EntryId { term, node, index } = applied.id;
     write(&StoredApplied { term, node, index, membership: applied.membership.clone() })

@@ -105,6 +105,34 @@ fn partitions_that_only_a_broker_without_a_backup_had_are_reported_as_lost() {
     command(restored.broker(1), "topic describe alone").run();
 }
 
+#[test]
+fn a_shard_deletes_its_objects_before_its_removal_and_an_old_backup_then_needs_none_of_them() {
+    let nas = Nas::new();
+    // The history is longer than the time for which an empty shard stays.
+    let launch = nas.restoring().set("remote.history.ms", 8000).set("shards.per.broker", 1);
+    let mut cluster = start(&launch.env("TIDELOG_LOG", "warn,node=info"));
+    command(cluster.broker(1), "topic create alone --replication-factor 1").run();
+    create_tiered(cluster.broker(1), "tiered");
+    produce(cluster.broker(1), "tiered", 0..200);
+    wait_until_released(cluster.broker(3), "tiered");
+    cluster.broker(3).stop().unwrap();
+    command(cluster.broker(1), "topic delete tiered --yes").run();
+    wait_until("the deletion of the objects", || nas.segments().is_empty());
+    // No topic has three replicas any more, so the shards with three are removed.
+    for id in 1..=2 {
+        wait_until("the removal", || cluster.broker(id).printed().matches("has removed a shard").count() >= 3);
+    }
+    for id in 1..=2 {
+        cluster.broker(id).stop().unwrap();
+    }
+
+    let (is_restorable, printed) = nas.remote("verify", &[]);
+    assert!(is_restorable, "{printed}");
+    let mut restored = start(&nas.restoring());
+    wait_until("a healthy cluster", || status(restored.broker(3)).0);
+    assert!(!command(restored.broker(3), "topic list").run().contains("tiered"));
+}
+
 /// Fills a topic, waits for a problem, and checks that each broker can serve all records by itself.
 fn assert_nothing_is_lost(launches: &[Launch], problem: &str) {
     let launches: Vec<Launch> = launches.iter().map(|launch| launch.clone().set("remote.sync.ms", -1)).collect();

@@ -113,7 +113,9 @@ fn whichever_object_is_lost_an_accepted_loss_gives_a_working_broker_or_a_drill_w
             continue;
         }
         let (before, accepting) = (Snapshot::of(copy.path()), copy.restoring().argument("--accept-loss"));
-        let restored = accepting.clone().start().or_else(|error| {
+        let started = accepting.clone().start();
+        let is_drill = started.is_err();
+        let restored = started.or_else(|error| {
             assert!(error.to_string().contains("no complete state is left"), "without {lost:?}: {error}");
             before.assert_same(&Snapshot::of(copy.path()));
             accepting.argument("--drill").start()
@@ -127,6 +129,10 @@ fn whichever_object_is_lost_an_accepted_loss_gives_a_working_broker_or_a_drill_w
         assert!(command(&restored, "topic list").run().contains("local"), "without {lost:?}");
         let (is_whole, records) = outcome(command(&restored, "consume local -b --no-follow --timeout 1s"));
         assert!(!is_whole || lines(0..160).starts_with(&records), "without {lost:?}: {records}");
+        if !is_drill {
+            produce(&restored, "new", 0..40);
+            assert_eq!(consume(&restored, "new"), lines(0..40), "without {lost:?}");
+        }
         restores += 1;
     }
     assert!(restores >= 2, "{restores}");

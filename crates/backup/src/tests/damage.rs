@@ -94,7 +94,9 @@ async fn with_losses_a_restore_goes_back_to_the_last_state_that_has_its_manifest
         data.store.remove(&lost);
         match (location.plan_with_losses(&location.current().unwrap(), None, false), is_large) {
             (Ok(plan), false) => assert_eq!(plan.time_ms(), data.clock.now_ms()),
-            (Ok(plan), true) => assert!(history_ms > 0 && plan.time_ms() == before_ms && plan.gaps[0].contains(&lost)),
+            (Ok(plan), true) => {
+                assert!(history_ms > 0 && plan.time_ms() == before_ms && plan.gaps.first().unwrap().contains(&lost))
+            }
             (Err(RestoreError::NoUsableState(problems)), true) => {
                 assert!(history_ms == 0 && problems[0].contains(&lost))
             }

@@ -169,7 +169,8 @@ async fn a_heartbeat_beside_the_steps_delays_a_standby_and_costs_no_upload_and_u
     data.pass(60_000);
     backup.heartbeat().send_if_due().unwrap();
     let after = location.current().unwrap();
-    assert_eq!(after.silence_required_ms(data.clock.now_ms()), 75_000);
+    let required_ms = [&before, &after].map(|current| current.silence_required_ms(data.clock.now_ms()));
+    assert!(required_ms[0] < required_ms[1] && required_ms[1] == 75_000, "{required_ms:?}");
     assert_eq!(backup.step(0).unwrap().bytes, 0);
     assert!(location.current().unwrap().state() == before.state());
 

@@ -141,7 +141,7 @@ impl Data {
         let location = self.location();
         let plan = location.plan(&location.current()?, until_ms)?;
         if !plan.gaps.is_empty() {
-            return Err(RestoreError::Damaged(plan.gaps));
+            return Err(RestoreError::Damaged(Vec::from_iter(plan.gaps)));
         }
         assert_eq!(plan.meta(), "whose it is");
         disk.create_dir_all(Path::new("data"))?;

@@ -42,6 +42,13 @@ pub(crate) fn group_dir(dir: &Path, group: RaftGroupId) -> PathBuf {
     dir.join("groups").join(group.0.to_string())
 }
 
+/// Returns the groups that have a directory.
+pub(crate) fn groups_with_dirs(disk: &dyn Disk, data_dir: &Path) -> io::Result<Vec<RaftGroupId>> {
+    let groups = data_dir.join("groups");
+    let entries = if disk.exists(&groups)? { disk.list(&groups)? } else { Vec::new() };
+    Ok(entries.iter().filter_map(|entry| entry.name.parse().ok()).map(RaftGroupId).collect())
+}
+
 /// Returns the last entry that the manifest of a group includes. The group must not run.
 pub(crate) fn checkpointed(disk: &dyn Disk, data_dir: &Path, group: RaftGroupId) -> io::Result<Option<Applied>> {
     let dir = group_dir(data_dir, group);

@@ -12,11 +12,9 @@ use model::{BrokerId, RaftGroupId};
 use raft::MemberId;
 use shard::Loss;
 
-use crate::directory;
-use crate::directory::group_dir;
 use crate::directory::meta::{self, Meta};
-use crate::directory::sizes::Sizes;
-use crate::directory::sizes::journal_options;
+use crate::directory::sizes::{Sizes, journal_options};
+use crate::directory::{self, group_dir, groups_with_dirs};
 use crate::error::StartError;
 use crate::machine::env::Env;
 
@@ -93,9 +91,8 @@ fn find(
             format!("{damage}; the controller's entries can't be repaired: restore the data directory from a backup");
         findings.push(Finding::BeyondRepair(why));
     }
-    let names = env.disk.list(&groups).map_err(failed)?;
     let mut shards = damaged;
-    shards.extend(names.iter().filter_map(|entry| Some(RaftGroupId(entry.name.parse().ok()?))));
+    shards.extend(groups_with_dirs(&*env.disk, dir).map_err(failed)?);
     for group in shards.into_iter().filter(|group| *group != RaftGroupId::CONTROLLER) {
         let options = shard::Options {
             raft: raft::Config::single(group, me),

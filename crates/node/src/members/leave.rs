@@ -22,7 +22,7 @@ use tokio::time::timeout;
 
 use crate::calls::kinds;
 use crate::calls::links::Links;
-use crate::directory::group_dir;
+use crate::directory::{group_dir, groups_with_dirs};
 use crate::leadership::report::{Report, decode_reports, encode_groups};
 use crate::machine::env::Env;
 use crate::node::Node;
@@ -59,7 +59,15 @@ impl Node {
     /// Removes the replicas of shards that no longer exist.
     pub(crate) async fn forget_removed_shards(self: &Arc<Self>, image: &ClusterImage) {
         self.links.leaders.forget(|group| image.is_removed(group));
-        for group in self.groups_here().into_iter().filter(|group| image.is_removed(*group)) {
+        let mut removed = self.groups_here();
+        removed.retain(|group| image.is_removed(*group));
+        // The manifest tells a restore that the tiered segments of these shards are no longer needed.
+        if !removed.is_empty()
+            && let Err(error) = self.controller.checkpoint().await
+        {
+            tracing::debug!(%error, "no checkpoint before the removal of a shard");
+        }
+        for group in removed {
             tracing::info!(raft_group = %group, "the cluster has removed a shard; this broker removes its replica");
             let partition_dirs = self.stop_shard(group).await;
             self.discard(group, partition_dirs).await;
@@ -72,8 +80,7 @@ impl Node {
     fn groups_here(&self) -> BTreeSet<RaftGroupId> {
         let mut groups: BTreeSet<RaftGroupId> =
             self.shards.load().keys().copied().chain(self.journal.groups()).collect();
-        let dirs = self.env.disk.list(&self.config().data_dir().join("groups")).unwrap_or_default();
-        groups.extend(dirs.iter().filter_map(|entry| entry.name.parse().ok().map(RaftGroupId)));
+        groups.extend(groups_with_dirs(&*self.env.disk, &self.config().data_dir()).unwrap_or_default());
         groups
     }
 

@@ -1,17 +1,16 @@
 //! Prepares a downloaded journal for the first start.
 
 use std::io;
-use std::path::Path;
 
 use config::BrokerConfig;
 use journal::{Done, Journal, JournalError};
-use model::{BrokerId, RaftGroupId};
-use raft::{Applied, MemberId};
+use model::BrokerId;
+use raft::MemberId;
 use tokio::sync::oneshot;
 
-use crate::directory::checkpointed;
 use crate::directory::meta::Meta;
 use crate::directory::sizes::{Sizes, journal_options};
+use crate::directory::{checkpointed, groups_with_dirs};
 use crate::error::StartError;
 use crate::machine::env::Env;
 
@@ -33,9 +32,9 @@ pub(super) async fn prepare(config: &BrokerConfig, env: &Env, meta: &Meta, may_b
         Box::new(move |written| drop(sender.send(written)))
     };
     if may_be_cut {
-        for (group, applied) in checkpoints(env, &dir).map_err(unusable)? {
-            let log = journal.group(group);
-            if log.state().vote.is_none() {
+        for group in groups_with_dirs(&*env.disk, &dir).map_err(unusable)? {
+            let (log, applied) = (journal.group(group), checkpointed(&*env.disk, &dir, group).map_err(unusable)?);
+            if let (None, Some(applied)) = (log.state().vote, applied) {
                 log.purge(applied.id, done());
                 log.save_vote(raft::vote_after(applied.id.term, me), done());
             }
@@ -66,14 +65,4 @@ async fn open(config: &BrokerConfig, env: &Env, meta: &Meta, may_be_cut: bool) -
     let remove = || disk.list(&dir)?.iter().try_for_each(|file| disk.remove_file(&dir.join(&file.name)));
     remove().map_err(|why| StartError::DataDirectory { path: dir.clone(), why })?;
     Ok(open()?.0)
-}
-
-/// Returns the last entry that each group's manifest includes.
-fn checkpoints(env: &Env, dir: &Path) -> io::Result<Vec<(RaftGroupId, Applied)>> {
-    let (groups, mut found) = (dir.join("groups"), Vec::new());
-    let entries = if env.disk.exists(&groups)? { env.disk.list(&groups)? } else { Vec::new() };
-    for group in entries.iter().filter_map(|entry| entry.name.parse().ok()).map(RaftGroupId) {
-        found.extend(checkpointed(&*env.disk, dir, group)?.map(|applied| (group, applied)));
-    }
-    Ok(found)
 }

@@ -296,7 +296,7 @@ impl Restore {
             false => self.location.plan(current, self.options.until_ms)?,
         };
         let until_ms = if plan.gaps.is_empty() { self.options.until_ms } else { Some(plan.time_ms()) };
-        let mut losses = [plan.gaps.clone(), self.segment_losses(until_ms)?].concat();
+        let mut losses = [Vec::from_iter(plan.gaps.clone()), self.segment_losses(until_ms)?].concat();
         if !losses.is_empty() && !self.options.accept_loss {
             return Err(RestoreError::Damaged(losses));
         }
