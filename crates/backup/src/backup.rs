@@ -244,7 +244,8 @@ impl Backup {
         state.time_ms = time_ms;
         bytes += content.put(stream, Header::new(time_ms, missing, false, Some(state)))?;
         let states = stream.owner.state.iter().map(|previous| previous.number).chain([id.number]).collect();
-        Mark { owner: stream.owner.owner, states, is_restored: false }.write(&**disk, dir)?;
+        Mark { owner: stream.owner.owner, states, is_restored: false, processes: stream.processes.clone() }
+            .write(&**disk, dir)?;
         (stream.owner.state, stream.owner.is_stopped) = (Some(id), request.is_last);
         stream.publish(request.history_ms)?;
         (self.manifests, self.segments) = (Some(snapshot.manifests), Arc::new(segments));

@@ -194,7 +194,7 @@ impl Download {
     pub fn complete(&self, plan: &Plan, is_exact: bool) -> io::Result<()> {
         let (disk, dir) = (&*self.disk, &self.dir);
         let states = plan.chain.id.iter().filter(|_| is_exact).map(|id| id.number).collect();
-        Mark { owner: self.id(), states, is_restored: true }.write(disk, dir)?;
+        Mark { owner: self.id(), states, is_restored: true, processes: Vec::new() }.write(disk, dir)?;
         disk::replace(disk, &dir.join(META), plan.meta().as_bytes())?;
         disk.remove_file(&dir.join(PROGRESS_FILE))?;
         disk.sync_dir(dir)

@@ -11,7 +11,7 @@ use crate::current::Owner;
 
 const FILE: &str = "tidelog.backup";
 
-/// The maximum number of bytes that are read of the file. It has about 100.
+/// The maximum number of bytes that are read of the file. It has less than 500.
 const MAX_BYTES: u64 = 4096;
 
 #[derive(Serialize, Deserialize)]
@@ -24,6 +24,9 @@ pub(crate) struct Mark {
     /// True if the directory was restored from that state, and so lacks whatever was uploaded for a later one.
     #[serde(default)]
     pub(crate) is_restored: bool,
+    /// The last processes that have written the backup from this directory, the newest first.
+    #[serde(default)]
+    pub(crate) processes: Vec<Uuid>,
 }
 
 impl Mark {

@@ -31,12 +31,17 @@ const MAX_DELETIONS: usize = 16;
 /// The backoff for an object whose deletion was denied.
 const DELETION_BACKOFF_MS: i64 = 600_000;
 
+/// The number of earlier processes whose late writes are recognized.
+const MAX_EARLIER_PROCESSES: usize = 7;
+
 /// The backup as this process has written it.
 pub(crate) struct Stream {
     location: BackupLocation,
     clock: Arc<dyn Clock>,
     /// The next content of `current`.
     pub(crate) owner: Owner,
+    /// See [`Mark::processes`].
+    pub(crate) processes: Vec<Uuid>,
     /// The version of `current` as the steps have last written it. `None` after an error.
     version: Option<Version>,
     pub(crate) state: State,
@@ -57,7 +62,9 @@ impl Stream {
         if current.is_claim() {
             current.owner = None;
         }
-        let mark = own_mark(&current, mark, origin)?;
+        let mut mark = own_mark(&current, mark, origin)?;
+        let earlier = mark.processes.iter().copied().filter(|it| *it != process).take(MAX_EARLIER_PROCESSES);
+        mark.processes = [process].into_iter().chain(earlier).collect();
         let (state, state_id) = match &current.owner {
             Some(previous) => reusable_state(location, previous, &mark)?,
             None => (State::default(), None),
@@ -89,7 +96,8 @@ impl Stream {
             .try_for_each(|previous| location.seal(previous))?;
         let version = Some(location.write_current(&owner, current.version.as_ref())?);
         let (location, clock, (orphans, denied)) = (location.clone(), origin.clock.clone(), Default::default());
-        Ok(Stream { location, clock, owner, version, state, state_id, orphans, denied, may_delete: true })
+        let processes = mark.processes;
+        Ok(Stream { location, clock, owner, processes, version, state, state_id, orphans, denied, may_delete: true })
     }
 
     /// Gives up the name of the next object, and has the object deleted in case it exists.
@@ -108,8 +116,10 @@ impl Stream {
         let current = self.location.current()?;
         match &current.owner {
             Some(found) if found.process == self.owner.process => self.owner.state = found.state,
-            Some(_) => return Err(StepError::Fenced),
-            None => {
+            Some(found) if !self.processes.contains(&found.process) => return Err(StepError::Fenced),
+            // After a deletion, the store may still execute an old request to create the object.
+            outdated => {
+                outdated.iter().try_for_each(|earlier| self.location.seal(earlier))?;
                 tracing::warn!("the backup's object `current` is missing or corrupt; everything is uploaded again");
                 self.state.files.clear();
                 self.state.earlier.clear();
@@ -206,7 +216,7 @@ impl Stream {
 
 /// Returns the mark with which this directory may own the backup.
 fn own_mark(current: &Current, mark: Option<Mark>, origin: &Origin) -> Result<Mark, StepError> {
-    let new = || Mark { owner: origin.new_id(), states: Vec::new(), is_restored: false };
+    let new = || Mark { owner: origin.new_id(), states: Vec::new(), is_restored: false, processes: Vec::new() };
     match (&current.owner, mark) {
         (None, mark) => Ok(mark.unwrap_or_else(new)),
         (Some(found), _) if found.cluster != origin.cluster => Err(StepError::OtherCluster),

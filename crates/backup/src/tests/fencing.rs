@@ -149,6 +149,23 @@ async fn an_old_copy_of_the_directory_does_not_replace_the_newer_backup() {
 }
 
 #[tokio::test]
+async fn a_late_write_of_an_earlier_process_in_place_of_a_deleted_current_is_no_takeover() {
+    let mut data = Data::new();
+    let mut first = data.backup();
+    first.step(0).unwrap();
+    let name = data.location().current_name();
+    let (late, _) = data.store.bucket().get(&name).unwrap().unwrap();
+    first.finish(0).unwrap();
+    let mut second = data.backup();
+    data.run(&mut second, 2, 0).await;
+    data.store.remove(&name);
+    data.store.bucket().swap(&name, late, None).unwrap();
+    data.pass(60_000);
+    data.run(&mut second, 2, 0).await;
+    assert_eq!(data.restorable(None).unwrap(), data.next);
+}
+
+#[tokio::test]
 async fn only_one_of_two_first_starts_claims_an_empty_location() {
     let mut data = Data::new();
     let (location, empty) = (data.location(), data.location().current().unwrap());

@@ -39,6 +39,9 @@ const MIN_VERSION: i16 = 10;
 /// The size limit of a response for fast reading.
 const BULK_BYTES: i32 = 50 << 20;
 
+/// The size limit of a response for the final checks. Even the slowest connection carries this much before a timeout.
+const AUDIT_BYTES: i32 = 8 << 20;
+
 /// The size limit of a response for group members. Even the slowest connection carries this much between two
 /// heartbeats.
 const SLOW_LINK_BYTES: i32 = 100_000;
@@ -125,7 +128,7 @@ impl Fetcher {
 
     /// Fetches much at once.
     pub(crate) fn in_bulk(mut self) -> Fetcher {
-        self.max_bytes = BULK_BYTES;
+        self.max_bytes = AUDIT_BYTES;
         self
     }
 
