@@ -135,8 +135,8 @@ fn pick(broker: &Arc<Broker>) -> Option<Candidate> {
             if upload_term.is_none() && partition.log.is_in_bucket() {
                 continue;
             }
-            // `i64::MAX` counts the whole log. `compact` takes a checkpoint first if a pass may not read all of it.
-            let Some(need) = partition.log.compaction_need(&rules, i64::MAX, now_ms) else { continue };
+            // No pass reads into an open transaction. `compact` takes a checkpoint first if it may not read up to there.
+            let Some(need) = partition.log.compaction_need(&rules, partition.last_stable(), now_ms) else { continue };
             let is_more = neediest.as_ref().is_none_or(|neediest| need > neediest.need);
             let has_failed = broker.compactions.failed().contains_key(&id);
             if is_more

@@ -6,11 +6,13 @@ use std::time::Duration;
 
 use broker::Running;
 use disk::SimDisk;
-use record::{BatchView, Records};
+use record::{BatchBuilder, BatchView, Records};
 use wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use wire::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
+use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use wire::messages::{
-    BrokerId, FindCoordinatorRequest, GroupId, ListOffsetsRequest, OffsetCommitRequest, OffsetFetchRequest,
+    BrokerId, EndTxnRequest, FindCoordinatorRequest, GroupId, InitProducerIdRequest, ListOffsetsRequest,
+    OffsetCommitRequest, OffsetFetchRequest, ProduceRequest, TransactionalId,
 };
 
 use crate::client::{Client, name, text};
@@ -201,5 +203,34 @@ async fn the_topic_of_group_offsets_does_not_grow_for_ever_and_loses_no_offset()
     }
     client.commit("even", 1000).await;
     assert_eq!(client.committed("even").await, 1000);
+    broker.stop().await;
+}
+
+/// A failed compaction would wait for five minutes of the real clock.
+#[tokio::test(start_paused = true)]
+async fn compaction_continues_as_soon_as_an_open_transaction_has_ended() {
+    let (broker, mut client) = start(&SimDisk::new(0)).await;
+    client.create("events", &[("cleanup.policy", "compact"), ("internal.segment.bytes", "500")]).await;
+    let id = TransactionalId(text("id"));
+    let find = FindCoordinatorRequest::default().with_key_type(1).with_coordinator_keys(vec![text("id")]);
+    until(async || client.ask(4, &find).await.coordinators[0].error_code == 0).await;
+    let init = InitProducerIdRequest::default().with_transactional_id(Some(id.clone()));
+    let producer = client.ask(5, &init.with_transaction_timeout_ms(900_000)).await;
+    let batch = BatchBuilder::new().producer(producer.producer_id.0, producer.producer_epoch, 0).transactional();
+    let batch = batch.record(model::Clock::now_ms(&model::SystemClock), Some(b"key"), Some(b"first")).build().ok();
+    let data = vec![PartitionProduceData::default().with_records(batch)];
+    let data = vec![TopicProduceData::default().with_name(name("events")).with_partition_data(data)];
+    let produce = ProduceRequest::default().with_transactional_id(Some(id.clone())).with_acks(-1).with_topic_data(data);
+    assert_eq!(client.ask(12, &produce).await.responses[0].partition_responses[0].error_code, 0);
+    for _ in 0..40 {
+        assert_eq!(client.produce("events", Some("key"), Some(&"x".repeat(50))).await, 0);
+    }
+    tokio::time::sleep(Duration::from_secs(60)).await; // several rounds of the cleaner
+    assert_eq!(client.records("events").await.len(), 41);
+
+    let end = EndTxnRequest::default().with_transactional_id(id).with_committed(true);
+    let end = end.with_producer_id(producer.producer_id).with_producer_epoch(producer.producer_epoch);
+    assert_eq!(client.ask(5, &end).await.error_code, 0);
+    until(async || client.records("events").await.len() < 10).await;
     broker.stop().await;
 }
