@@ -119,8 +119,9 @@ impl Broker {
     }
 
     /// Starts the coordinators of all partitions that this broker leads, so that members' sessions expire even if no
-    /// request arrives.
+    /// request arrives. Forgets those that have ended.
     pub(crate) fn start_coordinators(self: &Arc<Self>) {
+        self.groups.actors.lock().retain(|_, coordinator| !coordinator.inbox.is_closed());
         for partition in self.group_partitions() {
             drop(self.coordinator(partition)); // starts it; an error means that another broker leads
         }
