@@ -9,8 +9,8 @@ use model::BrokerId;
 /// Its constant in `crates/controller/src/plan/controllers.rs` must have the same value.
 const ENOUGH_CONTROLLERS: usize = 3;
 
-/// The most lost partitions that a problem names.
-const MAX_LOST_SHOWN: usize = 10;
+/// The maximum number of topics or partitions that a problem names.
+const MAX_NAMES: usize = 10;
 
 /// The remedy if a shard has no leader although no broker is away.
 const NO_MAJORITY: &str = "their replicas elect one within seconds; if not, too few replicas can be trusted: the \
@@ -134,7 +134,19 @@ impl ClusterState {
 
     /// Returns what is not as it should be, although nothing fails because of it.
     pub fn notices(&self) -> Vec<Problem> {
-        self.reported(true).collect()
+        self.reported(true).chain(self.two_replicas()).collect()
+    }
+
+    /// Reports topics with two replicas, which users of Kafka expect to survive the loss of one.
+    fn two_replicas(&self) -> Option<Problem> {
+        let has_two = |topic: &&Topic| topic.partitions.iter().any(|partition| partition.replicas.len() == 2);
+        let names: Vec<&str> = self.topics.iter().filter(has_two).map(|topic| topic.name.as_str()).collect();
+        (!names.is_empty()).then(|| Problem {
+            what: format!("topics with two replicas go offline if either of their brokers stops: {}", first_of(&names)),
+            remedy: "a majority of two is two: give them three replicas with kafka-reassign-partitions.sh, and create \
+                     new topics with three"
+                .to_owned(),
+        })
     }
 
     fn reported(&self, notices: bool) -> impl Iterator<Item = Problem> {
@@ -151,13 +163,8 @@ impl ClusterState {
 
     fn lost(&self) -> Option<Problem> {
         let lost: Vec<&str> = self.lost_partitions().collect();
-        let shown = lost.iter().take(MAX_LOST_SHOWN).copied().collect::<Vec<_>>().join(", ");
-        let more = match lost.len().saturating_sub(MAX_LOST_SHOWN) {
-            0 => String::new(),
-            more => format!(" and {more} more"),
-        };
         (!lost.is_empty()).then(|| Problem {
-            what: format!("the records of {shown}{more} are lost: no broker has a replica any more"),
+            what: format!("the records of {} are lost: no broker has a replica any more", first_of(&lost)),
             remedy:
                 "restore the lost disk and its data directory; if that is impossible, `tidelog cluster accept-loss` \
                      lets these partitions begin anew, without records"
@@ -268,6 +275,14 @@ impl ClusterState {
 
 fn list(ids: impl IntoIterator<Item = String>) -> String {
     ids.into_iter().collect::<Vec<_>>().join(", ")
+}
+
+/// Lists the first names, and counts the rest.
+fn first_of(names: &[&str]) -> String {
+    match names.split_at_checked(MAX_NAMES) {
+        Some((first, rest)) if !rest.is_empty() => format!("{} and {} more", first.join(", "), rest.len()),
+        _ => names.join(", "),
+    }
 }
 
 fn partitions(count: usize) -> String {
@@ -391,6 +406,16 @@ mod tests {
             vec![reported(Some(BrokerId(2)), "the disk is full", false), reported(None, "they differ", true)];
         assert_eq!(whats(&state), ["broker 2: the disk is full"]);
         assert_eq!(state.notices(), [Problem { what: "they differ".to_owned(), remedy: "do it".to_owned() }]);
+    }
+
+    #[test]
+    fn a_topic_with_two_replicas_is_a_notice() {
+        let mut state = healthy();
+        assert_eq!(state.notices(), []);
+        let partition = &mut state.topics[0].partitions[1];
+        (partition.replicas, partition.in_sync) = (ids(&[1, 2]), ids(&[1, 2]));
+        assert_eq!(state.problems(), []);
+        assert!(state.notices()[0].what.ends_with("if either of their brokers stops: orders"));
     }
 
     #[test]
