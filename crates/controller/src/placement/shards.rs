@@ -41,17 +41,18 @@ pub fn missing_shards<'a>(
     };
     // The total number of shards that each list of members should have.
     let mut totals: BTreeMap<Vec<BrokerId>, u32> = BTreeMap::new();
+    let (mut factors, mut assigned) = (BTreeSet::new(), BTreeSet::new());
     for layout in layouts {
         match layout {
-            Layout::Spread { replication_factor, .. } => {
-                raise_totals(image, *replication_factor, per_broker, leaderless, &mut totals)
-            }
-            Layout::Assigned(partitions) => {
-                for members in partitions.iter().filter(|members| !members.is_empty()) {
-                    totals.entry(members.clone()).or_insert_with(|| count_leaderless(members).saturating_add(1));
-                }
-            }
+            Layout::Spread { replication_factor, .. } => drop(factors.insert(*replication_factor)),
+            Layout::Assigned(partitions) => assigned.extend(partitions.iter().filter(|members| !members.is_empty())),
         }
+    }
+    for factor in factors {
+        raise_totals(image, factor, per_broker, leaderless, &mut totals);
+    }
+    for members in assigned {
+        totals.entry(members.clone()).or_insert_with(|| count_leaderless(members).saturating_add(1));
     }
     let is_missing = |wish: &ShardWish| {
         let existing = image.shards().filter(|shard| wish.matches(shard)).count();

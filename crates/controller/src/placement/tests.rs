@@ -265,6 +265,13 @@ fn every_live_broker_leads_its_shards_of_each_replication_factor() {
 }
 
 #[test]
+fn twenty_topics_in_one_request_need_no_more_shards_than_one() {
+    let (draft, layout) = (cluster(&[None; 3]), spread(1, 3));
+    let wishes = missing_shards(draft.image(), [&layout; 20], 2, &Default::default());
+    assert_eq!(wishes.iter().map(|wish| wish.at_least).sum::<u32>(), 6);
+}
+
+#[test]
 fn the_shards_of_a_single_broker_are_those_of_its_bootstrap() {
     let draft = cluster(&[None]);
     assert_eq!(missing_shards(draft.image(), [&spread(1, 1)], 2, &BTreeSet::new()), []);

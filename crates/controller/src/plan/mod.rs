@@ -13,6 +13,7 @@
 //! | `replace` | successors of lost and drained brokers |
 //! | `internal` | more replicas for internal topics |
 //! | `shrink` | the removal of empty shards |
+//! | `merge` | moves that empty surplus shards |
 //! | `grow` | new shards, and an even load |
 //! | `leaders` | leadership transfers |
 //! | `load` | (the load of each broker, for the others) |
@@ -23,6 +24,7 @@ mod internal;
 mod leaders;
 mod liveness;
 mod load;
+mod merge;
 mod replace;
 mod shrink;
 #[cfg(test)]
@@ -43,6 +45,7 @@ pub use grow::{new_shards, rebalance};
 pub use internal::internal_growth;
 pub use leaders::{LeadershipTransfer, leadership_transfers};
 pub use liveness::liveness;
+pub use merge::merges;
 pub use replace::replacements;
 pub use shrink::unused_shards;
 
@@ -141,6 +144,7 @@ pub fn commands(image: &ClusterImage, known: &Known, policy: &Policy, now_ms: i6
         .or_else(|| internal_growth(image, known, policy).map(Command::ChangeShardMembers))
         .or_else(|| unused_shards(image, known, policy).map(Command::RemoveShards))
         .or_else(|| new_shards(image, known, policy).map(Command::CreateShards))
+        .or_else(|| merges(image, known, policy).map(Command::MovePartitions))
         .or_else(|| rebalance(image, known, policy, now_ms).map(Command::ChangeShardMembers));
     next.into_iter().collect()
 }

@@ -101,6 +101,11 @@ fn log_change(command: &Command) {
         Command::RemoveShards(remove) => {
             remove.shards.iter().for_each(|shard| tracing::info!(%shard, "an empty shard is removed"));
         }
+        Command::MovePartitions(change) => {
+            for it in &change.moves {
+                tracing::info!(partition = %it.partition, from = %it.from, "a partition leaves a surplus shard");
+            }
+        }
         other => tracing::info!(kind = other.kind(), "a change is planned"),
     }
 }

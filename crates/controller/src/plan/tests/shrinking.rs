@@ -149,3 +149,32 @@ fn a_lost_shard_with_partitions_stays_and_keeps_nobody_from_balancing_and_draini
     world.drain(1, true);
     assert!(matches!(world.commands()[..], [Command::SetControllers(_) | Command::ChangeShardMembers(_)]));
 }
+
+#[test]
+fn surplus_shards_are_emptied_and_removed_and_their_partitions_keep_their_leaders() {
+    let mut world = World::new(3);
+    let wish = |members: [i32; 3]| ShardWish { members: brokers(&members), at_least: 40, pinned: false };
+    world.apply(Command::CreateShards(CreateShards { wishes: [[1, 2, 3], [2, 3, 1], [3, 1, 2]].map(wish).into() }));
+    world.create_topic("orders", 240, 3);
+    let leaders = |world: &World| -> Vec<BrokerId> {
+        let places = world.image().topic("orders").unwrap().partitions.iter();
+        places.map(|place| world.image().replicas(place)[0]).collect()
+    };
+    let before = leaders(&world);
+    world.seen(3).gone = true;
+    assert!(!world.run().iter().any(|command| matches!(command, Command::MovePartitions(_))), "a broker is away");
+
+    world.seen(3).gone = false;
+    loop {
+        world.run();
+        let arrival =
+            |(partition, moving): (PartitionId, crate::Move)| Arrival { partition, id: moving.id, base_epoch: 1 };
+        let arrivals: Vec<Arrival> = world.image().moves().map(arrival).collect();
+        if arrivals.is_empty() {
+            break;
+        }
+        world.apply(Command::FinishMoves(FinishMoves { arrivals }));
+    }
+    assert_eq!(world.shards(3), 12);
+    assert_eq!(leaders(&world), before);
+}
