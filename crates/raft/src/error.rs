@@ -69,8 +69,8 @@ pub enum ProposeError {
         /// The leader, if it is known.
         leader: Option<BrokerId>,
     },
-    /// This member leads, but its term's first entry has not gone to the state machine yet.
-    #[error("raft group {group} has a new leader that is not ready yet; try again in a moment")]
+    /// This member leads, but is not [ready](crate::Status::ready).
+    #[error("the leader of raft group {group} is new, or reaches no majority; try again in a moment")]
     NotReady {
         /// The id of the group.
         group: RaftGroupId,

@@ -10,7 +10,8 @@ pub struct Status {
     /// The current term, which only grows.
     pub term: u64,
     /// On the leader: true once its term's first entry has gone to the state machine, after all before it, so that the
-    /// leader may answer. On other members: true if the leader is known.
+    /// leader may answer. False while no majority has answered it for a second. On other members: true if the leader is
+    /// known.
     pub ready: bool,
     /// True if the group has stopped for good, by a shutdown or a storage failure.
     pub stopped: bool,

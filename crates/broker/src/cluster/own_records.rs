@@ -14,6 +14,7 @@ use crate::broker::Broker;
 use crate::cluster::calls::Question;
 use crate::cluster::led_partition::PartitionBatch;
 use crate::produce::admission::check_batch;
+use crate::produce::deadline::Deadline;
 use crate::produce::produced::Refused;
 
 /// Orders the leader of a partition to append a batch.
@@ -64,7 +65,8 @@ impl Broker {
         let mut entry = AppendEntry::default();
         entry.push(partition, &batch);
         let proposal = shard.propose(entry.encode(self.env.clock.now_ms())).await.map_err(|why| why.code())?;
-        match proposal.await.map_err(|why| why.code())?.1 {
+        let outcome = Deadline::without_timeout().wait(&shard, proposal).await.ok_or(ErrorCode::RequestTimedOut)?;
+        match outcome.map_err(|why| why.code())?.1 {
             Outcome::Appended(results) => {
                 let first = results.into_iter().next().unwrap_or(Err(ErrorCode::UnknownServerError));
                 first.map(|appended| appended.base_offset).map_err(Refused::from)

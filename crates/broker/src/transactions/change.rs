@@ -52,12 +52,18 @@ impl Broker {
         id: &str,
         decide: impl FnOnce(Option<&Transaction>, i64) -> Result<Option<Transaction>, ErrorCode> + Send + 'static,
     ) -> Result<Transaction, ErrorCode> {
-        self.lead(id)?; // a client that is wrong here need not wait for the lock
+        let lead = self.lead(id)?; // a client that is wrong here need not wait for the lock
         let id_lock = self.transactions.lock(id).await?;
         let (broker, id) = (self.clone(), id.to_owned());
         // A task of its own, because a change must not end in the middle if the client goes away.
         let changed = model::spawn(async move { broker.change(id, id_lock, decide).await });
-        changed.await.unwrap_or(Err(ErrorCode::UnknownServerError))
+        let mut status = lead.here.status.clone();
+        tokio::select! {
+            biased;
+            changed = changed => changed.unwrap_or(Err(ErrorCode::UnknownServerError)),
+            // A leader without a majority would wait until the network is repaired.
+            _ = status.wait_for(|status| !status.ready && !status.stopped) => Err(ErrorCode::NotCoordinator),
+        }
     }
 
     async fn change(

@@ -22,7 +22,7 @@ use super::log_store::LogStore;
 use super::machine::{CheckpointWaiter, ErasedMachine, Machine};
 use super::network::Network;
 use super::types::{LogId, Types, log_id};
-use super::{Raft, SharedMember, catch_up, followers, lock, runtime};
+use super::{Raft, SharedMember, catch_up, followers, is_in_lease, lock, runtime};
 use crate::{Config, MemberId, RaftError, Status, Timings};
 
 /// The pauses before the next calls to a member that can't be reached, in the notation of openraft's configuration.
@@ -40,6 +40,10 @@ const SETTLE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The longest time for openraft to report why a group ends.
 const REASON_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The time without a lease after which a leader is no longer [ready](Status::ready). The other members may have elected
+/// a new one by then.
+const CUT_OFF_AFTER: Duration = Duration::from_millis(500);
 
 /// Callers that wait for one checkpoint. They ask one after another, so there is more than one only if earlier callers
 /// gave up.
@@ -111,7 +115,7 @@ async fn run(
     if let Err(reason) = taken_part {
         tracing::error!("raft group {} does not take part in elections: {reason}", config.group);
     }
-    Watcher { shared, raft, terms, status: &status }.run(stopping).await;
+    Watcher { shared, raft, terms, status: &status, lease_lost: None }.run(stopping).await;
     // Waits until the last apply and the last checkpoint have released the state machine's files. Handles wait in turn
     // until `status` is dropped.
     all_gone.recv().await;
@@ -270,6 +274,8 @@ struct Watcher<'a> {
     /// The latest term whose first entry has gone to the state machine.
     terms: watch::Receiver<u64>,
     status: &'a watch::Sender<Status>,
+    /// The time since which this member has led without a lease.
+    lease_lost: Option<Instant>,
 }
 
 impl Watcher<'_> {
@@ -321,14 +327,19 @@ impl Watcher<'_> {
     }
 
     /// Publishes the status, switches openraft's tick on or off, and returns the next regular work.
-    fn publish(&self) -> Duty {
+    fn publish(&mut self) -> Duty {
         let (leader, term, members) = {
             let server = self.raft.server_metrics();
             let server = server.borrow_watched();
             (server.current_leader, server.vote.leader_id.term, server.membership_config.nodes().count())
         };
         let leads = leader == Some(self.shared.me);
-        let ready = if leads { *self.terms.borrow() == term } else { leader.is_some() };
+        let has_begun = leads && *self.terms.borrow() == term;
+        let lacks_lease = has_begun && members > 1 && !is_in_lease(&self.raft, &self.shared);
+        self.lease_lost = lacks_lease.then(|| self.lease_lost.unwrap_or_else(Instant::now));
+        let is_cut_off =
+            self.lease_lost.is_some_and(|at| at.elapsed() >= CUT_OFF_AFTER + self.shared.lateness.patience());
+        let ready = if leads { has_begun && !is_cut_off } else { leader.is_some() };
         let now = Status { leader: leader.map(MemberId::broker), term, ready, stopped: false, failed: false };
         self.status.send_if_modified(|status| std::mem::replace(status, now) != now);
 
