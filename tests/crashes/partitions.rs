@@ -1,10 +1,14 @@
 //! The network of a cluster loses packets in different ways under load, and the clients' history is then checked.
 //! Clients always reach all brokers, even one that the other brokers cannot reach. Its responses must still be true.
 
+use std::time::Duration;
+
+use rdkafka::producer::{BaseRecord, Producer};
 use testkit::process::{Cluster, Network};
 
-use crate::cluster::{BROKERS, each_in_turn, launches};
+use crate::cluster::{BROKERS, each_in_turn, launches, status_until, tidelog};
 use support::alone;
+use support::librdkafka::{acknowledged, create_replicated_topic, producer};
 use support::load::Library;
 
 /// For each broker in turn, cuts the links that `ways` returns, each as a pair (sender, receiver).
@@ -51,4 +55,55 @@ fn a_cluster_in_which_two_brokers_do_not_reach_each_other_loses_nothing_acknowle
         let next = id % BROKERS + 1;
         vec![(id, next), (next, id)]
     });
+}
+
+/// Starts a cluster with a topic of 12 partitions.
+fn start_with_topic(network: &Network) -> Cluster {
+    let launches: Vec<_> = launches().into_iter().map(|it| it.set("broker.session.timeout.ms", 2000)).collect();
+    let cluster = Cluster::start_on(network, &launches).unwrap();
+    create_replicated_topic(&cluster.addresses(), "orders", 12, 3);
+    cluster
+}
+
+fn record(partition: i32) -> BaseRecord<'static, (), str> {
+    BaseRecord::to("orders").partition(partition).payload("value")
+}
+
+#[test]
+fn a_broken_link_to_the_controller_is_named_by_every_broker_and_takes_no_partition_offline() {
+    let _alone = alone();
+    let network = Network::of(BROKERS).unwrap();
+    let cluster = start_with_topic(&network);
+    let status = tidelog(&cluster.addresses(), &["cluster", "status"]).finish().stdout;
+    let controller: usize = status.lines().find_map(|line| line.strip_prefix("controller\t")?.parse().ok()).unwrap();
+    let other = controller % BROKERS + 1;
+    network.cut(controller, other).and_then(|()| network.cut(other, controller)).unwrap();
+
+    let named = format!("brokers {} and {} can't reach each other, for ", controller.min(other), controller.max(other));
+    let seconds = |status: &str| status.split_once(&named)?.1.split(' ').next()?.parse::<u32>().ok();
+    for broker in cluster.brokers() {
+        // By then, the controller would have fenced the other broker.
+        status_until(&broker.address(), |status| seconds(status) >= Some(4) && status.contains("has 1 problem"));
+    }
+    let producer = producer(&cluster.addresses(), &[]);
+    (0..12).for_each(|partition| producer.send(record(partition)).unwrap());
+    assert_eq!(acknowledged(&producer).len(), 12);
+
+    network.mend(controller, other).and_then(|()| network.mend(other, controller)).unwrap();
+    status_until(&cluster.addresses(), |status| status.contains("healthy\tyes"));
+}
+
+#[test]
+fn a_leader_that_is_cut_off_does_not_hold_a_producer_until_its_timeout() {
+    let _alone = alone();
+    let network = Network::of(BROKERS).unwrap();
+    let cluster = start_with_topic(&network);
+    let long = ["request.timeout.ms", "socket.timeout.ms", "message.timeout.ms"].map(|name| (name, "300000"));
+    let producer = producer(&cluster.addresses(), &long);
+    for is_cut in [false, true] {
+        others(1).filter(|_| is_cut).for_each(|other| network.cut(1, other).unwrap());
+        (0..12).for_each(|partition| producer.send(record(partition)).unwrap());
+        producer.flush(Duration::from_secs(30)).unwrap(); // it takes about three seconds
+        assert_eq!(acknowledged(&producer).len(), 12);
+    }
 }

@@ -27,8 +27,10 @@ pub(crate) enum FrameType {
     Retire = 7,
     /// Tells that the sender closes the connection. The reason is in `kind`, and a message follows.
     Goodbye = 8,
-    /// Frame types from 128 on are for later versions. A broker ignores those that it does not know.
-    Unknown = 128,
+    /// The ids of the brokers with which the sender has a direct connection.
+    Neighbors = 128,
+    /// A broker ignores the frame types from 128 on that it does not know.
+    Unknown = 129,
 }
 
 /// The reason why one end closes a connection.
@@ -90,7 +92,8 @@ impl Head {
             6 => FrameType::Identity,
             7 => FrameType::Retire,
             8 => FrameType::Goodbye,
-            128.. => FrameType::Unknown,
+            128 => FrameType::Neighbors,
+            129.. => FrameType::Unknown,
             unknown => return Err(Violation::Unknown(unknown)),
         };
         let lane = match bytes[22] {

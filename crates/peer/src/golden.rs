@@ -35,10 +35,10 @@ const WINDOWS: Windows = Windows { urgent: 0x0020_0000, bulk: 0x0200_0000 };
 
 #[test]
 fn a_knock_and_its_challenge() {
-    let knock = Opening::knock(&secret(), [0xaa; 32]);
+    let knock = Opening::knock(&secret(), (1, 1), [0xaa; 32]);
     let said = format!("5449444550454552{}{}", "01010000", "aa".repeat(32));
     assert_eq!(hex(&knock.0), said + "3f4a6e29a970a1c8545189ad28b0ce30a48d7318c28dc6924913ec11f9f5e287");
-    let challenge = Opening::challenge(&secret(), &knock, [0xbb; 32]);
+    let challenge = Opening::challenge(&secret(), (1, 1), &knock, [0xbb; 32]);
     let said = format!("5449444550454552{}{}", "01010100", "bb".repeat(32));
     assert_eq!(hex(&challenge.0), said + "7fc14ad0a6435a8e854b2281358ef58de9e93086e992a2672cf188e9d957c33a");
     assert!(knock.is_honest_knock(&secret()) && challenge.is_honest_challenge(&secret(), &knock));
@@ -47,15 +47,20 @@ fn a_knock_and_its_challenge() {
 
 #[test]
 fn an_introduction() {
-    let introduction = |purpose, to| Introduction { purpose, to, windows: WINDOWS, identity: identity() };
+    let introduction =
+        |purpose, to| Introduction { purpose, to, windows: WINDOWS, identity: identity(), route: vec![] };
     let pair = introduction(Purpose::Pair, Some(BrokerId(5)));
-    assert_eq!(hex(&pair.encode()), format!("01050000000000200000000002{IDENTITY}"));
+    assert_eq!(hex(&pair.encode(1)), format!("01050000000000200000000002{IDENTITY}"));
     let ask = introduction(Purpose::Ask, None);
-    assert_eq!(hex(&ask.encode()), format!("02ffffffff0000200000000002{IDENTITY}"));
+    assert_eq!(hex(&ask.encode(1)), format!("02ffffffff0000200000000002{IDENTITY}"));
     for introduction in [pair, ask] {
-        let later_version = [introduction.encode(), vec![1, 2, 3]].concat();
-        assert_eq!(Introduction::decode(&later_version), Some(introduction));
+        let later_version = [introduction.encode(1), vec![1, 2, 3]].concat();
+        assert_eq!(Introduction::decode(&later_version, 1), Some(introduction));
     }
+    let relay = Introduction { route: vec![BrokerId(7)], ..introduction(Purpose::Relay, Some(BrokerId(5))) };
+    assert_eq!(hex(&relay.encode(2)), format!("03050000000000200000000002{IDENTITY}0107000000"));
+    assert_eq!(Introduction::decode(&relay.encode(2), 2), Some(relay.clone()));
+    assert_eq!(Introduction::decode(&relay.encode(1), 1), None, "a relay needs the next broker");
 }
 
 #[test]
@@ -103,14 +108,15 @@ fn frames() {
         assert_eq!(Head::decode(&encoded), Ok(head));
     }
     assert_eq!((FrameType::Identity as u8, Goodbye::Dropped as u8, Goodbye::OtherCluster as u8), (6, 2, 3));
+    assert_eq!(FrameType::Neighbors as u8, 128);
 }
 
 proptest! {
     #[test]
     fn no_bytes_upset_the_handshake(bytes: Vec<u8>) {
         for body in [bytes.clone(), [vec![1, 255, 255, 255, 255], bytes.clone()].concat(), [vec![0], bytes].concat()] {
-            if let Some(introduction) = Introduction::decode(&body) {
-                prop_assert!(introduction.encode().len() <= 512);
+            if let Some(introduction) = Introduction::decode(&body, 2) {
+                prop_assert!(introduction.encode(2).len() <= 512);
             }
             if let Some(answer) = HandshakeAnswer::decode(&body) {
                 prop_assert!(answer.encode().len() <= 512);

@@ -1,6 +1,6 @@
 //! One authenticated connection between each pair of brokers. It carries calls in both directions, with small urgent
 //! calls ahead of bulk, and heartbeats with gossip, such as the leaders of shards. It also tells which brokers are
-//! connected, and which processes are dead.
+//! connected, and which processes are dead. If two brokers can't reach each other, others relay their connection.
 //!
 //! The crate does not know what brokers say to each other: a call is a kind and bytes, and [`Service`] interprets them.
 //! Nor does it depend on TCP: a simulation uses another [`Dialer`], and [`TlsDialer`] adds TLS.
@@ -89,6 +89,6 @@ pub use options::Options;
 pub use peers::Peers;
 pub use secret::{MIN_SECRET_BYTES, Secret, SecretError};
 pub use service::{MAX_GOSSIP_BYTES, Service};
-pub use state::PeerState;
+pub use state::{LinkFault, PeerState};
 pub use stream::{BoxFuture, Dialer, Stream, TcpDialer};
 pub use tls::{Credentials, PemFile, ReadCredentials, Renewed, TlsDialer, TlsError};

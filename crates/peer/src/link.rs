@@ -15,7 +15,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use crate::frame::{Goodbye, charge, lane_of};
-use crate::handshake::greeting::{Purpose, Windows};
+use crate::handshake::greeting::{Introduction, Purpose};
 use crate::{CallError, Identity, Message, Options, Urgency};
 
 /// The time after which a sent call without a reply fails. It is checked at each heartbeat. A caller that wants less can
@@ -28,8 +28,10 @@ pub(crate) struct Link {
     pub(crate) serial: u64,
     pub(crate) broker: BrokerId,
     pub(crate) purpose: Purpose,
-    /// True if the broker with the lower id has dialled. Of two connections of a pair, that one stays.
+    /// True if the broker with the lower id has dialled.
     pub(crate) dialled_by_lower: bool,
+    /// The brokers that relay the connection, the nearest first. Empty for a direct connection.
+    pub(crate) route: Vec<BrokerId>,
     options: Arc<Options>,
     state: Mutex<State>,
 }
@@ -60,6 +62,8 @@ pub(crate) struct Orders {
     pub(crate) heartbeat_wanted: bool,
     /// This broker's new identity, to be sent to the other end.
     pub(crate) introduction: Option<Arc<Identity>>,
+    /// The brokers with which this one has a direct connection, if that has changed.
+    pub(crate) neighbors: Option<Vec<BrokerId>>,
 }
 
 /// The phase of a connection. Phases only go forward.
@@ -83,6 +87,10 @@ struct State {
     lanes: [Lane; 2],
     heartbeat_wanted: bool,
     introduction: Option<Arc<Identity>>,
+    /// The brokers with which this one has a direct connection, and true while the other end must still be told.
+    own_neighbors: (Vec<BrokerId>, bool),
+    /// The brokers with which the other end has a direct connection.
+    neighbors: Vec<BrokerId>,
     /// Wakes the connection's task.
     task: Option<Waker>,
 }
@@ -118,8 +126,7 @@ pub(crate) const URGENT_SHARE: usize = 16;
 impl Link {
     pub(crate) fn new(
         serial: u64,
-        identity: Identity,
-        (purpose, windows): (Purpose, Windows),
+        Introduction { purpose, windows, identity, route, .. }: Introduction,
         dialled_by_lower: bool,
         options: Arc<Options>,
     ) -> Arc<Self> {
@@ -131,11 +138,13 @@ impl Link {
             lanes: [lane(windows.urgent), lane(windows.bulk)],
             heartbeat_wanted: false,
             introduction: None,
+            own_neighbors: Default::default(),
+            neighbors: Vec::new(),
             task: None,
             identity: Arc::new(identity),
         };
         let broker = state.identity.broker;
-        Arc::new(Link { serial, broker, purpose, dialled_by_lower, options, state: Mutex::new(state) })
+        Arc::new(Link { serial, broker, purpose, dialled_by_lower, route, options, state: Mutex::new(state) })
     }
 
     /// Queues a call. Returns its number, and the receiver of its reply.
@@ -202,7 +211,7 @@ impl Link {
         waiting.answer(result);
     }
 
-    /// Returns the orders for the connection's task. A wanted heartbeat and a new identity are returned only once. From
+    /// Returns the orders for the connection's task. A wanted heartbeat and other news are returned only once. From
     /// now on `task` is woken when there is more work of any kind.
     pub(crate) fn take_orders(&self, task: &Waker) -> Orders {
         let mut state = self.state.lock();
@@ -213,7 +222,14 @@ impl Link {
         let phase = state.phase.clone();
         let is_drained = state.lanes.iter().all(|lane| lane.queue.is_empty());
         let introduction = state.introduction.take();
-        Orders { phase, is_drained, introduction, heartbeat_wanted: std::mem::take(&mut state.heartbeat_wanted) }
+        let neighbors = std::mem::take(&mut state.own_neighbors.1).then(|| state.own_neighbors.0.clone());
+        Orders {
+            phase,
+            is_drained,
+            introduction,
+            neighbors,
+            heartbeat_wanted: std::mem::take(&mut state.heartbeat_wanted),
+        }
     }
 
     /// Returns the next call or cancellation of a lane, or `None` if the other end's window has no room for the next
@@ -250,6 +266,28 @@ impl Link {
         let mut state = self.state.lock();
         state.introduction = Some(me);
         state.wake();
+    }
+
+    /// Tells the other end with which brokers this one has a direct connection, unless it knows that.
+    pub(crate) fn announce_neighbors(&self, neighbors: &[BrokerId]) {
+        let mut state = self.state.lock();
+        if state.own_neighbors.0 != neighbors {
+            state.own_neighbors = (neighbors.to_vec(), true);
+            state.wake();
+        }
+    }
+
+    pub(crate) fn set_neighbors(&self, neighbors: Vec<BrokerId>) {
+        self.state.lock().neighbors = neighbors;
+    }
+
+    /// Returns true if the other end has a direct connection with this broker.
+    pub(crate) fn has_neighbor(&self, broker: BrokerId) -> bool {
+        self.state.lock().neighbors.contains(&broker)
+    }
+
+    pub(crate) fn is_direct(&self) -> bool {
+        self.route.is_empty()
     }
 
     /// Returns true if no call of this broker is left on the connection.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use model::BrokerId;
 use tokio::time::Instant;
 
 use crate::Identity;
@@ -54,4 +55,20 @@ impl PeerState {
     pub fn is_gone(&self) -> bool {
         matches!(self, PeerState::Down { gone: true, .. })
     }
+}
+
+/// A fault of the network between this broker and another one that runs.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum LinkFault {
+    /// There is no direct connection, and other brokers relay the traffic.
+    Relayed {
+        /// The relays, the nearest first.
+        route: Vec<BrokerId>,
+        /// The time since the last direct connection.
+        duration: Duration,
+        /// The result of the last attempt to connect directly.
+        why: String,
+    },
+    /// The connection was lost this many times within the last minute, although neither process was restarted.
+    Unstable(usize),
 }

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
 use super::bucket::{self, BucketDescription};
-use super::{Effect, Problem};
+use super::{Effect, Problem, links};
 use crate::broker::Broker;
 use crate::cluster::calls::Question;
 
@@ -35,6 +35,9 @@ pub(crate) struct Description {
     /// Its bucket. `None` from an earlier version.
     #[serde(default)]
     pub(crate) bucket: Option<BucketDescription>,
+    /// The problems of its links, by the id of the broker at the other end.
+    #[serde(default)]
+    pub(crate) links: BTreeMap<i32, Problem>,
 }
 
 impl Question for Describe {
@@ -50,6 +53,7 @@ impl Question for Describe {
                 features: controller::initial_levels(),
                 settings: settings.into_iter().map(|(name, value)| (name.to_owned(), value)).collect_tree(),
                 bucket: Some(broker.describe_bucket()),
+                links: broker.link_problems(),
             }
         })
     }
@@ -76,6 +80,7 @@ impl Broker {
         for (id, description) in &described {
             found.extend(description.problems.iter().map(|problem| (Some(*id), problem.clone())));
         }
+        found.extend(links::of_all(&described).map(|problem| (None, problem)));
         let different = bucket::differences(&described).into_iter().chain(differences(&described));
         found.extend(different.map(|problem| (None, problem)));
         found

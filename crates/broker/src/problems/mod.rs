@@ -9,6 +9,7 @@
 //! | `bucket` | the problems with tiered storage and the backup |
 //! | `catch_up` | the time after a start in which this broker copies what was written without it |
 //! | `cluster` | the problems of all brokers, and differences between them |
+//! | `links` | the faults of the network between brokers |
 //! | `failed_reads` | remembers the partitions that can't be read here |
 //! | `crashes` | the background tasks that have panicked |
 
@@ -17,6 +18,7 @@ mod catch_up;
 mod cluster;
 mod crashes;
 mod failed_reads;
+mod links;
 mod own;
 
 use serde::{Deserialize, Serialize};

@@ -18,6 +18,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use bytes::Bytes;
+use model::BrokerId;
 use tokio::time::{Duration, Instant, Interval, MissedTickBehavior, interval};
 
 use crate::frame::{FrameType, Goodbye, Head, Violation};
@@ -89,6 +90,8 @@ pub(crate) struct Connection {
     heartbeat_due: bool,
     /// This broker's new identity, to be sent to the other end.
     introduction: Option<Arc<Identity>>,
+    /// This broker's direct connections, to be sent to the other end.
+    neighbors: Option<Vec<BrokerId>>,
     /// The time at which this end began to close the connection.
     leaving: Option<Instant>,
     /// True once this end has announced that it sends no more calls. `they_retired` is the same for the other end.
@@ -121,6 +124,7 @@ impl Connection {
             heard_at: Instant::now(),
             heartbeat_due: false,
             introduction: None,
+            neighbors: None,
             leaving: None,
             we_retired: false,
             they_retired: false,
@@ -193,6 +197,10 @@ impl Connection {
                 self.from = Arc::new(identity.clone());
                 (self.reintroduced)(&self.link, identity);
             }
+            FrameType::Neighbors => {
+                self.link
+                    .set_neighbors(body.as_chunks().0.iter().map(|id| BrokerId(i32::from_le_bytes(*id))).collect());
+            }
             FrameType::Retire => self.they_retired = true,
             FrameType::Goodbye => {
                 let gone = head.kind == Goodbye::Stopping as u8;
@@ -234,9 +242,10 @@ impl Connection {
 
     /// Prepares the next frames, the most urgent first.
     fn fill(&mut self, cx: &mut Context<'_>) -> Result<(), End> {
-        let Orders { phase, is_drained, introduction, heartbeat_wanted } = self.link.take_orders(cx.waker());
+        let Orders { phase, is_drained, introduction, neighbors, heartbeat_wanted } = self.link.take_orders(cx.waker());
         self.heartbeat_due |= heartbeat_wanted;
         self.introduction = introduction.or(self.introduction.take());
+        self.neighbors = neighbors.or(self.neighbors.take());
         match phase {
             Phase::Ended(why) => return Err(End::Broken(why)),
             Phase::Leaving(why, words) => {
@@ -253,12 +262,16 @@ impl Connection {
         Ok(())
     }
 
-    /// Prepares the connection's own frames: a new identity, or a heartbeat.
+    /// Prepares the connection's own frames: a new identity, its neighbors, or a heartbeat.
     fn put_own(&mut self) -> bool {
         if let Some(identity) = self.introduction.take() {
             let mut body = Vec::new();
             put_identity(&mut body, &identity);
             self.put_control(FrameType::Identity, 0, body.into());
+            return true;
+        }
+        if let Some(neighbors) = self.neighbors.take() {
+            self.put_control(FrameType::Neighbors, 0, neighbors.iter().flat_map(|id| id.0.to_le_bytes()).collect());
             return true;
         }
         if std::mem::take(&mut self.heartbeat_due) {

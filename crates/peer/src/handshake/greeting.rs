@@ -11,7 +11,13 @@ use crate::{Address, Identity, Secret};
 const MAGIC: &[u8; 8] = b"TIDEPEER";
 
 /// The lowest and the highest protocol version that this broker speaks.
-pub(crate) const VERSIONS: (u8, u8) = (1, 1);
+pub(crate) const VERSIONS: (u8, u8) = (1, 2);
+
+/// The first version with probes and relays.
+pub(crate) const RELAYS_SINCE: u8 = 2;
+
+/// The maximum number of brokers that relay one connection. That is enough for a chain of five brokers.
+pub(crate) const MAX_RELAYS: usize = 3;
 
 /// The length of the first two messages, the same in all versions.
 pub(crate) const OPENING_BYTES: usize = 12 + NONCE_BYTES + PROOF_BYTES;
@@ -34,8 +40,8 @@ impl Opening {
     const SAID: usize = OPENING_BYTES - PROOF_BYTES;
 
     /// Returns the first message, from the broker that dials.
-    pub(crate) fn knock(secret: &Secret, nonce: [u8; NONCE_BYTES]) -> Self {
-        Opening::new([VERSIONS.0, VERSIONS.1, 0, 0], nonce, |said| secret.prove("tidelog peer knock", &[said]))
+    pub(crate) fn knock(secret: &Secret, versions: (u8, u8), nonce: [u8; NONCE_BYTES]) -> Self {
+        Opening::new([versions.0, versions.1, 0, 0], nonce, |said| secret.prove("tidelog peer knock", &[said]))
     }
 
     /// Returns true if the sender of the knock has the secret. The knock may still be a copy of an earlier one. The
@@ -45,8 +51,8 @@ impl Opening {
     }
 
     /// Returns the second message, from the broker that was dialled.
-    pub(crate) fn challenge(secret: &Secret, knock: &Opening, nonce: [u8; NONCE_BYTES]) -> Self {
-        let speak = [knock.common_version().unwrap_or(0), VERSIONS.0, VERSIONS.1, 0];
+    pub(crate) fn challenge(secret: &Secret, versions: (u8, u8), knock: &Opening, nonce: [u8; NONCE_BYTES]) -> Self {
+        let speak = [knock.common_version(versions).unwrap_or(0), versions.0, versions.1, 0];
         Opening::new(speak, nonce, |said| secret.prove("tidelog peer challenge", &[&knock.0, said]))
     }
 
@@ -60,10 +66,10 @@ impl Opening {
     }
 
     /// For a knock: returns the highest version that both ends speak.
-    pub(crate) fn common_version(&self) -> Option<u8> {
+    pub(crate) fn common_version(&self, versions: (u8, u8)) -> Option<u8> {
         let (lowest, highest) = (self.0[8], self.0[9]);
-        let common = highest.min(VERSIONS.1);
-        (common >= lowest.max(VERSIONS.0)).then_some(common)
+        let common = highest.min(versions.1);
+        (common >= lowest.max(versions.0)).then_some(common)
     }
 
     /// For a challenge: returns the chosen version, and the versions that the sender speaks.
@@ -89,6 +95,8 @@ pub(crate) enum Purpose {
     Pair = 1,
     /// A connection for calls of the dialling broker only.
     Ask = 2,
+    /// A request to forward all further bytes to another broker, and back.
+    Relay = 3,
 }
 
 /// Flow-control windows: bytes of unanswered calls that a broker accepts at a time, by lane.
@@ -106,6 +114,8 @@ pub(crate) struct Introduction {
     pub(crate) to: Option<BrokerId>,
     pub(crate) windows: Windows,
     pub(crate) identity: Identity,
+    /// For a pair: the brokers that relay the connection, starting at the dialling one. For a relay: the next broker.
+    pub(crate) route: Vec<BrokerId>,
 }
 
 /// The fourth message: the dialled broker introduces itself, or refuses the connection.
@@ -138,26 +148,36 @@ pub(crate) enum Reason {
 }
 
 impl Introduction {
-    pub(crate) fn encode(&self) -> Vec<u8> {
+    pub(crate) fn encode(&self, version: u8) -> Vec<u8> {
         let mut body = vec![self.purpose as u8];
         body.extend(self.to.map_or(-1, |broker| broker.0).to_le_bytes());
         put_windows(&mut body, self.windows);
         put_identity(&mut body, &self.identity);
+        if version >= RELAYS_SINCE {
+            body.push(self.route.len() as u8);
+            body.extend(self.route.iter().flat_map(|broker| broker.0.to_le_bytes()));
+        }
         body
     }
 
     /// Returns `None` if the bytes are malformed. Bytes after the known fields belong to a later version and are
     /// ignored.
-    pub(crate) fn decode(mut body: &[u8]) -> Option<Self> {
+    pub(crate) fn decode(mut body: &[u8], version: u8) -> Option<Self> {
         let purpose = match take(&mut body)? {
             [1] => Purpose::Pair,
             [2] => Purpose::Ask,
+            [3] => Purpose::Relay,
             _ => return None,
         };
         let to = i32::from_le_bytes(take(&mut body)?);
         let windows = take_windows(&mut body)?;
         let identity = take_identity(&mut body)?;
-        Some(Introduction { purpose, to: (to >= 0).then_some(BrokerId(to)), windows, identity })
+        let [length] = if version >= RELAYS_SINCE { take(&mut body)? } else { [0] };
+        let route: Option<Vec<_>> =
+            (0..length).map(|_| take(&mut body).map(i32::from_le_bytes).map(BrokerId)).collect();
+        let route =
+            route.filter(|route| route.len() <= MAX_RELAYS && (purpose != Purpose::Relay || route.len() == 1))?;
+        Some(Introduction { purpose, to: (to >= 0).then_some(BrokerId(to)), windows, identity, route })
     }
 }
 

@@ -2,17 +2,30 @@
 //!
 //! A stranger that knocks without the secret gets no byte in return. Bytes that are read before the proof are not kept.
 //! No message is longer than some hundred bytes.
+//!
+//! Each end also sends a probe that fills a packet. A path with a wrong MTU then fails here, before anything relies on it.
 
 pub(crate) mod greeting;
 
 use std::io::{self, ErrorKind};
+use std::time::Duration;
 
 use model::Random;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::time::timeout;
 
 use crate::secret::PROOF_BYTES;
 use crate::{Identity, Secret, Stream, tls};
-use greeting::{HandshakeAnswer, Introduction, MAX_BODY_BYTES, OPENING_BYTES, Opening, Refusal, VERSIONS, Windows};
+use greeting::{
+    HandshakeAnswer, Introduction, MAX_BODY_BYTES, OPENING_BYTES, Opening, RELAYS_SINCE, Reason, Refusal, VERSIONS,
+    Windows,
+};
+
+/// The length of a probe: more than fits into a jumbo frame, and less than TCP sends without an acknowledgement.
+const PROBE_BYTES: usize = 9000;
+
+/// The maximum time from a message to the end of the probe after it.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The reason why a handshake failed.
 #[derive(Debug, thiserror::Error)]
@@ -24,6 +37,8 @@ pub(crate) enum HandshakeError {
     Tls(String),
     #[error("the handshake took too long; check the other broker and the network between")]
     TooSlow,
+    #[error("small packets arrive, but large ones don't; check the MTU of both machines and of the network between")]
+    ProbeLost,
     /// The dialled broker closed the connection without an answer. Brokers do so if the secrets differ.
     #[error(
         "it closed the connection without an answer, as a broker with another cluster secret does; give all brokers of \
@@ -59,7 +74,7 @@ pub(crate) async fn dial(
     random: &dyn Random,
     me: &Introduction,
 ) -> Result<(Windows, Identity), HandshakeError> {
-    let knock = Opening::knock(secret, nonce(random));
+    let knock = Opening::knock(secret, VERSIONS, nonce(random));
     stream.write_all(&knock.0).await?;
     stream.flush().await?;
     let challenge = read_opening(stream).await.map_err(|why| match why.kind() {
@@ -73,11 +88,13 @@ pub(crate) async fn dial(
         return Err(HandshakeError::WrongSecret);
     }
     let (chosen, (lowest, highest)) = challenge.chosen_version();
-    if !(VERSIONS.0..=VERSIONS.1).contains(&chosen) {
+    if !(VERSIONS.0..=VERSIONS.1).contains(&chosen) || (chosen < RELAYS_SINCE && !me.route.is_empty()) {
         return Err(HandshakeError::Version(lowest, highest));
     }
-    let introduction = Sealed::seal(secret, "tidelog peer introduction", &[&knock.0, &challenge.0], me.encode());
+    read_probe(stream, chosen).await?;
+    let introduction = Sealed::seal(secret, "tidelog peer introduction", &[&knock.0, &challenge.0], me.encode(chosen));
     introduction.write(stream).await?;
+    write_probe(stream, chosen).await?;
     let answer = Sealed::read(stream).await?;
     let said = [&knock.0[..], &challenge.0, &introduction.0];
     let body = answer.open(secret, "tidelog peer answer", &said).ok_or(HandshakeError::WrongSecret)?;
@@ -107,17 +124,23 @@ pub(crate) async fn receive(
     if !knock.is_honest_knock(secret) {
         return Err(HandshakeError::WrongSecret);
     }
-    let challenge = Opening::challenge(secret, &knock, nonce(random));
+    let challenge = Opening::challenge(secret, VERSIONS, &knock, nonce(random));
     stream.write_all(&challenge.0).await?;
     stream.flush().await?;
-    if knock.common_version().is_none() {
-        return Err(HandshakeError::Version(knock.0[8], knock.0[9]));
-    }
+    let version = knock.common_version(VERSIONS).ok_or(HandshakeError::Version(knock.0[8], knock.0[9]))?;
+    write_probe(stream, version).await?;
     let introduction = Sealed::read(stream).await?;
     let said = [&knock.0[..], &challenge.0];
     let body = introduction.open(secret, "tidelog peer introduction", &said).ok_or(HandshakeError::WrongSecret)?;
     let said = [&knock.0[..], &challenge.0, &introduction.0].concat();
-    Ok(Introduced { introduction: Introduction::decode(body).ok_or(HandshakeError::Malformed)?, said })
+    let introduction = Introduction::decode(body, version).ok_or(HandshakeError::Malformed)?;
+    let introduced = Introduced { introduction, said };
+    let probed = read_probe(stream, version).await;
+    if let Err(why @ HandshakeError::ProbeLost) = &probed {
+        let refusal = Refusal { reason: Reason::Misplaced, words: why.to_string() };
+        introduced.answer(stream, secret, &HandshakeAnswer::Refusal(refusal)).await?;
+    }
+    probed.map(|()| introduced)
 }
 
 impl Introduced {
@@ -177,6 +200,22 @@ async fn read_opening(stream: &mut dyn Stream) -> io::Result<Opening> {
     let mut bytes = [0; OPENING_BYTES];
     stream.read_exact(&mut bytes).await?;
     Ok(Opening(bytes))
+}
+
+async fn write_probe(stream: &mut dyn Stream, version: u8) -> io::Result<()> {
+    if version >= RELAYS_SINCE {
+        stream.write_all(&[0; PROBE_BYTES]).await?;
+    }
+    stream.flush().await
+}
+
+async fn read_probe(stream: &mut dyn Stream, version: u8) -> Result<(), HandshakeError> {
+    if version < RELAYS_SINCE {
+        return Ok(());
+    }
+    let mut probe = vec![0; PROBE_BYTES];
+    timeout(PROBE_TIMEOUT, stream.read_exact(&mut probe)).await.map_err(|_| HandshakeError::ProbeLost)??;
+    probe.iter().all(|byte| *byte == 0).then_some(()).ok_or(HandshakeError::Malformed)
 }
 
 /// Returns a nonce. It must never repeat, and must not be predictable. [`Random`] is meant for ids and not for secrets,

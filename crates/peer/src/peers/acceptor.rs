@@ -14,8 +14,9 @@ use tokio::time::timeout;
 use super::judge::judge;
 use super::keeper::HANDSHAKE_TIMEOUT;
 use super::logged_faults::LoggedFaults;
+use super::relay::Onward;
 use super::{Inner, Registration};
-use crate::handshake::greeting::{HandshakeAnswer, Reason};
+use crate::handshake::greeting::{HandshakeAnswer, Purpose, Reason};
 use crate::handshake::{HandshakeError, receive};
 use crate::{Identity, Stream};
 
@@ -34,6 +35,12 @@ struct Waiting {
     next: u64,
     /// The connections, the oldest first. Dropping a sender closes its connection.
     connections: BTreeMap<u64, oneshot::Sender<()>>,
+}
+
+/// The use of a connection after its handshake.
+enum Accepted {
+    Own(Registration),
+    Relayed(Onward),
 }
 
 /// Accepts connections until this broker stops.
@@ -78,19 +85,21 @@ pub(crate) fn attach(inner: &Arc<Inner>, stream: Box<dyn Stream>, from: SocketAd
             entered = enter(&task, stream, from) => entered,
         };
         task.acceptor.waiting.lock().connections.remove(&number);
-        if let Some((stream, registration)) = entered {
-            let serves = true;
-            registration.run(stream, serves).await;
+        let serves = true;
+        match entered {
+            Some((stream, Accepted::Own(registration))) => registration.run(stream, serves).await,
+            Some((stream, Accepted::Relayed(onward))) => tokio::select! {
+                biased;
+                () = task.stopped() => {}
+                () = onward.forward(stream) => {}
+            },
+            None => {}
         }
     });
 }
 
 /// Runs the handshake with its timeout, and logs a failure.
-async fn enter(
-    inner: &Arc<Inner>,
-    stream: Box<dyn Stream>,
-    from: SocketAddr,
-) -> Option<(Box<dyn Stream>, Registration)> {
+async fn enter(inner: &Arc<Inner>, stream: Box<dyn Stream>, from: SocketAddr) -> Option<(Box<dyn Stream>, Accepted)> {
     let shaken = timeout(HANDSHAKE_TIMEOUT, shake(inner, stream)).await;
     let why = match shaken.unwrap_or(Err(HandshakeError::TooSlow)) {
         Ok(entered) => {
@@ -102,7 +111,7 @@ async fn enter(
     let words = why.to_string();
     let is_for_the_operator = match &why {
         HandshakeError::WrongSecret | HandshakeError::Version(..) | HandshakeError::Malformed => true,
-        HandshakeError::Tls(_) => true,
+        HandshakeError::Tls(_) | HandshakeError::ProbeLost => true,
         HandshakeError::Refused(refusal) => refusal.reason == Reason::Misplaced,
         HandshakeError::Broken(_) | HandshakeError::TooSlow => false,
         HandshakeError::Foreign | HandshakeError::Unanswered => false,
@@ -115,17 +124,21 @@ async fn enter(
     None
 }
 
-async fn shake(inner: &Arc<Inner>, stream: Box<dyn Stream>) -> Result<(Box<dyn Stream>, Registration), HandshakeError> {
+async fn shake(inner: &Arc<Inner>, stream: Box<dyn Stream>) -> Result<(Box<dyn Stream>, Accepted), HandshakeError> {
     let mut stream = inner.dialer.accept(stream).await.map_err(|why| match why.kind() {
         ErrorKind::InvalidData => HandshakeError::Tls(why.to_string()),
         _ => HandshakeError::Broken(why),
     })?;
     let introduced = receive(&mut *stream, &inner.secret, &*inner.random).await?;
-    let them = introduced.introduction.clone();
+    let mut them = introduced.introduction.clone();
+    them.route.reverse();
     let me = inner.table.lock().me.clone();
-    let judged = judge(&me, &them);
     let dialled_by_me = false;
-    let registered = judged.and_then(|()| inner.register(them.identity, (them.purpose, them.windows), dialled_by_me));
+    let registered = match (judge(&me, &them), them.purpose) {
+        (Err(refusal), _) => Err(refusal),
+        (Ok(()), Purpose::Relay) => Onward::open(inner, them.route[0]).await.map(Accepted::Relayed),
+        (Ok(()), Purpose::Pair | Purpose::Ask) => inner.register(them, dialled_by_me).map(Accepted::Own),
+    };
     let answer = match &registered {
         Ok(_) => HandshakeAnswer::Welcome { windows: inner.windows(), identity: Identity::clone(&me) },
         Err(refusal) => HandshakeAnswer::Refusal(refusal.clone()),

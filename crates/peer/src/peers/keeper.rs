@@ -1,4 +1,4 @@
-//! Opens this broker's connections: one task for each known broker, which dials while there is no connection.
+//! Opens this broker's connections: one task for each known broker, which dials while there is no direct connection.
 
 use std::io;
 use std::sync::Arc;
@@ -8,9 +8,9 @@ use model::BrokerId;
 use tokio::time::{sleep, timeout};
 
 use super::table::Step;
-use super::{Inner, Registration};
+use super::{Inner, Registration, relay};
 use crate::handshake::greeting::{Introduction, Purpose, Reason};
-use crate::handshake::{HandshakeError, dial};
+use crate::handshake::{self, HandshakeError};
 use crate::stream::is_refusal;
 use crate::{Address, Identity, Stream};
 
@@ -59,12 +59,20 @@ impl DialError {
 
 /// Keeps a connection with a broker until the broker is no longer known.
 pub(crate) async fn keep(inner: Arc<Inner>, id: BrokerId) {
+    tokio::select! {
+        biased;
+        () = keep_direct(&inner, id) => {}
+        never = relay::keep(&inner, id) => match never {},
+    }
+}
+
+async fn keep_direct(inner: &Arc<Inner>, id: BrokerId) {
     let mut pause = Duration::ZERO;
     loop {
         let (step, changed) = inner.table.lock().next_step(id);
-        let address = match step {
+        let (address, hold_down) = match step {
             Step::Leave => return,
-            Step::Dial(address) => address,
+            Step::Dial(address, hold_down) => (address, hold_down),
             Step::Wait => {
                 let up_since = inner.table.lock().up_since(id);
                 tokio::select! {
@@ -84,13 +92,13 @@ pub(crate) async fn keep(inner: Arc<Inner>, id: BrokerId) {
             biased;
             () = inner.stopped() => return,
             () = changed.notified() => continue,
-            () = sleep(inner.with_chance(pause)) => {}
+            () = sleep(inner.with_chance(pause).max(hold_down)) => {}
         }
         pause = (pause * 2).clamp(FIRST_WAIT, LONGEST_WAIT);
         tokio::select! {
             biased;
             () = inner.stopped() => return,
-            attempted = attempt(&inner, id, &address) => if let Err(why) = attempted { failed(&inner, id, &why) },
+            attempted = attempt(inner, id, &address) => if let Err(why) = attempted { failed(inner, id, &why) },
         }
     }
 }
@@ -109,20 +117,41 @@ pub(crate) async fn connect(
     purpose: Purpose,
     to: Option<BrokerId>,
 ) -> Result<(Box<dyn Stream>, Registration), DialError> {
+    let mut stream = dial(inner, address).await?;
+    let them = introduce(inner, &mut *stream, address, (purpose, to), Vec::new()).await?;
+    Ok((stream, register(inner, address, them)?))
+}
+
+pub(super) async fn dial(inner: &Inner, address: &Address) -> Result<Box<dyn Stream>, DialError> {
     let dialled = timeout(DIAL_TIMEOUT, inner.dialer.dial(address)).await;
     let dialled = dialled.map_err(|_| DialError::TooSlow(address.clone(), DIAL_TIMEOUT))?;
-    let mut stream = dialled.map_err(|why| DialError::Unreachable(address.clone(), why))?;
+    dialled.map_err(|why| DialError::Unreachable(address.clone(), why))
+}
+
+/// Does a handshake, and returns the other end's side of it. `address` is for errors.
+pub(super) async fn introduce(
+    inner: &Inner,
+    stream: &mut dyn Stream,
+    address: &Address,
+    (purpose, to): (Purpose, Option<BrokerId>),
+    route: Vec<BrokerId>,
+) -> Result<Introduction, DialError> {
     let me = Identity::clone(&inner.table.lock().me);
-    let me = Introduction { purpose, to, windows: inner.windows(), identity: me };
-    let shaken = timeout(HANDSHAKE_TIMEOUT, dial(&mut *stream, &inner.secret, &*inner.random, &me)).await;
+    let me = Introduction { purpose, to, windows: inner.windows(), identity: me, route };
+    let shaken = timeout(HANDSHAKE_TIMEOUT, handshake::dial(stream, &inner.secret, &*inner.random, &me)).await;
     let failed = |why| DialError::Handshake(address.clone(), why);
     let (windows, identity) = shaken.unwrap_or(Err(HandshakeError::TooSlow)).map_err(failed)?;
     if to.is_some_and(|to| to != identity.broker) {
         return Err(failed(HandshakeError::Malformed)); // it ought to have refused
     }
+    Ok(Introduction { windows, identity, ..me })
+}
+
+/// Registers a connection that this broker has opened.
+pub(super) fn register(inner: &Arc<Inner>, address: &Address, them: Introduction) -> Result<Registration, DialError> {
     let dialled_by_me = true;
-    let registration = inner.register(identity, (purpose, windows), dialled_by_me);
-    Ok((stream, registration.map_err(|refusal| failed(HandshakeError::Refused(refusal)))?))
+    let registration = inner.register(them, dialled_by_me);
+    registration.map_err(|refusal| DialError::Handshake(address.clone(), HandshakeError::Refused(refusal)))
 }
 
 /// Publishes a failed attempt, and logs a new fault once.

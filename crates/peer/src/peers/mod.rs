@@ -5,13 +5,17 @@
 //! | `table` | which brokers are known and connected, and which of two connections stays |
 //! | `keeper` | opens connections |
 //! | `acceptor` | accepts connections |
+//! | `relay` | connections through other brokers |
+//! | `history` | the recent faults of a connection |
 //! | `judge` | decides if two brokers belong together |
 //! | `logged_faults` | logs each fault only once |
 
 mod acceptor;
+mod history;
 mod judge;
 mod keeper;
 mod logged_faults;
+mod relay;
 mod table;
 
 use std::collections::BTreeMap;
@@ -30,11 +34,14 @@ use tokio::time::timeout;
 use crate::call::Call;
 use crate::connection::{Connection, End};
 use crate::frame::Goodbye;
-use crate::handshake::greeting::{Purpose, Refusal, Windows, is_legal};
+use crate::handshake::greeting::{Introduction, Purpose, Refusal, Windows, is_legal};
 use crate::link::{CALL_TIMEOUT, Link, URGENT_SHARE};
-use crate::{Address, CallError, Dialer, Identity, Message, Options, PeerState, Secret, Service, Stream, Urgency};
+use crate::{
+    Address, CallError, Dialer, Identity, LinkFault, Message, Options, PeerState, Secret, Service, Stream, Urgency,
+};
 use acceptor::Acceptor;
 use keeper::{connect, keep};
+use relay::RelayLimit;
 use table::Table;
 
 /// A handle to the connections of this broker with all others. Clones are cheap. See the [crate].
@@ -54,6 +61,7 @@ struct Inner {
     runtime: Handle,
     table: Mutex<Table>,
     acceptor: Acceptor,
+    relay_limit: RelayLimit,
     states: watch::Sender<States>,
     is_stopping: watch::Sender<bool>,
     tasks: watch::Sender<usize>,
@@ -84,6 +92,7 @@ impl Peers {
             random,
             runtime: Handle::current(),
             acceptor: Acceptor::default(),
+            relay_limit: RelayLimit::default(),
             states: watch::Sender::default(),
             is_stopping: watch::Sender::new(false),
             tasks: watch::Sender::new(0),
@@ -178,6 +187,11 @@ impl Peers {
         self.0.states.subscribe()
     }
 
+    /// Returns the faults of the network between this broker and others that run.
+    pub fn link_faults(&self) -> Vec<(BrokerId, LinkFault)> {
+        self.0.table.lock().link_faults()
+    }
+
     /// Sends a heartbeat with gossip to all brokers at once.
     pub fn spread_gossip(&self) {
         self.0.table.lock().pairs().for_each(|link| link.request_heartbeat());
@@ -222,20 +236,16 @@ impl Inner {
     }
 
     /// Registers a connection whose handshake has succeeded.
-    fn register(
-        self: &Arc<Self>,
-        identity: Identity,
-        (purpose, windows): (Purpose, Windows),
-        dialled_by_me: bool,
-    ) -> Result<Registration, Refusal> {
+    fn register(self: &Arc<Self>, them: Introduction, dialled_by_me: bool) -> Result<Registration, Refusal> {
         let mut table = self.table.lock();
-        let link = table.register(identity, (purpose, windows), dialled_by_me)?;
+        let link = table.register(them, dialled_by_me)?;
         self.publish(&table);
         Ok(Registration { inner: self.clone(), link, end: End::Broken("its handshake was not finished".to_owned()) })
     }
 
     /// Publishes the states of all connections, if they have changed.
     fn publish(&self, table: &Table) {
+        table.announce_neighbors();
         let now = table.states();
         self.states.send_if_modified(|before| {
             let is_new = **before != now;

@@ -3,17 +3,20 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
+use std::time::Duration;
 
 use model::{BrokerId, CollectTree};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
+use super::history::History;
 use super::judge::{check_cluster, in_use};
+use super::relay::Route;
 use crate::connection::End;
 use crate::frame::Goodbye;
-use crate::handshake::greeting::{Purpose, Reason, Refusal, Windows};
+use crate::handshake::greeting::{Introduction, MAX_RELAYS, Purpose, Reason, Refusal};
 use crate::link::Link;
-use crate::{Address, CallError, Identity, Options, PeerState};
+use crate::{Address, CallError, Identity, LinkFault, Options, PeerState};
 
 /// The number of replaced processes that are remembered for each broker.
 const MAX_REPLACED: usize = 8;
@@ -41,7 +44,8 @@ struct Entry {
     /// itself. Only then does a refused connection mean that the process is dead.
     has_met: bool,
     /// True if the last connection ended in silence. The death of a process breaks its connections at once, so a
-    /// refusal after silence comes from a firewall, or from a machine that was restarted.
+    /// refusal after silence comes from a firewall, or from a machine that was restarted. Also true after a relayed
+    /// connection, whose end says nothing about the process.
     fell_silent: bool,
     up_since: Option<Instant>,
     /// The incarnations of the broker's earlier processes that were replaced while they still counted as connected. One that comes back runs on a copy of the data directory.
@@ -52,12 +56,14 @@ struct Entry {
     has_keeper: bool,
     /// The last fault that was logged about this broker.
     last_fault: String,
+    history: History,
 }
 
 /// The next step of the task that keeps a connection.
 pub(crate) enum Step {
-    Dial(Address),
-    /// Wait, since there is a connection.
+    /// Dial, but not before this time has passed.
+    Dial(Address, Duration),
+    /// Wait, since there is a direct connection.
     Wait,
     /// End, since the broker is no longer known.
     Leave,
@@ -113,8 +119,9 @@ impl Table {
                 }
                 (Step::Leave, changed)
             }
-            (Some(_), Some(_)) => (Step::Wait, changed),
-            (Some(address), None) => (Step::Dial(address.clone()), changed),
+            (Some(_), Some(link)) if link.is_direct() => (Step::Wait, changed),
+            (Some(address), Some(_)) => (Step::Dial(address.clone(), entry.history.hold_down()), changed),
+            (Some(address), None) => (Step::Dial(address.clone(), Duration::ZERO), changed),
         }
     }
 
@@ -149,41 +156,67 @@ impl Table {
         self.entries.values().filter_map(|entry| entry.link.as_ref())
     }
 
+    /// Tells all connected brokers with which brokers this one has a direct connection.
+    pub(crate) fn announce_neighbors(&self) {
+        let neighbors: Vec<BrokerId> = self.pairs().filter(|link| link.is_direct()).map(|link| link.broker).collect();
+        self.pairs().for_each(|link| link.announce_neighbors(&neighbors));
+    }
+
+    /// Returns the address of a broker with which this one has a direct connection.
+    pub(super) fn neighbor_address(&self, id: BrokerId) -> Option<Address> {
+        let entry = self.entries.get(&id)?;
+        let link = entry.link.as_ref().filter(|link| link.is_direct())?;
+        Some(entry.address.clone().unwrap_or_else(|| link.identity().address.clone()))
+    }
+
+    /// Returns the routes to a broker that is not connected, the shortest first. Each continues the route to a broker that
+    /// has a direct connection with it.
+    pub(super) fn routes_to(&self, id: BrokerId) -> Vec<Route> {
+        let route = |last: &Arc<Link>| {
+            let relays = [&last.route[..], &[last.broker]].concat();
+            let is_usable = last.has_neighbor(id) && relays.len() <= MAX_RELAYS && !relays.contains(&id);
+            Some(Route { first: self.neighbor_address(relays[0]).filter(|_| is_usable)?, relays })
+        };
+        let mut routes: Vec<Route> = self.pairs().filter(|_| self.link(id).is_err()).filter_map(route).collect();
+        routes.sort_by_key(|route| route.relays.len());
+        routes
+    }
+
+    pub(crate) fn link_faults(&self) -> Vec<(BrokerId, LinkFault)> {
+        self.entries.iter().filter_map(|(id, entry)| Some((*id, entry.history.fault(entry.link.as_deref())?))).collect()
+    }
+
     /// Registers a connection whose handshake has succeeded. If two connections between the same brokers exist, the
     /// better one is kept for calls.
     ///
     /// # Errors
     /// The refusal to send to the other end. If this broker has dialled, [`Reason::Duplicate`] is never returned: the
     /// worse connection is retired in order, since the other end may have begun to call on it.
-    pub(crate) fn register(
-        &mut self,
-        identity: Identity,
-        (purpose, windows): (Purpose, Windows),
-        dialled_by_me: bool,
-    ) -> Result<Arc<Link>, Refusal> {
+    pub(crate) fn register(&mut self, them: Introduction, dialled_by_me: bool) -> Result<Arc<Link>, Refusal> {
         let later = |words: &str| Refusal { reason: Reason::Later, words: words.to_owned() };
         if self.is_stopping {
             return Err(later("the broker is being shut down"));
         }
+        let (identity, purpose) = (&them.identity, them.purpose);
         let dialled_by_lower = (self.me.broker < identity.broker) == dialled_by_me;
         let accepted = match purpose {
-            Purpose::Pair => self.check_duplicate(&identity, dialled_by_lower),
+            Purpose::Pair => self.check_duplicate(identity, (them.route.is_empty(), dialled_by_lower)),
             Purpose::Ask if !dialled_by_me && self.asking.len() >= self.options.max_asking => {
                 return Err(later("too many brokers are asking; try again"));
             }
-            Purpose::Ask => self.check_id(&identity),
+            Purpose::Ask | Purpose::Relay => self.check_id(identity),
         };
         let is_better = match accepted {
             Err(refusal) if refusal.reason == Reason::Duplicate && dialled_by_me => false,
             accepted => accepted.map(|()| true)?,
         };
         let id = identity.broker;
-        let link = Link::new(self.next_serial, identity, (purpose, windows), dialled_by_lower, self.options.clone());
+        let link = Link::new(self.next_serial, them, dialled_by_lower, self.options.clone());
         self.next_serial += 1;
         self.links.insert(link.serial, link.clone());
         match purpose {
             Purpose::Ask if dialled_by_me => {}
-            Purpose::Ask => drop(self.asking.insert(link.serial)),
+            Purpose::Ask | Purpose::Relay => drop(self.asking.insert(link.serial)),
             Purpose::Pair if is_better => {
                 self.entries.entry(id).or_insert_with(Entry::new).connect(link.clone(), dialled_by_me);
             }
@@ -192,13 +225,13 @@ impl Table {
         Ok(link)
     }
 
-    /// Refuses a connection if the current one is better. Between the same processes, the one that the broker with the lower
-    /// id has dialled is better. Of two that the same broker has dialled, it is the later one.
-    fn check_duplicate(&self, identity: &Identity, dialled_by_lower: bool) -> Result<(), Refusal> {
+    /// Refuses a connection if the current one is better. Between the same processes, a direct one is better, then the
+    /// one that the broker with the lower id has dialled, then the later one. `rank` has the first two of these.
+    fn check_duplicate(&self, identity: &Identity, rank: (bool, bool)) -> Result<(), Refusal> {
         self.check_id(identity)?;
         let current = self.entries.get(&identity.broker).and_then(|entry| entry.link.as_ref());
         let Some(current) = current.filter(|link| !link.has_ended()) else { return Ok(()) };
-        match current.identity().is_process(identity) && current.dialled_by_lower && !dialled_by_lower {
+        match current.identity().is_process(identity) && (current.is_direct(), current.dialled_by_lower) > rank {
             true => {
                 let words = "there is a connection already".to_owned();
                 Err(Refusal { reason: Reason::Duplicate, words })
@@ -237,7 +270,10 @@ impl Table {
         }
         entry.link = None;
         entry.up_since = None;
-        entry.fell_silent = matches!(end, End::Silent(_));
+        entry.fell_silent = matches!(end, End::Silent(_)) || !link.is_direct();
+        if link.is_direct() {
+            entry.history.failed(end.words());
+        }
         entry.state = PeerState::Down { why: end.words().to_owned(), gone, since: Instant::now() };
         entry.changed.notify_one();
         if entry.address.is_none() && !entry.has_keeper {
@@ -247,7 +283,13 @@ impl Table {
 
     /// Notes a failed attempt to connect. Returns true if this fault was not logged before.
     pub(crate) fn failed(&mut self, id: BrokerId, words: &str, refused: bool) -> bool {
-        let Some(entry) = self.entries.get_mut(&id).filter(|entry| entry.link.is_none()) else { return false };
+        let Some(entry) = self.entries.get_mut(&id) else { return false };
+        if entry.link.as_ref().is_none_or(|link| !link.is_direct()) {
+            entry.history.failed(words);
+        }
+        if entry.link.is_some() {
+            return false;
+        }
         let may_mean_gone = entry.has_met && !entry.fell_silent && self.options.refusal_means_gone;
         let is_gone = entry.state.is_gone() || (refused && may_mean_gone);
         let since = match entry.state {
@@ -307,6 +349,7 @@ impl Entry {
             changed: Arc::default(),
             has_keeper: false,
             last_fault: String::new(),
+            history: History::default(),
         }
     }
 
@@ -314,6 +357,11 @@ impl Entry {
     fn connect(&mut self, link: Arc<Link>, dialled_by_me: bool) {
         let identity = link.identity();
         let before = self.state.identity().cloned();
+        self.history.connected(&link, self.link.is_none());
+        self.has_met |= link.is_direct() && (dialled_by_me || self.address.as_ref() == Some(&identity.address));
+        if !link.is_direct() {
+            tracing::warn!(broker = %link.broker, relays = ?link.route, "other brokers relay the connection with a broker");
+        }
         if let Some(current) = self.link.replace(link) {
             match current.identity().is_process(&identity) {
                 true => current.retire(),
@@ -328,7 +376,6 @@ impl Entry {
             self.replaced.truncate(MAX_REPLACED - 1);
             self.replaced.push_front(before.incarnation);
         }
-        self.has_met |= dialled_by_me || self.address.as_ref() == Some(&identity.address);
         self.state = PeerState::Up { identity };
         self.last_fault.clear();
         self.changed.notify_one();

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `presence` | connections that are made, break, and are made again; processes that die |
 //! | `membership` | refusals: other clusters, ids in use, wrong addresses |
+//! | `relays` | broken links, a wrong MTU, and connections through other brokers |
 //! | `secrecy` | strangers, wrong secrets, tampering |
 //! | `calls` | replies, order, urgency, limits, timeouts |
 //! | `trouble` | random faults in all of that, from a seed |
@@ -12,6 +13,7 @@
 mod calls;
 mod membership;
 mod presence;
+mod relays;
 mod secrecy;
 mod support;
 mod trouble;

@@ -68,10 +68,12 @@ fn recording(network: &Network) -> Arc<Mutex<[Vec<u8>; 2]>> {
 /// The length of each of the first two messages.
 const OPENING_BYTES: usize = 76;
 
-/// Returns the length of the handshake's last message in one direction. The message begins with the length of its body.
-fn sealed_bytes(recorded: &[u8]) -> usize {
-    let body = u16::from_le_bytes([recorded[OPENING_BYTES], recorded[OPENING_BYTES + 1]]);
-    2 + usize::from(body) + 32
+const PROBE_BYTES: usize = 9000;
+
+/// Returns the length of the handshake in one direction. Its last message begins at `at` with the length of its body.
+fn handshake_bytes(recorded: &[u8], at: usize) -> usize {
+    let body = u16::from_le_bytes([recorded[at], recorded[at + 1]]);
+    OPENING_BYTES + PROBE_BYTES + 2 + usize::from(body) + 32
 }
 
 #[tokio::test(start_paused = true)]
@@ -99,9 +101,13 @@ async fn a_handshake_that_was_listened_to_can_not_be_used_again() {
     first.kill(&network);
     sleep(Duration::from_millis(1)).await;
 
-    let handshake = &from_dialler[..OPENING_BYTES + sealed_bytes(&from_dialler)];
+    let handshake = &from_dialler[..handshake_bytes(&from_dialler, OPENING_BYTES)];
     let (received, after) = try_with(&second.peers, handshake).await;
-    assert_eq!(received.len(), OPENING_BYTES, "the echo of a knock gets a challenge, and nothing else");
+    assert_eq!(
+        received.len(),
+        OPENING_BYTES + PROBE_BYTES,
+        "the echo of a knock gets a challenge with its probe, and nothing else"
+    );
     assert!(after.is_zero());
     assert!(!second.peers.states().borrow().get(&first.id).is_some_and(PeerState::is_up));
 }
@@ -163,7 +169,7 @@ async fn a_crowd_at_the_door_does_not_keep_a_broker_out() {
     assert!(began.elapsed() < Duration::from_millis(5), "{:?}", began.elapsed());
 }
 
-/// Each byte of the handshake is changed, one after another. No broker may connect then.
+/// Each byte of the handshake, and some of the probes, is changed, one after another. No broker may connect then.
 #[tokio::test(start_paused = true)]
 async fn a_handshake_that_was_changed_on_its_way_comes_to_nothing() {
     let network = Network::new();
@@ -172,9 +178,11 @@ async fn a_handshake_that_was_changed_on_its_way_comes_to_nothing() {
     let (first, second) = (Plan::of(1).start(&network), Plan::of(2).start(&network));
     first.set_addresses(&[&second]);
     first.up(&second).await;
-    let lengths = recorded.lock().clone().map(|bytes| OPENING_BYTES + sealed_bytes(&bytes));
+    let [there, back] = recorded.lock().clone();
+    let lengths = [handshake_bytes(&there, OPENING_BYTES), handshake_bytes(&back, OPENING_BYTES + PROBE_BYTES)];
     for (direction, length) in lengths.into_iter().enumerate() {
-        for at in 0..length {
+        let is_inside_probe = |at: &usize| (300..length - 300).contains(at);
+        for at in (0..length).filter(|at| !is_inside_probe(at) || at % 500 == 0) {
             let network = Network::new();
             network.tamper(Arc::new(move |outward, before, bytes| {
                 if usize::from(!outward) == direction && (before..before + bytes.len()).contains(&at) {
@@ -201,7 +209,7 @@ async fn damaged_messages_break_the_connection_and_are_not_delivered() {
     for seed in 0..300usize {
         let network = Network::new();
         network.tamper(Arc::new(move |_, before, bytes| {
-            let at = 300 + seed * 41;
+            let at = PROBE_BYTES + 300 + seed * 41;
             if (before..before + bytes.len()).contains(&at) {
                 bytes[at - before] ^= 1 << (seed % 8);
             }

@@ -58,7 +58,7 @@ async fn run(seed: u64) -> (Vec<String>, u64) {
     for caller in callers {
         caller.await.unwrap();
     }
-    sleep(Duration::from_secs(2)).await;
+    sleep(Duration::from_secs(32)).await; // a link that has broken often is relayed for up to 30 s
     let mut wires = network.wires();
     wires.sort();
     assert_eq!(wires.len(), 3, "seed {seed}: {wires:?}");

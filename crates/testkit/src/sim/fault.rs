@@ -23,6 +23,9 @@ pub(crate) enum Fault {
     ClockJump,
     /// Brokers cannot reach each other for a while.
     Partition(Cut),
+    /// Some links fail for long, while each broker can still reach all others through some of them. The cluster must keep
+    /// working meanwhile.
+    PartialPartition,
     /// Messages from and to a broker are slow.
     SlowLinks,
     /// Connections of a broker to other brokers break.
@@ -54,6 +57,38 @@ pub(crate) enum Cut {
     Outbound,
     /// Those from the others to one broker.
     Inbound,
+}
+
+/// The links that a partial partition breaks, for brokers in some order.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Shape {
+    /// That between the first two.
+    OneLink,
+    /// That from the first to the second.
+    OneWay,
+    /// All but those between neighbors.
+    Chain,
+    /// The same, with the first and the last as neighbors.
+    Ring,
+    /// All but those of the first.
+    Star,
+}
+
+impl Shape {
+    pub(crate) const ALL: [Shape; 5] = [Shape::OneLink, Shape::OneWay, Shape::Chain, Shape::Ring, Shape::Star];
+
+    /// Returns the broken links, each as sender and receiver.
+    pub(crate) fn broken_links(self, brokers: &[i32]) -> Vec<(i32, i32)> {
+        let is_broken = |&(from, to): &(usize, usize)| match self {
+            Shape::OneLink => from + to == 1,
+            Shape::OneWay => (from, to) == (0, 1),
+            Shape::Chain => from.abs_diff(to) > 1,
+            Shape::Ring => (2..brokers.len() - 1).contains(&from.abs_diff(to)),
+            Shape::Star => from != to && from != 0 && to != 0,
+        };
+        let all = (0..brokers.len()).flat_map(|from| (0..brokers.len()).map(move |to| (from, to)));
+        all.filter(is_broken).map(|(from, to)| (brokers[from], brokers[to])).collect()
+    }
 }
 
 /// The way in which a broker goes down.

@@ -32,6 +32,8 @@ struct State {
     wires: Vec<Wire>,
     /// The pairs of addresses that can't reach each other: attempts to connect get no answer.
     holes: BTreeSet<(Address, Address)>,
+    /// The directions in which large packets are lost.
+    small_mtu: BTreeSet<(Address, Address)>,
     dials: usize,
     slowest: Duration,
     bytes_per_ms: Option<usize>,
@@ -108,6 +110,20 @@ impl Network {
         holes.extend([(one.clone(), other.clone()), (other.clone(), one.clone())]);
     }
 
+    /// Like [`Network::part`], but leaves the connections between other addresses alone.
+    pub(crate) fn break_link(&self, one: &Address, other: &Address) {
+        let (mut state, link) = (self.0.lock(), [(one.clone(), other.clone()), (other.clone(), one.clone())]);
+        for wire in state.wires.iter().filter(|wire| link.contains(&(wire.from.clone(), wire.to.clone()))) {
+            wire.held.send_replace(true);
+        }
+        state.holes.extend(link);
+    }
+
+    /// Lets new connections stall at the first large write from one address to another.
+    pub(crate) fn lose_large_packets(&self, from: &Address, to: &Address) {
+        self.0.lock().small_mtu.insert((from.clone(), to.clone()));
+    }
+
     /// Ends all pauses. Held data is delivered too.
     pub(crate) fn heal(&self) {
         let mut state = self.0.lock();
@@ -130,6 +146,11 @@ impl Network {
         let way = |outward: bool| Way {
             outward,
             carried: 0,
+            has_small_mtu: state.small_mtu.contains(&if outward {
+                (from.clone(), to.clone())
+            } else {
+                (to.clone(), from.clone())
+            }),
             lots: Lots(Mutex::new(state.dials as u64 * 2 + u64::from(outward))),
             slowest: state.slowest,
             bytes_per_ms: state.bytes_per_ms,
@@ -179,6 +200,7 @@ impl Dialer for Line {
 struct Way {
     outward: bool,
     carried: usize,
+    has_small_mtu: bool,
     lots: Lots,
     slowest: Duration,
     bytes_per_ms: Option<usize>,
@@ -203,6 +225,10 @@ impl Way {
                 tamper(self.outward, self.carried, &mut buffer[..read]);
             }
             self.carried += read;
+            if self.has_small_mtu && read > 1400 {
+                drop(to.write_all(&buffer[..1400]).await); // small writes may have come before
+                return std::future::pending().await;
+            }
             if to.write_all(&buffer[..read]).await.is_err() {
                 return;
             }

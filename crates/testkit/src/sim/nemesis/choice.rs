@@ -25,11 +25,12 @@ const OF_ONE: [Fault; 16] = [
 ];
 
 /// Faults that need a cluster.
-const OF_MANY: [Fault; 9] = [
+const OF_MANY: [Fault; 10] = [
     Fault::Partition(Cut::Full),
     Fault::Partition(Cut::Pair),
     Fault::Partition(Cut::Outbound),
     Fault::Partition(Cut::Inbound),
+    Fault::PartialPartition,
     Fault::SlowLinks,
     Fault::BreakLinks,
     Fault::AllDown(Down::PowerCut),
@@ -64,7 +65,7 @@ impl Fault {
 
     /// Returns true if no broker may have another fault at the same time.
     pub(super) fn needs_all_brokers(self) -> bool {
-        matches!(self, Fault::AllDown(_) | Fault::Failover | Fault::RestoreWithoutNewest)
+        matches!(self, Fault::AllDown(_) | Fault::Failover | Fault::PartialPartition | Fault::RestoreWithoutNewest)
     }
 
     /// Returns true if a broker may give up its replicas of Raft groups after this fault. If another disk is wiped at
@@ -83,6 +84,7 @@ impl Fault {
             | Fault::CutConnections
             | Fault::ClockJump
             | Fault::Partition(_)
+            | Fault::PartialPartition
             | Fault::SlowLinks
             | Fault::BreakLinks
             | Fault::AllDown(Down::Kill)

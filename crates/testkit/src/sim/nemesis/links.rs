@@ -3,8 +3,10 @@
 use tokio::time::sleep;
 
 use super::worker::Worker;
-use crate::sim::fault::Cut;
+use crate::sim::fault::{Cut, Shape};
+use crate::sim::heal;
 use crate::sim::node::Node;
+use crate::sim::promises::Rule;
 
 impl Worker {
     pub(super) fn cut_connections(&mut self, node: &Node) {
@@ -19,6 +21,36 @@ impl Worker {
         self.context.fleet.links().cut(routes.clone());
         sleep(self.rng.millis(200..8_000)).await;
         self.context.fleet.links().mend(routes);
+    }
+
+    /// Breaks some links of a healthy cluster, and checks that it serves all partitions: at once, and after a time in which a
+    /// broker would be fenced.
+    pub(super) async fn partition_partly(&mut self) {
+        let context = self.context.clone();
+        if !heal::is_led(&context, None).await || !heal::is_whole(&context).await {
+            return;
+        }
+        context.world.count("partial partitions");
+        let mut brokers: Vec<i32> = context.fleet.nodes().iter().filter(|it| it.is_up()).map(|it| it.id()).collect();
+        let first = self.rng.index(brokers.len());
+        brokers.rotate_left(first);
+        let (shape, is_mtu) = (*self.rng.pick(&Shape::ALL), self.rng.one_in(3));
+        let routes = shape.broken_links(&brokers[..brokers.len().min(5)]);
+        tracing::info!(?shape, ?brokers, is_mtu, "links fail");
+        match is_mtu {
+            true => context.fleet.links().lower_mtu(routes.clone()),
+            false => context.fleet.links().cut(routes.clone()),
+        }
+        for (pause, when) in [(self.rng.millis(0..1_000), "soon"), (self.rng.millis(0..12_000), "later")] {
+            sleep(pause).await;
+            if !heal::is_led(&context, None).await {
+                context.world.report(
+                    Rule::Unavailable,
+                    format!("{when} after links have failed ({shape:?}), not all partitions are served"),
+                );
+            }
+        }
+        context.fleet.links().mend(routes);
     }
 
     pub(super) async fn slow_links(&mut self, node: &Node) {

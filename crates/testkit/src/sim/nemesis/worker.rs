@@ -95,6 +95,7 @@ impl Worker {
             Fault::CutConnections => self.cut_connections(node),
             Fault::ClockJump => self.set_clock(node),
             Fault::Partition(cut) => self.partition(node, cut).await,
+            Fault::PartialPartition => self.partition_partly().await,
             Fault::SlowLinks => self.slow_links(node).await,
             Fault::BreakLinks => self.break_links(node).await,
             Fault::AllDown(how) => self.take_all_down(how).await,

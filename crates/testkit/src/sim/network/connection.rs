@@ -81,6 +81,7 @@ impl Direction {
         let slowest_ms = *self.rng.pick(if piece < 4_096 { &[1, 1, 1, 2] } else { &[1, 2, 5, 20] });
         let mut changes = self.links.changes();
         let mut buffer = vec![0; piece];
+        let mut burst = 0; // the bytes of earlier pieces that were sent together with the next one
         loop {
             let read = from.read(&mut buffer).await.unwrap_or(0);
             if self.from.power.crashed() || *self.from.state.borrow() != ProcessState::Alive {
@@ -91,15 +92,16 @@ impl Direction {
             if self.rng.one_in(4) || !slowness.is_zero() {
                 sleep(self.rng.millis(0..slowest_ms) + slowness).await;
             }
-            self.until_mended(&mut changes).await;
+            self.until_mended(&mut changes, burst + read).await;
+            burst = if read == piece { burst + read } else { 0 };
             if read == 0 || to.write_all(&buffer[..read]).await.is_err() {
                 return;
             }
         }
     }
 
-    async fn until_mended(&self, changes: &mut watch::Receiver<()>) {
-        while self.links.is_cut(self.from.id, self.to) {
+    async fn until_mended(&self, changes: &mut watch::Receiver<()>, bytes: usize) {
+        while self.links.loses(self.from.id, self.to, bytes) {
             if changes.changed().await.is_err() {
                 return;
             }

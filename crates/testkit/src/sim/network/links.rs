@@ -16,6 +16,9 @@ use crate::sim::env::lock;
 use crate::sim::rng::Rng;
 use crate::sim::trace::Trace;
 
+/// The largest packet that a link with a wrong MTU carries.
+const SMALL_MTU: usize = 1400;
+
 /// The channel on which a process accepts connections from other brokers, each with the address that it comes from.
 pub(crate) type Listener = mpsc::Sender<(Box<dyn Stream>, SocketAddr)>;
 
@@ -57,6 +60,8 @@ pub(crate) struct Links {
 struct State {
     /// Links that are cut, each as sender and receiver.
     cut: BTreeSet<(i32, i32)>,
+    /// Links that lose large packets.
+    small_mtu: BTreeSet<(i32, i32)>,
     /// The additional delay of each link.
     slow: BTreeMap<(i32, i32), Duration>,
     /// The current or last process on each machine, and its channel if it accepts connections.
@@ -136,6 +141,11 @@ impl Links {
         lock(&self.state).cut.contains(&(from, to))
     }
 
+    /// Returns true if this many bytes, sent at once, do not arrive.
+    pub(super) fn loses(&self, from: i32, to: i32, bytes: usize) -> bool {
+        self.is_cut(from, to) || (bytes > SMALL_MTU && lock(&self.state).small_mtu.contains(&(from, to)))
+    }
+
     /// Returns the additional delay of a link.
     pub(super) fn slowness(&self, from: i32, to: i32) -> Duration {
         lock(&self.state).slow.get(&(from, to)).copied().unwrap_or_default()
@@ -150,6 +160,11 @@ impl Links {
     /// Cuts links, each given as sender and receiver. Connections stay open, and their bytes wait for [`Links::mend`].
     pub(crate) fn cut(&self, routes: impl IntoIterator<Item = (i32, i32)>) {
         lock(&self.state).cut.extend(routes);
+    }
+
+    /// Lets links lose large packets. A connection stalls at the first one.
+    pub(crate) fn lower_mtu(&self, routes: impl IntoIterator<Item = (i32, i32)>) {
+        lock(&self.state).small_mtu.extend(routes);
     }
 
     /// Adds a delay to links.
@@ -177,6 +192,7 @@ impl Links {
         let mut state = lock(&self.state);
         for route in routes.into_iter().filter(|_| self.mends) {
             state.cut.remove(&route);
+            state.small_mtu.remove(&route);
             state.slow.remove(&route);
         }
         drop(state);

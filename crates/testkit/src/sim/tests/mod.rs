@@ -4,6 +4,7 @@ mod buckets;
 mod clusters;
 mod groups;
 mod liars;
+mod links;
 mod meddlers;
 mod rights;
 mod shares;

@@ -13,7 +13,7 @@ use wire::messages::offset_commit_request::{OffsetCommitRequestPartition, Offset
 use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use wire::messages::{GroupId, JoinGroupRequest, OffsetCommitRequest, ProduceRequest, SyncGroupRequest, TopicName};
 
-use crate::sim::client::{Admin, Connection, Contacts, Context, NewTopic, committed};
+use crate::sim::client::{Admin, Connection, Contacts, Context, LONG_TIMEOUT_MS, NewTopic, committed};
 use crate::sim::fault::Down;
 use crate::sim::fleet::Fleet;
 use crate::sim::heal;
@@ -26,7 +26,7 @@ use crate::sim::world::World;
 const SEED: u64 = 1;
 
 /// The time after which leadership is surely spread over the brokers.
-const BALANCING_TIME: Duration = Duration::from_secs(10);
+pub(super) const BALANCING_TIME: Duration = Duration::from_secs(10);
 
 /// The time limit for a takeover. A leader is promised within 2 s, and the clients' pauses take additional time.
 const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(4);
@@ -135,7 +135,7 @@ fn a_replica_that_cannot_store_the_leaders_state_is_started_again() {
     });
 }
 
-async fn coordinator(context: &Context) -> String {
+pub(super) async fn coordinator(context: &Context) -> String {
     loop {
         match Contacts::new(context, "client").coordinator("group").await {
             Some(address) => return address,
@@ -170,7 +170,7 @@ fn writes_that_all_replicas_must_have_are_taken_by_each_new_leader_at_once() {
 
 /// Writes until a broker other than `before` accepts a record, and returns that broker, which is the leader. No broker
 /// may report missing replicas meanwhile.
-async fn leader(context: &Context, topic: &Topic, before: Option<&str>) -> String {
+pub(super) async fn leader(context: &Context, topic: &Topic, before: Option<&str>) -> String {
     loop {
         for (address, code) in write_to_all(context, topic, 6).await {
             assert_ne!(code, ErrorCode::NotEnoughReplicas, "{address}");
@@ -203,15 +203,20 @@ async fn write_to_all(context: &Context, topic: &Topic, bytes: usize) -> Vec<(St
 
 /// Starts three brokers that know each other.
 async fn three_brokers() -> Context {
+    cluster_of(3).await
+}
+
+pub(super) async fn cluster_of(brokers: i32) -> Context {
     let (world, tampering) = (World::new(SEED), Tampering::default());
-    let scenario = Scenario { joins: false, ..Scenario::draw(&mut world.rng(), 3, &tampering) };
+    let mut scenario = Scenario { joins: false, ..Scenario::draw(&mut world.rng(), brokers, &tampering) };
+    scenario.settings.push(format!("transaction.max.timeout.ms={LONG_TIMEOUT_MS}"));
     let fleet = Arc::new(Fleet::new(&world, scenario.configs(), scenario.founders(), &tampering));
     let context = Context { world, fleet, topics: Arc::new(Topics::default()) };
     assert!(start_all(&context, context.fleet.nodes(), "on an empty disk").await);
     context
 }
 
-async fn make_topic(context: &Context, mut admin: Admin, name: &str) -> Arc<Topic> {
+pub(super) async fn make_topic(context: &Context, mut admin: Admin, name: &str) -> Arc<Topic> {
     let new_topic = NewTopic { name: name.to_owned(), partitions: 12, replicas: 3, configs: Vec::new(), nth: 0 };
     let topic = admin.create(&new_topic).await;
     context.topics.add(topic.clone());

@@ -1,0 +1,130 @@
+//! Links that stay broken. The time is simulated, so a slow machine changes nothing.
+
+use std::time::Duration;
+
+use model::ErrorCode;
+use record::BatchBuilder;
+use tokio::time::{Instant, sleep, timeout};
+use wire::StrBytes;
+use wire::messages::join_group_request::JoinGroupRequestProtocol;
+use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use wire::messages::{GroupId, InitProducerIdRequest, JoinGroupRequest, ProduceRequest, TopicName, TransactionalId};
+
+use super::takeovers::{BALANCING_TIME, cluster_of, coordinator, leader, make_topic};
+use crate::sim::client::{Admin, Connection, Contacts, Context, Transactor};
+use crate::sim::fault::Shape;
+use crate::sim::heal;
+use crate::sim::run::in_simulated_time;
+
+/// The time within which a cluster with broken links must serve its clients.
+const SERVED_WITHIN: Duration = Duration::from_secs(5);
+
+/// The time within which a leader without a majority must answer the requests that wait.
+const ANSWERED_WITHIN: Duration = Duration::from_secs(2);
+
+/// Each transaction also commits an offset of a group.
+async fn assert_served_during(brokers: &[i32], shape: Shape, is_mtu: bool) {
+    let context = cluster_of(brokers.len() as i32).await;
+    let topic = make_topic(&context, Admin::new(&context, "admin"), "orders").await;
+    tokio::spawn(Transactor::new(&context, "transactor", topic.places().collect()).run());
+    sleep(BALANCING_TIME).await;
+    match is_mtu {
+        true => context.fleet.links().lower_mtu(shape.broken_links(brokers)),
+        false => context.fleet.links().cut(shape.broken_links(brokers)),
+    }
+    // The last rounds are after `broker.session.timeout.ms`.
+    for round in 0..3 {
+        let committed = || context.world.counts().get("transactions committed").copied().unwrap_or(0);
+        let (before, end) = (committed(), Instant::now() + SERVED_WITHIN);
+        assert!(heal::is_led_within(&context, None, SERVED_WITHIN).await, "{shape:?} of {brokers:?}, round {round}");
+        tokio::time::sleep_until(end).await;
+        assert!(committed() > before + 1, "{shape:?} of {brokers:?}, round {round}");
+    }
+    assert_eq!(context.world.findings(), []);
+}
+
+#[test]
+fn partitions_and_transactions_are_served_whichever_link_is_broken() {
+    for brokers in [[1, 2, 3], [2, 3, 1], [3, 1, 2]] {
+        for (shape, is_mtu) in [(Shape::OneLink, false), (Shape::OneWay, false), (Shape::OneLink, true)] {
+            in_simulated_time(1, assert_served_during(&brokers, shape, is_mtu));
+        }
+    }
+}
+
+#[test]
+fn partitions_and_transactions_are_served_in_a_chain_a_ring_and_a_star_of_five() {
+    for shape in [Shape::Chain, Shape::Ring, Shape::Star] {
+        in_simulated_time(1, assert_served_during(&[3, 1, 4, 5, 2], shape, false));
+    }
+}
+
+/// Cuts off the broker at an address, in both directions or only from it. Returns a client's connection to it.
+fn cut_off(context: &Context, address: &str, is_one_way: bool) -> Connection {
+    let id = context.fleet.at(address).unwrap().id();
+    let others = (1..=3).filter(|other| *other != id);
+    context
+        .fleet
+        .links()
+        .cut(others.flat_map(|other| [(id, other), if is_one_way { (id, other) } else { (other, id) }]));
+    Connection::open(context, address, "client").unwrap()
+}
+
+#[test]
+fn a_leader_that_is_cut_off_ends_a_waiting_write_with_a_timeout_and_refuses_the_retry() {
+    for is_one_way in [false, true] {
+        in_simulated_time(1, async {
+            let context = cluster_of(3).await;
+            let topic = make_topic(&context, Admin::new(&context, "admin"), "orders").await;
+            sleep(BALANCING_TIME).await;
+            let batch = BatchBuilder::new().record(-1, None, Some(b"value")).build().ok();
+            let data = TopicProduceData::default()
+                .with_name(TopicName(StrBytes::from_static_str("orders")))
+                .with_partition_data(vec![PartitionProduceData::default().with_records(batch)]);
+            let request = ProduceRequest::default().with_acks(-1).with_timeout_ms(30_000).with_topic_data(vec![data]);
+            let mut connection = cut_off(&context, &leader(&context, &topic, None).await, is_one_way);
+            for expected in [ErrorCode::RequestTimedOut, ErrorCode::NotLeaderOrFollower] {
+                let response = timeout(ANSWERED_WITHIN, connection.call(9, &request)).await.unwrap().unwrap();
+                assert_eq!(response.responses[0].partition_responses[0].error_code, expected.code());
+            }
+        });
+    }
+}
+
+#[test]
+fn a_group_coordinator_that_is_cut_off_sends_waiting_members_away() {
+    in_simulated_time(1, async {
+        let context = cluster_of(3).await;
+        coordinator(&context).await;
+        sleep(BALANCING_TIME).await;
+        let address = coordinator(&context).await;
+        let join = JoinGroupRequest::default()
+            .with_group_id(GroupId(StrBytes::from_static_str("group")))
+            .with_session_timeout_ms(300_000)
+            .with_rebalance_timeout_ms(300_000)
+            .with_protocol_type(StrBytes::from_static_str("consumer"))
+            .with_protocols(vec![JoinGroupRequestProtocol::default().with_name(StrBytes::from_static_str("range"))]);
+        let mut first = Connection::open(&context, &address, "first").unwrap();
+        assert_eq!(first.call(3, &join).await.unwrap().error_code, 0);
+        // The second member waits for the first one to join again.
+        let response = timeout(ANSWERED_WITHIN, cut_off(&context, &address, false).call(3, &join)).await;
+        assert_eq!(response.unwrap().unwrap().error_code, ErrorCode::NotCoordinator.code());
+    });
+}
+
+#[test]
+fn a_transaction_coordinator_that_is_cut_off_sends_waiting_producers_away() {
+    in_simulated_time(1, async {
+        let context = cluster_of(3).await;
+        Contacts::new(&context, "client").transaction_coordinator("id").await;
+        sleep(BALANCING_TIME).await;
+        let address = Contacts::new(&context, "client").transaction_coordinator("id").await.unwrap();
+        let request = InitProducerIdRequest::default()
+            .with_transactional_id(Some(TransactionalId(StrBytes::from_static_str("id"))))
+            .with_transaction_timeout_ms(60_000);
+        let mut connection = Connection::open(&context, &address, "client").unwrap();
+        assert_eq!(connection.call(4, &request).await.unwrap().error_code, 0);
+        let response = timeout(ANSWERED_WITHIN, cut_off(&context, &address, false).call(4, &request)).await;
+        assert_eq!(response.unwrap().unwrap().error_code, ErrorCode::NotCoordinator.code());
+    });
+}
