@@ -52,12 +52,6 @@ impl<S: StateMachine> Group<S> {
         self.running().shared.kept_up_ago(self.reach().applied)
     }
 
-    /// Returns true if this member leads, and is [ready](crate::Status::ready).
-    pub fn leads(&self) -> bool {
-        let status = *self.running().status.borrow();
-        status.ready && status.leader == Some(self.running().shared.me.broker())
-    }
-
     /// Returns true if this member leads, is [ready](crate::Status::ready), and no other leader can exist yet: a
     /// majority has answered a message sent within the lease. A leader may answer a read by itself only then. The
     /// answer to a proposal needs no such check, since a majority has the entry.

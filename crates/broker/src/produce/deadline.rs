@@ -11,7 +11,7 @@ use tokio::time::{Instant, timeout_at};
 /// (`request.timeout.ms`).
 const OWN_DISK_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The interval at which a waiting request checks that this broker still leads. That is cheaper than a watch for each request.
+/// The interval at which a waiting request checks that the shard has a leader. That is cheaper than a watch for each request.
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The deadline for the entries of one request.
@@ -33,8 +33,8 @@ impl Deadline {
         Deadline { begun: Instant::now(), replicas: OWN_DISK_TIMEOUT }
     }
 
-    /// Waits for an entry. Returns `None` when the time is over, or when the shard has other replicas and this one has lost
-    /// its majority or its leadership. The entry may still be committed then.
+    /// Waits for an entry. Returns `None` when the time is over, or when the shard has other replicas and this one
+    /// reaches no majority. The entry may still be committed then.
     ///
     /// The client's timeout counts only if the shard has other replicas, as in Kafka, since some clients send 0.
     pub(crate) async fn wait<T>(self, shard: &Shard, done: impl Future<Output = T>) -> Option<T> {
@@ -44,7 +44,7 @@ impl Deadline {
             if let Ok(done) = timeout_at(check, done.as_mut()).await {
                 return Some(done);
             }
-            if check == end || !shard.group().leads() {
+            if check == end || !shard.status().borrow().ready {
                 break;
             }
         }

@@ -296,12 +296,13 @@ fn in_sync(
 /// Tells all other brokers at once when this broker becomes the leader of a group, so that they can send clients here.
 /// Runs until the group ends.
 async fn announce(links: Weak<Links>, mut status: watch::Receiver<Status>) {
-    let mut announced_term = 0;
+    let mut announced_term = None;
     loop {
         let Some(links) = links.upgrade() else { return };
         let now = *status.borrow_and_update();
-        if now.ready && now.leader == Some(links.me) && now.term > announced_term {
-            announced_term = now.term;
+        // A leader that was cut off may become ready again in the same term.
+        let led_term = (now.ready && now.leader == Some(links.me)).then_some(now.term);
+        if std::mem::replace(&mut announced_term, led_term) != led_term && led_term.is_some() {
             links.leads_anew.notify_one();
             links.gossip();
             links.peers().into_iter().for_each(Peers::spread_gossip);
