@@ -151,22 +151,21 @@ fn a_lost_shard_with_partitions_stays_and_keeps_nobody_from_balancing_and_draini
 }
 
 #[test]
-fn surplus_shards_are_emptied_and_removed_and_their_partitions_keep_their_leaders() {
+fn surplus_shards_are_emptied_and_removed_by_moves_that_keep_the_leader() {
     let mut world = World::new(3);
     let wish = |members: [i32; 3]| ShardWish { members: brokers(&members), at_least: 40, pinned: false };
     world.apply(Command::CreateShards(CreateShards { wishes: [[1, 2, 3], [2, 3, 1], [3, 1, 2]].map(wish).into() }));
     world.create_topic("orders", 240, 3);
-    let leaders = |world: &World| -> Vec<BrokerId> {
-        let places = world.image().topic("orders").unwrap().partitions.iter();
-        places.map(|place| world.image().replicas(place)[0]).collect()
-    };
-    let before = leaders(&world);
     world.seen(3).gone = true;
     assert!(!world.run().iter().any(|command| matches!(command, Command::MovePartitions(_))), "a broker is away");
 
     world.seen(3).gone = false;
     loop {
         world.run();
+        for (partition, moving) in world.image().moves() {
+            let from = world.image().replicas(world.image().partition(partition).unwrap());
+            assert_eq!(from[0], world.image().shard(moving.to).unwrap().members[0]);
+        }
         let arrival =
             |(partition, moving): (PartitionId, crate::Move)| Arrival { partition, id: moving.id, base_epoch: 1 };
         let arrivals: Vec<Arrival> = world.image().moves().map(arrival).collect();
@@ -176,5 +175,4 @@ fn surplus_shards_are_emptied_and_removed_and_their_partitions_keep_their_leader
         world.apply(Command::FinishMoves(FinishMoves { arrivals }));
     }
     assert_eq!(world.shards(3), 12);
-    assert_eq!(leaders(&world), before);
 }
