@@ -68,6 +68,8 @@ async fn wait_for(connection: &mut Connection, group: &str, topic: &Topic, expec
 }
 
 pub(crate) async fn a_group_without_members_is_moved_and_forgets_a_topic(target: Target) {
+    // Created first, because Kafka's coordinator learns of a new topic a moment after its clients.
+    let other = target.topic("other").await;
     let (group, topic) = (target.name("g"), target.topic("a").await);
     let mut sharer = Sharer::join(&target, &group, &topic, 2).await;
     append(&mut sharer.connection, &topic, 0, &[&["a"], &["b"], &["c"]]).await;
@@ -81,7 +83,6 @@ pub(crate) async fn a_group_without_members_is_moved_and_forgets_a_topic(target:
     assert_eq!(error(busy.error_code), ErrorCode::NonEmptyGroup);
 
     let mut connection = sharer.leave().await;
-    let other = target.topic("other").await;
     let never_read = connection.call(0, &delete(&group, &other.name)).await;
     assert_eq!(error(never_read.responses[0].error_code), ErrorCode::UnknownTopicOrPartition);
     wait_for(&mut connection, &group, &topic, (1, 3)).await;
