@@ -53,6 +53,10 @@ pub(crate) async fn is_led_within(context: &Context, without: Option<i32>, patie
 /// Returns true if the cluster can lose any one broker now: all replicas and all of the controller's voters are in
 /// sync. Asks once, and does not wait.
 pub(crate) async fn is_whole(context: &Context) -> bool {
+    // A broker that is being restored may still be listed as in sync.
+    if context.fleet.nodes().iter().any(|node| node.was_started() && !node.is_up()) {
+        return false;
+    }
     let mut contacts = Contacts::new(context, "inspector");
     for topic in context.topics.all().iter().filter(|topic| topic.replicas >= 3) {
         if !contacts.is_in_sync(topic).await.unwrap_or(false) {
