@@ -72,6 +72,8 @@ pub struct Step {
     pub expired_ms: i64,
     /// The tiered segments that the newest state needs. They must not be deleted.
     pub segments: Arc<BTreeSet<String>>,
+    /// The segment files that were uploaded with a damaged batch, by their paths in the data directory.
+    pub damaged_files: Arc<BTreeSet<String>>,
     /// The error, if an expired object can't be deleted.
     pub undeletable: Option<String>,
 }
@@ -105,6 +107,7 @@ pub struct Backup {
     pub(crate) manifests: Option<Manifests>,
     manifest_ids: ManifestIds,
     segments: Arc<BTreeSet<String>>,
+    damaged_files: Arc<BTreeSet<String>>,
     /// The byte of the backup at which the next check continues to read.
     pub(crate) check_position: u64,
 }
@@ -127,10 +130,10 @@ struct Content<'a> {
 impl Backup {
     /// Prepares a backup. Sends no request.
     pub fn new(location: BackupLocation, origin: Origin) -> Self {
-        let (manifest_ids, segments) = Default::default();
+        let (stream, manifests, manifest_ids, segments, damaged_files) = Default::default();
         let process = origin.new_id();
         let check_position = process.as_u64_pair().0 / 2;
-        Backup { location, origin, process, stream: None, manifests: None, manifest_ids, segments, check_position }
+        Backup { location, origin, process, stream, manifests, manifest_ids, segments, damaged_files, check_position }
     }
 
     /// Sets the brokers whose backups a restore of the whole cluster needs.
@@ -164,6 +167,7 @@ impl Backup {
             undeletable: stream.delete_expired(),
             expired_ms: stream.owner.expired_ms,
             segments: self.segments.clone(),
+            damaged_files: self.damaged_files.clone(),
         });
         self.stream = Some(stream);
         step
@@ -195,6 +199,12 @@ impl Backup {
     }
 
     fn upload(&mut self, stream: &mut Stream, request: Request) -> io::Result<u64> {
+        if self.manifests.is_none() {
+            self.damaged_files = Arc::new(stream.state.damaged_files());
+        }
+        if self.origin.forget_repaired(&mut stream.state, &self.damaged_files)? {
+            self.manifests = None;
+        }
         let snapshot = self.origin.snapshot()?;
         let is_long = stream.state_id.is_none_or(|id| stream.owner.next - id.number > MAX_FOLLOWING);
         let (sources, mut bytes) = (Origin::journal_files(&snapshot), 0);
@@ -222,12 +232,20 @@ impl Backup {
         let (sources, segments) = self.origin.files(&snapshot, &mut self.manifest_ids)?;
         let content = Content::new(&self.origin, &sources, snapshot.journal);
         stream.state.keep(&sources);
-        let (mut missing, mut bytes) = (stream.state.missing(&sources), 0);
-        while let Some(rest) = split(&mut missing) {
-            bytes += content.put(stream, Header::new(time_ms, missing, false, None))?;
-            missing = rest;
-            if stream.is_heartbeat_due() {
-                stream.publish(request.history_ms)?;
+        let mut reusable = stream.state.reusable_files(&sources);
+        let (mut missing, mut missing_bytes, mut bytes) = (Vec::new(), 0, 0);
+        for source in &sources {
+            let (stored, reusable) = (stream.state.files.get(&source.name), reusable.remove(&source.name));
+            for piece in self.origin.pieces_to_upload(source, stored, reusable.unwrap_or_default())? {
+                if missing_bytes + piece.bytes > OBJECT_BYTES {
+                    bytes += content.put(stream, Header::new(time_ms, std::mem::take(&mut missing), false, None))?;
+                    missing_bytes = 0;
+                    if stream.is_heartbeat_due() {
+                        stream.publish(request.history_ms)?;
+                    }
+                }
+                missing_bytes += piece.bytes;
+                missing.push(piece);
             }
         }
         // The previous state is the newest one until now, however long the upload has taken.
@@ -249,6 +267,7 @@ impl Backup {
         (stream.owner.state, stream.owner.is_stopped) = (Some(id), request.is_last);
         stream.publish(request.history_ms)?;
         (self.manifests, self.segments) = (Some(snapshot.manifests), Arc::new(segments));
+        self.damaged_files = Arc::new(stream.state.damaged_files());
         Ok(bytes)
     }
 }
@@ -278,15 +297,4 @@ impl<'a> Content<'a> {
         bytes.put_u32_le(crc);
         Ok(bytes.freeze())
     }
-}
-
-/// Cuts off the pieces that do not fit into an object, if there are any.
-fn split(pieces: &mut Vec<AddedPiece>) -> Option<Vec<AddedPiece>> {
-    let mut bytes = 0;
-    let mut fits = |piece: &AddedPiece| {
-        bytes += piece.bytes;
-        bytes <= OBJECT_BYTES
-    };
-    let fitting = pieces.iter().take_while(|piece| fits(piece)).count();
-    (fitting < pieces.len()).then(|| pieces.split_off(fitting))
 }

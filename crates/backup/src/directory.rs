@@ -148,10 +148,18 @@ impl Origin {
     pub(crate) fn read(&self, file: &SourceFile, buf: &mut [u8], at: u64) -> io::Result<()> {
         match &file.open {
             Some(file) => file.read_exact_at(buf, at),
-            None => match self.disk.open(&self.dir.join(&file.name), Open::Read) {
-                Err(why) if why.kind() == ErrorKind::NotFound => Err(ErrorKind::Interrupted.into()),
-                opened => opened?.read_exact_at(buf, at),
-            },
+            None => self.open(&file.name)?.read_exact_at(buf, at),
+        }
+    }
+
+    /// Opens a file by its path in the data directory.
+    ///
+    /// # Errors
+    /// `Interrupted` if the file is no longer needed.
+    pub(crate) fn open(&self, name: &str) -> io::Result<Arc<dyn File>> {
+        match self.disk.open(&self.dir.join(name), Open::Read) {
+            Err(why) if why.kind() == ErrorKind::NotFound => Err(ErrorKind::Interrupted.into()),
+            opened => opened,
         }
     }
 }

@@ -5,13 +5,15 @@
 //! something names them, so each [step](Backup::step) uploads only what is new.
 //!
 //! The crate does not know what the files mean, except for the lists of files and objects in a manifest, which `shard`
-//! reads. `docs/architecture/bucket-format.md` describes the objects.
+//! reads, and the batches of segments, which `log` checks.
+//! `docs/architecture/bucket-format.md` describes the objects.
 //!
 //! | module | job |
 //! |---|---|
 //! | `location`, `current`, `header`, `state` | the format: names, the owner, the header of an object, the map of files |
 //! | `chain`, `pieces` | reading: from a state to the last object; the content of files |
 //! | `backup`, `stream`, `heartbeat`, `directory`, `mark` | writing: the steps; ownership and fencing; the local files |
+//! | `damaged_batches` | batches that are damaged on the broker's disk |
 //! | `check` | the broker's check of its own backup |
 //! | `plan`, `download` | a restore: choosing the state; writing the files |
 //! | `segments` | the tiered segments that backups need |
@@ -21,6 +23,7 @@ mod backup;
 mod chain;
 mod check;
 mod current;
+mod damaged_batches;
 mod directory;
 mod download;
 mod header;

@@ -48,6 +48,12 @@ impl Plan {
         self.chain.time_ms
     }
 
+    /// Returns a line for each file that was uploaded with a damaged batch.
+    pub fn damaged_batches(&self) -> impl Iterator<Item = String> {
+        let describe = |name| format!("{name} has a record batch that was already damaged on the broker's disk");
+        self.chain.state.damaged_files().into_iter().map(describe)
+    }
+
     /// Returns the content of `tidelog.meta`.
     pub fn meta(&self) -> &str {
         &self.chain.state.meta

@@ -51,6 +51,9 @@ pub(crate) struct Piece {
     /// The position in the object, counted from the end of its header.
     pub(crate) from: u64,
     pub(crate) bytes: u64,
+    /// See [`AddedPiece::damaged_at`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) damaged_at: Option<u64>,
 }
 
 #[derive(Clone, Copy, Serialize, Deserialize)]
@@ -93,56 +96,48 @@ impl State {
             }
             file.bytes = added.file_bytes;
             file.pieces.retain(|at, piece| at + piece.bytes <= added.at || *at >= added.at + added.bytes);
-            file.pieces.insert(added.at, Piece { object, from, bytes: added.bytes });
+            file.pieces.insert(added.at, Piece { object, from, bytes: added.bytes, damaged_at: added.damaged_at });
             from += added.bytes + CRC_BYTES;
         }
     }
 
-    /// Forgets files that are no longer there, and pieces that are better copied again.
+    /// Forgets the files and pieces that are no longer there.
     pub(crate) fn keep(&mut self, sources: &[SourceFile]) {
         let sources: BTreeMap<&str, &SourceFile> = sources.iter().map(|file| (file.name.as_str(), file)).collect();
         self.files.retain(|name, file| {
             let source = sources.get(name.as_str()).filter(|source| source.created_ms == file.created_ms);
-            source.is_some_and(|source| {
-                file.pieces.retain(|at, piece| at + piece.bytes <= source.used_bytes);
-                file.join_small_pieces(source.used_bytes);
-                !is_manifest(name) || source.used_bytes > SMALL_MANIFEST_BYTES
-            })
+            source.inspect(|source| file.pieces.retain(|at, piece| at + piece.bytes <= source.used_bytes)).is_some()
         });
-        let needed = self.needed_bytes();
+    }
+
+    /// Returns the files without the pieces that are better copied again.
+    pub(crate) fn reusable_files(&self, sources: &[SourceFile]) -> BTreeMap<String, CopiedFile> {
+        let reusable = |source: &SourceFile| {
+            let is_small_manifest = is_manifest(&source.name) && source.used_bytes <= SMALL_MANIFEST_BYTES;
+            let mut file = self.files.get(&source.name).filter(|_| !is_small_manifest)?.clone();
+            file.join_small_pieces(source.used_bytes);
+            Some((source.name.clone(), file))
+        };
+        let mut files: BTreeMap<String, CopiedFile> = sources.iter().filter_map(reusable).collect();
+        let needed = needed_bytes(&files);
         let is_sparse = |object: &u64| {
             let stored = self.objects.get(object).map_or(u64::MAX, |stored| stored.bytes);
             needed.get(object).is_none_or(|needed| needed * 2 < stored)
         };
-        let sparse: BTreeSet<u64> = needed.keys().copied().filter(is_sparse).collect();
-        for file in self.files.values_mut() {
-            file.pieces.retain(|_, piece| !sparse.contains(&piece.object));
-        }
+        files.values_mut().for_each(|file| file.pieces.retain(|_, piece| !is_sparse(&piece.object)));
+        files
     }
 
     /// Returns what the backup lacks of these files.
     pub(crate) fn missing(&self, sources: &[SourceFile]) -> Vec<AddedPiece> {
-        let mut missing = Vec::new();
-        for source in sources {
-            let copied = self.files.get(&source.name).filter(|file| file.created_ms == source.created_ms);
-            let pieces = copied.into_iter().flat_map(|file| file.pieces.iter().map(|(at, piece)| (*at, piece.bytes)));
-            let mut at = 0;
-            for (next, bytes) in pieces.chain([(source.used_bytes, 0)]) {
-                while at < next {
-                    let bytes = PIECE_BYTES.min(next - at);
-                    missing.push(AddedPiece {
-                        file: source.name.clone(),
-                        created_ms: source.created_ms,
-                        file_bytes: source.bytes,
-                        at,
-                        bytes,
-                    });
-                    at += bytes;
-                }
-                at = next + bytes;
-            }
-        }
-        missing
+        let copied = |source: &SourceFile| self.files.get(&source.name).filter(|it| it.created_ms == source.created_ms);
+        sources.iter().flat_map(|source| copied(source).unwrap_or(&CopiedFile::default()).missing(source)).collect()
+    }
+
+    /// Returns the files whose copies have a damaged batch.
+    pub(crate) fn damaged_files(&self) -> BTreeSet<String> {
+        let is_damaged = |file: &CopiedFile| file.pieces.values().any(|piece| piece.damaged_at.is_some());
+        self.files.iter().filter(|(_, file)| is_damaged(file)).map(|(name, _)| name.clone()).collect()
     }
 
     /// Returns the bytes of all pieces.
@@ -150,18 +145,9 @@ impl State {
         self.files.values().flat_map(|file| file.pieces.values()).map(|piece| piece.bytes).sum()
     }
 
-    /// Returns the number of bytes that the files need of each object.
-    fn needed_bytes(&self) -> BTreeMap<u64, u64> {
-        let mut needed = BTreeMap::new();
-        for piece in self.files.values().flat_map(|file| file.pieces.values()) {
-            *needed.entry(piece.object).or_default() += piece.bytes + CRC_BYTES;
-        }
-        needed
-    }
-
     /// Notes which objects this state does not need, apart from its own one.
     pub(crate) fn mark_unused(&mut self, own: u64, now_ms: i64) {
-        let needed = self.needed_bytes();
+        let needed = needed_bytes(&self.files);
         for (number, object) in &mut self.objects {
             object.unused_ms = match *number == own || needed.contains_key(number) {
                 true => None,
@@ -171,7 +157,37 @@ impl State {
     }
 }
 
+/// Returns the number of bytes that the files need of each object.
+fn needed_bytes(files: &BTreeMap<String, CopiedFile>) -> BTreeMap<u64, u64> {
+    let mut needed = BTreeMap::new();
+    for piece in files.values().flat_map(|file| file.pieces.values()) {
+        *needed.entry(piece.object).or_default() += piece.bytes + CRC_BYTES;
+    }
+    needed
+}
+
 impl CopiedFile {
+    /// Returns what this copy lacks of a file.
+    pub(crate) fn missing(&self, source: &SourceFile) -> Vec<AddedPiece> {
+        let (mut missing, mut at) = (Vec::new(), 0);
+        for (next, bytes) in self.pieces.iter().map(|(at, piece)| (*at, piece.bytes)).chain([(source.used_bytes, 0)]) {
+            while at < next {
+                let bytes = PIECE_BYTES.min(next - at);
+                missing.push(AddedPiece {
+                    file: source.name.clone(),
+                    created_ms: source.created_ms,
+                    file_bytes: source.bytes,
+                    at,
+                    bytes,
+                    damaged_at: None,
+                });
+                at += bytes;
+            }
+            at = next + bytes;
+        }
+        missing
+    }
+
     /// Forgets the last pieces if they are small beside what follows them. So the number of pieces grows with the logarithm of
     /// a small file's size, and so does the number of times that a byte is copied.
     fn join_small_pieces(&mut self, used_bytes: u64) {

@@ -160,6 +160,7 @@ impl Verifier<'_> {
         good: &mut BTreeSet<LocatedPiece>,
     ) -> io::Result<Vec<String>> {
         let (state, mut problems) = (&plan.chain.state, Vec::from_iter(plan.gaps.clone()));
+        problems.extend(plan.damaged_batches().map(|problem| format!("broker {}: {problem}", location.node)));
         let pieces: Vec<_> = state.located_pieces()?.into_iter().filter(|piece| !good.contains(piece)).collect();
         location.read_pieces(&pieces, &mut |piece, content| {
             match content {

@@ -57,6 +57,7 @@ mod description;
 mod epochs;
 mod error;
 mod file_cache;
+mod file_check;
 mod flush;
 mod header_sum;
 mod index;
@@ -98,6 +99,7 @@ pub use compaction::{
 pub use description::{DescribedFile, LogDescription};
 pub use error::LogError;
 pub use file_cache::{FILES_PER_SEGMENT, FileCache};
+pub use file_check::first_damaged_batch;
 pub use mend::{DamagedRange, Mended};
 pub use partition_log::PartitionLog;
 pub use read::Fetched;

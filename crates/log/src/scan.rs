@@ -49,11 +49,16 @@ pub(crate) enum ScanError {
 
 impl<'a> Scan<'a> {
     pub(crate) fn new(file: &'a dyn File, facts: &SegmentFacts, end_offset: i64) -> Self {
+        Scan { base_offset: facts.base_offset, end_offset, ..Scan::of_any_offsets(file, facts.log_bytes) }
+    }
+
+    /// Returns a scanner for a file whose offsets are not known.
+    pub(crate) fn of_any_offsets(file: &'a dyn File, log_bytes: u64) -> Self {
         Scan {
             file,
-            base_offset: facts.base_offset,
-            end_offset,
-            log_bytes: facts.log_bytes,
+            base_offset: 0,
+            end_offset: i64::MAX,
+            log_bytes,
             buffer: [0; BUFFER_BYTES],
             buffered_from: 0,
             buffered: 0,

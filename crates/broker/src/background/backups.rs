@@ -107,6 +107,11 @@ impl Backups {
         self.active.as_ref()?.last_step.lock().undeletable.clone()
     }
 
+    /// Returns the segment files that the backup has with a damaged batch.
+    pub(crate) fn damaged_files(&self) -> Arc<BTreeSet<String>> {
+        self.active.as_ref().map(|active| active.last_step.lock().damaged_files.clone()).unwrap_or_default()
+    }
+
     /// Returns the backup. A step holds its lock while it uploads, so take it only on a thread that may block.
     pub(super) fn backup(&self) -> Option<Arc<Mutex<Backup>>> {
         Some(self.active.as_ref()?.backup.clone())
@@ -152,6 +157,7 @@ impl Broker {
                 if let (None, Some(error)) = (&last_step.undeletable, &step.undeletable) {
                     tracing::warn!(error, "an expired object of the backup can't be deleted; the broker retries");
                 }
+                step.damaged_files.difference(&last_step.damaged_files).for_each(|file| self.request_repair_of(file));
                 *last_step = step;
                 active.uploaded_ms.store(now_ms, Ordering::Release);
                 active.uploaded_end.send_replace(end);
@@ -169,6 +175,19 @@ impl Broker {
             tracing::warn!(why = failure, "the newest data can't be copied to the bucket; the broker retries");
         }
         has_succeeded
+    }
+
+    /// Has a segment repaired in which the backup has found a damaged batch. `file` is relative to the data directory.
+    fn request_repair_of(&self, file: &str) {
+        tracing::error!(file, "a record batch is damaged on the disk, and the backup has no good copy of it");
+        let path = self.config().data_dir().join(file);
+        let base_offset = path.file_stem().and_then(|stem| stem.to_str()?.parse().ok());
+        let shards = self.shards.load_full();
+        let mut partitions = shards.values().flat_map(|here| here.shard.view().all());
+        let partition = partitions.find(|partition| Some(partition.log.dir()) == path.parent());
+        if let Some((partition, offset)) = partition.zip(base_offset) {
+            self.repair_requests.add(partition.id, offset);
+        }
     }
 
     async fn step(&self, active: &Active, is_last: bool) -> Result<Step, StepError> {

@@ -73,6 +73,10 @@ impl Broker {
             let remedy = "the broker uploads these parts again; check the bucket's lifecycle rules";
             found.push(Problem::limited(format!("the backup can't be restored: {damage}"), remedy));
         }
+        if let Some(files) = summary(&Vec::from_iter(self.backups.damaged_files().iter().cloned())) {
+            let what = format!("the backup has record batches that were already damaged on the disk: {files}");
+            found.push(Problem::limited(what, "the broker uploads them again once the files are repaired"));
+        }
         if let Some(damage) = summary(&self.bucket_checks.segment_damage.lock()) {
             let remedy = "put the objects back, or delete their records with `tidelog topic delete-records`";
             found.push(Problem::limited(format!("tiered segments can't be read: {damage}"), remedy));

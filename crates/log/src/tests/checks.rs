@@ -52,6 +52,22 @@ fn a_check_finds_each_flipped_bit() {
 }
 
 #[test]
+fn a_range_of_a_file_is_damaged_if_it_overlaps_a_damaged_batch() {
+    let disk = new_disk(1);
+    let _log = log_with_gaps(&disk);
+    let (file, size) = (disk.open(&path(FIRST), disk::Open::Read).unwrap(), batch(0, 1, 1000, 100).len() as u64);
+    let log_bytes = file.len().unwrap();
+    assert!(log_bytes >= 3 * size);
+    disk.flip_bit(&path(FIRST), size + 70, 0).unwrap();
+    for start in (0..log_bytes).step_by(size as usize / 4).chain([size, 2 * size]) {
+        for end in (start + 1..=log_bytes).step_by(7) {
+            let expected = (start < 2 * size && end > size).then_some(size);
+            assert_eq!(crate::first_damaged_batch(&*file, start..end, log_bytes).unwrap(), expected, "{start}..{end}");
+        }
+    }
+}
+
+#[test]
 fn a_wrong_offset_or_epoch_is_corrected_without_another_replica() {
     let disk = new_disk(1);
     let log = log_with_gaps(&disk);

@@ -138,6 +138,8 @@ pub async fn restore(
             return Ok(Restored::NoBackup);
         }
     };
+    // The previous broker could not serve these batches either, so they must not keep a standby from taking over.
+    plan.damaged_batches().for_each(|line| (restore.report)(RestoreEvent::Message(&line)));
     restore.blocking(|it| it.download.lock().release_journal()).await.map_err(unusable)?;
     let may_be_cut = options.is_drill && !losses.is_empty();
     journal::prepare(config, env, &Meta::parse(&dir, plan.meta().as_bytes(), None)?, may_be_cut).await?;
