@@ -10,6 +10,7 @@ use security::Operation::Read;
 use wire::messages::{HeartbeatRequest, HeartbeatResponse};
 
 use crate::access::{Access, Guard};
+use crate::clients::redirects::Redirect;
 use crate::request::context::Context;
 use crate::request::text::string;
 
@@ -30,6 +31,8 @@ pub(crate) async fn handle(context: Context, request: HeartbeatRequest) -> Heart
     if matches!(error, ErrorCode::None | ErrorCode::RebalanceInProgress) {
         let member = Some(&*request.member_id).filter(|_| request.group_instance_id.is_none());
         context.broker.heard_from(&context.peer, &request.group_id, member, true);
+    } else if error == ErrorCode::NotCoordinator {
+        context.peer.redirects.add(Redirect::Group);
     }
     HeartbeatResponse::default().with_error_code(error.code())
 }

@@ -15,6 +15,7 @@ use wire::messages::join_group_response::JoinGroupResponseMember;
 use wire::messages::{JoinGroupRequest, JoinGroupResponse};
 
 use crate::access::{Access, Guard};
+use crate::clients::redirects::Redirect;
 use crate::request::context::Context;
 use crate::request::text::{string, text};
 
@@ -61,6 +62,8 @@ pub(crate) async fn handle(context: Context, request: JoinGroupRequest) -> JoinG
     };
     if joined.error == ErrorCode::None {
         context.broker.heard_from(&context.peer, &group, Some(&*joined.member_id).filter(|_| is_dynamic), false);
+    } else if joined.error == ErrorCode::NotCoordinator {
+        context.peer.redirects.add(Redirect::Group);
     }
     let members = joined.members.into_iter().map(|member| {
         JoinGroupResponseMember::default()

@@ -7,6 +7,7 @@ use std::sync::{Arc, OnceLock};
 use node::Stop;
 
 use crate::clients::listener::Listener;
+use crate::clients::redirects::Redirects;
 use crate::groups::Memberships;
 use crate::produce::refused_batches::RefusedBatches;
 
@@ -31,6 +32,8 @@ pub(crate) struct Peer {
     pub(crate) memberships: Arc<Memberships>,
     /// The idempotent batches that were refused on this connection. Later batches of the same producer are refused too.
     pub(crate) refused_batches: Arc<RefusedBatches>,
+    /// The requests on this connection that belonged to another broker.
+    pub(crate) redirects: Arc<Redirects>,
 }
 
 impl Peer {
@@ -48,6 +51,7 @@ impl Peer {
             disconnected: Arc::default(),
             memberships: Arc::default(),
             refused_batches: Arc::default(),
+            redirects: Arc::default(),
         }
     }
 }

@@ -9,6 +9,7 @@
 //! | `connection`, `request_reader` | one connection: reads requests, and writes the responses |
 //! | `client_stream` | writes responses to plain sockets, which take records from their files, and to TLS |
 //! | `client_peer` | the client of a connection, as handlers know it |
+//! | `redirects` | detects a client that takes this broker for another one |
 //! | `budget` | the memory that all requests share |
 
 pub(crate) mod accept;
@@ -20,6 +21,7 @@ pub(crate) mod connection;
 pub(crate) mod connections;
 pub(crate) mod https;
 pub(crate) mod listener;
+pub(crate) mod redirects;
 pub(crate) mod request_reader;
 pub(crate) mod threads;
 pub(crate) mod tls;

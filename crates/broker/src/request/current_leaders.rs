@@ -8,6 +8,7 @@ use model::{BrokerId, ErrorCode, PartitionId, TopicId};
 use node::Leadership;
 use wire::messages::share_fetch_response::NodeEndpoint;
 
+use crate::clients::redirects::Redirect;
 use crate::request::context::Context;
 use crate::request::endpoints::BrokerEndpoint;
 use crate::request::text::text;
@@ -34,7 +35,7 @@ impl<'a> CurrentLeaders<'a> {
         id: TopicId,
         partition: i32,
     ) -> Option<(BrokerId, i32)> {
-        if !self.has_fields || !matches!(error, ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch) {
+        if !matches!(error, ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch) {
             return None;
         }
         let broker = &self.context.broker;
@@ -42,6 +43,10 @@ impl<'a> CurrentLeaders<'a> {
         let topic: &TopicImage = image.topic_by_id(id).or_else(|| image.topic(name))?;
         let Leadership { leader, epoch, .. } = broker.leadership(&image, topic, partition)?;
         let leader = leader.filter(|leader| *leader != broker.id())?;
+        self.context.peer.redirects.add(Redirect::Partition(PartitionId { topic: topic.id, index: partition }));
+        if !self.has_fields {
+            return None;
+        }
         let endpoint = broker.endpoint(&image, &self.context.peer.listener, leader)?;
         self.leaders.insert(leader, endpoint);
         Some((leader, epoch))

@@ -44,6 +44,9 @@ pub(crate) enum Close {
     /// closes, the client asks another broker.
     #[error("this broker reaches too few other brokers to know the leaders; the client must ask another broker")]
     CutOff,
+    /// The client keeps asking for another broker's partition or group. It resolves the address again when it reconnects.
+    #[error("the client keeps sending requests for another broker; check DNS, proxies and the advertised addresses")]
+    Misrouted,
     /// A change is on the disk, but can't be confirmed. The client tries again, as after any timeout.
     #[error("the bucket has not taken a change in time, and remote.sync.ms=0 allows no acknowledgement without it")]
     NotInBucket,

@@ -70,6 +70,33 @@ fn cut_off(context: &Context, address: &str, is_one_way: bool) -> Connection {
     Connection::open(context, address, "client").unwrap()
 }
 
+fn produce_to_orders() -> ProduceRequest {
+    let batch = BatchBuilder::new().record(-1, None, Some(b"value")).build().ok();
+    let data = TopicProduceData::default()
+        .with_name(TopicName(StrBytes::from_static_str("orders")))
+        .with_partition_data(vec![PartitionProduceData::default().with_records(batch)]);
+    ProduceRequest::default().with_acks(-1).with_timeout_ms(30_000).with_topic_data(vec![data])
+}
+
+#[test]
+fn a_client_that_keeps_writing_to_the_wrong_broker_is_disconnected() {
+    in_simulated_time(1, async {
+        let context = cluster_of(3).await;
+        let topic = make_topic(&context, Admin::new(&context, "admin"), "orders").await;
+        sleep(BALANCING_TIME).await;
+        let leader = leader(&context, &topic, None).await;
+        let wrong = context.fleet.addresses().iter().find(|address| ***address != *leader).unwrap();
+        for (pause_s, answers) in [(1, 10..12), (6, 20..21)] {
+            let (mut connection, mut count) = (Connection::open(&context, wrong, "client").unwrap(), 0);
+            while count < 20 && connection.call(9, &produce_to_orders()).await.is_ok() {
+                count += 1;
+                sleep(Duration::from_secs(pause_s)).await;
+            }
+            assert!(answers.contains(&count), "{count} answers with pauses of {pause_s} s");
+        }
+    });
+}
+
 #[test]
 fn a_leader_that_is_cut_off_ends_a_waiting_write_with_a_timeout_and_refuses_the_retry() {
     for is_one_way in [false, true] {
@@ -77,11 +104,7 @@ fn a_leader_that_is_cut_off_ends_a_waiting_write_with_a_timeout_and_refuses_the_
             let context = cluster_of(3).await;
             let topic = make_topic(&context, Admin::new(&context, "admin"), "orders").await;
             sleep(BALANCING_TIME).await;
-            let batch = BatchBuilder::new().record(-1, None, Some(b"value")).build().ok();
-            let data = TopicProduceData::default()
-                .with_name(TopicName(StrBytes::from_static_str("orders")))
-                .with_partition_data(vec![PartitionProduceData::default().with_records(batch)]);
-            let request = ProduceRequest::default().with_acks(-1).with_timeout_ms(30_000).with_topic_data(vec![data]);
+            let request = produce_to_orders();
             let mut connection = cut_off(&context, &leader(&context, &topic, None).await, is_one_way);
             for expected in [ErrorCode::RequestTimedOut, ErrorCode::NotLeaderOrFollower] {
                 let response = timeout(ANSWERED_WITHIN, connection.call(9, &request)).await.unwrap().unwrap();
