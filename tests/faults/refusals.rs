@@ -1,7 +1,8 @@
 //! Data directories that a broker must refuse to start on. It must print one line, and leave everything unchanged.
 //! `refusal` checks both.
 
-use std::fs;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use support::librdkafka::create_topic;
@@ -75,6 +76,21 @@ fn a_directory_that_cannot_be_written_is_refused() {
     assert_words(&words, &[&shown(&data), "Read-only", "--data-dir"]);
     let words = refusal(mount.path(), &[]);
     assert_words(&words, &[&shown(mount.path()), "Read-only", "--data-dir"]);
+}
+
+#[test]
+fn a_segment_that_the_user_may_not_write_is_refused_with_the_remedy() {
+    let (mut broker, _) = stopped_broker();
+    let segment = named(&broker.data_dir().join("topics/kept"), ".log").remove(0);
+    fs::set_permissions(&segment, Permissions::from_mode(0o444)).unwrap();
+    let mut launch = Broker::launch();
+    if segment.metadata().unwrap().uid() == 0 {
+        launch = launch.under(["setpriv", "--bounding-set=-dac_override"]); // root may write any file
+    }
+    let words = broker.restart_as(&launch).unwrap_err().to_string();
+    assert_words(&words, &[&shown(&segment), "may not read or write", "chown -R"]);
+    fs::set_permissions(&segment, Permissions::from_mode(0o644)).unwrap();
+    broker.restart_as(&launch).unwrap();
 }
 
 #[test]

@@ -69,6 +69,7 @@ pub(crate) const METRICS: &[(&str, f64, f64)] = &[
     ("tidelog_checkpoint_seconds_count", 0.0, 100.0),
     ("tidelog_compaction_read_bytes_total", 0.0, 1e9),
     ("tidelog_compaction_removed_bytes_total", 0.0, 1e9),
+    ("tidelog_sharegroup_deleted_records_total", 0.0, 0.0),
     ("tidelog_sharegroup_dropped_records_total", 0.0, 0.0),
     ("tidelog_scrub_read_bytes_total", 0.0, 1e9),
     ("tidelog_scrub_finished_timestamp_seconds", 0.0, 1e10),

@@ -53,6 +53,8 @@ pub struct Origin {
     pub period_ms: i64,
     /// The wall clock.
     pub clock: Arc<dyn Clock>,
+    /// The wall clock without short jumps, by which replaced objects expire.
+    pub stable_clock: Arc<dyn Clock>,
     /// Generates the names of streams.
     pub random: Arc<dyn Random>,
 }
@@ -249,7 +251,7 @@ impl Backup {
             }
         }
         // The previous state is the newest one until now, however long the upload has taken.
-        let (id, now_ms) = (stream.next_id(), self.origin.clock.now_ms());
+        let (id, now_ms) = (stream.next_id(), self.origin.stable_clock.now_ms());
         let mut state = stream.state.clone();
         state.meta = String::from_utf8_lossy(&disk::read_start(&**disk, &dir.join(META), MAX_META_BYTES)?).into_owned();
         state.objects.insert(id.number, StoredObject::new(id.stream, 0, &missing));

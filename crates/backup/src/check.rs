@@ -52,7 +52,7 @@ impl Backup {
     /// damage, without that of objects that are no longer needed.
     pub fn repair(&mut self, findings: Findings) -> Vec<String> {
         let Some(stream) = &mut self.stream else { return Vec::new() };
-        let (state, now_ms) = (&mut stream.state, self.origin.clock.now_ms());
+        let (state, now_ms) = (&mut stream.state, self.origin.stable_clock.now_ms());
         let known = |id: &ObjectId| state.objects.get(&id.number).filter(|object| object.stream == id.stream);
         for id in findings.listed.iter().filter(|id| known(id).is_none() && id.stream != stream.owner.stream) {
             stream.orphans.entry(*id).or_insert(now_ms);

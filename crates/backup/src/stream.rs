@@ -38,6 +38,7 @@ const MAX_EARLIER_PROCESSES: usize = 7;
 pub(crate) struct Stream {
     location: BackupLocation,
     clock: Arc<dyn Clock>,
+    stable_clock: Arc<dyn Clock>,
     /// The next content of `current`.
     pub(crate) owner: Owner,
     /// See [`Mark::processes`].
@@ -96,8 +97,20 @@ impl Stream {
             .try_for_each(|previous| location.seal(previous))?;
         let version = Some(location.write_current(&owner, current.version.as_ref())?);
         let (location, clock, (orphans, denied)) = (location.clone(), origin.clock.clone(), Default::default());
-        let processes = mark.processes;
-        Ok(Stream { location, clock, owner, processes, version, state, state_id, orphans, denied, may_delete: true })
+        let (processes, stable_clock) = (mark.processes, origin.stable_clock.clone());
+        Ok(Stream {
+            location,
+            clock,
+            stable_clock,
+            owner,
+            processes,
+            version,
+            state,
+            state_id,
+            orphans,
+            denied,
+            may_delete: true,
+        })
     }
 
     /// Gives up the name of the next object, and has the object deleted in case it exists.
@@ -175,7 +188,7 @@ impl Stream {
     /// Writes `current`. What was replaced more than `history_ms` ago may be deleted afterwards.
     pub(crate) fn publish(&mut self, history_ms: i64) -> io::Result<()> {
         self.owner.written_ms = self.clock.now_ms();
-        self.owner.expired_ms = self.owner.written_ms.saturating_sub(history_ms);
+        self.owner.expired_ms = self.stable_clock.now_ms().saturating_sub(history_ms);
         self.version = Some(match self.location.write_current(&self.owner, self.version.as_ref()) {
             // A `Heartbeat` may have changed the version.
             Err(error) if error.kind() == ErrorKind::AlreadyExists => {
@@ -189,7 +202,7 @@ impl Stream {
 
     /// Deletes some of the objects that have expired. Returns the error if any object can't be deleted.
     pub(crate) fn delete_expired(&mut self) -> Option<String> {
-        let now_ms = self.clock.now_ms();
+        let now_ms = self.stable_clock.now_ms();
         let unused = self.state.objects.iter().filter_map(|(number, object)| {
             Some((ObjectId { stream: object.stream, number: *number }, object.unused_ms?))
         });

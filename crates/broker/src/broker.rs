@@ -48,6 +48,8 @@ pub struct Broker {
     pub(crate) loggers: OnceLock<Arc<dyn Loggers>>,
     pub(crate) disk_space: DiskSpace,
     pub(crate) failed_reads: FailedReads,
+    /// A file of the data directory that the broker may not use.
+    pub(crate) denied_file: model::Mutex<Option<std::path::PathBuf>>,
     pub(crate) catch_up: CatchUp,
     pub(crate) compactions: Compactions,
     pub(crate) uploads: Uploads,

@@ -22,6 +22,7 @@
 //! | `download` | fetches documents over HTTP |
 //! | `settings` | settings that change while the broker runs |
 //! | `metrics`, `telemetry` | the broker's state in numbers, and the numbers of clients |
+//! | `object_counts` | the numbers of objects in memory, to find leaks |
 //! | `problems` | everything that is not well, with its remedy |
 //! | `background` | reconciling, checkpoints, retention, compaction, free disk space |
 
@@ -37,6 +38,7 @@ mod fetch;
 mod groups;
 mod login;
 pub mod metrics;
+mod object_counts;
 mod problems;
 mod produce;
 mod queues;
@@ -52,8 +54,8 @@ pub use broker::Broker;
 pub use clients::https::Https;
 pub use clients::listener::Listener;
 pub use node::{
-    Env, FORMAT, Finding, Incoming, Meta, RestoreEvent, RestoreOptions, Restored, StartError, bind_sockets,
-    open_bucket, raise_descriptor_limit, repair, restore,
+    Env, FORMAT, Finding, Incoming, Meta, RestoreEvent, RestoreOptions, Restored, StableClock, StartError,
+    bind_sockets, open_bucket, raise_descriptor_limit, repair, restore,
 };
 pub use problems::{Effect, Problem};
 pub use settings::{Loggers, ROOT as ROOT_LOGGER};

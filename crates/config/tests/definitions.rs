@@ -9,13 +9,22 @@ const KAFKA: &str = include_str!("kafka-4.4.0/definitions.tsv");
 /// requires a value.
 const OUR_DEFAULTS: &[(&str, &str, &str)] = &[
     ("controller.listener.names", "<none>", ""),
-    ("group.share.max.record.lock.duration.ms", "60000", "3600000"),
+    ("group.share.max.partition.max.record.locks", "4000", "200000"),
+    ("group.share.max.record.lock.duration.ms", "60000", "1209600000"),
     ("listeners", "PLAINTEXT://:9092", "PLAINTEXT://localhost:9092"),
     ("log.dir", "/tmp/kafka-logs", "<null>"),
     ("max.decompressed.message.bytes", "2147483639", "104857600"),
     ("node.id", "<none>", "1"),
     ("process.roles", "<none>", "broker,controller"),
     ("socket.listen.backlog.size", "50", "4096"),
+];
+
+/// The settings whose maximum is above Kafka's, for jobs that take long: the name, Kafka's maximum, and ours.
+const OUR_MAXIMA: &[(&str, &str, &str)] = &[
+    ("group.share.max.partition.max.record.locks", "10000", "200000"),
+    ("group.share.max.record.lock.duration.ms", "3600000", "1209600000"),
+    ("group.share.partition.max.record.locks", "10000", "200000"),
+    ("group.share.record.lock.duration.ms", "3600000", "1209600000"),
 ];
 
 struct Definition {
@@ -91,7 +100,11 @@ fn every_setting_of_kafka_has_kafkas_bounds() {
             "non-null string" | "non-empty list" => rule == Rule::Any,
             _ => false,
         };
-        assert!(is_not_printed || ours == definition.allowed, "{}: {ours} for {}", definition.name, definition.allowed);
+        let expected = match OUR_MAXIMA.iter().find(|(name, ..)| *name == definition.name) {
+            Some((_, kafkas, ours)) => definition.allowed.replace(&format!(",{kafkas}]"), &format!(",{ours}]")),
+            None => definition.allowed.to_owned(),
+        };
+        assert!(is_not_printed || ours == expected, "{}: {ours} for {expected}", definition.name);
     }
 }
 

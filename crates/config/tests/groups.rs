@@ -61,7 +61,7 @@ fn a_bad_value_is_refused_in_kafkas_words() {
         (
             "share.record.lock.duration.ms",
             "14999",
-            "share.record.lock.duration.ms must be in the range 15000 to 3600000 inclusive.",
+            "share.record.lock.duration.ms must be in the range 15000 to 1209600000 inclusive.",
         ),
         (
             "share.delivery.count.limit",
@@ -72,7 +72,7 @@ fn a_bad_value_is_refused_in_kafkas_words() {
         (
             "share.partition.max.record.locks",
             "5000",
-            "share.partition.max.record.locks must be in the range 100 to 4000 inclusive.",
+            "share.partition.max.record.locks must be in the range 100 to 200000 inclusive.",
         ),
         (
             "errors.deadletterqueue.topic.name",

@@ -91,6 +91,11 @@ pub trait Disk: Send + Sync + 'static {
     /// Returns true if a file or a directory has this name.
     fn exists(&self, path: &Path) -> io::Result<bool>;
 
+    /// Returns true if the permissions of a file or directory keep this process from reading or writing it.
+    fn is_denied(&self, _path: &Path) -> bool {
+        false
+    }
+
     /// Syncs the names in a directory.
     fn sync_dir(&self, dir: &Path) -> io::Result<()>;
 

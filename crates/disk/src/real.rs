@@ -8,7 +8,9 @@ use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use rustix::fs::{Advice, FlockOperation, OFlags, fadvise, fdatasync, flock, statvfs, syncfs};
+use rustix::fs::{
+    Access, Advice, AtFlags, CWD, FlockOperation, OFlags, accessat, fadvise, fdatasync, flock, statvfs, syncfs,
+};
 use rustix::io::{Errno, ReadWriteFlags, preadv2, pwritev};
 
 use crate::raw::{self, MappedFile, ReachedLength};
@@ -82,6 +84,10 @@ impl Disk for RealDisk {
 
     fn exists(&self, path: &Path) -> io::Result<bool> {
         or_here(path).try_exists()
+    }
+
+    fn is_denied(&self, path: &Path) -> bool {
+        accessat(CWD, path, Access::READ_OK | Access::WRITE_OK, AtFlags::EACCESS) == Err(Errno::ACCESS)
     }
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {

@@ -1,6 +1,7 @@
 //! Finds the segments that retention would delete. The leader then proposes the new log start offset as an entry.
 
 use crate::PartitionLog;
+use crate::segment::SegmentFacts;
 
 impl PartitionLog {
     /// Returns the log start offset that `retention.ms` and `retention.bytes` (-1: no limit) ask for, if it is above
@@ -10,6 +11,24 @@ impl PartitionLog {
     /// is deleted if all its records are older than `retention_ms`, or if the log still has `retention_bytes` without
     /// it. If all segments are deleted, the result is the log end offset.
     pub fn retention_start(&self, now_ms: i64, retention_ms: i64, retention_bytes: i64) -> Option<i64> {
+        self.start_by(SegmentFacts::newest_ms, now_ms, retention_ms, retention_bytes)
+    }
+
+    /// Like [`retention_start`](Self::retention_start), for a topic with `LogAppendTime`. There, a timestamp in the future
+    /// comes from a broker's wrong clock, and must not keep all later segments.
+    pub fn retention_start_by_append_time(&self, now_ms: i64, retention_ms: i64, retention_bytes: i64) -> Option<i64> {
+        let newest_ms =
+            |facts: &SegmentFacts| if facts.newest_ms() > now_ms { facts.appended_ms } else { facts.newest_ms() };
+        self.start_by(newest_ms, now_ms, retention_ms, retention_bytes)
+    }
+
+    fn start_by(
+        &self,
+        newest_ms: impl Fn(&SegmentFacts) -> i64,
+        now_ms: i64,
+        retention_ms: i64,
+        retention_bytes: i64,
+    ) -> Option<i64> {
         let state = self.shared.state();
         let mut excess = match u64::try_from(retention_bytes) {
             Ok(limit) => self.size_bytes().saturating_sub(limit),
@@ -19,7 +38,7 @@ impl PartitionLog {
         let mut start = self.log_start();
         for (segment, end) in state.segments.iter().zip(self.shared.segment_ends(&state)) {
             let facts = &segment.facts;
-            let is_old = retention_ms >= 0 && now_ms.saturating_sub(facts.newest_ms()) > retention_ms;
+            let is_old = retention_ms >= 0 && now_ms.saturating_sub(newest_ms(facts)) > retention_ms;
             let is_excess = limited_by_size && facts.log_bytes <= excess;
             if facts.log_bytes == 0 || !(is_old || is_excess) {
                 break;

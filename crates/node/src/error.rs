@@ -23,6 +23,17 @@ pub enum StartError {
         /// The system's error.
         why: io::Error,
     },
+    /// The broker's user may not use one of its files.
+    #[error("this user may not read or write {path}; {remedy}")]
+    Denied {
+        /// The file or directory.
+        path: PathBuf,
+        /// The command that helps.
+        remedy: String,
+    },
+    /// The brokers that a repair was told to give up are not those of the data directory.
+    #[error("--lost-brokers can't be applied: {0}")]
+    LostBrokers(io::Error),
     /// The data directory was written by a version that this one does not know.
     #[error(
         "{path} has format {found}, this version reads up to {known}; start the version that wrote it, or a later one"

@@ -82,7 +82,7 @@ impl LogSummary {
     /// Reads the log of a member that is not started. `checkpoint` is the position of its state machine. Blocks.
     pub fn read(log: &GroupLog, checkpoint: Option<&Applied>) -> io::Result<Self> {
         let last = log.state().last.max(checkpoint.map(|applied| applied.id));
-        Ok(LogSummary { last, voters: crate::core::stored_voters(log, checkpoint)? })
+        Ok(LogSummary { last, voters: crate::stored_members(log, checkpoint)?.voters })
     }
 }
 

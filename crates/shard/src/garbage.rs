@@ -51,10 +51,12 @@ struct Pin {
     state: Bytes,
 }
 
-/// Files to remove, with the time from which on they may be removed.
+/// Files to remove after a delay.
 struct Item {
     files: GarbageFiles,
-    due_ms: i64,
+    delay_ms: i64,
+    /// The end of the delay, which begins with the next collection. The shard's clock may be wrong, so it is not used.
+    due_ms: Option<i64>,
     generation: u64,
 }
 
@@ -66,19 +68,23 @@ enum GarbageFiles {
 }
 
 impl Garbage {
-    pub(crate) fn add_files(&mut self, files: Vec<PathBuf>, due_ms: i64) {
+    pub(crate) fn add_files(&mut self, files: Vec<PathBuf>, delay_ms: i64) {
         if !files.is_empty() {
-            self.items.push(Item { files: GarbageFiles::Files(files), due_ms, generation: self.generation });
+            self.add(GarbageFiles::Files(files), delay_ms);
         }
     }
 
     /// Asks for a checkpoint although no file waits for one.
     pub(crate) fn request_checkpoint(&mut self) {
-        self.items.push(Item { files: GarbageFiles::Files(Vec::new()), due_ms: i64::MIN, generation: self.generation });
+        self.add(GarbageFiles::Files(Vec::new()), 0);
     }
 
-    pub(crate) fn add_partition(&mut self, partition: Arc<Partition>, due_ms: i64) {
-        self.items.push(Item { files: GarbageFiles::Partition(partition), due_ms, generation: self.generation });
+    pub(crate) fn add_partition(&mut self, partition: Arc<Partition>, delay_ms: i64) {
+        self.add(GarbageFiles::Partition(partition), delay_ms);
+    }
+
+    fn add(&mut self, files: GarbageFiles, delay_ms: i64) {
+        self.items.push(Item { files, delay_ms, due_ms: None, generation: self.generation });
     }
 
     /// Returns the closed partitions whose files are still here.
@@ -136,6 +142,9 @@ impl Garbage {
     /// Takes the items whose files may be removed at `now_ms`. Also ends the pins that have expired, so it must be
     /// called regularly.
     pub(crate) fn take_due(&mut self, now_ms: i64) -> DueFiles {
+        for item in &mut self.items {
+            item.due_ms.get_or_insert(now_ms.saturating_add(item.delay_ms));
+        }
         self.pins.retain(|_, pin| {
             let idle_until = *pin.idle_until_ms.get_or_insert(now_ms.saturating_add(PIN_IDLE_MS));
             let ends = *pin.ends_ms.get_or_insert(now_ms.saturating_add(MAX_PIN_MS));
@@ -145,7 +154,7 @@ impl Garbage {
             return DueFiles(Vec::new());
         }
         let released = self.released;
-        let is_due = |item: &mut Item| item.generation < released && item.due_ms <= now_ms;
+        let is_due = |item: &mut Item| item.generation < released && item.due_ms <= Some(now_ms);
         DueFiles(self.items.extract_if(.., is_due).map(|item| item.files).collect())
     }
 }
@@ -203,8 +212,7 @@ mod tests {
         garbage.add_files(vec!["a".into()], 100);
         let checkpoint = garbage.next_generation();
         garbage.release(checkpoint);
-        assert_eq!(due(&mut garbage, 99), 0);
-        assert_eq!(due(&mut garbage, 100), 1);
+        assert_eq!([5, 104, 105].map(|now_ms| due(&mut garbage, now_ms)), [0, 0, 1]);
         assert!(!garbage.wants_checkpoint());
     }
 }

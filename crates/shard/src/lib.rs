@@ -66,7 +66,7 @@ pub use machine::Machine;
 pub use outcome::{AppendResult, Appended, Outcome};
 pub use partition::{EpochBase, KnownProducers, MoveState, Partition};
 pub use producer_queries::ActiveProducer;
-pub use repair::{Loss, LostRecords, accept, examine};
+pub use repair::{Loss, LostRecords, accept, examine, newest_state};
 pub use shard::{Options, Shard};
 pub use sweep::sweep;
 pub use transactions::OpenTransaction;

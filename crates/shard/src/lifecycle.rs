@@ -67,16 +67,16 @@ impl Machine {
     /// Closes a partition. Its files are removed after the next checkpoint.
     pub(crate) fn close_partition(&mut self, id: PartitionId) {
         if let Some(state) = self.partitions.remove(&id) {
-            let due_ms = self.clock_ms.saturating_add(state.settings.file_delete_delay_ms);
+            let delay_ms = state.settings.file_delete_delay_ms;
             // The keys of a coordinator's records, to be deleted from the manifest.
             let records = state.partition.coordinator_store().map(|mut records| {
                 records.clear();
                 records.take_dirty()
             });
-            self.discard_objects(state.partition.log.objects(), due_ms);
+            self.discard_objects(state.partition.log.objects(), delay_ms);
             // First to the garbage, then out of the view: `partitions_with_files` must find the partition in one of
             // them.
-            self.unsaved().closed(state.partition, records.unwrap_or_default(), due_ms);
+            self.unsaved().closed(state.partition, records.unwrap_or_default(), delay_ms);
             self.view.remove(id);
         }
     }
@@ -105,11 +105,11 @@ impl Machine {
             let log = &state.partition.log;
             if start.offset > log.log_start() && start.offset <= log.log_end() {
                 log.advance_start(start.offset);
-                let due_ms = self.clock_ms.saturating_add(state.settings.file_delete_delay_ms);
+                let delay_ms = state.settings.file_delete_delay_ms;
                 let (dropped, objects) = (log.take_dropped(), log.take_dropped_objects());
                 state.partition.changed();
-                self.unsaved().dropped(dropped, due_ms);
-                self.discard_objects(objects, due_ms);
+                self.unsaved().dropped(dropped, delay_ms);
+                self.discard_objects(objects, delay_ms);
                 self.dirty.insert(start.id);
             }
         }

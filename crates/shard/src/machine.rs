@@ -128,7 +128,7 @@ impl Machine {
                 return Ok(Outcome::Refused(ErrorCode::UnknownServerError));
             }
         };
-        self.clock_ms = self.clock_ms.max(clock_ms);
+        self.set_clock(self.clock_ms.max(clock_ms));
         Ok(match command {
             Command::Append(appends) => Outcome::Appended(self.append(id.term, appends, done)?),
             Command::AppendInTerm(term, _) if term != id.term => Outcome::Refused(ErrorCode::NotCoordinator),
@@ -163,6 +163,11 @@ impl Machine {
         }
         self.view.set_image_version(version);
         act(self)
+    }
+
+    pub(crate) fn set_clock(&mut self, clock_ms: i64) {
+        self.clock_ms = clock_ms;
+        self.view.set_clock_ms(clock_ms);
     }
 
     pub(crate) fn unsaved(&self) -> std::sync::MutexGuard<'_, PendingCheckpoint> {

@@ -132,9 +132,9 @@ impl Machine {
         *here.placement() = Placement { epoch_base: base, move_state: MoveState::Arrived(id) };
         state.producers = departure.producers;
         here.change_transactions(|transactions| *transactions = departure.transactions);
-        let due_ms = self.clock_ms.saturating_add(state.settings.file_delete_delay_ms);
+        let delay_ms = state.settings.file_delete_delay_ms;
         let dropped = here.log.take_dropped();
-        self.unsaved().dropped(dropped, due_ms);
+        self.unsaved().dropped(dropped, delay_ms);
         self.view.announce();
         self.dirty.insert(partition);
         Outcome::Adopted(base)

@@ -46,7 +46,7 @@ impl Machine {
     fn store_segments(&mut self, stored: StoredSegments) -> Result<(), ErrorCode> {
         let open = self.partitions.get(&stored.id).filter(|state| state.partition.is_open());
         let state = open.ok_or(ErrorCode::UnknownTopicOrPartition)?;
-        let due_ms = self.clock_ms.saturating_add(state.settings.file_delete_delay_ms);
+        let delay_ms = state.settings.file_delete_delay_ms;
         let partition = state.partition.clone();
         let log = &partition.log;
         if stored.term != self.term {
@@ -58,7 +58,7 @@ impl Machine {
             return Err(ErrorCode::OffsetOutOfRange);
         }
         if partition.store(stored) {
-            self.unsaved().dropped(log.take_dropped(), due_ms);
+            self.unsaved().dropped(log.take_dropped(), delay_ms);
             self.dirty.insert(partition.id);
         } else if log.objects().iter().any(|name| replaced.contains(name)) {
             let (topic, index) = (&partition.topic, partition.id.index);
@@ -66,17 +66,17 @@ impl Machine {
                 restart this broker with an empty data directory");
         }
         added.into_iter().for_each(|name| self.set_spare(name, None));
-        self.discard_objects(replaced, due_ms);
+        self.discard_objects(replaced, delay_ms);
         Ok(())
     }
 
-    /// Makes objects spare from `due_ms` on. They are not deleted while the manifest in a backup names them.
-    pub(crate) fn discard_objects(&mut self, names: Vec<String>, due_ms: i64) {
+    /// Makes objects spare after `delay_ms`. They are not deleted while the manifest in a backup names them.
+    pub(crate) fn discard_objects(&mut self, names: Vec<String>, delay_ms: i64) {
         if !names.is_empty() {
             self.unsaved().garbage.request_checkpoint();
         }
         for name in names {
-            self.set_spare(name, Some(due_ms));
+            self.set_spare(name, Some(self.clock_ms.saturating_add(delay_ms)));
         }
     }
 

@@ -37,11 +37,11 @@ pub(crate) struct CheckpointChanges {
 
 impl PendingCheckpoint {
     /// Records that a partition was closed. `groups` are the keys of its groups that the manifest may hold.
-    pub(crate) fn closed(&mut self, partition: Arc<Partition>, groups: Vec<(Bytes, Option<Bytes>)>, due_ms: i64) {
+    pub(crate) fn closed(&mut self, partition: Arc<Partition>, groups: Vec<(Bytes, Option<Bytes>)>, delay_ms: i64) {
         let id = partition.id;
         self.pending.edits.insert(partition_key(PARTITION_PREFIX, id).freeze(), None);
         self.pending.edits.extend(groups.into_iter().map(|(key, value)| (coordinator_record_key(id, &key), value)));
-        self.garbage.add_partition(partition, due_ms);
+        self.garbage.add_partition(partition, delay_ms);
     }
 
     /// Sets a value of the manifest, or deletes it.
@@ -52,15 +52,15 @@ impl PendingCheckpoint {
     /// Records that a compaction has replaced segments. The next checkpoint names the new segments, then the old files
     /// may be removed. Call this after the compaction, so that a checkpoint which begins now describes the new
     /// segments.
-    pub(crate) fn compacted(&mut self, id: PartitionId, replaced: Vec<PathBuf>, due_ms: i64) {
+    pub(crate) fn compacted(&mut self, id: PartitionId, replaced: Vec<PathBuf>, delay_ms: i64) {
         self.pending.dirty.insert(id);
-        self.garbage.add_files(replaced, due_ms);
+        self.garbage.add_files(replaced, delay_ms);
     }
 
     /// Records that a log has dropped segments. Their files may be removed once a manifest has stopped naming them. The
     /// caller must mark the partition as changed, so that the next manifest does.
-    pub(crate) fn dropped(&mut self, files: Vec<PathBuf>, due_ms: i64) {
-        self.garbage.add_files(files, due_ms);
+    pub(crate) fn dropped(&mut self, files: Vec<PathBuf>, delay_ms: i64) {
+        self.garbage.add_files(files, delay_ms);
     }
 
     /// Takes the changes out for a checkpoint. Garbage that is added from now on waits for the checkpoint after it.

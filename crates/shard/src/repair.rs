@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::ops::Range;
 
 use journal::{Entry, GroupLog, Journal};
 use model::{PartitionId, RaftGroupId, TopicName};
@@ -86,13 +87,7 @@ pub fn examine(options: Options, journal: &Journal) -> Result<Option<Loss>, Shar
     if from == Some(0) {
         return Err(beyond(&format!("{damage}, and with it the group's members")));
     }
-    for index in first..from.unwrap_or(end) {
-        let entry = read(&log, index).map_err(|why| beyond(&format!("entry {index} can't be read: {why}")))?;
-        if entry.kind == Entry::NORMAL {
-            let applied = machine.apply(entry.id, &entry.payload);
-            applied.ok_or_else(|| beyond(&format!("the disk refuses entry {index}: {}", machine.health.reason())))?;
-        }
-    }
+    replay(&mut machine, &log, first..from.unwrap_or(end))?;
     let mut loss = Loss {
         group,
         damage: damage.to_string(),
@@ -112,15 +107,47 @@ pub fn examine(options: Options, journal: &Journal) -> Result<Option<Loss>, Shar
             Err(_) => loss.unreadable_entries += 1,
         }
     }
+    loss.partitions = partitions(&machine, &records);
+    Ok(Some(loss))
+}
+
+/// Returns the time of the newest entry that a replica has, and the ends of its partitions. Like [`examine`], it applies
+/// the entries.
+///
+/// # Errors
+/// The errors of a start.
+pub fn newest_state(options: Options, journal: &Journal) -> Result<(i64, Vec<LostRecords>), ShardError> {
+    let (group, Options { disk, files, dir, topics, .. }) = (options.raft.group, options);
+    let (mut machine, log) = (Machine::restore(group, Home { disk, files, dir, topics })?, journal.group(group));
+    let first = machine.applied().map_or(0, |applied| applied.id.index + 1);
+    replay(&mut machine, &log, first..log.state().last.map_or(0, |id| id.index + 1))?;
+    Ok((machine.clock_ms, partitions(&machine, &BTreeMap::new())))
+}
+
+fn replay(machine: &mut Machine, log: &GroupLog, indexes: Range<u64>) -> Result<(), ShardError> {
+    let group = machine.group;
+    let beyond = |why: String| ShardError::BeyondRepair { group, why };
+    for index in indexes {
+        let entry = read(log, index).map_err(|why| beyond(format!("entry {index} can't be read: {why}")))?;
+        if entry.kind == Entry::NORMAL {
+            let applied = machine.apply(entry.id, &entry.payload);
+            applied.ok_or_else(|| beyond(format!("the disk refuses entry {index}: {}", machine.health.reason())))?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the partitions of a shard, sorted by name. `records` are the numbers of their lost records.
+fn partitions(machine: &Machine, records: &BTreeMap<PartitionId, u64>) -> Vec<LostRecords> {
     let lost = machine.partitions.values().map(|state| LostRecords {
         topic: state.partition.topic.clone(),
         partition: state.partition.id.index,
         kept_below: state.partition.log.log_end(),
         known_records: records.get(&state.partition.id).copied().unwrap_or(0),
     });
-    loss.partitions = lost.collect();
-    loss.partitions.sort_by(|a, b| (&a.topic, a.partition).cmp(&(&b.topic, b.partition)));
-    Ok(Some(loss))
+    let mut partitions: Vec<LostRecords> = lost.collect();
+    partitions.sort_by(|a, b| (&a.topic, a.partition).cmp(&(&b.topic, b.partition)));
+    partitions
 }
 
 /// Removes the entries that [`examine`] found to be lost. The next start finds the shard without damage.

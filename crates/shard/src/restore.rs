@@ -84,7 +84,7 @@ impl Machine {
 
     fn restore_meta(&mut self, meta: Meta) {
         self.applied = Some(meta.applied());
-        self.clock_ms = meta.clock_ms;
+        self.set_clock(meta.clock_ms);
         self.level = meta.level;
         self.view.set_image_version(meta.image_version);
     }

@@ -150,23 +150,23 @@ impl Shard {
         self.0.unsaved.lock().garbage.wants_checkpoint()
     }
 
-    /// Returns the objects in the bucket that the leader may delete at `now_ms`.
-    pub fn due_objects(&self, now_ms: i64) -> Vec<String> {
+    /// Returns the objects in the bucket that no segment needs, and whose time for deletion `is_due`.
+    pub fn due_objects(&self, is_due: impl Fn(i64) -> bool) -> Vec<String> {
         let objects = self.0.spare_objects.lock();
-        objects.iter().filter(|(_, due_ms)| **due_ms <= now_ms).map(|(name, _)| name.clone()).collect()
+        objects.iter().filter(|(_, due_ms)| is_due(**due_ms)).map(|(name, _)| name.clone()).collect()
     }
 
     /// Records that a compaction has replaced segments of a partition, or that their files were released to the bucket. Call
-    /// this afterwards. The next checkpoint names what takes their place. The files are removed `file.delete.delay.ms`
-    /// after `now_ms`.
-    pub fn compacted(&self, partition: &Partition, now_ms: i64) {
+    /// this afterwards. The next checkpoint names what takes their place. The files are removed after `file.delete.delay.ms`.
+    pub fn compacted(&self, partition: &Partition) {
         let replaced = partition.log.take_dropped();
-        let due_ms = now_ms.saturating_add(partition.settings().file_delete_delay_ms);
-        self.0.unsaved.lock().compacted(partition.id, replaced, due_ms);
+        let delay_ms = partition.settings().file_delete_delay_ms;
+        self.0.unsaved.lock().compacted(partition.id, replaced, delay_ms);
     }
 
-    /// Removes files that no manifest names and whose delete delay is over at `now_ms`.
-    pub fn collect_garbage(&self, now_ms: i64) {
+    /// Removes files that no manifest names and whose delete delay is over. `uptime` is a clock that nobody sets.
+    pub fn collect_garbage(&self, uptime: std::time::Duration) {
+        let now_ms = i64::try_from(uptime.as_millis()).unwrap_or(i64::MAX);
         let due = self.0.unsaved.lock().garbage.take_due(now_ms);
         let disk = self.0.disk.clone();
         self.0.executor.blocking(Box::new(move || due.remove(&*disk)));

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
 use model::{Mutex, PartitionId, RwLock};
 use tokio::sync::watch;
@@ -20,6 +20,8 @@ pub struct View {
     changes: watch::Sender<u64>,
     /// The version of the newest cluster image that an applied entry was based on.
     image_version: AtomicU64,
+    /// A copy of the shard's clock.
+    clock_ms: AtomicI64,
 }
 
 impl View {
@@ -29,7 +31,17 @@ impl View {
             moving: Mutex::default(),
             changes: watch::Sender::new(0),
             image_version: 0.into(),
+            clock_ms: 0.into(),
         }
+    }
+
+    /// Returns the shard's clock: the latest time in any applied entry.
+    pub fn clock_ms(&self) -> i64 {
+        self.clock_ms.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_clock_ms(&self, clock_ms: i64) {
+        self.clock_ms.store(clock_ms, Ordering::Relaxed);
     }
 
     /// Returns the partition, or `None` if no entry has opened it.

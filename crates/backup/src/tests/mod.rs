@@ -87,6 +87,7 @@ impl Data {
             journal: self.journal.clone(),
             period_ms: 5000,
             clock: self.clock.clone(),
+            stable_clock: self.clock.clone(),
             random: Arc::new(SystemRandom),
         };
         Backup::new(self.location(), origin)

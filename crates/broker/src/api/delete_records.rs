@@ -115,7 +115,7 @@ async fn advance_starts(context: &Context, wanted: &mut [Result<Wanted, ErrorCod
     }
     let mut queued = Vec::with_capacity(shards.len());
     for ForShard { shard, new_starts, positions } in shards.into_values() {
-        let entry = entry::advance_start(context.broker.env.clock.now_ms(), &new_starts);
+        let entry = entry::advance_start(context.broker.env.stable_clock.now_ms(), &new_starts);
         let proposed = deadline.wait(&shard, shard.propose(entry)).await;
         queued.push((shard, positions, proposed));
     }

@@ -64,7 +64,7 @@ async fn producers(
     let topic = image.topic(name).ok_or_else(unknown)?;
     let silent = |error| Refusal::new(error, "");
     let shard = context.broker.led(image, topic, index).map_err(silent)?.shard;
-    let now_ms = context.broker.env.clock.now_ms();
+    let now_ms = context.broker.env.stable_clock.now_ms();
     match shard.producers(PartitionId { topic: topic.id, index }, now_ms).await {
         Ok(Some(producers)) => Ok(producers),
         Ok(None) => Err(silent(ErrorCode::NotLeaderOrFollower)),

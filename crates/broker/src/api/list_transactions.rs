@@ -33,7 +33,7 @@ pub(crate) async fn handle(context: Context, request: ListTransactionsRequest) -
     };
     let is_known =
         |state: &str| TransactionStatus::ALL.iter().any(|status| status.name() == state) || ELSEWHERE.contains(&state);
-    let now_ms = context.broker.env.clock.now_ms();
+    let now_ms = context.broker.env.stable_clock.now_ms();
     let is_wanted = |id: &str, transaction: &Transaction| {
         let Transaction { status, producer, started_ms, .. } = transaction;
         let states = &request.state_filters;

@@ -289,7 +289,7 @@ async fn propose_appends(
         if let Some(number) = transaction {
             entry.in_transaction(number);
         }
-        match shard.propose(entry.encode(context.broker.env.clock.now_ms())).await {
+        match shard.propose(entry.encode(context.broker.env.stable_clock.now_ms())).await {
             Ok(proposal) => appends.push(Append { shard, positions, proposal, min_replicas }),
             Err(why) => store_error(parts, &positions, &Refused::from(why.code())),
         }

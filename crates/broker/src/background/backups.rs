@@ -65,6 +65,7 @@ impl Backups {
                 journal: node.journal.clone(),
                 period_ms: i64::try_from(period.as_millis()).unwrap_or(i64::MAX).min(i64::MAX / 100),
                 clock: node.env.clock.clone(),
+                stable_clock: node.env.stable_clock.clone(),
                 random: node.env.random.clone(),
             };
             let backup = Backup::new(BackupLocation::new(bucket, node.meta.node_id), origin);
@@ -122,7 +123,7 @@ impl Broker {
     /// Returns the time before which a tiered segment must have been dropped, for its object to be deleted now, and the
     /// objects that must stay all the same. A restore may need the others.
     pub(super) fn deletable_segments(&self) -> (i64, Arc<BTreeSet<String>>) {
-        let Some(active) = &self.backups.active else { return (self.env.clock.now_ms(), Arc::default()) };
+        let Some(active) = &self.backups.active else { return (self.env.stable_clock.now_ms(), Arc::default()) };
         // The time is read first: the step that belongs to it has been stored by then.
         let before_ms = active.uploaded_ms.load(Ordering::Acquire).saturating_sub(self.config().remote_history_ms());
         let step = active.last_step.lock();

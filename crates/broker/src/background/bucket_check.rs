@@ -182,13 +182,13 @@ async fn delete_orphans(broker: &Broker, bucket: &Bucket) -> io::Result<()> {
     }
     let mut listed = broker.env.blocking(move || reader.list("topics", None)).await?;
     let submit = async |here: &ShardHere, spare| {
-        let entry = entry::objects(broker.env.clock.now_ms(), &Objects { spare, ..Objects::default() });
+        let entry = entry::objects(broker.env.stable_clock.now_ms(), &Objects { spare, ..Objects::default() });
         here.shard.submit(entry).await.map_err(io::Error::other)
     };
     for here in shards.values() {
         submit(here, Vec::new()).await?; // all earlier entries are applied after this one
         // An object is spare before its upload, and in a segment afterwards. So the spare ones must be read first.
-        let mut known = BTreeSet::from_iter(here.shard.due_objects(i64::MAX));
+        let mut known = BTreeSet::from_iter(here.shard.due_objects(|_| true));
         known.extend(here.shard.view().all().iter().flat_map(|partition| partition.log.objects()));
         listed.retain(|(name, _)| !known.contains(name));
     }
@@ -200,7 +200,7 @@ async fn delete_orphans(broker: &Broker, bucket: &Bucket) -> io::Result<()> {
         return broker.forget_orphans().await;
     };
     // Until then, the operator can still restore a later state.
-    let due_ms = broker.env.clock.now_ms().saturating_add(broker.config().remote_history_ms());
+    let due_ms = broker.env.stable_clock.now_ms().saturating_add(broker.config().remote_history_ms());
     for names in orphans.chunks(MAX_ORPHANS_PER_ENTRY) {
         submit(first, names.iter().map(|name| (name.clone(), due_ms)).collect()).await?;
         tracing::info!(objects = names.len(), "tiered segments from after the restored state will be deleted");

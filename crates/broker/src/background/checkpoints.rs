@@ -25,7 +25,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     let mut troubles = Troubles::default();
     // The bytes of the journal that the last checkpoint did not free.
     let (mut held_bytes, mut taken) = (0, Instant::now());
-    let mut written = Instant::now();
+    let (started, mut written) = (Instant::now(), Instant::now());
     let mut renewed = Renewal { at: Instant::now(), requests: u64::MAX };
     loop {
         tokio::select! {
@@ -53,7 +53,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
             broker.journal.renew();
             renewed = Renewal { at: Instant::now(), requests: broker.journal.stats().requests };
         }
-        collect_garbage(&broker, &mut troubles).await;
+        collect_garbage(&broker, started.elapsed(), &mut troubles).await;
     }
 }
 
@@ -93,13 +93,13 @@ pub(crate) async fn checkpoint_all(broker: &Broker, troubles: &mut Troubles) {
 
 /// Deletes files that retention or the deletion of a topic left behind. A checkpoint must first write a manifest that
 /// no longer names them.
-async fn collect_garbage(broker: &Broker, troubles: &mut Troubles) {
+async fn collect_garbage(broker: &Broker, uptime: Duration, troubles: &mut Troubles) {
     for here in broker.shards.load_full().values() {
         let health = here.shard.health();
         if here.shard.has_garbage() && health.accepts_writes() {
             troubles.note(here.shard.id(), here.shard.checkpoint().await);
         }
-        here.shard.collect_garbage(broker.env.clock.now_ms());
+        here.shard.collect_garbage(uptime);
         if health.is_stalled() {
             // A checkpoint first retries the writes that the disk refused. Followers need it too, because they may get
             // no new entry for a long time.

@@ -78,7 +78,7 @@ async fn work_on(candidate: Candidate) {
         return;
     }
     // The compaction counts as failed until it succeeds, so that a pass that panics is not tried again at once.
-    let (id, clock) = (candidate.partition.id, broker.env.clock.clone());
+    let (id, clock) = (candidate.partition.id, broker.env.stable_clock.clone());
     let fail = || {
         let retry_ms = clock.now_ms().saturating_add(RETRY_AFTER_MS);
         broker.compactions.failed().insert(id, retry_ms);
@@ -112,7 +112,7 @@ fn pick(broker: &Arc<Broker>) -> Option<Candidate> {
     if broker.disk_space.is_full() {
         return None; // the remaining space is for deletes and retention
     }
-    let now_ms = broker.env.clock.now_ms();
+    let now_ms = broker.env.stable_clock.now_ms();
     broker.compactions.failed().retain(|_, retry_ms| *retry_ms > now_ms);
     let (image, shards) = (broker.image(), broker.shards.load_full());
     let mut neediest: Option<Candidate> = None;
@@ -177,7 +177,7 @@ enum GivenUp {
 /// Compacts one log, with as many passes as its keys need.
 async fn compact(broker: &Broker, candidate: &Candidate) -> Result<(), GivenUp> {
     let Candidate { here, partition, rules, need, .. } = candidate;
-    let now_ms = broker.env.clock.now_ms();
+    let now_ms = broker.env.stable_clock.now_ms();
     let allowed_need = || partition.log.compaction_need(rules, partition.known_producers().below, now_ms);
     if allowed_need() != Some(*need) {
         // Segments that were closed since the last checkpoint may not be compacted before the next one.
@@ -217,7 +217,7 @@ fn order(broker: &Broker, partition: &Partition, rules: CompactionRules) -> Comp
         map_bytes: u64::try_from(config.log_cleaner_dedupe_buffer_size() / threads).unwrap_or(0),
         map_load: config.log_cleaner_io_buffer_load_factor(),
         seed: broker.env.random.bytes(),
-        now_ms: broker.env.clock.now_ms(),
+        now_ms: broker.env.stable_clock.now_ms(),
     }
 }
 
@@ -296,8 +296,7 @@ impl Replaced<'_> {
         if std::mem::take(&mut self.bytes) == 0 {
             return;
         }
-        let Candidate { broker, here, partition, .. } = self.candidate;
-        here.shard.compacted(partition, broker.env.clock.now_ms());
+        self.candidate.here.shard.compacted(&self.candidate.partition);
     }
 }
 

@@ -38,6 +38,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         }
         if !deleted.is_empty() {
             broker.groups.forget_topics(&deleted);
+            broker.queues.forget_deleted(&image);
         }
         if has_share_groups && (is_interval_over || !deleted.is_empty()) {
             broker.forget_share_states().await;

@@ -5,6 +5,7 @@
 //! | `reconcile` | makes the shards as the cluster image says |
 //! | `checkpoints` | takes checkpoints, so that the journal can free old entries |
 //! | `retention` | moves log starts past old records |
+//! | `shard_clocks` | keeps a shard's clock running after it was set ahead |
 //! | `compaction`, `compactions` | compacts logs; the compactions that run or have failed |
 //! | `tiering`, `upload`, `uploads` | moves old segments to the bucket; one upload; the last failure of all |
 //! | `backups` | uploads the newest data to the bucket |
@@ -25,6 +26,7 @@ pub(crate) mod reconcile;
 pub(crate) mod retention;
 pub(crate) mod scrub;
 mod scrub_progress;
+mod shard_clocks;
 pub(crate) mod tiering;
 pub(crate) mod unreadable_files;
 mod upload;
@@ -46,6 +48,7 @@ pub(crate) fn start(broker: &Arc<Broker>) {
     spawn("checkpoints", checkpoints::run(broker.clone()).boxed());
     spawn("disk space check", disk_space::run(broker.clone()).boxed());
     spawn("retention", retention::run(broker.clone()).boxed());
+    spawn("clocks of shards", shard_clocks::run(broker.clone()).boxed());
     spawn("tiered storage", tiering::run(broker.clone()).boxed());
     spawn("backup", backups::run(broker.clone()).boxed());
     spawn("bucket check", bucket_check::run(broker.clone()).boxed());

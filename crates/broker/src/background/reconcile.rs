@@ -167,7 +167,7 @@ fn close_or_keep_moved_partitions(image: &ClusterImage, here: &ShardHere, group:
 /// `as_of` is the version of the cluster image. A shard that has seen a newer one refuses to open, close or keep partitions.
 /// Only new settings have no version: old ones may get through, and are corrected when this broker has the newer image.
 async fn propose(broker: &Broker, here: &ShardHere, as_of: u64, todo: Todo) -> bool {
-    let now_ms = broker.env.clock.now_ms();
+    let now_ms = broker.env.stable_clock.now_ms();
     let open = |some: &[OpenPartition]| entry::open(now_ms, &OpenPartitions { as_of, partitions: some.to_vec() });
     let close = |some: &[PartitionId]| entry::close(now_ms, &ClosePartitions { as_of, ids: some.to_vec() });
     let stay =

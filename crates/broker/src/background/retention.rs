@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use config::TimestampType;
 use node::ShardHere;
 use shard::entry::{self, AdvanceStart, LogStart};
 
@@ -26,7 +27,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
 }
 
 async fn enforce(broker: &Broker, here: &ShardHere) {
-    let now_ms = broker.env.clock.now_ms();
+    let now_ms = broker.env.stable_clock.now_ms();
     let image = broker.image();
     let mut partitions = Vec::new();
     for partition in here.shard.view().all() {
@@ -38,7 +39,11 @@ async fn enforce(broker: &Broker, here: &ShardHere) {
         if !config.cleanup_policy.delete {
             continue;
         }
-        let start = partition.log.retention_start(now_ms, config.retention_ms, config.retention_bytes);
+        let (log, ms, bytes) = (&partition.log, config.retention_ms, config.retention_bytes);
+        let start = match config.message_timestamp_type {
+            TimestampType::CreateTime => log.retention_start(now_ms, ms, bytes),
+            TimestampType::LogAppendTime => log.retention_start_by_append_time(now_ms, ms, bytes),
+        };
         partitions.extend(start.map(|offset| LogStart { id: partition.id, offset }));
     }
     if partitions.is_empty() {

@@ -79,7 +79,7 @@ impl Scrub<'_> {
     /// Returns true if a search was interrupted, or the next one should begin.
     fn is_due(&self) -> bool {
         let interval_ms = self.broker.config().log_scrub_interval_ms();
-        let (now_ms, started_ms) = (self.broker.env.clock.now_ms(), self.progress.started_ms);
+        let (now_ms, started_ms) = (self.broker.env.stable_clock.now_ms(), self.progress.started_ms);
         // The clock may have been wrong when the last search began.
         let is_over = now_ms >= started_ms.saturating_add(interval_ms) || now_ms < started_ms;
         interval_ms >= 0 && (self.progress.next.is_some() || is_over)
@@ -109,7 +109,7 @@ impl Scrub<'_> {
     async fn search(&mut self) -> Result<(), Stopped> {
         let left_off = self.progress.next;
         if left_off.is_none() {
-            self.progress.started_ms = self.broker.env.clock.now_ms();
+            self.progress.started_ms = self.broker.env.stable_clock.now_ms();
         }
         let shards = self.broker.shards.load_full();
         let all: BTreeSet<PartitionId> =
@@ -124,7 +124,7 @@ impl Scrub<'_> {
                 _ => self.search_partition(id, 0).await?,
             }
         }
-        let now_ms = self.broker.env.clock.now_ms();
+        let now_ms = self.broker.env.stable_clock.now_ms();
         (self.progress.next, self.progress.finished_ms) = (None, now_ms);
         self.broker.metrics.scrubbed_ms.store(now_ms, Ordering::Relaxed);
         Ok(())
@@ -158,7 +158,7 @@ impl Scrub<'_> {
         let Some((here, partition)) = here.filter(|(_, partition)| partition.is_open()) else {
             return Ok(Searched::default());
         };
-        let (mut began, now_ms) = (Instant::now(), self.broker.env.clock.now_ms());
+        let (mut began, now_ms) = (Instant::now(), self.broker.env.stable_clock.now_ms());
         let of = partition.clone();
         let mut check = match self.broker.env.blocking(move || of.log.check_segment(offset, now_ms - IDLE_MS)).await {
             Ok(Some(check)) => check,
@@ -187,7 +187,7 @@ impl Scrub<'_> {
             began = Instant::now();
         }
         if check.has_new_sum {
-            here.shard.compacted(&partition, now_ms); // the next checkpoint stores the sum
+            here.shard.compacted(&partition); // the next checkpoint stores the sum
         }
         Ok(Searched { next: check.next_offset(), damage: None })
     }

@@ -16,7 +16,8 @@ use shard::entry::{self, AdvanceStart, LogStart, Objects};
 use tokio::time::Instant;
 
 use super::bucket_check::verify_segments;
-use super::upload::{UploadError, Uploader};
+use super::shard_clocks::clock_lead_ms;
+use super::upload::{SPARE_MS, UploadError, Uploader};
 use crate::broker::Broker;
 
 /// Segments that are uploaded concurrently. Each takes up to 40 MiB of memory.
@@ -168,7 +169,7 @@ async fn upload_due(uploader: &Uploader<'_>, config: &TopicConfig) -> Result<(),
         if matches!(alone, Some(None)) {
             return Ok(());
         }
-        let now_ms = broker.env.clock.now_ms();
+        let now_ms = broker.env.stable_clock.now_ms();
         let next = partition.log.next_upload(now_ms, KeptHere { ms, bytes }, config.cleanup_policy.compact);
         let Some(upload) = next else { return Ok(()) };
         uploader.run(upload).await.inspect_err(|why| {
@@ -188,7 +189,10 @@ async fn delete_spare(
     spare: &mut BTreeSet<String>,
 ) -> Result<(), UploadError> {
     let (before_ms, in_backup) = broker.deletable_segments();
-    let mut due = here.shard.due_objects(before_ms);
+    // A wrong clock may have set the shard's clock far ahead. The objects that it has dropped since then are due by that clock.
+    let (now_ms, lead_ms) = (broker.env.stable_clock.now_ms(), clock_lead_ms(broker, here));
+    let is_far = |due_ms: i64| due_ms.saturating_sub(now_ms) > 2 * SPARE_MS;
+    let mut due = here.shard.due_objects(|due_ms| due_ms - if is_far(due_ms) { lead_ms } else { 0 } <= before_ms);
     spare.extend(due.iter().cloned());
     let is_backing_off =
         |name| broker.tiering.denied.lock().get(name).is_some_and(|(at, _)| at.elapsed() < DELETION_BACKOFF);
@@ -220,7 +224,7 @@ async fn delete_spare(
     if !deleted.is_empty() {
         spare.retain(|name| deleted.binary_search(name).is_err());
         let deleted = Objects { deleted, ..Objects::default() };
-        here.shard.submit(entry::objects(broker.env.clock.now_ms(), &deleted)).await?;
+        here.shard.submit(entry::objects(broker.env.stable_clock.now_ms(), &deleted)).await?;
     }
     done
 }
@@ -234,7 +238,7 @@ async fn forget_remote_part(broker: &Broker, here: &ShardHere) -> Result<(), Upl
     };
     let partitions: Vec<LogStart> = without.into_iter().filter_map(start).collect();
     if !partitions.is_empty() {
-        let moves = entry::advance_start(broker.env.clock.now_ms(), &AdvanceStart { partitions });
+        let moves = entry::advance_start(broker.env.stable_clock.now_ms(), &AdvanceStart { partitions });
         here.shard.submit(moves).await?;
     }
     Ok(())
@@ -242,7 +246,7 @@ async fn forget_remote_part(broker: &Broker, here: &ShardHere) -> Result<(), Upl
 
 /// Releases the files of segments that this broker can read from the bucket. If the disk is full, none of them stays.
 async fn release(broker: &Broker, here: &ShardHere, bucket: &Bucket) -> Result<(), UploadError> {
-    let now_ms = broker.env.clock.now_ms();
+    let now_ms = broker.env.stable_clock.now_ms();
     let is_full = broker.disk_space.is_full();
     let kept = |config: &TopicConfig| {
         let (ms, bytes) = if is_full { (0, 0) } else { config.local_retention() };
@@ -274,7 +278,7 @@ async fn release(broker: &Broker, here: &ShardHere, bucket: &Bucket) -> Result<(
         }
         let log = partition.clone();
         if broker.env.blocking(move || log.log.release_files(&verified)).await {
-            here.shard.compacted(&partition, now_ms);
+            here.shard.compacted(&partition);
         }
     }
     result

@@ -1,11 +1,9 @@
-//! Looks for partition logs that this broker may not read. That happens after somebody has run it as another user, and a
-//! client would find it only when it reads there.
+//! Looks for files that this broker may not use. The start checks only the first ones, and a client would find the others
+//! only when it reads or writes there.
 
-use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::Duration;
 
-use disk::Open;
 use tokio::time::sleep;
 
 use crate::broker::Broker;
@@ -13,31 +11,25 @@ use crate::broker::Broker;
 /// The time after the start, when the shards run and clients are served.
 const DELAY: Duration = Duration::from_secs(1);
 
-/// Looks once. The owner of a file does not change while the broker runs, except by hand.
-pub(crate) async fn run(broker: Arc<Broker>) {
-    tokio::select! {
-        biased;
-        () = broker.stop.requested() => return,
-        () = sleep(DELAY) => {}
-    }
-    let looking = broker.clone();
-    broker.env.blocking(move || look(&looking)).await;
-}
+/// The time between two checks while there is such a file.
+const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
 
-fn look(broker: &Broker) {
-    let (disk, shards) = (&broker.env.disk, broker.shards.load_full());
-    for partition in shards.values().flat_map(|here| here.shard.partitions_with_files()) {
-        let dir = partition.log.dir();
-        for entry in disk.list(dir).unwrap_or_default() {
-            // A segment is named for its first offset.
-            let Some(offset) = entry.name.strip_suffix(".log").and_then(|name| name.parse().ok()) else { continue };
-            let path = dir.join(&entry.name);
-            if let Some(why) =
-                disk.open(&path, Open::Read).err().filter(|why| why.kind() == ErrorKind::PermissionDenied)
-            {
-                tracing::error!(path = %path.display(), %why, "a segment can't be read");
-                broker.failed_reads.add(partition.id, offset, &format!("{}: {why}", path.display()));
-            }
+/// Checks until there is no such file. The owner of a file does not change while the broker runs, except by hand.
+pub(crate) async fn run(broker: Arc<Broker>) {
+    let mut pause = DELAY;
+    loop {
+        tokio::select! {
+            biased;
+            () = broker.stop.requested() => return,
+            () = sleep(pause) => pause = RECHECK_INTERVAL,
+        }
+        let (disk, config) = (broker.env.disk.clone(), broker.config());
+        let found = broker.env.blocking(move || node::first_denied(&*disk, &config, usize::MAX)).await;
+        let before = std::mem::replace(&mut *broker.denied_file.lock(), found.clone());
+        let Some(path) = found else { return };
+        if before.is_none() {
+            let remedy = node::remedy_for_denied(&broker.config());
+            tracing::error!(path = %path.display(), "this user may not read or write a file; {remedy}");
         }
     }
 }

@@ -12,7 +12,7 @@ use uuid::Uuid;
 use crate::broker::Broker;
 
 /// The time after which an object is deleted if no segment names it. An upload takes hours at most.
-const SPARE_MS: i64 = 24 * 60 * 60 * 1000;
+pub(super) const SPARE_MS: i64 = 24 * 60 * 60 * 1000;
 
 /// The reason why an upload does not count.
 #[derive(Debug, thiserror::Error)]
@@ -70,12 +70,12 @@ impl Uploader<'_> {
 
     /// Has an object deleted after `for_ms`, unless a segment names it by then.
     async fn set_spare(&self, name: &str, for_ms: i64) -> Result<(), UploadError> {
-        let spare = vec![(name.to_owned(), self.broker.env.clock.now_ms() + for_ms)];
+        let spare = vec![(name.to_owned(), self.broker.env.stable_clock.now_ms() + for_ms)];
         self.submit(Objects { spare, ..Objects::default() }).await
     }
 
     async fn submit(&self, change: Objects) -> Result<(), UploadError> {
-        match self.here.shard.submit(entry::objects(self.broker.env.clock.now_ms(), &change)).await? {
+        match self.here.shard.submit(entry::objects(self.broker.env.stable_clock.now_ms(), &change)).await? {
             Outcome::Refused(_) => Err(UploadError::Overtaken),
             _ => Ok(()),
         }

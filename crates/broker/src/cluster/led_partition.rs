@@ -88,7 +88,7 @@ impl LedPartition {
     ) -> impl Future<Output = Result<(), ErrorCode>> + Send + use<> {
         let shard = &self.here.shard;
         let proposed = match shard.health().accepts_writes() {
-            true => match self.encode(broker.env.clock.now_ms(), records, transaction, other.as_ref()) {
+            true => match self.encode(broker.env.stable_clock.now_ms(), records, transaction, other.as_ref()) {
                 Ok(entry) => shard.propose(entry).await.map_err(|why| why.code()),
                 Err(why) => {
                     tracing::error!(partition = %self.id, %why, "a coordinator's records can't be written as a batch");

@@ -64,7 +64,7 @@ impl Broker {
         let (shard, PartitionBatch { partition, batch }) = self.check_own(own)?;
         let mut entry = AppendEntry::default();
         entry.push(partition, &batch);
-        let proposal = shard.propose(entry.encode(self.env.clock.now_ms())).await.map_err(|why| why.code())?;
+        let proposal = shard.propose(entry.encode(self.env.stable_clock.now_ms())).await.map_err(|why| why.code())?;
         let outcome = Deadline::without_timeout().wait(&shard, proposal).await.ok_or(ErrorCode::RequestTimedOut)?;
         match outcome.map_err(|why| why.code())?.1 {
             Outcome::Appended(results) => {

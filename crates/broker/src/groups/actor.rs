@@ -42,7 +42,7 @@ fn check_interval(broker: &Broker) -> Duration {
     Duration::from_millis(broker.config().offsets_retention_check_interval_ms().max(1) as u64)
 }
 
-/// Coordinates groups until the term ends, the partition moves to another shard, or the broker stops.
+/// Coordinates groups until the term ends, the partition moves to another shard, the clock is set, or the broker stops.
 pub(super) async fn run(broker: Arc<Broker>, live: Arc<Live>, mut asks: mpsc::Receiver<Ask>) {
     let expiry = (None, Instant::now() + check_interval(&broker));
     let (callers, writes) = (BTreeMap::new(), FuturesOrdered::new());
@@ -60,7 +60,7 @@ impl Actor {
         let (mut status, mut partitions) = (here.status.clone(), here.shard.view().changes());
         let stopping = self.broker.clone();
         let mut stopping = std::pin::pin!(stopping.stop.requested());
-        while self.live.partition.holds(&self.broker) {
+        while self.live.partition.holds(&self.broker) && self.live.is_on_time(&self.broker) {
             let expiry = self.expiry.1;
             let deadline = self.live.next_deadline(&self.broker).map_or(expiry, |deadline| deadline.min(expiry));
             let effects = tokio::select! {
@@ -84,7 +84,10 @@ impl Actor {
                     Some(ask) => self.handle(ask),
                     None => return,
                 },
-                () = sleep_until(deadline) => self.expire(),
+                () = sleep_until(deadline) => match self.live.is_on_time(&self.broker) {
+                    true => self.expire(),
+                    false => return,
+                },
             };
             self.execute(effects).await;
         }

@@ -28,6 +28,10 @@ impl Deletions {
         self.has_more.notify_one();
     }
 
+    pub(super) fn count(&self) -> usize {
+        self.waiting.lock().len()
+    }
+
     /// Waits until deleted topics are added.
     pub(super) async fn added(&self) {
         self.has_more.notified().await;

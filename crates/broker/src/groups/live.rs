@@ -13,6 +13,9 @@ use super::cluster::ClusterView;
 use super::deletions::Deletions;
 use crate::cluster::led_partition::LedPartition;
 
+/// The largest difference between a coordinator's time and the broker's.
+const MAX_CLOCK_ERROR_MS: u64 = 60_000;
+
 /// The state machine behind a lock. Each caller takes one step that does not wait.
 ///
 /// Heartbeats take their step where they arrive, without the task's queue. Most requests of a broker with many groups
@@ -41,7 +44,7 @@ enum Phase {
 
 impl Live {
     pub(super) fn new(node: &Node, partition: LedPartition) -> Self {
-        let timeline = Timeline { start_ms: node.env.clock.now_ms(), start: Instant::now() };
+        let timeline = Timeline { start_ms: node.env.stable_clock.now_ms(), start: Instant::now() };
         let config = node.config();
         let groups = Groups::new(classic_config(&config), consumer_config(&config), node.env.random.clone());
         Live {
@@ -75,6 +78,12 @@ impl Live {
             Some(step(groups, Context { now_ms, store: &store, cluster: &ClusterView::now(node) }))
         })
         .flatten()
+    }
+
+    /// Returns false if the clock was set since this coordinator began. Offsets must not expire by its time then, so a new
+    /// coordinator takes over, as after a failover.
+    pub(super) fn is_on_time(&self, node: &Node) -> bool {
+        self.timeline.now_ms().abs_diff(node.env.stable_clock.now_ms()) <= MAX_CLOCK_ERROR_MS
     }
 
     /// Returns false once the leadership has ended.

@@ -32,6 +32,14 @@ pub(crate) struct Groups {
     present: Present,
 }
 
+impl Groups {
+    pub(crate) fn object_counts(&self) -> [(&'static str, usize); 2] {
+        let actors = self.actors.lock();
+        let deleted = actors.values().map(|coordinator| coordinator.live.deletions.count()).sum();
+        [("group coordinators", actors.len()), ("deleted topics", deleted)]
+    }
+}
+
 /// The running coordinator of one partition.
 #[derive(Clone)]
 struct Coordinator {

@@ -73,7 +73,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
             () = broker.stop.requested() => return,
             () = sleep(Duration::from_millis(interval_ms)) => {}
         }
-        let (image, now_ms) = (broker.image(), broker.env.clock.now_ms());
+        let (image, now_ms) = (broker.image(), broker.env.stable_clock.now_ms());
         let expired: Vec<_> = image.tokens().filter(|token| !token.is_valid(now_ms)).map(|it| it.id.clone()).collect();
         if !expired.is_empty()
             && broker.controller.leader() == Some(broker.id())

@@ -65,7 +65,7 @@ impl Broker {
 
     fn led_offsets(&self) -> Vec<(TopicId, Vec<Offsets>)> {
         let image = self.image();
-        let now_ms = self.env.clock.now_ms();
+        let now_ms = self.env.stable_clock.now_ms();
         let mut topics: Vec<(TopicId, Vec<Offsets>)> = Vec::new();
         for here in self.shards.load().values().filter(|here| here.leading_term(self.id()).is_some()) {
             let mut settings = None;

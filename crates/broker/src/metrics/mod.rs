@@ -68,6 +68,8 @@ pub(crate) struct Metrics {
     compacted_bytes: [AtomicU64; 2],
     /// The records of share groups that were given up without a dead letter.
     dropped_records: AtomicU64,
+    /// The offsets that were deleted before a share group had finished them.
+    deleted_unfinished: AtomicU64,
     /// The bytes that were read in search of damage.
     pub(crate) scrubbed_bytes: AtomicU64,
     /// The time at which the last whole search ended, in milliseconds since 1970, or 0.
@@ -85,5 +87,10 @@ impl Metrics {
     /// Counts records of a share group that were given up without a dead letter.
     pub(crate) fn dropped(&self, records: i64) {
         self.dropped_records.fetch_add(records.unsigned_abs(), Ordering::Relaxed);
+    }
+
+    /// Counts offsets that were deleted before a share group had finished them.
+    pub(crate) fn deleted_unfinished(&self, records: i64) {
+        self.deleted_unfinished.fetch_add(records.unsigned_abs(), Ordering::Relaxed);
     }
 }

@@ -60,6 +60,8 @@ pub struct Work {
     pub removed_bytes: u64,
     /// The records of share groups that were given up without a dead letter.
     pub dropped_records: u64,
+    /// The offsets that were deleted before a share group had finished them.
+    pub deleted_unfinished: u64,
     /// The bytes that were read in search of damage.
     pub scrubbed_bytes: u64,
     /// The time at which the last whole search for damage ended, in milliseconds since 1970, or 0.
@@ -120,6 +122,7 @@ impl Broker {
                 checkpoints: self.metrics.checkpoints.times(),
                 compacted_bytes,
                 removed_bytes,
+                deleted_unfinished: self.metrics.deleted_unfinished.load(Ordering::Relaxed),
                 dropped_records: self.metrics.dropped_records.load(Ordering::Relaxed),
                 scrubbed_bytes: self.metrics.scrubbed_bytes.load(Ordering::Relaxed),
                 scrubbed_ms: self.metrics.scrubbed_ms.load(Ordering::Relaxed),

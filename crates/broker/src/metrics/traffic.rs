@@ -110,6 +110,10 @@ impl Table {
 }
 
 impl Topics {
+    pub(crate) fn count(&self) -> usize {
+        self.table.load().by_id.len()
+    }
+
     /// Counts a request for the topic with this name, or with this id if the name is empty. `image` is called only for
     /// the first request of a topic. Requests for topics that do not exist do not count.
     pub(crate) fn add(&self, image: impl Fn() -> Arc<ClusterImage>, name: &str, id: TopicId, more: &Traffic) {

@@ -19,6 +19,9 @@ use crate::cluster::calls::Question;
 /// The longest time for a broker to describe itself.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// The largest difference between two clocks that is not reported. It is well above [`ANSWER_TIMEOUT`].
+const MAX_SKEW_MS: u64 = 5_000;
+
 /// Asks a broker to describe itself.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Describe {}
@@ -38,6 +41,9 @@ pub(crate) struct Description {
     /// The problems of its links, by the id of the broker at the other end.
     #[serde(default)]
     pub(crate) links: BTreeMap<i32, Problem>,
+    /// The time on its clock. `None` from an earlier version.
+    #[serde(default)]
+    pub(crate) clock_ms: Option<i64>,
 }
 
 impl Question for Describe {
@@ -54,6 +60,7 @@ impl Question for Describe {
                 settings: settings.into_iter().map(|(name, value)| (name.to_owned(), value)).collect_tree(),
                 bucket: Some(broker.describe_bucket()),
                 links: broker.link_problems(),
+                clock_ms: Some(broker.env.clock.now_ms()),
             }
         })
     }
@@ -82,6 +89,7 @@ impl Broker {
         }
         found.extend(links::of_all(&described).map(|problem| (None, problem)));
         let different = bucket::differences(&described).into_iter().chain(differences(&described));
+        let different = different.chain(clock_skew(&described));
         found.extend(different.map(|problem| (None, problem)));
         found
     }
@@ -108,6 +116,26 @@ impl Broker {
         };
         missing.into_iter().map(problem).collect()
     }
+}
+
+/// Returns a notice if the brokers' clocks differ. It compares them with the one in the middle, which is most likely right.
+fn clock_skew(described: &BTreeMap<BrokerId, Description>) -> Option<Problem> {
+    let mut clocks: Vec<(i64, BrokerId)> = described.iter().filter_map(|(id, it)| Some((it.clock_ms?, *id))).collect();
+    clocks.sort_unstable();
+    let (middle_ms, middle) = *clocks.get(clocks.len().saturating_sub(1) / 2)?;
+    let describe = |(clock_ms, id): &(i64, BrokerId)| {
+        let direction = if *clock_ms > middle_ms { "ahead of" } else { "behind" };
+        let skew = match clock_ms.abs_diff(middle_ms) / 1000 {
+            seconds @ ..120 => format!("{seconds} s"),
+            seconds @ ..7200 => format!("{} min", (seconds + 30) / 60),
+            seconds => format!("{} h", (seconds + 1800) / 3600),
+        };
+        format!("the clock of broker {id} is {skew} {direction} that of broker {middle}")
+    };
+    let wrong: Vec<String> =
+        clocks.iter().filter(|(ms, _)| ms.abs_diff(middle_ms) > MAX_SKEW_MS).map(describe).collect();
+    let remedy = "retention, delays and transaction timeouts use these clocks: synchronize them with NTP";
+    (!wrong.is_empty()).then(|| Problem::new(Effect::Notice, wrong.join("; "), remedy))
 }
 
 /// Returns a notice for each setting that the brokers should have in common and do not. It is no more than a notice,
@@ -141,6 +169,19 @@ fn difference(name: &str, described: &BTreeMap<BrokerId, Description>) -> Option
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn clocks_that_differ_from_the_middle_one_are_named() {
+        let skew = |clocks: &[Option<i64>]| {
+            let described = clocks.iter().map(|clock_ms| Description { clock_ms: *clock_ms, ..Description::default() });
+            clock_skew(&(1..).map(BrokerId).zip(described).collect()).map(|problem| problem.what)
+        };
+        assert_eq!(skew(&[Some(0), Some(4000), Some(9000), None]), None);
+        assert_eq!(
+            skew(&[Some(600_000), Some(0), Some(-6000)]).unwrap(),
+            "the clock of broker 3 is 6 s behind that of broker 2; the clock of broker 1 is 10 min ahead of that of broker 2"
+        );
+    }
 
     #[test]
     fn a_setting_that_differs_is_named_with_its_values_but_texts_are_not_told() {

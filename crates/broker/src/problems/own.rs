@@ -10,6 +10,9 @@ use peer::PemFile;
 use super::{Effect, Problem};
 use crate::broker::Broker;
 
+/// The remedy if the brokers that are away can't come back.
+const LOST_DISKS: &str = "if their disks are lost, see `tidelog repair --help` for --lost-brokers";
+
 impl Broker {
     /// Returns the reasons why clients can't use this broker, or only in part, the worst first.
     pub async fn problems(self: &Arc<Self>) -> Vec<Problem> {
@@ -27,6 +30,10 @@ impl Broker {
         let mut found: Vec<Problem> = self.problems_of_disk().into_iter().collect();
         found.extend(self.refused_writes());
         found.extend(self.invalid_certificates().await);
+        found.extend(self.denied_file.lock().as_ref().map(|path| {
+            let what = format!("the broker's user may not read or write {}", path.display());
+            Problem::down(what, node::remedy_for_denied(&self.config()))
+        }));
         found.extend(self.failed_reads.problem(&self.image()));
         found.extend(self.damage());
         found.extend(self.problems_of_bucket());
@@ -41,9 +48,11 @@ impl Broker {
         }
         if self.is_cut_off(&image) {
             let what = "this broker reaches less than half of the others that decide";
-            found.push(Problem::down(what, "look at the network and at their logs"));
+            found.push(Problem::down(what, format!("look at the network and at their logs; {LOST_DISKS}")));
         } else if self.controller.leader().is_none() {
-            let remedy = "an election is under way, or a majority is away: start the brokers that are away";
+            let remedy = format!(
+                "an election is under way, or a majority is away: start the brokers that are away; {LOST_DISKS}"
+            );
             found.push(Problem::down("the controller has no leader", remedy));
         }
         if image.broker(self.id()).is_some_and(|broker| broker.fenced) {

@@ -25,8 +25,8 @@ use crate::shares::ShareSettings;
 /// The header with the number of times that a record was delivered, with this one.
 const ATTEMPT: &str = "queue.attempt";
 
-/// Acknowledged references are removed from a lane's log when there are this many. Until then they stay, and a new leader
-/// acknowledges them once more, which changes nothing.
+/// Acknowledged references are removed from a lane's log when there are this many, or when the log has a closed segment.
+/// Until then they stay, and a new leader acknowledges them once more, which changes nothing.
 const REMOVED_AT_ONCE: i64 = 1_000;
 
 impl Broker {
@@ -169,7 +169,7 @@ impl Lane {
         *acknowledged = to;
         self.held().records.retain(|(at, _)| *at >= to);
         self.committed.notify_waiters();
-        if to - self.partition.log.log_start() >= REMOVED_AT_ONCE {
+        if to - self.partition.log.log_start() >= REMOVED_AT_ONCE || self.partition.log.segments() > 1 {
             broker.remove_references_before(self.partition.id, to).await;
         }
         Ok(())

@@ -56,6 +56,15 @@ impl Queues {
         self.turns.fetch_add(1, Ordering::Relaxed)
     }
 
+    /// Forgets the lanes of deleted queues.
+    pub(crate) fn forget_deleted(&self, image: &ClusterImage) {
+        self.lanes.lock().retain(|id, _| image.topic_by_id(id.topic).is_some());
+    }
+
+    pub(crate) fn lane_count(&self) -> usize {
+        self.lanes.lock().len()
+    }
+
     /// Returns true if there are queues. It costs nothing as long as the cluster image does not change.
     pub(crate) fn exist(&self, image: &ClusterImage) -> bool {
         let known = self.exist.load();

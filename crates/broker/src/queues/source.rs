@@ -202,14 +202,12 @@ impl Broker {
         }
         let wait = Wait::on(opened.iter().map(|partition| partition.partition.replica.clone()));
         loop {
-            let now_ms = self.shares.now_ms();
-            let has_some = opened.iter().any(|partition| partition.has_free_records(now_ms, &settings));
+            let now = self.shares.now();
+            let has_some = opened.iter().any(|partition| partition.has_free_records(now, &settings));
             if has_some || Instant::now() >= deadline {
                 return Ok(());
             }
-            let expiry = opened.iter().filter_map(|partition| partition.next_expiry()).min();
-            let until = expiry.map_or(deadline, |at_ms| self.shares.instant(at_ms).min(deadline));
-            timeout_at(until, wait.changed()).await.ok();
+            timeout_at(self.shares.next_expiry(&opened, deadline), wait.changed()).await.ok();
         }
     }
 
@@ -218,7 +216,7 @@ impl Broker {
     pub(super) async fn remove_references_before(&self, lane: PartitionId, offset: i64) {
         if let Ok(led) = self.led_at(lane) {
             let moves = AdvanceStart { partitions: vec![LogStart { id: lane, offset }] };
-            let proposed = led.here.shard.propose(entry::advance_start(self.env.clock.now_ms(), &moves)).await;
+            let proposed = led.here.shard.propose(entry::advance_start(self.env.stable_clock.now_ms(), &moves)).await;
             if let Err(why) = proposed {
                 tracing::debug!(%lane, %why, "the log of a lane keeps what it does not need");
             }

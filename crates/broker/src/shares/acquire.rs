@@ -18,7 +18,7 @@ use disk::Chunk;
 use log::{AbortedTransaction, LogError, ReadRange};
 use model::ErrorCode;
 use record::{BatchHead, BatchView, HEADER_BYTES, MAX_DECOMPRESSED_BATCH_BYTES, RecordView, Records};
-use share::{Acquired, Acquirer, InFlight, Order, Traits};
+use share::{Acquired, Acquirer, InFlight, Now, Order, Traits};
 use tokio::time::Instant;
 
 use super::ShareSettings;
@@ -67,7 +67,8 @@ impl SharePartition {
         whole_batches: bool,
         settings: &ShareSettings,
     ) -> (Acquirer, Result<Taken, ErrorCode>) {
-        let next = self.flight().records.next(to.now_ms, &to.limits);
+        self.flight().records.forget_before(self.partition.log.log_start());
+        let next = self.flight().records.next(to.now, &to.limits);
         self.handle_failures(broker); // `next` has ended expired locks, some perhaps after the last allowed delivery
         match next.filter(|next| self.partition.log.is_remote(*next)).map(|next| self.prefetch(broker, next)) {
             Some(Ok(false)) => return (to, Ok(Taken::default())),
@@ -130,8 +131,8 @@ impl SharePartition {
             if Instant::now() >= deadline {
                 return;
             }
-            let (this, settings, now_ms) = (self.clone(), settings.clone(), broker.shares.now_ms());
-            if !broker.env.blocking(move || this.look_ahead_once(now_ms, &settings)).await {
+            let (this, settings, now) = (self.clone(), settings.clone(), broker.shares.now());
+            if !broker.env.blocking(move || this.look_ahead_once(now, &settings)).await {
                 return;
             }
             self.save_many_changes(broker).await;
@@ -139,7 +140,7 @@ impl SharePartition {
     }
 
     /// Reads ahead as far as one request of a member does. Returns false if there was nothing to read.
-    pub(super) fn look_ahead_once(&self, now_ms: i64, settings: &ShareSettings) -> bool {
+    pub(super) fn look_ahead_once(&self, now: Now, settings: &ShareSettings) -> bool {
         if !settings.may_delay {
             return false;
         }
@@ -147,7 +148,7 @@ impl SharePartition {
         records.forget_before(self.partition.log.log_start());
         let before = records.known();
         // A member that asks for records gets the error.
-        self.read_ahead(records, now_ms, settings).is_ok() && records.known() > before
+        self.read_ahead(records, now, settings).is_ok() && records.known() > before
     }
 
     /// Reads and acquires records. May wait for the disk, and holds the lock on the records in flight meanwhile.
@@ -189,7 +190,7 @@ impl SharePartition {
         let mut taken = Taken::default();
         // Reads on while there was nothing for the member, for example only aborted records.
         while to.left > 0 && taken.acquired.is_empty() {
-            let Some(from) = records.next(to.now_ms, &to.limits) else { break };
+            let Some(from) = records.next(to.now, &to.limits) else { break };
             let (chunks, aborted) = self.read(from, max_bytes, only_committed)?;
             if chunks.is_empty() {
                 break;
@@ -210,7 +211,7 @@ impl SharePartition {
         max_bytes: usize,
         settings: &ShareSettings,
     ) -> Result<Taken, LogError> {
-        self.read_ahead(records, to.now_ms, settings)?;
+        self.read_ahead(records, to.now, settings)?;
         let mut batches: BTreeMap<i64, Bytes> = BTreeMap::new();
         let mut acquired = Vec::new();
         let mut bytes = 0;
@@ -251,7 +252,7 @@ impl SharePartition {
 
     /// Reads new records, and tells `records` when each is due, and its key or priority. Stops if the group has as many
     /// records in flight as it may, or if the changes must be saved first.
-    fn read_ahead(&self, records: &mut InFlight, now_ms: i64, settings: &ShareSettings) -> Result<(), LogError> {
+    fn read_ahead(&self, records: &mut InFlight, now: Now, settings: &ShareSettings) -> Result<(), LogError> {
         let mut left = AHEAD_BYTES;
         while left > 0 && records.has_room(&settings.limits) && records.unsaved() < MAX_UNSAVED_CHANGES {
             let from = records.known();
@@ -270,7 +271,7 @@ impl SharePartition {
                 if head.attributes().is_control() || aborted.iter().any(|aborted| aborted.has(&head)) {
                     records.skip(first, last);
                 } else {
-                    add_batch(records, &batch, first, now_ms, settings);
+                    add_batch(records, &batch, first, now, settings);
                 }
                 records.learned(last + 1);
             }
@@ -326,7 +327,7 @@ pub(crate) fn batches(chunk: &Chunk) -> impl Iterator<Item = BatchView<'_>> {
 }
 
 /// Makes the records of a batch available, beginning with `first`, each as its key and headers say.
-fn add_batch(records: &mut InFlight, batch: &BatchView<'_>, first: i64, now_ms: i64, settings: &ShareSettings) {
+fn add_batch(records: &mut InFlight, batch: &BatchView<'_>, first: i64, now: Now, settings: &ShareSettings) {
     let last = batch.head().last_offset();
     records.extend(last);
     if !settings.reads_headers_or_keys() {
@@ -344,7 +345,7 @@ fn add_batch(records: &mut InFlight, batch: &BatchView<'_>, first: i64, now_ms: 
         next = record.offset + 1;
         let traits = traits_of(&record, settings);
         if traits != Traits::default() {
-            records.learn(record.offset, traits, now_ms);
+            records.learn(record.offset, traits, now);
         }
     }
     records.skip(next, last);

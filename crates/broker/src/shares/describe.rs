@@ -12,7 +12,7 @@ use node::kinds;
 use peer::BoxFuture;
 use record::BatchHead;
 use serde::{Deserialize, Serialize};
-use share::{Lock, MAX_LATER};
+use share::{Lock, MAX_LATER, ShareLimits};
 use tokio::time::{Instant, timeout};
 use wire::StrBytes;
 use wire::messages::{ShareFigures, ShareLock};
@@ -122,16 +122,18 @@ impl Broker {
         // Copied, because `describe` may read from the disk, and nobody must wait for the lock meanwhile.
         let known: Vec<Arc<SharePartition>> = self.shares.partitions().values().cloned().collect();
         let describe = |known: &Arc<SharePartition>| {
-            known.look_ahead_once(self.shares.now_ms(), &ShareSettings::of(self, &known.key.group));
-            (known.key.group.to_string(), known.describe())
+            let settings = ShareSettings::of(self, &known.key.group);
+            known.look_ahead_once(self.shares.now(), &settings);
+            (known.key.group.to_string(), known.describe(&settings.limits))
         };
         known.iter().filter(|known| known.partition.holds(self)).map(describe).collect()
     }
 
-    /// Saves what [`Broker::described_shares`] has found out about delayed records.
+    /// Saves what [`Broker::described_shares`] has found out about delayed and deleted records.
     pub(crate) async fn save_delayed_records(self: &Arc<Self>) {
         let known: Vec<Arc<SharePartition>> = self.shares.partitions().values().cloned().collect();
         for partition in known {
+            partition.handle_failures(self);
             partition.save_many_changes(self).await;
         }
     }
@@ -152,7 +154,10 @@ impl Broker {
                 Box::pin(partition.look_ahead(self, &settings, deadline)).await;
                 let locks = partition.flight().records.locks(MAX_LOCKS.min(locks_left));
                 locks_left -= locks.len();
-                let mut described = self.env.blocking(move || partition.describe()).await;
+                let (this, limits) = (partition.clone(), settings.limits);
+                partition.flight().records.forget_before(partition.partition.log.log_start());
+                partition.handle_failures(self);
+                let mut described = self.env.blocking(move || this.describe(&limits)).await;
                 described.problem = described.problem.or_else(|| out_of_bounds.clone());
                 described.locks = self.described_locks(&group, locks);
                 all.push(described);
@@ -162,11 +167,12 @@ impl Broker {
     }
 
     fn described_locks(&self, group: &Arc<str>, locks: Vec<Lock>) -> Vec<DescribedLock> {
+        let now = self.shares.now();
         let described = |Lock { records, member, until_ms }| DescribedLock {
             first: records.first,
             last: records.last,
             attempt: records.deliveries,
-            until_ms,
+            until_ms: until_ms - now.steady_ms + now.wall_ms,
             worker: self.shares.worker(&Member { group: group.clone(), id: Arc::clone(&member) }),
             member: member.to_string(),
         };
@@ -175,13 +181,13 @@ impl Broker {
 }
 
 impl SharePartition {
-    fn describe(&self) -> Described {
+    fn describe(&self, limits: &ShareLimits) -> Described {
         let log = &self.partition.log;
         let end = log.log_end();
-        let (mut count, start, next, is_later_full) = {
+        let (mut count, start, next, is_later_full, has_free_slot) = {
             let records = &mut self.flight().records;
             records.forget_before(log.log_start()); // retention or DeleteRecords has removed them
-            (records.count(), records.start(), records.end(), records.is_later_full())
+            (records.count(), records.start(), records.end(), records.is_later_full(), records.has_free_slot(limits))
         };
         count[0] += (end - next).max(0); // records that nobody has asked for yet are available
         let oldest = if start < end { self.batch_at(start.max(log.log_start())).ok().flatten() } else { None };
@@ -191,6 +197,12 @@ impl SharePartition {
         let too_many_wait =
             || format!("{MAX_LATER} records of a partition are delayed, and others wait behind them: add partitions");
         let problem = problem.or_else(|| is_later_full.then(too_many_wait));
+        let is_stalled = !has_free_slot && count[0] == end - next && end > next;
+        let no_slot = || {
+            let setting = "share.partition.max.record.locks";
+            format!("workers hold {} records of a partition, and others wait: raise {setting}", count[1])
+        };
+        let problem = problem.or_else(|| self.dropped.lock().deletion_problem()).or_else(|| is_stalled.then(no_slot));
         Described { partition: self.key.partition, end, count, oldest_ms, problem, locks: Vec::new() }
     }
 }

@@ -13,11 +13,26 @@ use crate::broker::Broker;
 /// The shortest time between two log lines about the dropped records of a partition.
 const REPORT_PAUSE: Duration = Duration::from_secs(10);
 
+/// The time for which a group's description mentions deleted records.
+const DELETION_NOTICE: Duration = Duration::from_secs(24 * 3600);
+
 /// The records that were dropped since the last log line about them.
 #[derive(Default)]
 pub(super) struct Dropped {
     count: i64,
     reported: Option<Instant>,
+    /// The number of offsets that the log has deleted before they were finished, and the last time that this happened.
+    deleted: Option<(i64, Instant)>,
+}
+
+impl Dropped {
+    /// Returns a sentence about the unfinished records that the log has deleted recently.
+    pub(super) fn deletion_problem(&self) -> Option<String> {
+        let (count, _) = self.deleted.filter(|(_, at)| at.elapsed() < DELETION_NOTICE)?;
+        Some(format!(
+            "up to {count} unfinished records of a partition were deleted from the topic: check its retention"
+        ))
+    }
 }
 
 impl SharePartition {
@@ -42,8 +57,23 @@ impl SharePartition {
         self.write_dead_letters(broker);
     }
 
-    /// Counts and logs records that were given up in a group without a topic for dead letters.
+    /// Counts and logs records that the log has deleted before they were finished.
+    fn report_deleted(&self, broker: &Broker, count: i64) {
+        broker.metrics.deleted_unfinished(count);
+        let mut dropped = self.dropped.lock();
+        dropped.deleted = Some((dropped.deleted.map_or(0, |(before, _)| before) + count, Instant::now()));
+        let (group, topic, partition) = (&self.key.group, &self.partition.topic, self.partition.id.index);
+        tracing::warn!(
+            %group, %topic, partition, count, below = self.partition.log.log_start(),
+            "records were deleted from the topic before the group had finished them; check its retention"
+        );
+    }
+
+    /// Counts and logs records that were deleted, or were given up in a group without a topic for dead letters.
     pub(super) fn report_dropped(&self, broker: &Broker, failures: &Failures) {
+        if failures.deleted > 0 {
+            self.report_deleted(broker, failures.deleted);
+        }
         let Some(offset) = failures.last_dropped else { return };
         broker.metrics.dropped(failures.dropped);
         let mut dropped = self.dropped.lock();

@@ -95,17 +95,16 @@ impl Broker {
             let has_some = taken.iter().flat_map(|(_, taken)| taken).any(|taken| !taken.acquired.is_empty());
             let takes_none = wanted.max_records <= 0 || wanted.max_bytes == 0;
             if has_error || has_some || takes_none || Instant::now() >= wanted.deadline {
-                let now_ms = self.shares.now_ms();
+                let now = self.shares.now();
                 // This member no longer waits. Another one must wake up for the records that are left, and see when
                 // the next delayed record is due.
                 let others = partitions.iter().filter(|partition| {
-                    partition.flight().records.has_later() || (has_some && partition.has_free_records(now_ms, settings))
+                    partition.flight().records.has_later() || (has_some && partition.has_free_records(now, settings))
                 });
                 others.for_each(|partition| partition.changes.pass_on());
                 return taken;
             }
-            let expiry = partitions.iter().filter_map(|partition| partition.next_expiry()).min();
-            let until = expiry.map_or(wanted.deadline, |at_ms| self.shares.instant(at_ms).min(wanted.deadline));
+            let until = self.shares.next_expiry(&partitions, wanted.deadline);
             waited = WaitedFor(partitions);
             tokio::select! {
                 biased;
@@ -124,7 +123,7 @@ impl Broker {
     ) -> Vec<(PartitionId, Result<Taken, ErrorCode>)> {
         let mut acquirer = Acquirer {
             member: member.id.clone(),
-            now_ms: self.shares.now_ms(),
+            now: self.shares.now(),
             limits: settings.limits,
             left: wanted.max_records,
             has_some: false,

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use futures::future::try_join_all;
 use shard::Wait;
+use share::Now;
 use tokio::time::timeout_at;
 
 use super::partition::SharePartition;
@@ -27,8 +28,8 @@ impl Broker {
         let Ok(partitions) = try_join_all(opened).await else { return };
         let wait = Wait::on(partitions.iter().map(|it| it.partition.replica.clone()));
         let is_enough = || {
-            let now_ms = self.shares.now_ms();
-            let each = partitions.iter().map(|it| it.free_bytes(now_ms, wanted.max_bytes, settings));
+            let now = self.shares.now();
+            let each = partitions.iter().map(|it| it.free_bytes(now, wanted.max_bytes, settings));
             each.sum::<Option<usize>>().is_none_or(|bytes| bytes >= min_bytes)
         };
         let gathers = async {
@@ -47,8 +48,8 @@ impl Broker {
 impl SharePartition {
     /// Returns the bytes of the batches from the first free record on, up to about `max_bytes`. Returns `None` if they can't be
     /// read at once. Records that have left the memory are too old to wait for more.
-    fn free_bytes(&self, now_ms: i64, max_bytes: usize, settings: &ShareSettings) -> Option<usize> {
-        let Some(next) = self.flight().records.next(now_ms, &settings.limits) else { return Some(0) };
+    fn free_bytes(&self, now: Now, max_bytes: usize, settings: &ShareSettings) -> Option<usize> {
+        let Some(next) = self.flight().records.next(now, &settings.limits) else { return Some(0) };
         if self.partition.log.is_cold(next, max_bytes) {
             return None;
         }

@@ -42,8 +42,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
-use model::{ErrorCode, Mutex, PartitionId, RwLock, TopicId};
-use share::ShareKey;
+use model::{Clock, ErrorCode, Mutex, PartitionId, RwLock, TopicId};
+use node::Env;
+use share::{Now, ShareKey};
 use tokio::time::Instant;
 
 use crate::clients::client_peer::Peer;
@@ -69,10 +70,16 @@ pub(crate) const UNKNOWN_PARTITION: (ErrorCode, Option<&str>) =
 /// which an [`Instant`] may not be able to hold.
 const LONGEST_WAIT: Duration = Duration::from_secs(3600);
 
+/// The largest jump of the clock that delays follow at once. A larger one counts once it has lasted.
+const MAX_CORRECTION_MS: u64 = 3_600_000;
+
 /// The share groups of the partitions that this broker leads.
 pub(crate) struct Shares {
-    /// The start of the clock for locks and delays: the time in milliseconds, and the instant. It never jumps.
-    started: (i64, Instant),
+    /// The start of the clock for locks.
+    started: Instant,
+    /// The clocks for delays.
+    clock: Arc<dyn Clock>,
+    stable_clock: Arc<dyn Clock>,
     sessions: Mutex<Sessions>,
     partitions: Mutex<BTreeMap<ShareKey, Arc<SharePartition>>>,
     settings: RwLock<CachedSettings>,
@@ -82,9 +89,11 @@ pub(crate) struct Shares {
 }
 
 impl Shares {
-    pub(crate) fn new(now_ms: i64) -> Self {
+    pub(crate) fn new(env: &Env) -> Self {
         Shares {
-            started: (now_ms, Instant::now()),
+            started: Instant::now(),
+            clock: env.clock.clone(),
+            stable_clock: env.stable_clock.clone(),
             sessions: Mutex::default(),
             partitions: Mutex::default(),
             settings: RwLock::default(),
@@ -93,21 +102,29 @@ impl Shares {
         }
     }
 
-    /// Returns the time in milliseconds since 1970, on a clock that never jumps. All locks and delays use this clock.
-    pub(crate) fn now_ms(&self) -> i64 {
-        let (begun_ms, begun) = self.started;
-        begun_ms.saturating_add(i64::try_from(begun.elapsed().as_millis()).unwrap_or(i64::MAX))
+    /// Returns the time for locks and delays.
+    pub(crate) fn now(&self) -> Now {
+        let (set_ms, stable_ms) = (self.clock.now_ms(), self.stable_clock.now_ms());
+        let wall_ms = if set_ms.abs_diff(stable_ms) <= MAX_CORRECTION_MS { set_ms } else { stable_ms };
+        Now { wall_ms, steady_ms: i64::try_from(self.started.elapsed().as_millis()).unwrap_or(i64::MAX) }
     }
 
-    /// Converts a time on the clock of [`now_ms`](Self::now_ms), or returns an earlier instant if it is far away.
-    pub(crate) fn instant(&self, at_ms: i64) -> Instant {
-        let wait_ms = u64::try_from(at_ms.saturating_sub(self.now_ms())).unwrap_or(0);
-        Instant::now() + Duration::from_millis(wait_ms).min(LONGEST_WAIT)
+    /// Returns the time at which a lock ends or a record is due in one of the partitions, or `deadline` if that is earlier.
+    pub(crate) fn next_expiry(&self, partitions: &[Arc<SharePartition>], deadline: Instant) -> Instant {
+        let now = self.now();
+        let wait_ms = partitions.iter().filter_map(|partition| partition.flight().records.next_expiry_in(now)).min();
+        let wait = wait_ms.map_or(LONGEST_WAIT, |wait_ms| Duration::from_millis(wait_ms.max(0).unsigned_abs()));
+        deadline.min(Instant::now() + wait.min(LONGEST_WAIT))
     }
 
     /// Forgets all groups in partitions of some topics, which were deleted.
     pub(crate) fn forget_topics(&self, is_deleted: impl Fn(TopicId) -> bool) {
         self.partitions().retain(|key, _| !is_deleted(key.partition.topic));
+    }
+
+    pub(crate) fn object_counts(&self) -> [(&'static str, usize); 2] {
+        let (partitions, sessions) = (self.partitions().len(), self.sessions().count());
+        [("share partitions", partitions), ("share sessions", sessions)]
     }
 
     fn worker(&self, member: &Member) -> Worker {

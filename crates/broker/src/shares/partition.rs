@@ -8,7 +8,7 @@ use std::sync::atomic::AtomicBool;
 
 use model::Mutex;
 use shard::Wait;
-use share::{InFlight, ShareKey, ShareState};
+use share::{InFlight, Now, ShareKey, ShareState};
 
 use super::ShareSettings;
 use super::failures::Dropped;
@@ -54,16 +54,11 @@ impl SharePartition {
         self.flight.lock()
     }
 
-    /// Returns the time at which the first acquisition lock expires, or the next delayed record is due.
-    pub(crate) fn next_expiry(&self) -> Option<i64> {
-        self.flight().records.next_expiry()
-    }
-
     /// Returns true if there may be a record for a member. Also releases the records of expired locks, and makes
     /// delayed records available that are due.
-    pub(crate) fn has_free_records(&self, now_ms: i64, settings: &ShareSettings) -> bool {
+    pub(crate) fn has_free_records(&self, now: Now, settings: &ShareSettings) -> bool {
         let records = &mut self.flight().records;
-        let next = records.next(now_ms, &settings.limits);
+        let next = records.next(now, &settings.limits);
         let end = if settings.only_committed { self.partition.last_stable() } else { self.partition.log.log_end() };
         // Without delays, and without an order by key or priority, members get the records in the order of the log.
         if !settings.reads_headers_or_keys() && !records.has_later() {

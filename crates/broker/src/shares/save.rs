@@ -72,11 +72,11 @@ impl SharePartition {
         settings: &ShareSettings,
     ) -> Result<(), ErrorCode> {
         let all = || batches.iter().flat_map(|batch| &batch.each);
-        let now_ms = broker.shares.now_ms();
+        let now = broker.shares.now();
         let (was_full, failures) = {
             let mut flight = self.flight();
-            let was_full = flight.records.next(now_ms, &settings.limits).is_none();
-            flight.records.acknowledge(&member.id, batches, now_ms, &settings.limits)?;
+            let was_full = flight.records.next(now, &settings.limits).is_none();
+            flight.records.acknowledge(&member.id, batches, now, &settings.limits)?;
             if all().all(|what| *what == Acknowledgement::Renew) {
                 return Ok(()); // only locks have changed, and these are not saved
             }
@@ -103,10 +103,10 @@ impl SharePartition {
         verdict: Verdict,
         settings: &ShareSettings,
     ) -> Result<(), ErrorCode> {
-        let now_ms = broker.shares.now_ms();
+        let now = broker.shares.now();
         let failures = {
             let mut flight = self.flight();
-            offsets.iter().for_each(|at| flight.records.settle_one(member, *at, verdict, now_ms, &settings.limits));
+            offsets.iter().for_each(|at| flight.records.settle_one(member, *at, verdict, now, &settings.limits));
             flight.version += 1;
             flight.records.take_failures()
         };
@@ -121,7 +121,7 @@ impl SharePartition {
 
     /// Releases the records of a member that has gone.
     pub(super) fn release(self: &Arc<Self>, broker: &Arc<Broker>, member: &str, settings: &ShareSettings) {
-        if self.flight().records.release(member, broker.shares.now_ms(), &settings.limits) {
+        if self.flight().records.release(member, broker.shares.now(), &settings.limits) {
             self.partition.changed();
             self.handle_failures(broker);
         }

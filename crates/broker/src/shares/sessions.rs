@@ -31,6 +31,10 @@ struct Session {
 }
 
 impl Sessions {
+    pub(super) fn count(&self) -> usize {
+        self.0.len()
+    }
+
     /// Begins a session, or goes on with one, and returns its partitions. `most` limits the number of sessions.
     pub(super) fn request(
         &mut self,

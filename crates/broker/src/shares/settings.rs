@@ -118,6 +118,7 @@ impl ShareSettings {
                 records: number("share.partition.max.record.locks", 2_000),
                 lock_ms: number("share.record.lock.duration.ms", 30_000),
                 has_dead_letters: dead_letters.is_some(),
+                may_set_aside: is_allowed,
                 pause: Pause {
                     first_ms,
                     factor: number("queue.retry.pause.factor", 2),

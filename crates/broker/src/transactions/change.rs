@@ -74,7 +74,7 @@ impl Broker {
     ) -> Result<Transaction, ErrorCode> {
         let lead = self.lead(&id)?;
         let current = lead.get(&id);
-        let Some(next) = decide(current.as_ref(), self.env.clock.now_ms())? else {
+        let Some(next) = decide(current.as_ref(), self.env.stable_clock.now_ms())? else {
             return current.ok_or(ErrorCode::UnknownServerError);
         };
         lead.write(&self, &id, Some(&next)).await?;

@@ -70,7 +70,7 @@ impl Broker {
             }
             pause = (pause * 2).min(LONGEST_RETRY_PAUSE);
         }
-        let completed = transaction.completed(self.env.clock.now_ms());
+        let completed = transaction.completed(self.env.stable_clock.now_ms());
         if let Err(why) = lead.write(&self, &id, Some(&completed)).await {
             tracing::debug!(id, why = why.name(), "a transaction's end was not written; its coordinator does it later");
         }
@@ -148,7 +148,7 @@ impl Broker {
         if !here.shard.health().accepts_writes() {
             return Err(ErrorCode::KafkaStorageError);
         }
-        let entry = entry::end_transaction(self.env.clock.now_ms(), end);
+        let entry = entry::end_transaction(self.env.stable_clock.now_ms(), end);
         match here.shard.submit(entry).await.map_err(|why| why.code())? {
             Outcome::Ended(results) => Ok(results),
             Outcome::Refused(code) => Err(code),

@@ -74,7 +74,7 @@ impl Broker {
     }
 
     async fn abort_timed_out(self: &Arc<Self>) {
-        let now_ms = self.env.clock.now_ms();
+        let now_ms = self.env.stable_clock.now_ms();
         for id in self.transactions_where(|transaction| transaction.timed_out(now_ms).is_some()) {
             let aborted =
                 self.change_transaction(&id, |current, now_ms| Ok(current.and_then(|it| it.timed_out(now_ms))));
@@ -88,7 +88,7 @@ impl Broker {
     /// Writes tombstones for the ids that were not used for `transactional.id.expiration.ms`.
     async fn remove_expired_ids(self: &Arc<Self>) {
         let expiration_ms = i64::from(self.config().transactional_id_expiration_ms());
-        let now_ms = self.env.clock.now_ms();
+        let now_ms = self.env.stable_clock.now_ms();
         let is_expired = |transaction: &Transaction| transaction.is_expired(now_ms, expiration_ms);
         for partition in self.led_transactional_ids() {
             let expired: Vec<String> = {

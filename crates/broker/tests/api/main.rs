@@ -79,6 +79,8 @@ mod update_features;
 mod audit;
 #[path = "own/client.rs"]
 mod client;
+#[path = "own/clock.rs"]
+mod clock;
 #[path = "own/cluster.rs"]
 mod cluster;
 #[path = "own/compaction.rs"]
@@ -93,6 +95,8 @@ mod expiring_logins;
 mod lanes;
 #[path = "own/loggers.rs"]
 mod loggers;
+#[path = "own/long_jobs.rs"]
+mod long_jobs;
 #[path = "own/markers.rs"]
 mod markers;
 #[path = "own/memory.rs"]

@@ -24,6 +24,7 @@ pub(crate) async fn start_on(disk: Arc<dyn Disk>, clock: Arc<dyn Clock>, setting
     let set = settings.iter().map(|setting| (*setting).to_owned()).collect();
     let config = BrokerConfig::load(&Sources { set, ..Sources::default() }).unwrap();
     let env = Env {
+        stable_clock: clock.clone(),
         clock,
         random: Arc::new(SystemRandom),
         executor: Arc::new(Inline),

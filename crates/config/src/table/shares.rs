@@ -27,9 +27,9 @@ pub(super) const SETTINGS: &[Setting] = &[
         .works("Largest allowed value of the group setting share.delivery.count.limit."),
     int("group.share.max.heartbeat.interval.ms").default("15000").at_least(1)
         .works("Largest allowed value of the group setting share.heartbeat.interval.ms."),
-    int("group.share.max.partition.max.record.locks").default("4000").between(2000, 10_000)
+    int("group.share.max.partition.max.record.locks").default("200000").between(2000, 200_000)
         .works("Largest allowed value of the group setting share.partition.max.record.locks."),
-    int("group.share.max.record.lock.duration.ms").default("3600000").between(30_000, 3_600_000)
+    int("group.share.max.record.lock.duration.ms").default("1209600000").between(30_000, 1_209_600_000)
         .works("Largest allowed value of the group setting share.record.lock.duration.ms."),
     int("group.share.max.session.timeout.ms").default("60000").at_least(1)
         .works("Largest allowed value of the group setting share.session.timeout.ms."),
@@ -49,9 +49,9 @@ pub(super) const SETTINGS: &[Setting] = &[
         .works("Smallest allowed value of the group setting share.record.lock.duration.ms."),
     int("group.share.min.session.timeout.ms").default("45000").at_least(1)
         .works("Smallest allowed value of the group setting share.session.timeout.ms."),
-    int("group.share.partition.max.record.locks").default("2000").between(100, 10_000)
+    int("group.share.partition.max.record.locks").default("2000").between(100, 200_000)
         .works("Default of the group setting share.partition.max.record.locks."),
-    int("group.share.record.lock.duration.ms").default("30000").between(1000, 3_600_000)
+    int("group.share.record.lock.duration.ms").default("30000").between(1000, 1_209_600_000)
         .works("Default of the group setting share.record.lock.duration.ms."),
     int("group.share.session.timeout.ms").default("45000").at_least(1)
         .works("Default of the group setting share.session.timeout.ms."),

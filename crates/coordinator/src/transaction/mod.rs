@@ -91,10 +91,11 @@ impl Transaction {
         }
     }
 
-    /// Returns the state that begins the abort if the transaction's time is up.
+    /// Returns the state that begins the abort if the transaction's time is up. A start far in the future comes from a
+    /// wrong clock, and counts too: otherwise the transaction could hold up consumers until then.
     pub fn timed_out(&self, now_ms: i64) -> Option<Transaction> {
-        let ends_ms = self.started_ms.saturating_add(i64::from(self.timeout_ms));
-        (self.status == TransactionStatus::Ongoing && ends_ms < now_ms).then(|| self.fenced(now_ms))
+        let is_over = now_ms.saturating_sub(self.started_ms).saturating_abs() > i64::from(self.timeout_ms);
+        (self.status == TransactionStatus::Ongoing && is_over).then(|| self.fenced(now_ms))
     }
 
     /// Returns true if the transactional id was not used for `expiration_ms`, and can be forgotten.

@@ -40,7 +40,7 @@ pub(super) const SERIES: &[Series] = &[
     ),
     gauge(
         "tidelog_sharegroup_oldest_timestamp_seconds",
-        "Timestamp of the first batch with an unfinished record, in seconds since 1970. Delayed records don't count.",
+        "Timestamp of the first batch with an unfinished record, in seconds since 1970. Delayed records don't count, nor do held records that about a million records or a thousand other held ones have followed.",
         |now, out| {
             groups(now, out, |group| Some(group.oldest_ms? as f64 / 1000.0));
         },
@@ -49,6 +49,11 @@ pub(super) const SERIES: &[Series] = &[
         "tidelog_sharegroup_dropped_records_total",
         "Records that share groups without a dead-letter topic have given up, at the leaders on this broker. The log names the groups.",
         |now, out| out.one(now.work.dropped_records as f64),
+    ),
+    counter(
+        "tidelog_sharegroup_deleted_records_total",
+        "Records that retention or `delete-records` has removed before a share group had finished them. The log names the groups.",
+        |now, out| out.one(now.work.deleted_unfinished as f64),
     ),
 ];
 

@@ -139,6 +139,16 @@ fn retention_by_time_stops_at_the_first_segment_that_stays() {
 }
 
 #[test]
+fn an_append_time_in_the_future_does_not_keep_a_segment() {
+    let disk = new_disk(1);
+    let log = new_log(&disk, LogSettings::default());
+    append_at(&log, &batch(0, 1, 30 * DAY_MS, 10), 5000).unwrap();
+    assert_eq!(log.retention_start(2 * DAY_MS, DAY_MS, -1), None);
+    assert_eq!(log.retention_start_by_append_time(DAY_MS, DAY_MS, -1), None);
+    assert_eq!(log.retention_start_by_append_time(2 * DAY_MS, DAY_MS, -1), Some(1));
+}
+
+#[test]
 fn retention_by_size_keeps_at_least_the_limit() {
     let disk = new_disk(1);
     let log = three_days(&disk);

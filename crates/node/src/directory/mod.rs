@@ -8,12 +8,16 @@
 //! | `journal_dir` | the journal on a disk of its own |
 //! | `sizes` | sizes that fit the disk |
 //! | `repair` | lets a shard go on without its damaged entries, while no broker runs |
+//! | `lost_brokers` | lets groups go on without their majority, while no broker runs |
+//! | `permissions` | finds files that the broker's user may not use |
 //! | `restore` | fills an empty directory from the bucket |
 
 pub(crate) mod boot;
 pub(crate) mod bucket_record;
 pub(crate) mod journal_dir;
+mod lost_brokers;
 pub(crate) mod meta;
+pub(crate) mod permissions;
 pub(crate) mod repair;
 pub(crate) mod restore;
 pub(crate) mod sizes;
@@ -33,6 +37,9 @@ use meta::Meta;
 
 /// The folders with a broker's data.
 const FOLDERS: [&str; 3] = ["groups", journal_dir::FOLDER, "topics"];
+
+/// The maximum number of files whose permissions a start checks. The broker checks the others in the background.
+const MAX_CHECKED_AT_START: usize = 2000;
 
 /// The lock on a data directory. No other process may open the directory until the lock is dropped.
 pub type Lock = Box<dyn Send + Sync>;
@@ -65,6 +72,9 @@ pub(crate) fn open(env: &Env, config: &BrokerConfig, node_id: Option<i32>) -> Re
     let (disk, dir) = (&*env.disk, &config.data_dir());
     let failed = |why| StartError::DataDirectory { path: dir.to_owned(), why };
     let lock_file = dir.join("LOCK");
+    if let Some(path) = permissions::first_denied(disk, config, MAX_CHECKED_AT_START) {
+        return Err(StartError::Denied { path, remedy: permissions::remedy(config) });
+    }
     // Checked before the lock is taken, since taking the lock creates a file.
     if Meta::find(disk, dir, node_id)?.is_none() && !disk.exists(&lock_file).map_err(failed)? {
         refuse_data_without_meta(disk, dir)?;

@@ -3,18 +3,17 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::sync::Arc;
 
 use config::BrokerConfig;
 use journal::Journal;
 use log::FileCache;
 use model::{BrokerId, RaftGroupId};
 use raft::MemberId;
-use shard::Loss;
+use shard::{Loss, LostRecords};
 
 use crate::directory::meta::{self, Meta};
 use crate::directory::sizes::{Sizes, journal_options};
-use crate::directory::{self, group_dir, groups_with_dirs};
+use crate::directory::{self, checkpointed, group_dir, groups_with_dirs, lost_brokers};
 use crate::error::StartError;
 use crate::machine::env::Env;
 
@@ -35,6 +34,15 @@ pub enum Finding {
         /// The reason, in words.
         why: String,
     },
+    /// The group has lost its majority. It can go on with the surviving replicas, which may lack confirmed entries.
+    NoMajority {
+        /// The group of a shard, or the controller's.
+        group: RaftGroupId,
+        /// The voters that remain.
+        survivors: BTreeSet<MemberId>,
+        /// The time of a shard's newest entry here, and the ends of its partitions.
+        newest: Option<(i64, Vec<LostRecords>)>,
+    },
     /// The shard can't be repaired. The text is one line with the problem and the remedy.
     BeyondRepair(String),
 }
@@ -42,12 +50,17 @@ pub enum Finding {
 /// Examines the shards of a data directory. With `accept_loss`, gives up the entries that can't be read, so that the
 /// next start serves all shards.
 ///
-/// `accept_loss` also trusts the replicas that waited because they may lack entries they confirmed. Healthy shards are
-/// not touched.
+/// `accept_loss` also trusts the replicas that waited because they may lack entries they confirmed. It lets the groups
+/// that have no majority without `lost_brokers` go on with their other replicas. Healthy shards are not touched.
 ///
 /// # Errors
 /// Returns the errors of a start: the directory is in use, or there is damage that can't be assigned to one shard.
-pub async fn repair(config: &BrokerConfig, env: Env, accept_loss: bool) -> Result<Vec<Finding>, StartError> {
+pub async fn repair(
+    config: &BrokerConfig,
+    env: Env,
+    lost_brokers: &BTreeSet<i32>,
+    accept_loss: bool,
+) -> Result<Vec<Finding>, StartError> {
     let dir = config.data_dir();
     let no_data = || StartError::NoData { path: meta::path(&dir) };
     // The directory says whose it is.
@@ -65,11 +78,20 @@ pub async fn repair(config: &BrokerConfig, env: Env, accept_loss: bool) -> Resul
     )?;
     let me = MemberId::new(BrokerId(meta.node_id), meta.directory_id);
     let damaged = recovery.damage.iter().filter_map(|damage| damage.group).collect();
-    let found = find(&env, &dir, me, &journal, damaged);
-    let done = match found {
-        Ok(findings) if accept_loss => accept(&env, &dir, &findings, &journal).await.map(|()| findings),
-        found => found,
+    let done = async {
+        let mut findings = find(&env, &dir, me, &journal, damaged)?;
+        if accept_loss {
+            accept(&env, &dir, me, &findings, &journal).await?;
+        }
+        // Afterwards, because a damaged log can't be read.
+        let without_majority = find_lost_majorities(&env, &dir, me, &journal, lost_brokers)?;
+        if accept_loss {
+            accept(&env, &dir, me, &without_majority, &journal).await?;
+        }
+        findings.extend(without_majority);
+        Ok(findings)
     };
+    let done = done.await;
     journal.shutdown().await;
     done
 }
@@ -84,7 +106,6 @@ fn find(
 ) -> Result<Vec<Finding>, StartError> {
     let groups = dir.join("groups");
     let failed = |why| StartError::DataDirectory { path: groups.clone(), why };
-    let files = FileCache::new(env.disk.clone(), OPEN_SEGMENTS);
     let mut findings = Vec::new();
     if let Some(damage) = journal.group(RaftGroupId::CONTROLLER).damage() {
         let why =
@@ -94,13 +115,7 @@ fn find(
     let mut shards = damaged;
     shards.extend(groups_with_dirs(&*env.disk, dir).map_err(failed)?);
     for group in shards.into_iter().filter(|group| *group != RaftGroupId::CONTROLLER) {
-        let options = shard::Options {
-            raft: raft::Config::single(group, me),
-            disk: env.disk.clone(),
-            files: Arc::clone(&files),
-            dir: group_dir(dir, group),
-            topics: dir.join("topics"),
-        };
+        let options = shard_options(env, dir, me, group);
         if let Some(why) = shard::distrusted(&*env.disk, &options.dir).map_err(failed)? {
             findings.push(Finding::Distrusted { group, why });
         }
@@ -113,11 +128,55 @@ fn find(
     Ok(findings)
 }
 
-async fn accept(env: &Env, dir: &Path, findings: &[Finding], journal: &Journal) -> Result<(), StartError> {
+/// Finds the groups that have no majority without the `lost` brokers.
+fn find_lost_majorities(
+    env: &Env,
+    dir: &Path,
+    me: MemberId,
+    journal: &Journal,
+    lost: &BTreeSet<i32>,
+) -> Result<Vec<Finding>, StartError> {
+    if lost.is_empty() {
+        return Ok(Vec::new());
+    }
+    let groups = lost_brokers::survivors(&*env.disk, dir, journal, me, lost).map_err(StartError::LostBrokers)?;
+    let finding = |(group, survivors)| {
+        let read = || shard::newest_state(shard_options(env, dir, me, group), journal);
+        match (group != RaftGroupId::CONTROLLER).then(read).transpose() {
+            Ok(newest) => Finding::NoMajority { group, survivors, newest },
+            Err(why) => Finding::BeyondRepair(why.to_string()),
+        }
+    };
+    Ok(groups.into_iter().map(finding).collect())
+}
+
+fn shard_options(env: &Env, dir: &Path, me: MemberId, group: RaftGroupId) -> shard::Options {
+    shard::Options {
+        raft: raft::Config::single(group, me),
+        disk: env.disk.clone(),
+        files: FileCache::new(env.disk.clone(), OPEN_SEGMENTS),
+        dir: group_dir(dir, group),
+        topics: dir.join("topics"),
+    }
+}
+
+async fn accept(
+    env: &Env,
+    dir: &Path,
+    me: MemberId,
+    findings: &[Finding],
+    journal: &Journal,
+) -> Result<(), StartError> {
     for finding in findings {
         let (group, done) = match finding {
             Finding::Loss(loss) => (loss.group, shard::accept(loss, journal).await),
             Finding::Distrusted { group, .. } => (*group, shard::trust(&*env.disk, &group_dir(dir, *group))),
+            Finding::NoMajority { group, survivors, .. } => match checkpointed(&*env.disk, dir, *group) {
+                Ok(at) => {
+                    (*group, raft::force_voters(&journal.group(*group), at.as_ref(), me, survivors.clone()).await)
+                }
+                Err(why) => (*group, Err(why)),
+            },
             Finding::BeyondRepair(_) => continue,
         };
         done.map_err(|why| StartError::Repair { group, why })?;
@@ -127,6 +186,8 @@ async fn accept(env: &Env, dir: &Path, findings: &[Finding], journal: &Journal) 
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use disk::SimDisk;
     use model::Inline;
 
@@ -145,7 +206,7 @@ mod tests {
         assert!(
             matches!(&findings[..], [Finding::Distrusted { group: RaftGroupId(7), why }] if why.contains("confirmed"))
         );
-        accept(&env, dir, &findings, &journal).await.unwrap();
+        accept(&env, dir, MemberId::default(), &findings, &journal).await.unwrap();
         assert!(found().is_empty());
         journal.shutdown().await;
     }

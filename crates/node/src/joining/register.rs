@@ -29,6 +29,9 @@ const REFUSED_PAUSE: Duration = Duration::from_millis(250);
 /// Time for which brokers that start together may wait for each other before that is logged.
 const FIRST_WARNING_AFTER: Duration = Duration::from_secs(3);
 
+/// The remedy if the controller will never have a leader again.
+const LOST_DISKS: &str = "; if most brokers have lost their disks, see `tidelog repair --help` for --lost-brokers";
+
 /// Registers this broker. Resolves when its own image contains the registration. Only the founder of a cluster passes
 /// `bootstrap`.
 pub(crate) async fn register(
@@ -79,7 +82,7 @@ async fn register_among_others(
                 Ok(()) => return Ok(()),
                 Err(why) => (why.to_string(), REFUSED_PAUSE),
             },
-            None => (format!("the controller has no leader yet{}", *failures.borrow()), LEADER_PAUSE),
+            None => (format!("the controller has no leader yet{}{LOST_DISKS}", *failures.borrow()), LEADER_PAUSE),
         };
         if last_warning != why && begun.elapsed() > FIRST_WARNING_AFTER {
             tracing::warn!(why, "this broker is not registered yet");

@@ -10,12 +10,15 @@ use peer::{Dialer, TcpDialer};
 use tokio::sync::oneshot;
 
 use crate::machine::descriptors;
+use crate::machine::stable_clock::{StableClock, machine_uptime_ms};
 
 /// The clock, randomness, threads, files and network of a broker.
 #[derive(Clone)]
 pub struct Env {
-    /// The wall clock.
+    /// The wall clock, for times that are compared with those of clients or shown to people.
     pub clock: Arc<dyn Clock>,
+    /// The wall clock without short jumps, for entries and for all that expires. See [`StableClock`].
+    pub stable_clock: Arc<dyn Clock>,
     /// The random numbers, for ids and for the salts of passwords.
     pub random: Arc<dyn Random>,
     /// The threads.
@@ -51,6 +54,7 @@ impl Env {
     pub fn real() -> Self {
         Env {
             clock: Arc::new(SystemClock),
+            stable_clock: Arc::new(StableClock::new(Arc::new(SystemClock), machine_uptime_ms)),
             random: Arc::new(SystemRandom),
             executor: Arc::new(Threads),
             disk: Arc::new(RealDisk),

@@ -3,6 +3,7 @@
 //! | module | job |
 //! |---|---|
 //! | `env` | the interfaces to clock, disk, network and threads |
+//! | `stable_clock` | a wall clock that ignores short jumps |
 //! | `authorities` | finds the certificates of public authorities |
 //! | `bucket` | opens the bucket for old segments |
 //! | `workers` | the threads of the Raft groups and of the journal |
@@ -14,4 +15,5 @@ pub(crate) mod bucket;
 pub(crate) mod descriptors;
 pub(crate) mod env;
 pub(crate) mod sockets;
+pub(crate) mod stable_clock;
 pub(crate) mod workers;

@@ -38,7 +38,7 @@ impl Node {
         let shards = self.shards.load();
         let is_cleared = |group: &RaftGroupId| {
             let led = shards.get(group).filter(|here| here.leased_term(self.id()).is_some());
-            led.is_some_and(|here| here.shard.view().all().is_empty() && here.shard.due_objects(i64::MAX).is_empty())
+            led.is_some_and(|here| here.shard.view().all().is_empty() && here.shard.due_objects(|_| true).is_empty())
         };
         encode_groups(&decode_groups(question).filter(is_cleared).collect::<Vec<_>>())
     }

@@ -71,7 +71,7 @@ async fn act(node: &Node, image: &ClusterImage, known: &mut Known, policy: &Poli
     if node.bucket.is_some() && unused_shards(image, known, policy).is_some() {
         node.keep_shards_with_objects(known, policy).await;
     }
-    for command in commands(image, known, policy, node.env.clock.now_ms()) {
+    for command in commands(image, known, policy, node.env.stable_clock.now_ms()) {
         log_change(&command);
         if let Err(why) = node.controller.submit(command).await {
             tracing::warn!(%why, "a planned change of the cluster failed; the broker retries");

@@ -217,7 +217,7 @@ impl<'a> Carrier<'a> {
     }
 
     fn now_ms(&self) -> i64 {
-        self.node.env.clock.now_ms()
+        self.node.env.stable_clock.now_ms()
     }
 }
 

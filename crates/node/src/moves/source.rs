@@ -83,7 +83,7 @@ impl Question {
     async fn depart(&self, node: &Node, id: u64, as_of: u64) -> Result<Departure, String> {
         let here = self.here(node)?;
         let depart = Depart { as_of, id, partition: self.partition };
-        let entry = entry::depart(node.env.clock.now_ms(), &depart);
+        let entry = entry::depart(node.env.stable_clock.now_ms(), &depart);
         match here.shard.submit(entry).await.map_err(|why| why.to_string())? {
             Outcome::Departed(departure) => Ok(*departure),
             Outcome::Refused(code) => Err(format!("{} refuses to move the partition: {}", self.shard, code.name())),

@@ -1,7 +1,6 @@
 //! openraft's log storage, kept in the journal. openraft confirms entries and votes to other members once they are
 //! reported as stored, so that must not happen before the journal's callback.
 
-use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, Range, RangeBounds, RangeInclusive};
@@ -19,9 +18,8 @@ use openraft::storage::{
 use tokio::sync::oneshot;
 
 use super::SharedMember;
-use super::encoding::{decode_membership, decode_stored_membership, decode_vote, encode_membership, encode_vote};
+use super::encoding::{decode_membership, decode_vote, encode_membership, encode_vote};
 use super::types::{Candidate, LogEntry, LogId, Payload, Types, Vote, entry_id, log_id};
-use crate::{Applied, MemberId};
 
 /// Payload bytes read from the journal at once. A replay holds this much in memory, and lets the group's other tasks
 /// run after each piece, which takes some milliseconds to apply.
@@ -183,7 +181,7 @@ impl RaftLogStorage<Types> for LogStore {
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
         let bytes = encode_vote(vote);
-        self.durable(|log, done| log.save_vote(bytes, done)).await
+        durable(|done| self.log.save_vote(bytes, done)).await
     }
 
     /// Saves the commit index with the next write, without a sync of its own. If a crash loses it, the member gets it
@@ -210,7 +208,7 @@ impl RaftLogStorage<Types> for LogStore {
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
-        self.durable(|log, done| log.truncate_after(last.map(|id| id.index), done)).await
+        durable(|done| self.log.truncate_after(last.map(|id| id.index), done)).await
     }
 
     /// Does not wait for the purge. If a crash undoes the purge, the next checkpoint repeats it. If the purge fails,
@@ -233,14 +231,14 @@ impl LogStore {
         let entries = read.await.unwrap_or_else(|_| Err(io::Error::other("the read was given up")))?;
         entries.into_iter().map(from_journal).collect()
     }
+}
 
-    /// Makes a request to the journal, and waits until it is durable.
-    async fn durable(&self, request: impl FnOnce(&GroupLog, journal::Done)) -> io::Result<()> {
-        let (done, outcome) = oneshot::channel();
-        // The caller may be gone by then.
-        request(&self.log, Box::new(move |result| drop(done.send(result))));
-        outcome.await.unwrap_or_else(|_| Err(io::Error::other("the journal has stopped")))
-    }
+/// Makes a request to the journal, and waits until it is durable.
+pub(super) async fn durable(request: impl FnOnce(journal::Done)) -> io::Result<()> {
+    let (done, outcome) = oneshot::channel();
+    // The caller may be gone by then.
+    request(Box::new(move |result| drop(done.send(result))));
+    outcome.await.unwrap_or_else(|_| Err(io::Error::other("the journal has stopped")))
 }
 
 /// A stream over a range of entries, with one piece of the range in memory.
@@ -276,27 +274,8 @@ impl Pieces {
 }
 
 /// Returns the index after these entries. Without entries it is the greatest index, which ends any read.
-fn next_index(entries: &[LogEntry]) -> u64 {
+pub(super) fn next_index(entries: &[LogEntry]) -> u64 {
     entries.last().map_or(u64::MAX, |last| last.index() + 1)
-}
-
-/// Returns the voters in the newest membership of a member that is not started. Blocks.
-pub(crate) fn stored_voters(log: &GroupLog, checkpoint: Option<&Applied>) -> io::Result<Vec<BTreeSet<MemberId>>> {
-    let stored = checkpoint.map(|it| decode_stored_membership(&it.membership).ok_or_else(|| unreadable("membership")));
-    let mut voters = stored.transpose()?.map(|it| it.membership().get_joint_config().clone()).unwrap_or_default();
-    let next = |id: Option<EntryId>| id.map_or(0, |id| id.index + 1);
-    let mut rest = next(checkpoint.map(|it| it.id)).max(next(log.state().purged))..next(log.state().last);
-    while !rest.is_empty() {
-        let entries: Vec<LogEntry> =
-            log.read(rest.clone(), READ_BYTES)?.into_iter().map(from_journal).collect::<io::Result<_>>()?;
-        for entry in &entries {
-            if let Payload::Membership(membership) = &entry.payload {
-                voters.clone_from(membership.get_joint_config());
-            }
-        }
-        rest.start = next_index(&entries);
-    }
-    Ok(voters)
 }
 
 pub(super) fn to_journal(entry: LogEntry) -> Entry {
@@ -321,7 +300,7 @@ pub(super) fn from_journal(entry: Entry) -> io::Result<LogEntry> {
     Ok(LogEntry { id: log_id(entry.id), payload })
 }
 
-fn unreadable(what: &str) -> io::Error {
+pub(super) fn unreadable(what: &str) -> io::Error {
     let message = format!("the journal holds a {what} that this version can't read; use the version that wrote it");
     io::Error::new(io::ErrorKind::InvalidData, message)
 }

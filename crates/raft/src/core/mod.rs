@@ -1,4 +1,4 @@
-//! openraft, fitted between the journal and a state machine. Nothing in here is public.
+//! openraft, fitted between the journal and a state machine. Only `stopped` has public functions.
 //!
 //! All tasks of a Raft group (openraft's core, its log reader, apply) run on the group's own worker, which
 //! [`worker::start`] starts. Other threads only send to the channels of these tasks.
@@ -16,7 +16,7 @@
 //! | `runtime` | the async runtime of openraft's tasks |
 //! | `leadership_transfer` | leadership transfer, the leader's lease, and the state of the members |
 //! | `lease` | the follower's side of a lease: votes that must wait for it |
-//! | `change` | membership changes |
+//! | `change`, `stopped` | membership changes; the membership of a member that is not started |
 //! | `progress`, `follower_lag` | followers' progress as the leader sees it; a follower's own lag |
 //! | `catch_up`, `install_snapshot` | purging the journal, and installing a snapshot: the leader's side; the follower's side |
 
@@ -37,6 +37,7 @@ mod pipeline;
 mod progress;
 mod runtime;
 mod shared;
+mod stopped;
 mod types;
 mod worker;
 
@@ -48,9 +49,9 @@ use model::Mutex;
 use crate::ProposeError;
 pub(crate) use encoding::{encode_followed, encode_later};
 pub(crate) use leadership_transfer::{followers, is_in_lease, majority, members, reach};
-pub(crate) use log_store::stored_voters;
 pub(crate) use machine::erase;
 pub(crate) use shared::SharedMember;
+pub use stopped::{force_voters, stored_members};
 pub(crate) use types::{OutcomeSender, Proposed, Response};
 pub(crate) use worker::{Running, start};
 

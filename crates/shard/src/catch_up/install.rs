@@ -26,7 +26,7 @@ impl Machine {
         self.stage.begin_install(&*disk)?; // from here on, no fetch can change the files
         self.waits = None; // the fetched state includes the entry that waited for the disk
         self.unsaved().replace(); // a checkpoint that is running must not bring the old state back
-        self.clock_ms = clock_ms;
+        self.set_clock(clock_ms);
         self.level = level;
         self.view.set_image_version(image_version);
         self.term = applied.id.term;
@@ -78,8 +78,8 @@ impl Machine {
             let records: Vec<(&[u8], &[u8])> = groups.iter().map(|(key, value)| (&key[..], &value[..])).collect();
             store.take_over(&records).map_err(io::Error::other)?;
         }
-        let due_ms = self.clock_ms.saturating_add(state.settings.file_delete_delay_ms);
-        self.unsaved().dropped(partition.log.take_dropped(), due_ms);
+        let delay_ms = state.settings.file_delete_delay_ms;
+        self.unsaved().dropped(partition.log.take_dropped(), delay_ms);
         self.dirty.insert(id);
         partition.changed();
         self.view.insert(partition); // also updates which partitions are moving

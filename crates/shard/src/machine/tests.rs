@@ -369,7 +369,7 @@ fn a_closed_partitions_files_go_when_no_manifest_names_them_and_its_delay_is_ove
     bench.append(0, &batch(1, b"a")).unwrap();
     bench.checkpoint().unwrap();
     let dir = bench.partition(0).log.dir().to_owned();
-    bench.apply(close(100, 0));
+    bench.apply(close(i64::MAX / 2, 0)); // the shard's clock does not matter
     assert!(bench.machine.view.get(partition(0)).is_none());
     let collect = |bench: &Bench, now_ms| {
         let due = bench.machine.unsaved().garbage.take_due(now_ms);
@@ -378,9 +378,9 @@ fn a_closed_partitions_files_go_when_no_manifest_names_them_and_its_delay_is_ove
     collect(&bench, 1000);
     assert!(bench.disk.exists(&dir).unwrap(), "the manifest still names it");
     bench.checkpoint().unwrap();
-    collect(&bench, 109);
+    collect(&bench, 1009);
     assert!(bench.disk.exists(&dir).unwrap(), "file.delete.delay.ms is not over");
-    collect(&bench, 110);
+    collect(&bench, 1010);
     assert!(!bench.disk.exists(&dir).unwrap());
 }
 

@@ -4,8 +4,8 @@
 use model::ErrorCode;
 use serde::{Deserialize, Serialize};
 
-use super::runs::{Run, State};
-use super::{Failure, InFlight, ShareLimits};
+use super::runs::State;
+use super::{Failure, InFlight, Now, ShareLimits};
 
 /// The result of a member's attempt to process a record. The numbers are those of ShareAcknowledge and ShareFetch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -63,10 +63,10 @@ impl InFlight {
         &mut self,
         member: &str,
         batches: &[AcknowledgedBatch],
-        now_ms: i64,
+        now: Now,
         limits: &ShareLimits,
     ) -> Result<(), ErrorCode> {
-        self.expire(now_ms, limits);
+        self.expire(now, limits);
         for batch in batches {
             if batch.last >= self.runs.end() {
                 // Nothing is in flight after a change of leader, and the member may have had the record before.
@@ -85,30 +85,27 @@ impl InFlight {
                     return Err(ErrorCode::InvalidRecordState);
                 }
             }
-            let belongs_to_others = |(at, run, _): (i64, &Run, u32)| {
-                (batch.first..=batch.last).contains(&at) && !run.is_acquired_by(member)
-            };
-            if self.later.waits_in(batch.first, batch.last) || self.later.due().any(belongs_to_others) {
+            let mut due = self.later.due().range(batch.first, batch.last);
+            if self.later.waits_in(batch.first, batch.last) || due.any(|(_, run)| !run.is_acquired_by(member)) {
                 return Err(ErrorCode::InvalidRecordState);
             }
         }
         for batch in batches {
             for (first, last, acknowledgement) in batch.runs() {
-                let due: Vec<i64> = self.later.due_in(first, last).collect();
+                let due: Vec<i64> = self.later.due().range(first, last).map(|(offset, _)| offset).collect();
                 let window = self.window_parts(first, last);
                 for (first, last) in due.into_iter().map(|offset| (offset, offset)).chain(window) {
-                    self.settle(member, first, last, acknowledgement, now_ms, limits);
+                    self.settle(member, first, last, acknowledgement, now, limits);
                 }
             }
         }
-        self.forget_ranks();
         Ok(())
     }
 
     /// Settles one record, unless another member has it. This is for queues, which remember the records of their consumers
     /// by themselves. So a record can be accepted even after its lock has ended.
-    pub fn settle_one(&mut self, member: &str, offset: i64, verdict: Verdict, now_ms: i64, limits: &ShareLimits) {
-        self.expire(now_ms, limits);
+    pub fn settle_one(&mut self, member: &str, offset: i64, verdict: Verdict, now: Now, limits: &ShareLimits) {
+        self.expire(now, limits);
         match verdict {
             Verdict::Accept => {
                 self.later.finish(offset);
@@ -117,9 +114,8 @@ impl InFlight {
                         run.state = State::Acknowledged;
                     }
                 });
-                self.forget_ranks();
             }
-            Verdict::Release => drop(self.release_if(offset, offset, now_ms, limits, |run| run.is_acquired_by(member))),
+            Verdict::Release => self.give_back(&self.held_by(member, offset, offset), now, limits),
             Verdict::Undelivered => self.change(offset, offset, |run| {
                 if run.is_acquired_by(member) {
                     run.state = State::Available;
@@ -138,7 +134,7 @@ impl InFlight {
     fn window_parts(&self, first: i64, last: i64) -> Vec<(i64, i64)> {
         let mut parts = Vec::new();
         let mut next = first;
-        for due in self.later.due_in(first, last) {
+        for (due, _) in self.later.due().range(first, last) {
             parts.extend((next < due).then_some((next, due - 1)));
             next = due + 1;
         }
@@ -153,20 +149,17 @@ impl InFlight {
         first: i64,
         last: i64,
         acknowledgement: Acknowledgement,
-        now_ms: i64,
+        now: Now,
         limits: &ShareLimits,
     ) {
-        let until_ms = now_ms.saturating_add(limits.lock_ms);
+        let until_ms = now.steady_ms.saturating_add(limits.lock_ms);
         let state = match acknowledgement {
             Acknowledgement::Accept => State::Acknowledged,
             Acknowledgement::Gap => State::Archived,
             Acknowledgement::Renew => State::Acquired { member: member.into(), until_ms },
-            Acknowledgement::Release => {
-                self.release_if(first, last, now_ms, limits, |run| run.is_acquired_by(member));
-                return;
-            }
+            Acknowledgement::Release => return self.give_back(&self.held_by(member, first, last), now, limits),
             Acknowledgement::Reject => {
-                for (first, last, _) in self.select(first, last, |run| run.is_acquired_by(member)) {
+                for (first, last, _) in self.held_by(member, first, last) {
                     self.fail(first, last, Failure::Rejected, limits);
                 }
                 return;

@@ -33,24 +33,21 @@ impl InFlight {
         }
     }
 
-    /// Returns the available records with their ranks.
+    /// Returns the available records whose ranks are known, with these.
     fn available(&self) -> impl Iterator<Item = (i64, u32)> {
-        let due = self.later.due().filter(|(_, run, _)| run.state == State::Available);
-        let due = due.map(|(offset, _, key)| (offset, key));
-        let new = self.runs.iter().filter(|(_, run)| run.state == State::Available);
-        let new = new.flat_map(|(first, run)| first..=run.last).map(|offset| (offset, self.rank(offset)));
-        due.chain(new)
+        let runs = self.runs.iter().filter(|(_, run)| run.state == State::Available);
+        let offsets = runs.flat_map(|(first, run)| first..=run.last).take_while(|offset| *offset < self.known);
+        self.later.due().available().chain(offsets.map(|offset| (offset, self.rank(offset))))
     }
 
     /// Returns the available records whose keys are free. A key is not free while a member has one of its records. If one
     /// of its records waits for its time, the later ones must not overtake that one.
     fn by_key(&self, most: usize) -> Vec<i64> {
-        let acquired = |state: &State| matches!(state, State::Acquired { .. });
-        let due = self.later.due().filter(|(_, run, _)| acquired(&run.state)).map(|(_, _, key)| key);
-        let new = self.runs.iter().filter(|(_, run)| acquired(&run.state));
-        let new = new.flat_map(|(first, run)| first..=run.last).map(|offset| self.rank(offset));
-        let busy: BTreeSet<u32> = due.chain(new).filter(|key| *key != 0).collect_tree();
-        let is_free = |(offset, key): &(i64, u32)| !busy.contains(key) && !self.later.waits_before(*key, *offset);
+        let acquired = self.runs.iter().filter(|(_, run)| matches!(run.state, State::Acquired { .. }));
+        let offsets = acquired.flat_map(|(first, run)| first..=run.last);
+        let busy: BTreeSet<u32> = offsets.map(|offset| self.rank(offset)).collect_tree();
+        let is_busy = |key: u32| key != 0 && (busy.contains(&key) || self.later.due().has_acquired_rank(key));
+        let is_free = |(offset, key): &(i64, u32)| !is_busy(*key) && !self.later.waits_before(*key, *offset);
         let mut free: Vec<i64> = self.available().filter(is_free).map(|(offset, _)| offset).collect();
         free.sort_unstable();
         free.truncate(most);

@@ -1,7 +1,10 @@
 //! Deliveries that end without success. The record is delivered again, at once or after a pause, or it is given up.
 
 use super::runs::{Run, State};
-use super::{Failure, InFlight, ShareLimits};
+use super::{Failure, InFlight, Now, ShareLimits};
+
+/// Neighbouring records: the first offset, the last one, and the number of their deliveries.
+pub(super) type Selected = (i64, i64, i16);
 
 /// The deliveries that have ended without success since the caller last [took](InFlight::take_failures) this.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
@@ -13,6 +16,8 @@ pub struct Failures {
     pub dropped: i64,
     /// The last one of these records.
     pub last_dropped: Option<i64>,
+    /// The number of offsets that the log has deleted before they were finished.
+    pub deleted: i64,
 }
 
 impl InFlight {
@@ -22,47 +27,50 @@ impl InFlight {
     }
 
     /// Gives the records back of a member that has gone. Returns false if it had none.
-    pub fn release(&mut self, member: &str, now_ms: i64, limits: &ShareLimits) -> bool {
-        self.release_if(i64::MIN, i64::MAX, now_ms, limits, |run| run.is_acquired_by(member))
+    pub fn release(&mut self, member: &str, now: Now, limits: &ShareLimits) -> bool {
+        let in_window = self.runs.iter().filter(|(_, run)| run.is_acquired_by(member));
+        let held: Vec<Selected> = in_window.chain(self.later.due().acquired_by(member)).map(whole_run).collect();
+        self.give_back(&held, now, limits);
+        !held.is_empty()
     }
 
     /// Gives the records back whose locks have ended.
-    pub(super) fn expire(&mut self, now_ms: i64, limits: &ShareLimits) {
-        let is_over = |run: &Run| matches!(run.state, State::Acquired { until_ms, .. } if until_ms <= now_ms);
-        self.release_if(i64::MIN, i64::MAX, now_ms, limits, is_over);
+    pub(super) fn expire(&mut self, now: Now, limits: &ShareLimits) {
+        let is_over = |run: &Run| matches!(run.state, State::Acquired { until_ms, .. } if until_ms <= now.steady_ms);
+        let in_window = self.runs.iter().filter(|(_, run)| is_over(run));
+        let expired: Vec<Selected> = in_window.chain(self.later.due().expired(now.steady_ms)).map(whole_run).collect();
+        self.give_back(&expired, now, limits);
     }
 
-    /// Gives records of a range back that were not processed. They are delivered again, some after a pause, unless they were
-    /// delivered too often. Returns false if there are none.
-    pub(super) fn release_if(
-        &mut self,
-        first: i64,
-        last: i64,
-        now_ms: i64,
-        limits: &ShareLimits,
-        is_wanted: impl Fn(&Run) -> bool,
-    ) -> bool {
-        let wanted = self.select(first, last, is_wanted);
-        for &(first, last, deliveries) in &wanted {
+    /// Gives records back that were not processed. They are delivered again, some after a pause, unless they were delivered
+    /// too often.
+    pub(super) fn give_back(&mut self, records: &[Selected], now: Now, limits: &ShareLimits) {
+        for &(first, last, deliveries) in records {
             let pause_ms = limits.pause.after(deliveries);
             self.failures.any = true;
             if deliveries >= limits.deliveries {
                 self.fail(first, last, Failure::DeliveredTooOften, limits);
             } else if pause_ms > 0 {
-                self.postpone(first, last, deliveries, now_ms.saturating_add(pause_ms));
+                self.postpone(first, last, deliveries, now.wall_ms.saturating_add(pause_ms));
             } else {
                 self.change(first, last, |run| run.state = State::Available);
             }
         }
-        !wanted.is_empty()
     }
 
-    /// Returns the parts of a range whose records are wanted, each with the number of its deliveries.
-    pub(super) fn select(&self, first: i64, last: i64, is_wanted: impl Fn(&Run) -> bool) -> Vec<(i64, i64, i16)> {
-        let due = self.later.due().map(|(offset, run, _)| (offset, run));
-        let all = self.runs.overlapping(first, last).chain(due);
-        let wanted = all.filter(|(at, run)| run.last >= first && *at <= last && is_wanted(run));
-        wanted.map(|(at, run)| (at.max(first), run.last.min(last), run.deliveries)).collect()
+    /// Returns the parts of a range that a member has.
+    pub(super) fn held_by(&self, member: &str, first: i64, last: i64) -> Vec<Selected> {
+        let all = self.runs.overlapping(first, last).chain(self.later.due().range(first, last));
+        let held = all.filter(|(_, run)| run.is_acquired_by(member));
+        held.map(|(at, run)| (at.max(first), run.last.min(last), run.deliveries)).collect()
+    }
+
+    /// Forgets the records before an offset, which the log no longer has.
+    pub fn forget_before(&mut self, offset: i64) {
+        let deleted = self.runs.forget_before(offset) + self.later.forget_before(offset);
+        self.failures.deleted += deleted;
+        self.failures.any |= deleted > 0;
+        self.forget_ranks(i64::MIN, offset - 1);
     }
 
     /// Gives up records that are all in the window, or one due record beside it. They wait for their dead letters, or are
@@ -79,12 +87,16 @@ impl InFlight {
 
     /// Makes records wait beside the window until `due_ms`.
     fn postpone(&mut self, first: i64, last: i64, deliveries: i16, due_ms: i64) {
-        if self.later.get_mut(first).is_some() {
+        if self.later.due().get(first).is_some() {
             return self.later.postpone(first, due_ms);
         }
         for offset in first..=last {
             self.later.add(offset, due_ms, deliveries, self.rank(offset));
         }
-        self.runs.change(first, last, |run| run.state = State::Archived);
+        self.change(first, last, |run| run.state = State::Archived);
     }
+}
+
+fn whole_run((first, run): (i64, &Run)) -> Selected {
+    (first, run.last, run.deliveries)
 }

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::due::DueRecords;
 use super::runs::{Run, State};
 use crate::store::{Delivery, LaterRecord};
 
@@ -25,8 +26,7 @@ pub(super) struct LaterRecords {
     by_time: BTreeSet<(i64, i64)>,
     /// The waiting records that have a rank, by rank and offset.
     by_rank: BTreeSet<(u32, i64)>,
-    /// The due records with their ranks, by offset. Each run has one record.
-    due: BTreeMap<i64, (Run, u32)>,
+    due: DueRecords,
     /// True if as many records are due as may be. The others wait until one of these is acknowledged or archived, whatever the time is.
     is_full: bool,
     /// The changes that the store does not have yet. `None` removes a record.
@@ -59,10 +59,7 @@ impl LaterRecords {
     /// Adds a record from the store: a due one in its `state`, or one that waits if that is `None`.
     pub(super) fn restore(&mut self, offset: i64, record: &LaterRecord, state: Option<State>) {
         match state {
-            Some(state) => {
-                let run = Run { last: offset, state, deliveries: record.deliveries };
-                self.due.insert(offset, (run, record.rank));
-            }
+            Some(state) => self.due.insert(Run { last: offset, state, deliveries: record.deliveries }, record.rank),
             None => self.insert_waiting(offset, record.due_ms, record.deliveries, record.rank),
         }
     }
@@ -76,16 +73,18 @@ impl LaterRecords {
         }
     }
 
-    /// Forgets the records before an offset that wait or are available, because the log no longer has them.
-    pub(super) fn forget_before(&mut self, offset: i64) {
+    /// Forgets the records before an offset that wait or are available, because the log no longer has them. Returns their
+    /// number.
+    pub(super) fn forget_before(&mut self, offset: i64) -> i64 {
+        let before = self.len();
         while let Some(&waiting) = self.waiting.keys().next().filter(|waiting| **waiting < offset) {
             self.finish(waiting);
         }
-        let available = self.due.range(..offset).filter(|(_, (run, _))| run.state == State::Available);
-        for offset in available.map(|(offset, _)| *offset).collect::<Vec<_>>() {
-            self.due.remove(&offset);
-            self.unsaved.insert(offset, None);
+        let available: Vec<i64> = self.due.available().map(|(at, _)| at).take_while(|at| *at < offset).collect();
+        for offset in available {
+            self.change(offset, |run| run.state = State::Archived);
         }
+        (before - self.len()) as i64
     }
 
     /// Makes the records due and available whose time has come, as long as no more than `most` are due. With `by_key`, a
@@ -107,17 +106,16 @@ impl LaterRecords {
             }
             let Some(Waiting { deliveries, rank, .. }) = self.waiting.remove(&offset) else { continue };
             self.by_rank.remove(&(rank, offset));
-            self.due.insert(offset, (Run { last: offset, state: State::Available, deliveries }, rank));
+            self.due.insert(Run { last: offset, state: State::Available, deliveries }, rank);
         }
         self.is_full = self.due.len() >= most;
     }
 
     /// Makes the due records wait that come after a waiting one of their key.
     fn take_back_blocked(&mut self) {
-        let available = self.due.iter().filter(|(_, (run, _))| run.state == State::Available);
-        let blocked = available.filter_map(|(&offset, (_, rank))| Some((offset, self.blocked_until(*rank, offset)?)));
+        let blocked = self.due.available().filter_map(|(at, rank)| Some((at, self.blocked_until(rank, at)?)));
         for (offset, until_ms) in blocked.collect::<Vec<_>>() {
-            if let Some((run, rank)) = self.due.remove(&offset) {
+            if let Some((run, rank)) = self.due.remove(offset) {
                 self.insert_waiting(offset, until_ms, run.deliveries, rank);
             }
         }
@@ -141,20 +139,8 @@ impl LaterRecords {
         self.by_time.first().map(|(due_ms, _)| *due_ms).filter(|_| !self.is_full)
     }
 
-    /// Returns the due records with their ranks.
-    pub(super) fn due(&self) -> impl Iterator<Item = (i64, &Run, u32)> {
-        self.due.iter().map(|(&offset, (run, rank))| (offset, run, *rank))
-    }
-
-    /// Returns the offsets of the due records in a range, both ends included.
-    pub(super) fn due_in(&self, first: i64, last: i64) -> impl Iterator<Item = i64> {
-        let range = (first <= last).then(|| self.due.range(first..=last));
-        range.into_iter().flatten().map(|(&offset, _)| offset)
-    }
-
-    /// Returns a due record. After a change of it, call [`LaterRecords::note_change`].
-    pub(super) fn get_mut(&mut self, offset: i64) -> Option<&mut Run> {
-        self.due.get_mut(&offset).map(|(run, _)| run)
+    pub(super) fn due(&self) -> &DueRecords {
+        &self.due
     }
 
     /// Returns true if a record of a range is not due yet.
@@ -169,21 +155,30 @@ impl LaterRecords {
 
     /// Makes a due record wait again.
     pub(super) fn postpone(&mut self, offset: i64, due_ms: i64) {
-        if let Some((run, rank)) = self.due.remove(&offset) {
+        if let Some((run, rank)) = self.due.remove(offset) {
             self.add(offset, due_ms, run.deliveries, rank);
         }
     }
 
-    /// Notes that the new state of a due record must be stored. A record in a terminal state is removed.
-    pub(super) fn note_change(&mut self, offset: i64) {
-        let Some((run, rank)) = self.due.get(&offset) else { return };
+    /// Changes a due record, if there is one at this offset. A record in a terminal state is removed.
+    pub(super) fn change(&mut self, offset: i64, change: impl FnOnce(&mut Run)) {
+        let Some((mut run, rank)) = self.due.remove(offset) else { return };
+        let before = (run.state.stored(), run.deliveries);
+        change(&mut run);
         if run.state.is_terminal() {
-            self.due.remove(&offset);
             self.unsaved.insert(offset, None);
-            return;
+        } else if (run.state.stored(), run.deliveries) == before {
+            self.due.insert(run, rank);
+        } else {
+            self.add_due(run, rank);
         }
-        let record = LaterRecord { due_ms: 0, deliveries: run.deliveries, rank: *rank, delivery: run.state.stored() };
-        self.unsaved.insert(offset, Some(record));
+    }
+
+    /// Adds a due record, which must be stored.
+    pub(super) fn add_due(&mut self, run: Run, rank: u32) {
+        let record = LaterRecord { due_ms: 0, deliveries: run.deliveries, rank, delivery: run.state.stored() };
+        self.unsaved.insert(run.last, Some(record));
+        self.due.insert(run, rank);
     }
 
     pub(super) fn unsaved(&self) -> &BTreeMap<i64, Option<LaterRecord>> {

@@ -5,12 +5,14 @@
 pub struct ShareLimits {
     /// `share.delivery.count.limit`: the most deliveries of a record.
     pub deliveries: i16,
-    /// `share.partition.max.record.locks`: the most records of a partition in flight.
+    /// `share.partition.max.record.locks`: the maximum number of unfinished records of a partition in flight.
     pub records: i64,
     /// `share.record.lock.duration.ms`: the time for which a member has a record.
     pub lock_ms: i64,
     /// True if a record that is given up waits until its dead letter is written.
     pub has_dead_letters: bool,
+    /// True if held records may leave the window. That needs brokers that store records beside it.
+    pub may_set_aside: bool,
     /// The pause before another delivery.
     pub pause: Pause,
     /// True if the records of a key are delivered in their order (`queue.order=key`).

@@ -12,7 +12,7 @@ pub struct Lock {
     pub records: Acquired,
     /// The member's id.
     pub member: Arc<str>,
-    /// The time at which others may get the records, on the clock of the caller.
+    /// The time at which others may get the records, on the [steady clock](super::Now::steady_ms).
     pub until_ms: i64,
 }
 
@@ -27,8 +27,7 @@ impl InFlight {
             }),
             _ => None,
         };
-        let due = self.later.due().map(|(offset, run, _)| (offset, run));
-        let mut locks: Vec<Lock> = due.filter_map(lock).take(most).collect();
+        let mut locks: Vec<Lock> = self.later.due().range(i64::MIN, i64::MAX).filter_map(lock).take(most).collect();
         locks.extend(self.runs.iter().filter_map(lock).take(most));
         locks.sort_by_key(|lock| lock.records.first);
         locks.truncate(most);

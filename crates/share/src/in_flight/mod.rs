@@ -10,7 +10,8 @@
 //! order of events in a small world.
 //!
 //! A record that is delivered later (delayed, or tried again after a pause) leaves the window, where it is archived, and is
-//! kept beside it. It comes back to members from there.
+//! kept beside it. It comes back to members from there. Held records are set aside in the same way when they keep a full
+//! window from moving. So an unfinished record costs one of the group's slots, however old it is.
 //!
 //! Usually members acquire batches in the order of the log ([`InFlight::acquire`]). If the group delivers by key, by
 //! priority or later, the caller first reads ahead and reports the [`Traits`] of each record ([`InFlight::learn`]).
@@ -25,15 +26,21 @@
 //! | `failures` | deliveries without success: other attempts, pauses, and the end of a record |
 //! | `runs` | the window |
 //! | `later` | the records outside of the window, which are due later |
+//! | `due` | those of them whose time has come, with indexes |
+//! | `room` | decides if more records may be in flight; sets held records aside |
 //! | `choice` | delivers records by key or by priority |
 //! | `locks` | who has which records |
 
 mod acknowledge;
 mod choice;
+mod due;
 mod failures;
 mod later;
 mod limits;
 mod locks;
+#[cfg(test)]
+mod long_jobs;
+mod room;
 mod runs;
 #[cfg(test)]
 mod tests;
@@ -57,6 +64,15 @@ use runs::{Run, Runs, State};
 /// reach a lower one sooner.
 pub const MAX_LATER: usize = if cfg!(test) { 1_000 } else { 1_000_000 };
 
+/// A point in time on two clocks.
+#[derive(Debug, Clone, Copy)]
+pub struct Now {
+    /// The milliseconds since 1970. Delays and pauses use this clock, since they are stored.
+    pub wall_ms: i64,
+    /// The milliseconds on a clock that is never set. Locks use this one.
+    pub steady_ms: i64,
+}
+
 /// A record that waits for its dead letter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Undeliverable {
@@ -71,7 +87,7 @@ pub struct Undeliverable {
 /// The traits of a record by which it is delivered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Traits {
-    /// The time before which the record is not delivered, on the clock of the caller.
+    /// The time before which the record is not delivered, in milliseconds since 1970.
     pub due_ms: i64,
     /// The hash of the record's key or its priority, as the group's [`Order`] asks for. 0 if it has none. The hash is
     /// stored with records that are due later, so it can't change.
@@ -84,7 +100,7 @@ pub struct Acquirer {
     /// The member's id.
     pub member: Arc<str>,
     /// The time.
-    pub now_ms: i64,
+    pub now: Now,
     /// The group's limits.
     pub limits: ShareLimits,
     /// The number of records that the member may still get. It becomes 0 early if the member must not get other records
@@ -110,7 +126,7 @@ pub struct Acquired {
 pub struct InFlight {
     runs: Runs,
     later: LaterRecords,
-    /// The ranks of the records in the window that have one.
+    /// The ranks of the unfinished records in the window that have one.
     ranks: BTreeMap<i64, u32>,
     /// The offset up to which the caller has read ahead. The traits of all records before it are known.
     known: i64,
@@ -184,7 +200,7 @@ impl InFlight {
         // Only what changes is copied: there may be very many records that are due later.
         let (mut runs, mut later) = (Cow::Borrowed(&self.runs), self.later.unsaved().clone());
         for &Undeliverable { offset, .. } in written {
-            match self.later.due_in(offset, offset).next() {
+            match self.later.due().get(offset) {
                 Some(_) => drop(later.insert(offset, None)),
                 None => runs.to_mut().change(offset, offset, |run| run.state = State::Archived),
             }
@@ -207,9 +223,9 @@ impl InFlight {
 
     /// Returns the number of records that are available, acquired, due later, and waiting for a dead letter.
     pub fn count(&self) -> [i64; 4] {
-        let mut count = [0; 4];
-        let due = self.later.due().map(|(offset, run, _)| (offset, run));
-        for (first, run) in self.runs.iter().chain(due) {
+        let [available, acquired, archiving] = self.later.due().counts();
+        let mut count = [available, acquired, self.later.waiting() as i64, archiving];
+        for (first, run) in self.runs.iter() {
             let state = match run.state {
                 State::Available => 0,
                 State::Acquired { .. } => 1,
@@ -218,7 +234,6 @@ impl InFlight {
             };
             count[state] += run.last - first + 1;
         }
-        count[2] = i64::try_from(self.later.waiting()).unwrap_or(i64::MAX);
         count
     }
 
@@ -237,16 +252,15 @@ impl InFlight {
         self.later.unsaved().len()
     }
 
-    /// Returns true if there are records beside the window. Then members must acquire single records
+    /// Returns true if records beside the window are available, or will be. Then members must acquire single records
     /// ([`InFlight::choose`]), because [`InFlight::acquire`] looks at the window only.
     pub fn has_later(&self) -> bool {
-        self.later.len() > 0
+        self.later.waiting() > 0 || self.later.due().available().next().is_some()
     }
 
     /// Returns records that wait for their dead letters.
     pub fn undeliverable(&self, most: usize) -> Vec<Undeliverable> {
-        let due = self.later.due().map(|(offset, run, _)| (offset, run));
-        let failed = due.chain(self.runs.iter()).filter_map(|(first, run)| match run.state {
+        let failed = self.later.due().archiving().chain(self.runs.iter()).filter_map(|(first, run)| match run.state {
             State::Archiving(failure) => Some((first..=run.last, run.deliveries, failure)),
             _ => None,
         });
@@ -259,38 +273,19 @@ impl InFlight {
     /// Archives records whose dead letters are written.
     pub fn archive(&mut self, written: &[Undeliverable]) {
         for &Undeliverable { offset, .. } in written {
-            if let Some(run) = self.later.get_mut(offset) {
-                run.state = State::Archived;
-                self.later.note_change(offset);
-            } else {
-                self.runs.change(offset, offset, |run| run.state = State::Archived);
-            }
+            self.change(offset, offset, |run| run.state = State::Archived);
         }
     }
 
-    /// Returns the offset from which the caller must read ahead. The traits of all records before it are known.
+    /// Returns the offset from which the caller must read ahead. The traits of all unfinished records before it are known.
     pub fn known(&self) -> i64 {
-        self.known.max(self.runs.start())
-    }
-
-    /// Returns true if the caller may read ahead: there is room in the window and beside it.
-    pub fn has_room(&self, limits: &ShareLimits) -> bool {
-        self.runs.end().min(self.known()) - self.runs.start() < limits.records && !self.is_later_full()
-    }
-
-    /// Returns true if [`MAX_LATER`] records are due later. The records behind them wait, even those that are due.
-    pub fn is_later_full(&self) -> bool {
-        self.later.len() >= MAX_LATER
+        let mut unknown = self.runs.overlapping(self.known, i64::MAX).filter(|(_, run)| !run.state.is_terminal());
+        unknown.next().map_or(self.runs.end(), |(first, _)| first).max(self.known)
     }
 
     /// Notes that the caller has read ahead up to an offset, and has reported all records before it.
     pub fn learned(&mut self, offset: i64) {
-        self.known = offset;
-    }
-
-    /// Returns true if the window may grow: fewer records are in flight than the group may have.
-    pub fn may_grow(&self, limits: &ShareLimits) -> bool {
-        self.runs.end() - self.runs.start() < limits.records
+        self.known = self.known.max(offset);
     }
 
     /// Makes the window reach up to `last`, included. The new records are available.
@@ -304,15 +299,16 @@ impl InFlight {
     }
 
     /// Adds a record with its traits, when the caller reads ahead. Records come in the order of their offsets.
-    pub fn learn(&mut self, offset: i64, traits: Traits, now_ms: i64) {
+    pub fn learn(&mut self, offset: i64, traits: Traits, now: Now) {
         self.runs.extend(offset);
+        self.learned(offset + 1);
         let run = self.runs.overlapping(offset, offset).next().map(|(_, run)| run);
         // A new leader reads the window again, to get the ranks. Only a record that was never delivered is delayed.
         let is_new = run.is_some_and(|run| run.state == State::Available && run.deliveries == 0);
-        if is_new && traits.due_ms > now_ms {
+        if is_new && traits.due_ms > now.wall_ms {
             self.later.add(offset, traits.due_ms, 0, traits.rank);
             self.runs.change(offset, offset, |run| run.state = State::Archived);
-        } else if traits.rank != 0 && offset >= self.runs.start() {
+        } else if traits.rank != 0 && run.is_some_and(|run| !run.state.is_terminal()) {
             self.ranks.insert(offset, traits.rank);
         }
     }
@@ -322,40 +318,34 @@ impl InFlight {
         self.ranks.get(&offset).copied().unwrap_or(0)
     }
 
-    /// Forgets the records before an offset, which the log no longer has.
-    pub fn forget_before(&mut self, offset: i64) {
-        self.runs.forget_before(offset);
-        self.later.forget_before(offset);
-        self.forget_ranks();
-    }
-
-    /// Forgets the ranks of records before the window.
-    fn forget_ranks(&mut self) {
-        let start = self.runs.start();
-        if self.ranks.first_key_value().is_some_and(|(first, _)| *first < start) {
-            self.ranks = self.ranks.split_off(&start);
-        }
+    /// Forgets the ranks of the records in a range that are no longer unfinished in the window.
+    fn forget_ranks(&mut self, first: i64, last: i64) {
+        let is_unfinished = |at: i64| self.runs.overlapping(at, at).any(|(_, run)| !run.state.is_terminal());
+        self.ranks.extract_if(first..=last, |offset, _| !is_unfinished(*offset)).for_each(drop);
     }
 
     /// Returns the offset from which on there may be records for a member, or `None` if too many are in flight. Before that,
     /// ends the locks whose time is up, and makes records available that are due now.
-    pub fn next(&mut self, now_ms: i64, limits: &ShareLimits) -> Option<i64> {
-        self.expire(now_ms, limits);
-        self.later.move_due(now_ms, usize::try_from(limits.records).unwrap_or(0), limits.by_key);
-        let due = self.later.due().find(|(_, run, _)| run.state == State::Available).map(|(offset, ..)| offset);
-        let again = self.runs.iter().find(|(_, run)| run.state == State::Available).map(|(first, _)| first);
-        let again = due.or(again);
-        again.or_else(|| self.may_grow(limits).then_some(self.runs.end()))
+    pub fn next(&mut self, now: Now, limits: &ShareLimits) -> Option<i64> {
+        self.expire(now, limits);
+        self.later.move_due(now.wall_ms, usize::try_from(limits.records).unwrap_or(0), limits.by_key);
+        self.set_aside_if_stalled(limits);
+        self.first_available().or_else(|| self.may_grow(limits).then_some(self.runs.end()))
     }
 
-    /// Returns the time at which the first lock ends, or the next record is due.
-    pub fn next_expiry(&self) -> Option<i64> {
-        let due = self.later.due().map(|(offset, run, _)| (offset, run));
-        let locks = self.runs.iter().chain(due).filter_map(|(_, run)| match run.state {
+    fn first_available(&self) -> Option<i64> {
+        let in_window = || self.runs.iter().find(|(_, run)| run.state == State::Available).map(|(first, _)| first);
+        self.later.due().available().next().map(|(offset, _)| offset).or_else(in_window)
+    }
+
+    /// Returns the milliseconds until the first lock ends, or the next record is due.
+    pub fn next_expiry_in(&self, now: Now) -> Option<i64> {
+        let deadlines = self.runs.iter().filter_map(|(_, run)| match run.state {
             State::Acquired { until_ms, .. } => Some(until_ms),
             _ => None,
         });
-        locks.chain(self.later.next_due()).min()
+        let locks = deadlines.chain(self.later.due().first_deadline()).map(|until_ms| until_ms - now.steady_ms);
+        locks.chain(self.later.next_due().map(|due_ms| due_ms.saturating_sub(now.wall_ms))).min()
     }
 
     /// Gives a member one record, which [`InFlight::choose`] has returned. Returns `None` if the member must not get it now.
@@ -366,7 +356,7 @@ impl InFlight {
     }
 
     fn acquire_at(&mut self, offset: i64, to: &mut Acquirer) -> Option<Acquired> {
-        let Some(run) = self.later.get_mut(offset) else {
+        let Some(run) = self.later.due().get(offset) else {
             return self.acquire(offset, offset, to).pop();
         };
         let has_failed = to.limits.is_isolated(run.deliveries + 1);
@@ -377,11 +367,10 @@ impl InFlight {
             to.left = 0;
             return None;
         }
-        run.deliveries += 1;
-        run.state =
-            State::Acquired { member: to.member.clone(), until_ms: to.now_ms.saturating_add(to.limits.lock_ms) };
-        let deliveries = run.deliveries;
-        self.later.note_change(offset); // so that the number of deliveries is stored
+        let (deliveries, until_ms) = (run.deliveries + 1, to.now.steady_ms.saturating_add(to.limits.lock_ms));
+        self.later.change(offset, |run| {
+            (run.state, run.deliveries) = (State::Acquired { member: to.member.clone(), until_ms }, deliveries);
+        });
         to.left = if has_failed { 0 } else { to.left - 1 };
         to.has_some = true;
         Some(Acquired { first: offset, last: offset, deliveries })
@@ -398,7 +387,7 @@ impl InFlight {
         let available = self.runs.range(first, last).filter(|(_, run)| run.state == State::Available);
         let available: Vec<Acquired> =
             available.map(|(first, run)| Acquired { first, last: run.last, deliveries: run.deliveries + 1 }).collect();
-        let until_ms = to.now_ms.saturating_add(to.limits.lock_ms);
+        let until_ms = to.now.steady_ms.saturating_add(to.limits.lock_ms);
         let mut acquired = Vec::with_capacity(available.len());
         for mut run in available {
             let has_failed = to.limits.is_isolated(run.deliveries);
@@ -437,16 +426,15 @@ impl InFlight {
                 run.state = State::Archived;
             }
         });
+        self.forget_ranks(first, last);
     }
 
     /// Changes records that are all in the window, or one due record beside it.
-    fn change(&mut self, first: i64, last: i64, mut change: impl FnMut(&mut Run)) {
-        match self.later.get_mut(first) {
-            Some(run) => {
-                change(run);
-                self.later.note_change(first);
-            }
-            None => self.runs.change(first, last, change),
+    fn change(&mut self, first: i64, last: i64, change: impl FnMut(&mut Run)) {
+        if self.later.due().get(first).is_some() {
+            return self.later.change(first, change);
         }
+        self.runs.change(first, last, change);
+        self.forget_ranks(first, last);
     }
 }

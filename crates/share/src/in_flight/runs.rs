@@ -6,6 +6,11 @@ use std::sync::Arc;
 
 use crate::store::Delivery;
 
+/// The maximum number of runs, and of offsets, at which the window still grows. Each acknowledgement stores all runs.
+/// Tests reach lower limits sooner.
+const MAX_RUNS: usize = if cfg!(test) { 40 } else { 2_000 };
+const MAX_SPAN: i64 = 1 << 20;
+
 /// The reason why a record is given up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Failure {
@@ -59,6 +64,11 @@ pub(super) struct Run {
 }
 
 impl Run {
+    /// Returns the number of records in a run that begins at `first`, or 0 if their state is terminal.
+    fn unfinished(&self, first: i64) -> i64 {
+        if self.state.is_terminal() { 0 } else { self.last + 1 - first }
+    }
+
     pub(super) fn is_acquired_by(&self, id: &str) -> bool {
         matches!(&self.state, State::Acquired { member, .. } if **member == *id)
     }
@@ -73,11 +83,13 @@ pub(super) struct Runs {
     end: i64,
     /// The runs by their first offsets.
     runs: BTreeMap<i64, Run>,
+    /// The number of records whose state is not terminal.
+    unfinished: i64,
 }
 
 impl Runs {
     pub(super) fn new(offset: i64) -> Self {
-        Runs { start: offset, end: offset, runs: BTreeMap::new() }
+        Runs { start: offset, end: offset, runs: BTreeMap::new(), unfinished: 0 }
     }
 
     pub(super) fn start(&self) -> i64 {
@@ -86,6 +98,15 @@ impl Runs {
 
     pub(super) fn end(&self) -> i64 {
         self.end
+    }
+
+    pub(super) fn unfinished(&self) -> i64 {
+        self.unfinished
+    }
+
+    /// Returns true if the window must not grow before its start has moved.
+    pub(super) fn is_full(&self) -> bool {
+        self.runs.len() >= MAX_RUNS || self.end - self.start >= MAX_SPAN
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (i64, &Run)> {
@@ -110,6 +131,7 @@ impl Runs {
         if last >= self.end {
             let first = std::mem::replace(&mut self.end, last + 1);
             self.runs.insert(first, Run { last, state: State::Available, deliveries: 0 });
+            self.unfinished += last + 1 - first;
             self.join(first);
         }
     }
@@ -125,7 +147,9 @@ impl Runs {
         self.split(last + 1);
         let mut borders = vec![last + 1];
         for (&first, run) in self.runs.range_mut(first..=last) {
+            self.unfinished -= run.unfinished(first);
             change(run);
+            self.unfinished += run.unfinished(first);
             borders.push(first);
         }
         borders.into_iter().for_each(|border| self.join(border));
@@ -165,14 +189,15 @@ impl Runs {
         }
     }
 
-    /// Removes the records before an offset, which the log no longer has.
-    pub(super) fn forget_before(&mut self, offset: i64) {
+    /// Removes the records before an offset. Returns the number of unfinished ones, with the offsets that were never in the
+    /// window.
+    pub(super) fn forget_before(&mut self, offset: i64) -> i64 {
         if offset <= self.start {
-            return;
+            return 0;
         }
-        self.split(offset);
-        self.runs = self.runs.split_off(&offset);
-        (self.start, self.end) = (offset, self.end.max(offset));
-        self.move_start();
+        self.extend(offset - 1);
+        let before = self.unfinished;
+        self.change(self.start, offset - 1, |run| run.state = State::Archived);
+        before - self.unfinished
     }
 }

@@ -5,11 +5,12 @@ use std::collections::BTreeSet;
 use super::*;
 use model::ErrorCode;
 
-const LIMITS: ShareLimits = ShareLimits {
+pub(super) const LIMITS: ShareLimits = ShareLimits {
     deliveries: 2,
     records: 3,
     lock_ms: 10,
     has_dead_letters: false,
+    may_set_aside: true,
     pause: Pause { first_ms: 0, factor: 1, most_ms: 0 },
     by_key: false,
 };
@@ -28,22 +29,26 @@ struct World {
 }
 
 fn state_of(flight: &InFlight, offset: i64) -> Option<Run> {
-    let due = flight.later.due().find(|(at, ..)| *at == offset).map(|(_, run, _)| run.clone());
+    let due = flight.later.due().get(offset).cloned();
     due.or_else(|| flight.runs.overlapping(offset, offset).next().map(|(_, run)| run.clone()))
 }
 
-fn acquirer(member: &str, now_ms: i64, left: i64, limits: ShareLimits) -> Acquirer {
-    Acquirer { member: member.into(), now_ms, limits, left, has_some: false }
+pub(super) fn at(now_ms: i64) -> Now {
+    Now { wall_ms: now_ms, steady_ms: now_ms }
+}
+
+pub(super) fn acquirer(member: &str, now_ms: i64, left: i64, limits: ShareLimits) -> Acquirer {
+    Acquirer { member: member.into(), now: at(now_ms), limits, left, has_some: false }
 }
 
 /// Fetches like a leader: from the first record that is available, whole batches of one record.
 fn fetch(flight: &mut InFlight, to: &mut Acquirer, records: i64) -> Vec<Acquired> {
-    let Some(from) = flight.next(to.now_ms, &to.limits) else { return Vec::new() };
+    let Some(from) = flight.next(to.now, &to.limits) else { return Vec::new() };
     if !flight.has_later() {
         return (from..records).flat_map(|offset| flight.acquire(offset, offset, to)).collect();
     }
     let known = flight.known();
-    (known..records).for_each(|offset| flight.learn(offset, Traits::default(), to.now_ms));
+    (known..records).for_each(|offset| flight.learn(offset, Traits::default(), to.now));
     flight.learned(known.max(records));
     flight
         .choose(Order::Log, records as usize)
@@ -52,7 +57,7 @@ fn fetch(flight: &mut InFlight, to: &mut Acquirer, records: i64) -> Vec<Acquired
         .collect()
 }
 
-fn batch_of_one(offset: i64, what: Acknowledgement) -> Vec<AcknowledgedBatch> {
+pub(super) fn batch_of_one(offset: i64, what: Acknowledgement) -> Vec<AcknowledgedBatch> {
     vec![AcknowledgedBatch { first: offset, last: offset, each: vec![what] }]
 }
 
@@ -108,7 +113,8 @@ impl World {
                     let has_it = state_of(&after.flight, offset).is_some_and(|run| {
                         matches!(&run.state, State::Acquired { member: has, until_ms } if **has == *member && *until_ms > self.now_ms)
                     });
-                    let answer = after.flight.acknowledge(member, &batch_of_one(offset, what), self.now_ms, &limits);
+                    let answer =
+                        after.flight.acknowledge(member, &batch_of_one(offset, what), at(self.now_ms), &limits);
                     if !has_it && answer.is_ok() {
                         let is_open = after.flight.later.waits_in(offset, offset)
                             || state_of(&after.flight, offset).is_some_and(|run| !run.state.is_terminal());
@@ -122,7 +128,7 @@ impl World {
                 }
             }
             let mut after = self.clone();
-            after.flight.release(member, self.now_ms, &limits);
+            after.flight.release(member, at(self.now_ms), &limits);
             assert!(after.flight.runs.iter().all(|(_, run)| !run.is_acquired_by(member)));
             let theirs = |flight: &InFlight| flight.runs.iter().filter(|(_, run)| run.is_acquired_by(other)).count();
             assert!((theirs(&after.flight) == 0) == (theirs(&self.flight) == 0), "another's locks stay");
@@ -158,8 +164,10 @@ fn search(records: i64, end_ms: i64, limits: ShareLimits) -> usize {
             end = run.last + 1;
         }
         assert_eq!(end, runs.end());
+        let unfinished = runs.iter().filter(|(_, run)| !run.state.is_terminal());
+        assert_eq!(runs.unfinished(), unfinished.map(|(first, run)| run.last + 1 - first).sum::<i64>());
         assert!(runs.iter().next().is_none_or(|(_, run)| !run.state.is_terminal()), "the start moves on");
-        if limits.has_dead_letters && !world.flight.has_later() {
+        if limits.has_dead_letters && world.flight.later.len() == 0 {
             let finished = (0..runs.start()).all(|at| world.accepted.contains(&at) || world.dead.contains(&at));
             assert!(finished, "a record ends with an acknowledgement or a dead letter");
         }
@@ -194,12 +202,12 @@ fn a_record_that_has_failed_often_comes_alone_at_last() {
         let mut sizes = Vec::new();
         for attempt in 0..limit {
             let mut to = acquirer("a", 0, 1_000, limits);
-            let from = flight.next(0, &limits).unwrap();
+            let from = flight.next(at(0), &limits).unwrap();
             assert_eq!(from, 0);
             let acquired = flight.acquire(0, 99, &mut to);
             assert_eq!(acquired[0].deliveries, attempt + 1);
             sizes.push(acquired.iter().map(|run| run.last - run.first + 1).sum::<i64>());
-            flight.release("a", 0, &limits);
+            flight.release("a", at(0), &limits);
         }
         assert_eq!((&sizes[..], flight.start()), (expected, start), "the first records were delivered too often");
     }
@@ -208,15 +216,15 @@ fn a_record_that_has_failed_often_comes_alone_at_last() {
 #[test]
 fn a_record_that_has_not_left_the_broker_keeps_its_attempts() {
     let mut flight = InFlight::begin(0);
-    flight.learn(1, Traits { due_ms: 5, rank: 0 }, 0);
+    flight.learn(1, Traits { due_ms: 5, rank: 0 }, at(0));
     flight.learned(2);
     for _ in 0..10 {
-        flight.next(5, &LIMITS);
+        flight.next(at(5), &LIMITS);
         for offset in [0, 1] {
             let acquired = flight.acquire_one(offset, &mut acquirer("a", 5, 1, LIMITS)).unwrap();
             assert_eq!(acquired.deliveries, 1);
             for member in ["b", "a"] {
-                flight.settle_one(member, offset, Verdict::Undelivered, 5, &LIMITS);
+                flight.settle_one(member, offset, Verdict::Undelivered, at(5), &LIMITS);
             }
         }
     }
@@ -228,25 +236,25 @@ fn failures_are_told_once() {
     let mut flight = InFlight::begin(0);
     for (attempt, dropped) in [(1, 0), (2, 3)] {
         flight.acquire(0, 2, &mut acquirer("a", 0, 10, ShareLimits { deliveries: 4, ..LIMITS }));
-        flight.next(10 * attempt, &LIMITS);
+        flight.next(at(10 * attempt), &LIMITS);
         let last_dropped = (dropped > 0).then_some(2);
-        assert_eq!(flight.take_failures(), Failures { any: true, dropped, last_dropped });
+        assert_eq!(flight.take_failures(), Failures { any: true, dropped, last_dropped, deleted: 0 });
         assert_eq!(flight.take_failures(), Failures::default());
     }
     flight.acquire(3, 4, &mut acquirer("a", 0, 10, LIMITS));
-    flight.acknowledge("a", &batch_of_one(4, Acknowledgement::Reject), 0, &LIMITS).unwrap();
-    assert_eq!(flight.take_failures(), Failures { any: true, dropped: 1, last_dropped: Some(4) });
+    flight.acknowledge("a", &batch_of_one(4, Acknowledgement::Reject), at(0), &LIMITS).unwrap();
+    assert_eq!(flight.take_failures(), Failures { any: true, dropped: 1, last_dropped: Some(4), deleted: 0 });
 }
 
 #[test]
 fn one_wrong_record_refuses_all_batches_of_a_request() {
     let mut flight = InFlight::begin(0);
     flight.acquire(0, 2, &mut acquirer("a", 0, 10, LIMITS));
-    flight.acknowledge("a", &batch_of_one(1, Acknowledgement::Accept), 0, &LIMITS).unwrap();
+    flight.acknowledge("a", &batch_of_one(1, Acknowledgement::Accept), at(0), &LIMITS).unwrap();
     let before = flight.clone();
     for (wrong, error) in [(1, ErrorCode::InvalidRecordState), (3, ErrorCode::InvalidRequest)] {
         let batches = [batch_of_one(0, Acknowledgement::Accept), batch_of_one(wrong, Acknowledgement::Accept)].concat();
-        assert_eq!(flight.acknowledge("a", &batches, 0, &LIMITS), Err(error));
+        assert_eq!(flight.acknowledge("a", &batches, at(0), &LIMITS), Err(error));
         assert_eq!(flight, before);
     }
 }
@@ -255,7 +263,7 @@ fn one_wrong_record_refuses_all_batches_of_a_request() {
 fn ranked(ranks: &[u32], taken: i64) -> InFlight {
     let mut flight = InFlight::begin(0);
     for (offset, &rank) in (0..).zip(ranks) {
-        flight.learn(offset, Traits { due_ms: 0, rank }, 0);
+        flight.learn(offset, Traits { due_ms: 0, rank }, at(0));
     }
     flight.acquire_one(taken, &mut acquirer("a", 0, 1, LIMITS)).unwrap();
     flight
@@ -267,9 +275,9 @@ fn the_records_of_a_key_are_with_one_member_at_a_time() {
     assert_eq!(flight.choose(Order::Key, 10), [1, 3, 4], "the others have the key of a record that a member has");
     assert_eq!(flight.choose(Order::Log, 2), [1, 2]);
     let limits = ShareLimits { pause: Pause { first_ms: 5, factor: 1, most_ms: 5 }, ..LIMITS };
-    flight.release("a", 0, &limits);
+    flight.release("a", at(0), &limits);
     assert_eq!(flight.choose(Order::Key, 10), [1, 3, 4], "or of one that is tried again later");
-    flight.next(5, &limits);
+    flight.next(at(5), &limits);
     assert_eq!(flight.choose(Order::Key, 10), [0, 1, 2, 3, 4, 5]);
 }
 
@@ -277,10 +285,10 @@ fn the_records_of_a_key_are_with_one_member_at_a_time() {
 fn a_delayed_record_holds_up_only_those_behind_it_with_the_same_key() {
     let mut flight = InFlight::begin(0);
     for (offset, due_ms) in [(0, 0), (1, 100), (2, 0), (3, 200), (4, 0)] {
-        flight.learn(offset, Traits { due_ms, rank: 7 }, 0);
+        flight.learn(offset, Traits { due_ms, rank: 7 }, at(0));
     }
     assert_eq!(flight.choose(Order::Key, 10), [0]);
-    flight.next(100, &LIMITS);
+    flight.next(at(100), &LIMITS);
     assert_eq!(flight.choose(Order::Key, 10), [0, 1, 2]);
 }
 
@@ -289,24 +297,24 @@ fn records_behind_a_waiting_one_of_their_key_take_no_room_from_others() {
     let limits = ShareLimits { by_key: true, pause: Pause { first_ms: 500, factor: 1, most_ms: 500 }, ..LIMITS };
     let mut flight = InFlight::begin(0);
     for (offset, due_ms, rank) in [(0, 200, 7), (1, 100, 7), (2, 100, 7), (3, 100, 7), (4, 150, 8), (5, 150, 8)] {
-        flight.learn(offset, Traits { due_ms, rank }, 0);
+        flight.learn(offset, Traits { due_ms, rank }, at(0));
     }
-    flight.next(100, &limits);
+    flight.next(at(100), &limits);
     assert_eq!(flight.choose(Order::Key, 10), []);
-    flight.next(200, &limits);
+    flight.next(at(200), &limits);
     assert_eq!(flight.choose(Order::Key, 10), [0, 4, 5], "as many as may be due at a time");
 
     // The first one of key 7 fails. Those behind it wait with it, and hold up nobody else.
     flight.acquire_one(0, &mut acquirer("a", 200, 1, limits)).unwrap();
-    flight.release("a", 200, &limits);
-    flight.learn(6, Traits { due_ms: 250, rank: 9 }, 200);
+    flight.release("a", at(200), &limits);
+    flight.learn(6, Traits { due_ms: 250, rank: 9 }, at(200));
     for offset in [4, 5] {
         flight.acquire_one(offset, &mut acquirer("a", 200, 1, limits)).unwrap();
-        flight.acknowledge("a", &batch_of_one(offset, Acknowledgement::Accept), 200, &limits).unwrap();
+        flight.acknowledge("a", &batch_of_one(offset, Acknowledgement::Accept), at(200), &limits).unwrap();
     }
-    flight.next(300, &limits);
+    flight.next(at(300), &limits);
     assert_eq!(flight.choose(Order::Key, 10), [6]);
-    flight.next(700, &limits);
+    flight.next(at(700), &limits);
     assert_eq!(flight.choose(Order::Key, 10), [0, 1, 6]);
 }
 
@@ -342,32 +350,32 @@ fn every_eighth_record_is_the_oldest_though_each_request_gets_one() {
 fn a_delayed_record_waits_outside_of_the_window() {
     let mut flight = InFlight::begin(0);
     for offset in 0..900 {
-        flight.learn(offset, Traits { due_ms: 100 + offset % 2, rank: 0 }, 0);
+        flight.learn(offset, Traits { due_ms: 100 + offset % 2, rank: 0 }, at(0));
     }
     flight.learned(900);
     assert_eq!(flight.start(), 900);
     assert!(flight.has_room(&LIMITS));
-    assert_eq!((flight.next(99, &LIMITS), flight.next_expiry()), (Some(900), Some(100)));
-    flight.next(100, &LIMITS);
+    assert_eq!((flight.next(at(99), &LIMITS), flight.next_expiry_in(at(0))), (Some(900), Some(100)));
+    flight.next(at(100), &LIMITS);
     assert_eq!(flight.choose(Order::Log, 10), [0, 2, 4], "no more than the limit are due at once");
-    assert_eq!(flight.next_expiry(), None, "nobody needs to look again before one of them is done");
+    assert_eq!(flight.next_expiry_in(at(0)), None, "nobody needs to look again before one of them is done");
     let mut to = acquirer("a", 100, 10, LIMITS);
     assert_eq!(flight.acquire_one(0, &mut to), Some(Acquired { first: 0, last: 0, deliveries: 1 }));
     assert_eq!(
-        flight.acknowledge("a", &batch_of_one(1, Acknowledgement::Accept), 100, &LIMITS),
+        flight.acknowledge("a", &batch_of_one(1, Acknowledgement::Accept), at(100), &LIMITS),
         Err(ErrorCode::InvalidRecordState)
     );
-    flight.acknowledge("a", &batch_of_one(0, Acknowledgement::Accept), 100, &LIMITS).unwrap();
+    flight.acknowledge("a", &batch_of_one(0, Acknowledgement::Accept), at(100), &LIMITS).unwrap();
     assert_eq!(flight.stored(&[]).later[0], (0, None));
 }
 
 #[test]
 fn locks_name_who_has_the_oldest_records() {
     let mut flight = InFlight::begin(0);
-    flight.learn(0, Traits { due_ms: 5, rank: 0 }, 0); // delayed, so it waits outside of the window
+    flight.learn(0, Traits { due_ms: 5, rank: 0 }, at(0)); // delayed, so it waits outside of the window
     flight.learned(1);
     flight.acquire(1, 9, &mut acquirer("a", 0, 3, LIMITS));
-    flight.next(5, &LIMITS);
+    flight.next(at(5), &LIMITS);
     flight.acquire_one(0, &mut acquirer("b", 5, 1, LIMITS)).unwrap();
     let shown = |most| {
         let locks = flight.locks(most).into_iter();
@@ -384,12 +392,12 @@ fn a_partition_has_no_more_delayed_records_than_memory_allows() {
     let most = MAX_LATER as i64;
     for offset in 0..most {
         assert!(flight.has_room(&LIMITS));
-        flight.learn(offset, Traits { due_ms: 100 + offset, rank: 0 }, 0);
+        flight.learn(offset, Traits { due_ms: 100 + offset, rank: 0 }, at(0));
         flight.learned(offset + 1);
     }
     assert!(flight.is_later_full() && !flight.has_room(&LIMITS));
-    flight.next(100, &LIMITS);
+    flight.next(at(100), &LIMITS);
     flight.acquire_one(0, &mut acquirer("a", 100, 1, LIMITS)).unwrap();
-    flight.acknowledge("a", &batch_of_one(0, Acknowledgement::Accept), 100, &LIMITS).unwrap();
+    flight.acknowledge("a", &batch_of_one(0, Acknowledgement::Accept), at(100), &LIMITS).unwrap();
     assert!(flight.has_room(&LIMITS), "there is room again when one is done");
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::{Env, RestoreEvent, RestoreOptions, Restored, Running, StartError};
+use broker::{Env, RestoreEvent, RestoreOptions, Restored, Running, StableClock, StartError};
 use config::{BrokerConfig, Durability};
 use disk::SimDisk;
 use model::{Mutex, Process};
@@ -252,8 +252,10 @@ impl Node {
         state.process_state.send_replace(ProcessState::Dead);
         let (process_state, me) = self.links.listen(self.id, state.disk.clone(), listener);
         state.process_state = process_state;
+        let uptime = self.clock.clone();
         let env = Env {
             clock: self.clock.clone(),
+            stable_clock: Arc::new(StableClock::new(self.clock.clone(), move || uptime.elapsed().as_millis() as i64)),
             random: self.world.random.clone(),
             executor: Arc::new(SimThreads { rng: self.world.threads.clone(), process: process.clone() }),
             disk: self.tampering.disk(self.id, state.disk.clone()),
@@ -297,6 +299,12 @@ impl Node {
     /// Resumes the process.
     pub(crate) fn resume(&self) {
         lock(&self.state).process.resume();
+    }
+
+    /// Returns the number of objects of each kind in the broker's memory.
+    #[cfg(test)]
+    pub(crate) fn object_counts(&self) -> std::collections::BTreeMap<&'static str, usize> {
+        lock(&self.state).running.as_ref().map(|running| running.broker.object_counts()).unwrap_or_default()
     }
 
     /// Opens a client's connection, if the broker runs. Also returns a number that changes with each start.

@@ -2,6 +2,7 @@
 
 use std::error::Error;
 
+use admin::print_moment;
 use broker::{Env, Finding};
 use clap::Args;
 
@@ -15,6 +16,10 @@ pub(crate) struct Repair {
     /// they have; without this flag nothing is removed
     #[arg(long)]
     accept_loss: bool,
+    /// Ids of brokers whose disks are lost for good, separated by commas. Shows what the cluster may lose without them; with
+    /// --accept-loss, it continues from the surviving replicas. Stop all surviving brokers first, and run this on each
+    #[arg(long, value_name = "IDS", value_delimiter = ',')]
+    lost_brokers: Vec<i32>,
     #[command(flatten)]
     output: Output,
     #[command(flatten)]
@@ -25,9 +30,12 @@ impl Repair {
     pub(crate) fn run(self) -> Result<(), Box<dyn Error>> {
         let config = self.settings.load()?;
         let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
-        let findings = runtime.block_on(broker::repair(&config, Env::real(), self.accept_loss))?;
+        let lost_brokers = self.lost_brokers.iter().copied().collect();
+        let findings = runtime.block_on(broker::repair(&config, Env::real(), &lost_brokers, self.accept_loss))?;
         if findings.is_empty() {
-            eprintln!("no shard is damaged");
+            let majorities =
+                if lost_brokers.is_empty() { "" } else { ", and no Raft group needs this broker to take over" };
+            eprintln!("no shard is damaged{majorities}");
         }
         // "Kept below" is the offset after the last record that stays. Scripts read the headings, so they can't change.
         let headings = ["shard", "topic", "partition", "kept below", "records lost"];
@@ -45,6 +53,24 @@ impl Repair {
                         "{group}: this replica waits for the others, because it may lack records that it acknowledged: \
                          {why}; if they never come back, --accept-loss lets it continue without those records"
                     );
+                }
+                Finding::NoMajority { group, survivors, newest } => {
+                    repairable += 1;
+                    let ids: Vec<String> = survivors.iter().map(|member| member.broker.to_string()).collect();
+                    let at_risk = match newest {
+                        Some((0, _)) => "all its records".to_owned(),
+                        Some((time_ms, _)) => format!("records written after {}", print_moment(*time_ms)),
+                        None => "changes to topics, users and settings that this broker has missed".to_owned(),
+                    };
+                    eprintln!(
+                        "{group}: no majority; it can continue on broker {}, and may lose {at_risk}",
+                        ids.join(", ")
+                    );
+                    for partition in newest.iter().flat_map(|(_, partitions)| partitions) {
+                        let (topic, unknown) = (partition.topic.to_string(), serde_json::Value::Null);
+                        let (index, end) = (partition.partition.into(), partition.kept_below.into());
+                        lost.row([group.to_string().into(), topic.into(), index, end, unknown]);
+                    }
                 }
                 Finding::Loss(loss) => {
                     repairable += 1;
@@ -70,6 +96,14 @@ impl Repair {
         self.output.print_table(&lost)?;
         match (beyond_repair, repairable) {
             (0, 0) => Ok(()),
+            (0, _) if self.accept_loss && !lost_brokers.is_empty() => {
+                eprintln!(
+                    "start this broker once all survivors are repaired, and the lost ones with empty data directories; \
+                     never start their old directories again"
+                );
+                Ok(())
+            }
+            (0, _) if !lost_brokers.is_empty() => Err("nothing was changed: add --accept-loss to continue".into()),
             (0, _) if self.accept_loss => {
                 eprintln!("the broker can be started");
                 Ok(())

@@ -1,12 +1,13 @@
-//! Clusters in which a broker loses its disk.
+//! Clusters in which brokers lose their disks.
 
 use std::fs;
 use std::path::Path;
+use std::process::Command;
 
-use testkit::process::{Broker, Cluster};
+use testkit::process::{Broker, Child, Cluster, Finished};
 
 use crate::cluster::wait_for;
-use crate::support::{TIDELOG, fail, json, produce, run, write};
+use crate::support::{LIMIT, TIDELOG, fail, json, produce, run, write};
 
 /// Starts three brokers that notice quickly that one is away, each with one shard for each number of replicas.
 fn start() -> Cluster {
@@ -68,4 +69,51 @@ fn partitions_without_any_replica_are_named_and_begin_anew_when_an_operator_acce
     wait_for(at, "healthy", |status| status["healthy"] == true);
     let count = |topic: &str| run(at, &["consume", topic, "--from-beginning", "--no-follow"]).lines().count();
     assert_eq!((count("safe"), count("alone")), (6, 5), "only the lost partition has lost its two records");
+}
+
+fn repair(broker: &Broker, arguments: &[&str]) -> Finished {
+    let mut command = Command::new(TIDELOG);
+    command.arg("repair").arg("--data-dir").arg(broker.data_dir()).args(arguments);
+    Child::spawn(&mut command).unwrap().finish(LIMIT).unwrap()
+}
+
+#[test]
+fn a_cluster_continues_from_its_last_disk_when_an_operator_accepts_the_risk() {
+    let mut cluster = start();
+    let at = &cluster.brokers()[2].address();
+    let read = |at: &str| run(at, &["consume", "orders", "--from-beginning", "--no-follow"]).lines().count();
+    run(at, &["topic", "create", "orders", "--partitions", "3", "--replication-factor", "3"]);
+    write(at, "orders", &"order\n".repeat(100));
+    wait_for(at, "without lag", |status| {
+        status["healthy"] == true && status["shards"].as_array().unwrap().iter().all(|shard| shard["lag"] == 0)
+    });
+    for id in [1, 2] {
+        cluster.broker(id).kill().unwrap();
+        fs::remove_dir_all(cluster.broker(id).data_dir()).unwrap();
+    }
+    wait_for(at, "naming the remedy", |status| status["problems"].to_string().contains("--lost-brokers"));
+    cluster.broker(3).stop().unwrap();
+
+    let survivor = &cluster.brokers()[2];
+    for (ids, problem) in [("2,3", "broker 3 owns this directory"), ("1,7", "broker 7 is in none")] {
+        let refused = repair(survivor, &["--lost-brokers", ids, "--accept-loss"]);
+        assert!(!refused.status.success() && refused.stderr.contains(problem), "{}", refused.stderr);
+    }
+    assert!(repair(survivor, &["--lost-brokers", "1"]).stderr.contains("no Raft group needs this broker"));
+    let shown = repair(survivor, &["--lost-brokers", "1,2"]);
+    assert!(shown.stderr.contains("may lose records written after") && shown.stdout.contains("orders"));
+    assert!(!shown.status.success() && shown.stderr.contains("nothing was changed"), "{}", shown.stderr);
+    repair(survivor, &["--lost-brokers", "1,2", "--accept-loss"]).success().unwrap();
+
+    cluster.broker(3).restart().unwrap();
+    assert_eq!(read(at), 100);
+    write(at, "orders", "alone\n");
+    (1..=2).for_each(|id| cluster.broker(id).restart().unwrap());
+    wait_for(at, "healthy", |status| {
+        status["healthy"] == true && status["controller_voters"].as_array().unwrap().len() == 3
+    });
+    cluster.broker(3).kill().unwrap();
+    let at = &cluster.brokers()[0].address();
+    write(at, "orders", "without the survivor\n");
+    assert_eq!(read(at), 102);
 }

@@ -7,6 +7,7 @@ use disk::SimDisk;
 use model::ErrorCode;
 use tokio::time::{Duration, Instant, timeout};
 
+use crate::clock::start_with_simulated_clock;
 use crate::offset_commit::commit;
 use crate::offset_fetch::{committed, fetch_offsets};
 use crate::own::{start, target};
@@ -15,7 +16,7 @@ use crate::support::requests::{append, delete_records, produce, produced};
 use crate::support::{Connection, Target, Topic, a_moment, error};
 
 /// Commits an offset of a lane, as a consumer without a group protocol does. This acknowledges the records before it.
-async fn acknowledge(target: &Target, connection: &mut Connection, queue: &Topic, lane: i32, offset: i64) {
+pub(crate) async fn acknowledge(target: &Target, connection: &mut Connection, queue: &Topic, lane: i32, offset: i64) {
     let committed = connection.call_unrecorded(9, &commit(9, &target.name("workers"), queue, lane, offset)).await;
     assert_eq!(error(committed.topics[0].partitions[0].error_code), ErrorCode::None);
 }
@@ -160,7 +161,7 @@ async fn a_worker_that_reads_and_commits_on_one_connection_is_answered_at_once()
 
 #[tokio::test(start_paused = true)]
 async fn a_commit_does_not_acknowledge_what_the_worker_gave_back() {
-    let running = Rc::new(start(&SimDisk::new(0), &[]).await);
+    let running = Rc::new(start_with_simulated_clock().await);
     let target = target("queues::given_back", &running);
     let topic = target.topic("a").await;
     let queue = target.topic_with("queue", 1, &[("queue.topic", &topic.name)]).await;

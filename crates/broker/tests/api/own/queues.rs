@@ -11,13 +11,14 @@ use tokio::time::{Duration, Instant};
 use wire::messages::share_fetch_request::{AcknowledgementBatch, FetchPartition, FetchTopic};
 use wire::messages::{FetchRequest, ShareFetchRequest};
 
+use crate::clock::start_with_simulated_clock;
 use crate::incremental_alter_configs::{DONE, GROUP, SET, TOPIC, alter, refused};
 use crate::own::{start, target};
 use crate::support::requests::{append, fetch, produce, produced, str_bytes};
 use crate::support::{Connection, Target, Topic, a_moment, error};
 
 // The types of acknowledgements.
-const ACCEPT: i8 = 1;
+pub(crate) const ACCEPT: i8 = 1;
 const RELEASE: i8 = 2;
 pub(crate) const REJECT: i8 = 3;
 
@@ -357,7 +358,7 @@ async fn a_topic_that_takes_no_dead_letters_is_refused_when_it_is_set() {
 
 #[tokio::test(start_paused = true)]
 async fn a_delayed_record_comes_when_it_is_due_and_holds_up_no_other() {
-    let running = Rc::new(start(&SimDisk::new(0), &[]).await);
+    let running = Rc::new(start_with_simulated_clock().await);
     let target = target("queues::delayed", &running);
     let (topic, group) = (target.topic("a").await, target.name("g"));
     let mut connection = target.connect().await;
@@ -380,7 +381,7 @@ async fn a_delayed_record_comes_when_it_is_due_and_holds_up_no_other() {
 
 #[tokio::test(start_paused = true)]
 async fn each_waiting_worker_gets_a_delayed_record_when_it_is_due() {
-    let running = Rc::new(start(&SimDisk::new(0), &[]).await);
+    let running = Rc::new(start_with_simulated_clock().await);
     let target = target("queues::due", &running);
     let (topic, group) = (target.topic("a").await, target.name("g"));
     let mut connection = target.connect().await;

@@ -255,7 +255,8 @@ pub(crate) fn waiting_for(brokers: &BTreeSet<i32>) -> String {
 pub(crate) fn lacking_majority(absent: &BTreeSet<i32>) -> String {
     format!(
         "it was restored, but has no majority, because broker {} has lost its replica; that broker needs its old data \
-         directory, or a backup and --restore with an empty one",
+         directory, or a backup and --restore with an empty one; without these, see `tidelog repair --help` for \
+         --lost-brokers",
         list(absent)
     )
 }

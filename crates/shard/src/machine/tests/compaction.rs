@@ -28,8 +28,8 @@ pub(super) fn compact(bench: &Bench, index: i32) -> Result<(), log::LogError> {
     let partition = bench.partition(index);
     let mut pass = partition.log.compact(order(&partition));
     while matches!(pass.step(100)?, log::CompactionStep::Worked(_) | log::CompactionStep::Replaced(_)) {}
-    let due_ms = bench.machine.clock_ms + partition.settings().file_delete_delay_ms;
-    bench.machine.unsaved().compacted(partition.id, partition.log.take_dropped(), due_ms);
+    let delay_ms = partition.settings().file_delete_delay_ms;
+    bench.machine.unsaved().compacted(partition.id, partition.log.take_dropped(), delay_ms);
     Ok(())
 }
 

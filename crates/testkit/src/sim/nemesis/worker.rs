@@ -17,6 +17,9 @@ use crate::sim::rng::Rng;
 /// rightly refuse a record from further ahead (`message.timestamp.after.max.ms`).
 const MAX_CLOCK_ERROR_MS: u64 = 29 * 60_000;
 
+/// The error of a clock during a short jump. It is longer than the retention of records and offsets.
+const SHORT_JUMP_MS: i64 = 30 * 86_400_000;
+
 /// The faults that the tasks must know of each other.
 #[derive(Default)]
 pub(super) struct FaultState {
@@ -93,7 +96,7 @@ impl Worker {
             Fault::Unreadable(path) => self.fail_reads(node, path).await,
             Fault::FlippedBit(path) => self.flip(node, path).await,
             Fault::CutConnections => self.cut_connections(node),
-            Fault::ClockJump => self.set_clock(node),
+            Fault::ClockJump => self.set_clock(node).await,
             Fault::Partition(cut) => self.partition(node, cut).await,
             Fault::PartialPartition => self.partition_partly().await,
             Fault::SlowLinks => self.slow_links(node).await,
@@ -108,9 +111,16 @@ impl Worker {
         }
     }
 
-    fn set_clock(&mut self, node: &Node) {
+    /// Gives a clock a lasting error. Sometimes the clock is far ahead for some seconds before that.
+    async fn set_clock(&mut self, node: &Node) {
         self.context.world.count("jumps of the clock");
         let error_ms = self.rng.within(0..2 * MAX_CLOCK_ERROR_MS) as i64 - MAX_CLOCK_ERROR_MS as i64;
+        // A broker believes the time at its start.
+        if node.is_up() && self.rng.one_in(3) {
+            self.context.world.count("short jumps of a month");
+            node.clock().set_error(SHORT_JUMP_MS);
+            sleep(self.rng.millis(100..8_000)).await;
+        }
         node.clock().set_error(error_ms);
     }
 }

@@ -1,6 +1,8 @@
 //! The simulation repeats itself exactly, finds nothing in a correct broker, and finds deliberate errors.
 
 mod buckets;
+mod churn;
+mod clocks;
 mod clusters;
 mod groups;
 mod liars;

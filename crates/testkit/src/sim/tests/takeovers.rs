@@ -183,7 +183,7 @@ pub(super) async fn leader(context: &Context, topic: &Topic, before: Option<&str
 }
 
 /// Sends a record with a value of `bytes` bytes to every broker once, and returns the error code of each.
-async fn write_to_all(context: &Context, topic: &Topic, bytes: usize) -> Vec<(String, ErrorCode)> {
+pub(super) async fn write_to_all(context: &Context, topic: &Topic, bytes: usize) -> Vec<(String, ErrorCode)> {
     let mut batch = BatchBuilder::new();
     batch.push(context.fleet.nodes()[0].clock().now_ms(), None, Some(&vec![7; bytes]), &[]);
     let partition = PartitionProduceData::default().with_records(Some(batch.build().unwrap()));

@@ -1,0 +1,43 @@
+//! Keeps the clock of a shard running after a broker with a wrong clock has set it ahead.
+//!
+//! A shard's clock is the latest time in its entries. It would stand still until the true time has caught up, and no idle
+//! producer would expire meanwhile.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use node::ShardHere;
+use shard::entry;
+
+use crate::broker::Broker;
+
+/// The interval at which a clock that is ahead is advanced. It advances by half as much, so that the true time catches up.
+const TICK: Duration = Duration::from_secs(60);
+const STEP_MS: i64 = TICK.as_millis() as i64 / 2;
+
+/// The lead up to which a shard's clock just waits.
+const MAX_IDLE_LEAD_MS: i64 = 3_600_000;
+
+/// Returns the time by which a shard's clock is ahead of this broker's, or 0.
+pub(super) fn clock_lead_ms(broker: &Broker, here: &ShardHere) -> i64 {
+    here.shard.view().clock_ms().saturating_sub(broker.env.stable_clock.now_ms()).max(0)
+}
+
+/// Advances the clocks that are far ahead, in the shards that this broker leads, until the broker stops.
+pub(crate) async fn run(broker: Arc<Broker>) {
+    loop {
+        tokio::select! {
+            biased;
+            () = broker.stop.requested() => return,
+            () = tokio::time::sleep(TICK) => {}
+        }
+        for here in broker.shards.load_full().values() {
+            if clock_lead_ms(&broker, here) > MAX_IDLE_LEAD_MS && here.leading_term(broker.id()).is_some() {
+                let no_change = entry::configure(here.shard.view().clock_ms().saturating_add(STEP_MS), &[]);
+                if let Err(why) = here.shard.submit(no_change).await {
+                    tracing::debug!(shard = %here.shard.id(), %why, "a shard's clock could not be advanced");
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,125 @@
+//! A wall clock that ignores short jumps. Whatever deletes data by its age reads this clock.
+
+use std::sync::Arc;
+
+use model::{Clock, Mutex};
+use rustix::time::{ClockId, clock_gettime};
+
+/// The largest step of the wall clock that is followed at once.
+const MAX_STEP_MS: u64 = 10_000;
+
+/// The time for which a larger jump must last before it is followed.
+const JUMP_DELAY_MS: i64 = 300_000;
+
+/// The wall clock, without the jumps that last less than five minutes.
+///
+/// The time at the start may itself be wrong. So after a jump in the first five minutes, the earlier of the two times counts.
+pub struct StableClock {
+    wall: Arc<dyn Clock>,
+    uptime_ms: Box<dyn Fn() -> i64 + Send + Sync>,
+    started_ms: i64,
+    offsets: Mutex<Offsets>,
+}
+
+/// Differences between the wall clock and the uptime.
+struct Offsets {
+    accepted_ms: i64,
+    /// The difference after a jump, and the uptime at which it was first seen.
+    pending: Option<(i64, i64)>,
+}
+
+impl StableClock {
+    /// Creates the clock. `uptime_ms` is a clock that nobody sets.
+    pub fn new(wall: Arc<dyn Clock>, uptime_ms: impl Fn() -> i64 + Send + Sync + 'static) -> Self {
+        let started_ms = uptime_ms();
+        let offsets = Mutex::new(Offsets { accepted_ms: wall.now_ms() - started_ms, pending: None });
+        StableClock { wall, uptime_ms: Box::new(uptime_ms), started_ms, offsets }
+    }
+}
+
+impl Clock for StableClock {
+    fn now_ms(&self) -> i64 {
+        let (wall_ms, uptime_ms) = (self.wall.now_ms(), (self.uptime_ms)());
+        let (offset_ms, mut offsets) = (wall_ms - uptime_ms, self.offsets.lock());
+        let is_close = |other_ms: i64| offset_ms.abs_diff(other_ms) <= MAX_STEP_MS;
+        if !is_close(offsets.accepted_ms) {
+            let jump_s = (offset_ms - offsets.accepted_ms) / 1000;
+            offsets.pending.take_if(|(pending_ms, _)| !is_close(*pending_ms));
+            let (_, since_ms) = *offsets.pending.get_or_insert_with(|| {
+                tracing::warn!(jump_s, "the clock has jumped; retention follows it if that lasts for 5 minutes");
+                (offset_ms, uptime_ms)
+            });
+            if uptime_ms - since_ms < JUMP_DELAY_MS {
+                let stable_ms = uptime_ms + offsets.accepted_ms;
+                return if since_ms - self.started_ms < JUMP_DELAY_MS { stable_ms.min(wall_ms) } else { stable_ms };
+            }
+            tracing::warn!(jump_s, "the jump of the clock has lasted; retention follows it now");
+        }
+        *offsets = Offsets { accepted_ms: offset_ms, pending: None };
+        wall_ms
+    }
+}
+
+/// Returns the time since the boot, including suspensions. So a laptop that wakes up has no jump.
+pub(crate) fn machine_uptime_ms() -> i64 {
+    #[cfg(target_os = "linux")]
+    let time = clock_gettime(ClockId::Boottime);
+    #[cfg(not(target_os = "linux"))]
+    let time = clock_gettime(ClockId::Monotonic);
+    time.tv_sec * 1000 + time.tv_nsec / 1_000_000
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
+
+    use super::*;
+
+    const MONTH_MS: i64 = 30 * 86_400_000;
+
+    #[derive(Default)]
+    struct Machine {
+        uptime_ms: AtomicI64,
+        error_ms: AtomicI64,
+    }
+
+    impl Clock for Machine {
+        fn now_ms(&self) -> i64 {
+            self.uptime_ms.load(Relaxed) + self.error_ms.load(Relaxed)
+        }
+    }
+
+    /// Returns the stable clock's error at each time, given the wall clock's error then. The first time is the start.
+    fn errors(readings: &[(i64, i64)]) -> Vec<i64> {
+        let machine = Arc::new(Machine { error_ms: readings[0].1.into(), ..Machine::default() });
+        let uptime = machine.clone();
+        let clock = StableClock::new(machine.clone(), move || uptime.uptime_ms.load(Relaxed));
+        let read = |(seconds, error_ms): &(i64, i64)| {
+            machine.uptime_ms.store(seconds * 1000, Relaxed);
+            machine.error_ms.store(*error_ms, Relaxed);
+            clock.now_ms() - seconds * 1000
+        };
+        readings.iter().map(read).collect()
+    }
+
+    #[test]
+    fn short_jumps_are_ignored_however_often_they_come() {
+        for jump in [MONTH_MS, -MONTH_MS] {
+            assert_eq!(errors(&[(0, 0), (400, jump), (699, jump), (700, 0), (701, jump), (1000, jump)]), [0; 6]);
+        }
+        assert_eq!(errors(&[(0, 0), (1, MONTH_MS), (6, 0)]), [0; 3]);
+    }
+
+    #[test]
+    fn small_steps_are_followed_at_once_and_jumps_once_they_have_lasted() {
+        assert_eq!(errors(&[(0, 0), (1, 9000), (2, 18_000)]), [0, 9000, 18_000]);
+        for jump in [MONTH_MS, -MONTH_MS] {
+            assert_eq!(errors(&[(0, 0), (400, jump), (700, jump), (701, jump)]), [0, 0, jump, jump]);
+        }
+    }
+
+    #[test]
+    fn a_clock_that_was_ahead_at_the_start_is_corrected_at_once() {
+        assert_eq!(errors(&[(0, MONTH_MS), (5, 0), (302, 0), (305, 0)]), [MONTH_MS, 0, 0, 0]);
+    }
+}

@@ -1,0 +1,66 @@
+//! Reads and changes the membership in the log of a member that is not started.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::sync::Arc;
+
+use journal::{EntryId, GroupLog};
+use model::CollectTree;
+
+use super::encoding::{decode_stored_membership, decode_vote, encode_vote};
+use super::log_store::{READ_BYTES, durable, from_journal, next_index, to_journal, unreadable};
+use super::types::{Candidate, LogEntry, Membership, Payload, Vote, log_id};
+use crate::{Applied, MemberId, Members};
+
+/// The terms between a log's last entry and a forced membership. No real entry of another member has the resulting term.
+const SKIPPED_TERMS: u64 = 1000;
+
+/// Returns the newest membership of a member that is not started. `checkpoint` is the position of its state machine.
+/// Blocks.
+///
+/// # Errors
+/// The log can't be read.
+pub fn stored_members(log: &GroupLog, checkpoint: Option<&Applied>) -> io::Result<Members> {
+    let stored = checkpoint.map(|it| decode_stored_membership(&it.membership).ok_or_else(|| unreadable("membership")));
+    let mut newest = stored.transpose()?.map(|it| Arc::new(it.membership().clone())).unwrap_or_default();
+    let next = |id: Option<EntryId>| id.map_or(0, |id| id.index + 1);
+    let mut rest = next(checkpoint.map(|it| it.id)).max(next(log.state().purged))..next(log.state().last);
+    while !rest.is_empty() {
+        let entries: Vec<LogEntry> =
+            log.read(rest.clone(), READ_BYTES)?.into_iter().map(from_journal).collect::<io::Result<_>>()?;
+        for entry in &entries {
+            if let Payload::Membership(membership) = &entry.payload {
+                newest = membership.clone();
+            }
+        }
+        rest.start = next_index(&entries);
+    }
+    let (voters, learners) = (newest.get_joint_config().clone(), newest.learner_ids().collect_tree());
+    Ok(Members { voters, learners, committed: false })
+}
+
+/// Appends a membership that no majority has agreed to. The group may lose committed entries: this is only for one whose
+/// majority is gone for good.
+///
+/// Do the same on all of `voters`. Their logs keep their order then, so the newest one wins the election.
+///
+/// # Errors
+/// Errors of the journal.
+pub async fn force_voters(
+    log: &GroupLog,
+    checkpoint: Option<&Applied>,
+    me: MemberId,
+    voters: BTreeSet<MemberId>,
+) -> io::Result<()> {
+    let state = log.state();
+    let last = state.last.max(checkpoint.map(|applied| applied.id)).ok_or(io::ErrorKind::NotFound)?;
+    let id = EntryId { term: last.term + SKIPPED_TERMS, node: last.node, index: last.index + 1 };
+    let voted_term = state.vote.and_then(|vote| decode_vote(&vote)).map_or(0, |vote| vote.leader_id.term);
+    let vote = Vote { leader_id: Candidate { term: id.term.max(voted_term) + 1, voter: me }, committed: false };
+    let payload = Payload::Membership(Arc::new(Membership::new_with_defaults(vec![voters], [])));
+    if state.last < Some(last) {
+        durable(|done| log.purge(last, done)).await?;
+    }
+    durable(|done| log.save_vote(encode_vote(&vote), done)).await?;
+    durable(|done| log.append(vec![to_journal(LogEntry { id: log_id(id), payload })], done)).await
+}

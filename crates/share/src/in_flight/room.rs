@@ -1,0 +1,53 @@
+//! Decides if more records may be in flight, and makes room in a window that held records keep from moving.
+
+use super::runs::{Run, State};
+use super::{InFlight, MAX_LATER, Order, ShareLimits};
+
+/// The maximum number of unfinished records in the window at which the caller still reads ahead. A choice by key or
+/// priority looks at all of them.
+const MAX_READ_AHEAD: i64 = 10_000;
+
+impl InFlight {
+    /// Returns true if the window may grow: it is not full, and the group has a free slot.
+    pub fn may_grow(&self, limits: &ShareLimits) -> bool {
+        self.has_free_slot(limits) && !self.runs.is_full()
+    }
+
+    /// Returns true if the caller may read ahead. It may always read the window again, to get its traits.
+    pub fn has_room(&self, limits: &ShareLimits) -> bool {
+        let has_room = self.may_grow(limits) && self.runs.unfinished() < MAX_READ_AHEAD && !self.is_later_full();
+        has_room || self.known() < self.runs.end()
+    }
+
+    /// Returns true if [`MAX_LATER`] records are due later. The records behind them wait, even those that are due.
+    pub fn is_later_full(&self) -> bool {
+        self.later.len() >= MAX_LATER
+    }
+
+    /// Returns true if fewer records are unfinished than the group may have. Those that wait for a time don't count.
+    pub fn has_free_slot(&self, limits: &ShareLimits) -> bool {
+        self.runs.unfinished() + (self.later.due().len() as i64) < limits.records
+    }
+
+    /// Moves all unfinished records out of the window, if it has none for a member and only its size keeps it from
+    /// growing. They keep their states and locks.
+    pub(super) fn set_aside_if_stalled(&mut self, limits: &ShareLimits) {
+        let is_full = self.runs.is_full() || self.runs.unfinished() >= MAX_READ_AHEAD;
+        if !(is_full && limits.may_set_aside && self.has_free_slot(limits)) || self.may_have_deliverable(limits) {
+            return;
+        }
+        for (first, run) in self.runs.iter().filter(|(_, run)| !run.state.is_terminal()) {
+            for offset in first..=run.last {
+                self.later.add_due(Run { last: offset, ..run.clone() }, self.ranks.remove(&offset).unwrap_or(0));
+            }
+        }
+        self.runs.change(self.runs.start(), self.runs.end() - 1, |run| run.state = State::Archived);
+    }
+
+    fn may_have_deliverable(&self, limits: &ShareLimits) -> bool {
+        match limits.by_key {
+            true => self.known() < self.runs.end() || !self.choose(Order::Key, 1).is_empty(),
+            false => self.first_available().is_some(),
+        }
+    }
+}
