@@ -15,7 +15,10 @@ const MAX_NAMES: usize = 10;
 /// The remedy if a shard has no leader although no broker is away.
 const NO_MAJORITY: &str = "their replicas elect one within seconds; if not, too few replicas can be trusted: the \
                            brokers' logs name the reason, and docs/operations.md (When something is damaged) the \
-                           remedy";
+                           remedy; if most disks are lost, see `tidelog repair --help` for --lost-brokers";
+
+/// The remedy if the brokers that are away can't come back.
+const LOST_DISKS: &str = "if their disks are lost, see `tidelog repair --help` for --lost-brokers";
 
 /// The state of the cluster, as its brokers describe it.
 pub struct ClusterState {
@@ -74,12 +77,25 @@ impl ClusterState {
     /// Returns the partitions without a leader, and those with replicas that are not in sync.
     pub fn under_replicated(&self) -> impl Iterator<Item = UnderReplicated<'_>> {
         let partitions = self.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it)));
-        partitions.filter_map(|(topic, partition)| {
+        let offline = self.offline_replica_sets();
+        partitions.filter_map(move |(topic, partition)| {
             let is_missing = |id: &BrokerId| !partition.in_sync.contains(id);
             let missing: Vec<BrokerId> = partition.replicas.iter().copied().filter(is_missing).collect();
-            let (topic, index, leader) = (topic.name.as_str(), partition.index, partition.leader);
+            let leader = partition.leader.filter(|_| !offline.contains(&partition.replicas.iter().copied().collect()));
+            let (topic, index) = (topic.name.as_str(), partition.index);
             (leader.is_none() || !missing.is_empty()).then_some(UnderReplicated { topic, index, leader, missing })
         })
+    }
+
+    /// Returns the sets of brokers whose shards all lack a leader. The metadata of their partitions names the last leader
+    /// for a few seconds longer.
+    fn offline_replica_sets(&self) -> BTreeSet<BTreeSet<BrokerId>> {
+        let sets = |is_offline: bool| -> BTreeSet<BTreeSet<BrokerId>> {
+            let shards =
+                self.shards.iter().filter(|it| (it.leader.is_none() && it.lost_partitions.is_none()) == is_offline);
+            shards.map(|shard| shard.members().map(|member| member.id).collect()).collect()
+        };
+        &sets(true) - &sets(false)
     }
 
     /// Returns all brokers by id, and true for those that serve.
@@ -126,7 +142,7 @@ impl ClusterState {
         self.controller.is_none().then(|| Problem {
             what: "the controller has no leader: nothing about the cluster can be changed".to_owned(),
             remedy: format!(
-                "start the brokers that are away{}: the controller needs a majority of its voters",
+                "start the brokers that are away{}: the controller needs a majority of its voters; {LOST_DISKS}",
                 self.ids_away()
             ),
         })
@@ -185,7 +201,9 @@ impl ClusterState {
         let away: Vec<String> = away.map(|broker| broker.id.to_string()).collect();
         let remedy = match away.is_empty() {
             true => NO_MAJORITY.to_owned(),
-            false => format!("start more of the brokers {}: a majority of the replicas is needed", list(away)),
+            false => {
+                format!("start more of the brokers {}: a majority of the replicas is needed; {LOST_DISKS}", list(away))
+            }
         };
         (count > 0).then(|| Problem {
             what: format!("{} no leader, and can't be written or read", partitions_have(count)),
@@ -374,6 +392,8 @@ mod tests {
     fn a_shard_that_nobody_leads_is_told_once_though_clients_know_of_an_old_leader() {
         let mut state = healthy();
         state.shards[0].leader = None;
+        assert_eq!(whats(&state), ["2 partitions have no leader, and can't be written or read"]);
+        state.shards.push(group(2, &[1, 2, 3])); // the partitions may be in either shard
         assert_eq!(whats(&state), ["the shards 1 have no leader: their partitions can't be written or read"]);
         state.topics[0].partitions.iter_mut().for_each(|partition| partition.leader = None);
         assert_eq!(whats(&state), ["2 partitions have no leader, and can't be written or read"]);
@@ -436,10 +456,15 @@ mod tests {
         let problems = state.problems();
         assert_eq!(
             problems[0].remedy,
-            "start the brokers that are away (2, 3): the controller needs a majority of its voters"
+            format!(
+                "start the brokers that are away (2, 3): the controller needs a majority of its voters; {LOST_DISKS}"
+            )
         );
         assert_eq!(problems[1].what, "2 partitions have no leader, and can't be written or read");
-        assert_eq!(problems[1].remedy, "start more of the brokers 2, 3: a majority of the replicas is needed");
+        assert_eq!(
+            problems[1].remedy,
+            format!("start more of the brokers 2, 3: a majority of the replicas is needed; {LOST_DISKS}")
+        );
         assert_eq!(problems.len(), 4);
     }
 
