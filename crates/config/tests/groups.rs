@@ -71,7 +71,7 @@ fn a_bad_value_is_refused_in_kafkas_words() {
         ("share.delivery.count.limit", "11", "share.delivery.count.limit must be in the range 2 to 10 inclusive."),
         (
             "share.partition.max.record.locks",
-            "5000",
+            "200001",
             "share.partition.max.record.locks must be in the range 100 to 200000 inclusive.",
         ),
         (

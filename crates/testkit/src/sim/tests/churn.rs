@@ -21,6 +21,9 @@ use crate::sim::run::in_simulated_time;
 /// The time for sessions to end, and for files to be removed.
 const CLEANUP_TIME: Duration = Duration::from_secs(90);
 
+/// Each broker loses its leaderships twice.
+const ROUNDS: usize = 6;
+
 /// Sends a request to all brokers, so that it reaches the leader or coordinator.
 async fn send_to_all<M: Request>(context: &Context, version: i16, request: &M) {
     for address in context.fleet.addresses() {
@@ -79,7 +82,7 @@ async fn churn(context: &Context, round: usize) -> BTreeMap<&'static str, usize>
 
 /// Returns the sums over all brokers.
 fn counts(context: &Context) -> BTreeMap<&'static str, usize> {
-    let mut sums = BTreeMap::from([("tasks", tokio::runtime::Handle::current().metrics().num_alive_tasks())]);
+    let mut sums = BTreeMap::new();
     for node in context.fleet.nodes() {
         let dirs = ("directories of topics", node.disk().list(Path::new("data/topics")).unwrap().len());
         for (kind, count) in node.object_counts().into_iter().chain([dirs]) {
@@ -95,8 +98,9 @@ fn counts_return_to_where_they_were() {
         let context = cluster_of(3).await;
         churn(&context, 0).await; // creates the internal topics
         sleep(CLEANUP_TIME).await;
-        let before = counts(&context);
-        for round in 1..=6 {
+        let tasks = || tokio::runtime::Handle::current().metrics().num_alive_tasks();
+        let (before, tasks_before) = (counts(&context), tasks());
+        for round in 1..=ROUNDS {
             let busy = churn(&context, round).await;
             for kind in ["partitions", "lanes", "share partitions", "topics with traffic"] {
                 assert!(busy[kind] > before[kind], "no {kind} in round {round}");
@@ -104,5 +108,7 @@ fn counts_return_to_where_they_were() {
         }
         sleep(CLEANUP_TIME).await;
         assert_eq!(counts(&context), before);
+        // A few short tasks run at any time. A leak adds at least one in each round.
+        assert!(tasks() < tasks_before + ROUNDS, "{} tasks after {tasks_before}", tasks());
     });
 }
