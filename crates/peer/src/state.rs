@@ -69,6 +69,8 @@ pub enum LinkFault {
         /// The result of the last attempt to connect directly.
         why: String,
     },
+    /// There is no connection, because large packets are lost.
+    LargePacketsLost,
     /// The connection was lost this many times within the last minute, although neither process was restarted.
     Unstable(usize),
 }

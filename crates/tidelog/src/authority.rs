@@ -70,10 +70,16 @@ fn certificate_and_key() -> Result<(String, KeyPair), Box<dyn Error>> {
         format!("HOME is not set, so there is no place for the authority that signs certificates; {REMEDY}")
     })?;
     let failed = |path: &Path, why: &dyn std::fmt::Display| format!("cannot use {}: {why}; {REMEDY}", path.display());
+    let unusable_key = |why: std::io::Error| match why.kind() {
+        std::io::ErrorKind::PermissionDenied => {
+            failed(&key, &format!("{why}; if another user has created it, take over its directory with `chown -R`"))
+        }
+        _ => failed(&key, &why),
+    };
     let new_key = KeyPair::generate()?;
-    user_file::create_once(&key, 0o600, || new_key.serialize_pem()).map_err(|why| failed(&key, &why))?;
+    user_file::create_once(&key, 0o600, || new_key.serialize_pem()).map_err(unusable_key)?;
     // Another process may have made the file.
-    let stored_key = fs::read_to_string(&key).map_err(|why| failed(&key, &why))?;
+    let stored_key = fs::read_to_string(&key).map_err(unusable_key)?;
     let stored_key = security::key_to_pkcs8(&stored_key).unwrap_or(stored_key);
     let stored_key = KeyPair::from_pem(&stored_key).map_err(|why| failed(&key, &why))?;
     let signed = authority_params()?.self_signed(&stored_key)?.pem();

@@ -18,6 +18,7 @@ use wire::messages::{ListOffsetsRequest, ListOffsetsResponse};
 use crate::access::{Access, Guard};
 use crate::fetch::{DEBUGGING_CONSUMER, READ_COMMITTED, check_epoch};
 use crate::request::context::Context;
+use crate::request::current_leaders::note_redirect;
 use crate::request::distinct::grouped;
 use crate::request::error::log_error_code;
 
@@ -110,9 +111,10 @@ fn find(
     let image = broker.image();
     let topic = image.topic(topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
     let replica = match any_replica {
-        true => broker.led_or_followed(&image, topic, requested.partition_index)?,
-        false => broker.led(&image, topic, requested.partition_index)?,
+        true => broker.led_or_followed(&image, topic, requested.partition_index),
+        false => broker.led(&image, topic, requested.partition_index),
     };
+    let replica = replica.inspect_err(|error| note_redirect(context, *error, topic, requested.partition_index))?;
     check_epoch(requested.current_leader_epoch, replica.leader_epoch)?;
     if requested.timestamp < lowest_timestamp(context.version) {
         return Err(ErrorCode::UnsupportedVersion);

@@ -12,6 +12,7 @@ use wire::messages::{OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
 use crate::access::{Access, Guard};
 use crate::fetch::check_epoch;
 use crate::request::context::Context;
+use crate::request::current_leaders::note_redirect;
 
 pub(crate) fn guard(_: &mut OffsetForLeaderEpochRequest, access: &Access) -> Guard<OffsetForLeaderEpochResponse> {
     access.mask(Guard::Pass, |response, access| {
@@ -46,7 +47,8 @@ fn end_of(context: &Context, topic: &str, requested: &OffsetForLeaderPartition) 
     let broker = &context.broker;
     let image = broker.image();
     let topic = image.topic(topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    let led = broker.led(&image, topic, requested.partition)?;
+    let led = broker.led(&image, topic, requested.partition);
+    let led = led.inspect_err(|error| note_redirect(context, *error, topic, requested.partition))?;
     check_epoch(requested.current_leader_epoch, led.leader_epoch)?;
     Ok(led.end_of_epoch(requested.leader_epoch).unwrap_or((-1, -1)))
 }

@@ -27,7 +27,9 @@ pub(crate) async fn run(broker: Arc<Broker>) {
 }
 
 async fn enforce(broker: &Broker, here: &ShardHere) {
-    let now_ms = broker.env.stable_clock.now_ms();
+    let stable_ms = broker.env.stable_clock.now_ms();
+    // After a jump back, nobody knows yet which of the two times is right. The earlier one deletes less.
+    let now_ms = stable_ms.min(broker.env.clock.now_ms());
     let image = broker.image();
     let mut partitions = Vec::new();
     for partition in here.shard.view().all() {
@@ -49,7 +51,7 @@ async fn enforce(broker: &Broker, here: &ShardHere) {
     if partitions.is_empty() {
         return;
     }
-    let moves = entry::advance_start(now_ms, &AdvanceStart { partitions });
+    let moves = entry::advance_start(stable_ms, &AdvanceStart { partitions });
     if let Err(why) = here.shard.submit(moves).await {
         tracing::warn!(shard = %here.shard.id(), %why, "old records could not be deleted; the broker retries");
     }

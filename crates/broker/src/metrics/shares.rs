@@ -38,7 +38,7 @@ pub(crate) struct ShareFacts {
 pub struct ShareGroup {
     /// The group's name.
     pub name: String,
-    /// The number of records that members can get now.
+    /// The number of records that wait for a member.
     pub ready: i64,
     /// The number of records that members have.
     pub acquired: i64,

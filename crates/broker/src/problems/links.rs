@@ -34,6 +34,10 @@ fn describe(me: BrokerId, other: BrokerId, fault: LinkFault) -> Problem {
                 ),
             )
         }
+        LinkFault::LargePacketsLost => Problem::limited(
+            format!("{pair} can't reach each other: small packets arrive, but large ones don't"),
+            "check the MTU of both machines and of the network between them",
+        ),
         LinkFault::Unstable(breaks) => Problem::limited(
             format!("{pair} have lost their connection {breaks} times in the last minute"),
             "check the network between them for packet loss, and both machines for overload",

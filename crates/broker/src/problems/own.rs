@@ -49,6 +49,7 @@ impl Broker {
         if self.is_cut_off(&image) {
             let what = "this broker reaches less than half of the others that decide";
             found.push(Problem::down(what, format!("look at the network and at their logs; {LOST_DISKS}")));
+            found.extend(self.link_problems().into_values());
         } else if self.controller.leader().is_none() {
             let remedy = format!(
                 "an election is under way, or a majority is away: start the brokers that are away; {LOST_DISKS}"

@@ -13,6 +13,11 @@ use crate::request::context::Context;
 use crate::request::endpoints::BrokerEndpoint;
 use crate::request::text::text;
 
+/// Records that a client has asked for another broker's partition, in an API whose response can't name the leader.
+pub(crate) fn note_redirect(context: &Context, error: ErrorCode, topic: &TopicImage, partition: i32) {
+    CurrentLeaders::new(context, i16::MAX).leader(error, "", topic.id, partition);
+}
+
 /// Collects the leaders that a response names, with their addresses.
 pub(crate) struct CurrentLeaders<'a> {
     context: &'a Context,

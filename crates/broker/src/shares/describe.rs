@@ -184,10 +184,12 @@ impl SharePartition {
     fn describe(&self, limits: &ShareLimits) -> Described {
         let log = &self.partition.log;
         let end = log.log_end();
-        let (mut count, start, next, is_later_full, has_free_slot) = {
+        let (mut count, start, next, is_later_full, is_stalled) = {
             let records = &mut self.flight().records;
             records.forget_before(log.log_start()); // retention or DeleteRecords has removed them
-            (records.count(), records.start(), records.end(), records.is_later_full(), records.has_free_slot(limits))
+            let is_stalled =
+                records.end() < end && !records.has_free_slot(limits) && !records.may_have_deliverable(limits);
+            (records.count(), records.start(), records.end(), records.is_later_full(), is_stalled)
         };
         count[0] += (end - next).max(0); // records that nobody has asked for yet are available
         let oldest = if start < end { self.batch_at(start.max(log.log_start())).ok().flatten() } else { None };
@@ -197,10 +199,12 @@ impl SharePartition {
         let too_many_wait =
             || format!("{MAX_LATER} records of a partition are delayed, and others wait behind them: add partitions");
         let problem = problem.or_else(|| is_later_full.then(too_many_wait));
-        let is_stalled = !has_free_slot && count[0] == end - next && end > next;
         let no_slot = || {
             let setting = "share.partition.max.record.locks";
-            format!("workers hold {} records of a partition, and others wait: raise {setting}", count[1])
+            let (held, blocked) = (count[1], count[0] - (end - next));
+            format!(
+                "all slots of a partition are taken, by {held} held records and {blocked} that wait for their keys: raise {setting}"
+            )
         };
         let problem = problem.or_else(|| self.dropped.lock().deletion_problem()).or_else(|| is_stalled.then(no_slot));
         Described { partition: self.key.partition, end, count, oldest_ms, problem, locks: Vec::new() }

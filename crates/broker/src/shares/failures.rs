@@ -64,7 +64,7 @@ impl SharePartition {
         dropped.deleted = Some((dropped.deleted.map_or(0, |(before, _)| before) + count, Instant::now()));
         let (group, topic, partition) = (&self.key.group, &self.partition.topic, self.partition.id.index);
         tracing::warn!(
-            %group, %topic, partition, count, below = self.partition.log.log_start(),
+            %group, %topic, partition, up_to = count, below = self.partition.log.log_start(),
             "records were deleted from the topic before the group had finished them; check its retention"
         );
     }

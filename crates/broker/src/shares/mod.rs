@@ -70,8 +70,8 @@ pub(crate) const UNKNOWN_PARTITION: (ErrorCode, Option<&str>) =
 /// which an [`Instant`] may not be able to hold.
 const LONGEST_WAIT: Duration = Duration::from_secs(3600);
 
-/// The largest jump of the clock that delays follow at once. A larger one counts once it has lasted.
-const MAX_CORRECTION_MS: u64 = 3_600_000;
+/// The largest forward jump of the clock that delays follow at once. A larger one counts once it has lasted.
+const MAX_CORRECTION_MS: i64 = 3_600_000;
 
 /// The share groups of the partitions that this broker leads.
 pub(crate) struct Shares {
@@ -105,7 +105,7 @@ impl Shares {
     /// Returns the time for locks and delays.
     pub(crate) fn now(&self) -> Now {
         let (set_ms, stable_ms) = (self.clock.now_ms(), self.stable_clock.now_ms());
-        let wall_ms = if set_ms.abs_diff(stable_ms) <= MAX_CORRECTION_MS { set_ms } else { stable_ms };
+        let wall_ms = if set_ms.saturating_sub(stable_ms) <= MAX_CORRECTION_MS { set_ms } else { stable_ms };
         Now { wall_ms, steady_ms: i64::try_from(self.started.elapsed().as_millis()).unwrap_or(i64::MAX) }
     }
 

@@ -7,9 +7,13 @@ use crate::samples::Label::Text;
 use crate::samples::Samples;
 
 pub(super) const SERIES: &[Series] = &[
-    gauge("tidelog_sharegroup_ready_records", "Records that a member of the share group can get now.", |now, out| {
-        groups(now, out, |group| Some(group.ready as f64));
-    }),
+    gauge(
+        "tidelog_sharegroup_ready_records",
+        "Records that wait for a member of the share group, or for an earlier record of their key.",
+        |now, out| {
+            groups(now, out, |group| Some(group.ready as f64));
+        },
+    ),
     gauge(
         "tidelog_sharegroup_acquired_records",
         "Records that members have, and have not acknowledged.",
@@ -52,7 +56,7 @@ pub(super) const SERIES: &[Series] = &[
     ),
     counter(
         "tidelog_sharegroup_deleted_records_total",
-        "Records that retention or `delete-records` has removed before a share group had finished them. The log names the groups.",
+        "Records that retention or `delete-records` has removed before a share group had finished them. Markers and aborted records that it had not read count too. The log names the groups.",
         |now, out| out.one(now.work.deleted_unfinished as f64),
     ),
 ];

@@ -12,6 +12,9 @@ use raft::{MemberId, Members};
 
 use crate::directory::{checkpointed, group_dir, groups_with_dirs};
 
+const NOT_A_MEMBER: &str =
+    "is in none of the Raft groups here: check the id; if this directory is repaired already, start the broker";
+
 /// Returns the groups in which `me` must become one of the only voters, each with these voters. `lost` are the ids of the
 /// brokers whose disks are lost. Leaves out damaged replicas.
 pub(super) fn survivors(
@@ -22,7 +25,8 @@ pub(super) fn survivors(
     lost: &BTreeSet<i32>,
 ) -> io::Result<BTreeMap<RaftGroupId, BTreeSet<MemberId>>> {
     let mut groups = BTreeMap::new();
-    for group in groups_with_dirs(disk, dir)? {
+    // A group has no directory before its first checkpoint.
+    for group in BTreeSet::from_iter(groups_with_dirs(disk, dir)?.into_iter().chain(journal.groups())) {
         let log = journal.group(group);
         let Ok(checkpoint) = checkpointed(disk, dir, group) else { continue };
         if log.damage().is_none() && !shard::is_left(disk, &group_dir(dir, group))? {
@@ -31,7 +35,7 @@ pub(super) fn survivors(
     }
     let known: BTreeSet<MemberId> = groups.values().flat_map(Members::all).collect();
     if let Some(id) = lost.iter().find(|id| **id == me.broker || known.iter().all(|member| member.broker != **id)) {
-        let problem = if *id == me.broker { "owns this directory" } else { "is in none of its Raft groups" };
+        let problem = if *id == me.broker { "owns this directory" } else { NOT_A_MEMBER };
         return Err(io::Error::new(io::ErrorKind::InvalidInput, format!("broker {id} {problem}")));
     }
     let gone = lost_members(groups.get(&RaftGroupId::CONTROLLER), known, lost);

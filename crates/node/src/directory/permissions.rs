@@ -12,7 +12,8 @@ use super::journal_dir;
 pub fn first_denied(disk: &dyn Disk, config: &BrokerConfig, max_files: usize) -> Option<PathBuf> {
     let dir = config.data_dir();
     let folders = [journal_dir::folder(config), dir.join("groups"), dir.join("topics")];
-    let mut waiting = VecDeque::from(folders.map(|folder| (folder, true)));
+    let locks = [Some(&*dir), config.journal_dir()].into_iter().flatten().map(|dir| (dir.join("LOCK"), false));
+    let mut waiting: VecDeque<(PathBuf, bool)> = locks.chain(folders.map(|folder| (folder, true))).collect();
     for _ in 0..max_files {
         let (path, is_dir) = waiting.pop_front()?;
         if disk.is_denied(&path) {

@@ -12,12 +12,9 @@ const MAX_STEP_MS: u64 = 10_000;
 const JUMP_DELAY_MS: i64 = 300_000;
 
 /// The wall clock, without the jumps that last less than five minutes.
-///
-/// The time at the start may itself be wrong. So after a jump in the first five minutes, the earlier of the two times counts.
 pub struct StableClock {
     wall: Arc<dyn Clock>,
     uptime_ms: Box<dyn Fn() -> i64 + Send + Sync>,
-    started_ms: i64,
     offsets: Mutex<Offsets>,
 }
 
@@ -31,9 +28,8 @@ struct Offsets {
 impl StableClock {
     /// Creates the clock. `uptime_ms` is a clock that nobody sets.
     pub fn new(wall: Arc<dyn Clock>, uptime_ms: impl Fn() -> i64 + Send + Sync + 'static) -> Self {
-        let started_ms = uptime_ms();
-        let offsets = Mutex::new(Offsets { accepted_ms: wall.now_ms() - started_ms, pending: None });
-        StableClock { wall, uptime_ms: Box::new(uptime_ms), started_ms, offsets }
+        let offsets = Mutex::new(Offsets { accepted_ms: wall.now_ms() - uptime_ms(), pending: None });
+        StableClock { wall, uptime_ms: Box::new(uptime_ms), offsets }
     }
 }
 
@@ -50,8 +46,7 @@ impl Clock for StableClock {
                 (offset_ms, uptime_ms)
             });
             if uptime_ms - since_ms < JUMP_DELAY_MS {
-                let stable_ms = uptime_ms + offsets.accepted_ms;
-                return if since_ms - self.started_ms < JUMP_DELAY_MS { stable_ms.min(wall_ms) } else { stable_ms };
+                return uptime_ms + offsets.accepted_ms;
             }
             tracing::warn!(jump_s, "the jump of the clock has lasted; retention follows it now");
         }
@@ -106,8 +101,8 @@ mod tests {
     fn short_jumps_are_ignored_however_often_they_come() {
         for jump in [MONTH_MS, -MONTH_MS] {
             assert_eq!(errors(&[(0, 0), (400, jump), (699, jump), (700, 0), (701, jump), (1000, jump)]), [0; 6]);
+            assert_eq!(errors(&[(0, 0), (1, jump), (6, 0)]), [0; 3]);
         }
-        assert_eq!(errors(&[(0, 0), (1, MONTH_MS), (6, 0)]), [0; 3]);
     }
 
     #[test]
@@ -116,10 +111,5 @@ mod tests {
         for jump in [MONTH_MS, -MONTH_MS] {
             assert_eq!(errors(&[(0, 0), (400, jump), (700, jump), (701, jump)]), [0, 0, jump, jump]);
         }
-    }
-
-    #[test]
-    fn a_clock_that_was_ahead_at_the_start_is_corrected_at_once() {
-        assert_eq!(errors(&[(0, MONTH_MS), (5, 0), (302, 0), (305, 0)]), [MONTH_MS, 0, 0, 0]);
     }
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::LinkFault;
+use crate::handshake::HandshakeError;
 use crate::link::Link;
 
 /// The time for which a lost connection is remembered.
@@ -65,6 +66,10 @@ impl History {
             let (link, (since, why)) = link.zip(self.not_direct.as_ref())?;
             Some(LinkFault::Relayed { route: link.route.clone(), duration: since.elapsed(), why: why.clone() })
         };
+        let is_mtu = |(_, why): &(Instant, String)| why.contains(&HandshakeError::ProbeLost.to_string());
+        if link.is_none() && self.not_direct.as_ref().is_some_and(is_mtu) {
+            return Some(LinkFault::LargePacketsLost);
+        }
         let breaks = self.recent_breaks();
         (breaks >= UNSTABLE_FROM).then_some(LinkFault::Unstable(breaks)).or_else(relayed)
     }

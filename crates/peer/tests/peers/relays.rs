@@ -70,6 +70,7 @@ async fn a_path_that_loses_large_packets_in_either_direction_never_counts_as_a_c
         nodes[0].set_addresses(&[&nodes[1]]);
         nodes[0].says(&nodes[1], "check the MTU").await;
         assert_eq!(nodes[1].service.heard(), []);
+        assert_eq!(nodes[0].peers.link_faults(), [(BrokerId(2), LinkFault::LargePacketsLost)]);
 
         nodes.iter().for_each(|node| node.set_addresses(&nodes.each_ref()));
         sleep(Duration::from_secs(10)).await;

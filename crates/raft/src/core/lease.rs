@@ -59,7 +59,7 @@ impl Lease {
 
 /// Answers a request for a pre-vote, which changes nothing here.
 pub(super) async fn pre_vote(raft: &Raft, shared: &SharedMember, candidacy: ElectionRequest) -> Result<Reply, Failure> {
-    if is_bound(shared, candidacy.term_vote.candidate) {
+    if is_bound(shared, candidacy.term_vote.candidate) || shared.has_missed_repair(&candidacy) {
         return refuse(raft).await;
     }
     Ok(messages::vote_reply(&raft.pre_vote(messages::vote_request(candidacy)).await?))
@@ -68,7 +68,9 @@ pub(super) async fn pre_vote(raft: &Raft, shared: &SharedMember, candidacy: Elec
 /// Answers a request for a vote.
 pub(super) async fn vote(raft: &Raft, shared: &SharedMember, mut candidacy: ElectionRequest) -> Result<Reply, Failure> {
     candidacy.transferred = candidacy.transferred && has_ended(raft, shared).await?;
-    if !candidacy.transferred && is_bound(shared, candidacy.term_vote.candidate) {
+    if (!candidacy.transferred && is_bound(shared, candidacy.term_vote.candidate))
+        || shared.has_missed_repair(&candidacy)
+    {
         return refuse(raft).await;
     }
     Ok(messages::vote_reply(&raft.vote(messages::vote_request(candidacy)).await?))

@@ -16,7 +16,7 @@ use super::install_snapshot::Installation;
 use super::lease::Lease;
 use super::lock;
 use super::progress::Progress;
-use crate::transport::{Append, TermVote, Transport};
+use crate::transport::{Append, ElectionRequest, TermVote, Transport};
 use crate::{CatchUp, Config, Follower, MemberId, Timings};
 
 /// The shared state of one member of a group.
@@ -61,6 +61,8 @@ pub(crate) struct SharedMember {
     log: GroupLog,
     /// True if a leader's log conflicts with entries that are committed here.
     contradicted: AtomicBool,
+    /// True once it was logged that this member has missed a repair.
+    has_logged_missed_repair: AtomicBool,
     /// The time that it took to apply committed entries, each time that there were some.
     pub(crate) applies: Histogram,
 }
@@ -92,8 +94,21 @@ impl SharedMember {
             lag: Mutex::default(),
             log,
             contradicted: AtomicBool::new(false),
+            has_logged_missed_repair: AtomicBool::new(false),
             applies: Histogram::default(),
         }
+    }
+
+    /// Returns true if the candidate was repaired after the loss of a majority, and this member was not.
+    pub(super) fn has_missed_repair(&self, candidacy: &ElectionRequest) -> bool {
+        let has_missed = super::stopped::lacks_forced_voters(self.log.state().last, candidacy.last);
+        if has_missed && !self.has_logged_missed_repair.swap(true, Ordering::Relaxed) {
+            tracing::error!(
+                raft_group = %self.group, repaired = candidacy.term_vote.candidate.broker,
+                "another broker was repaired with --lost-brokers, and this one was not; stop this one, and repair it too"
+            );
+        }
+        has_missed
     }
 
     /// Returns true if the leader's log conflicts with entries that are committed here, and remembers it for

@@ -13,7 +13,13 @@ use super::types::{Candidate, LogEntry, Membership, Payload, Vote, log_id};
 use crate::{Applied, MemberId, Members};
 
 /// The terms between a log's last entry and a forced membership. No real entry of another member has the resulting term.
-const SKIPPED_TERMS: u64 = 1000;
+const SKIPPED_TERMS: u64 = 1 << 20;
+
+/// Returns true if a candidate's log has a forced membership that this member's log lacks. The candidate's log then looks
+/// newer, even if it is older. No other cause leaves a voter so many terms behind.
+pub(super) fn lacks_forced_voters(own_last: Option<EntryId>, candidates_last: Option<EntryId>) -> bool {
+    own_last.zip(candidates_last).is_some_and(|(own, other)| other.term.saturating_sub(own.term) > SKIPPED_TERMS / 2)
+}
 
 /// Returns the newest membership of a member that is not started. `checkpoint` is the position of its state machine.
 /// Blocks.
@@ -42,7 +48,8 @@ pub fn stored_members(log: &GroupLog, checkpoint: Option<&Applied>) -> io::Resul
 /// Appends a membership that no majority has agreed to. The group may lose committed entries: this is only for one whose
 /// majority is gone for good.
 ///
-/// Do the same on all of `voters`. Their logs keep their order then, so the newest one wins the election.
+/// Do the same on all of `voters`. Their logs keep their order then, so the newest one wins the election. A voter
+/// that was left out refuses to vote.
 ///
 /// # Errors
 /// Errors of the journal.

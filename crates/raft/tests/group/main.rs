@@ -8,6 +8,7 @@ mod cluster;
 mod crash;
 mod elections;
 mod fault;
+mod lost_majority;
 mod members;
 mod replication;
 mod restart;

@@ -163,12 +163,7 @@ impl Broker {
     }
 
     pub(crate) async fn start_with(disk: &SimDisk, config: Config) -> Result<Broker, RaftError> {
-        // Small files, so that some thousand entries fill, purge and reuse several of them.
-        let options =
-            Options { file_bytes: 64 << 10, first_file_bytes: 16 << 10, cache_bytes: 64 << 10, ..Options::default() };
-        let shared = Arc::new(disk.clone());
-        let (journal, _) =
-            Journal::open(shared, Path::new("journal"), [1; 16], options, Arc::new(Inline)).map_err(failed)?;
+        let journal = open_journal(disk)?;
         let (machine, history) = Recorder::open(disk).map_err(failed)?;
         let group = Group::start(config, journal.clone(), machine, Arc::new(Inline)).await?;
         Ok(Broker { disk: disk.clone(), journal, group, history })
@@ -208,6 +203,16 @@ impl Broker {
     pub(crate) fn entries(&self) -> Vec<Bytes> {
         self.history.lock().entries.clone()
     }
+}
+
+pub(crate) fn open_journal(disk: &SimDisk) -> Result<Journal, RaftError> {
+    // Small files, so that some thousand entries fill, purge and reuse several of them.
+    let options =
+        Options { file_bytes: 64 << 10, first_file_bytes: 16 << 10, cache_bytes: 64 << 10, ..Options::default() };
+    let shared = Arc::new(disk.clone());
+    let (journal, _) =
+        Journal::open(shared, Path::new("journal"), [1; 16], options, Arc::new(Inline)).map_err(failed)?;
+    Ok(journal)
 }
 
 pub(crate) fn entry(number: usize) -> Bytes {

@@ -3,6 +3,9 @@
 use super::runs::{Run, State};
 use super::{Failure, InFlight, Now, ShareLimits};
 
+/// The largest step back of the wall clock that pauses ignore.
+const MAX_CLOCK_NOISE_MS: i64 = 1000;
+
 /// Neighbouring records: the first offset, the last one, and the number of their deliveries.
 pub(super) type Selected = (i64, i64, i16);
 
@@ -32,6 +35,14 @@ impl InFlight {
         let held: Vec<Selected> = in_window.chain(self.later.due().acquired_by(member)).map(whole_run).collect();
         self.give_back(&held, now, limits);
         !held.is_empty()
+    }
+
+    /// Keeps a pause from lasting longer because the clock was set back, here or before this leader began.
+    pub(super) fn follow_clock(&mut self, now: Now, limits: &ShareLimits) {
+        let offset_ms = now.wall_ms.saturating_sub(now.steady_ms);
+        if std::mem::replace(&mut self.clock_offset_ms, offset_ms).saturating_sub(offset_ms) > MAX_CLOCK_NOISE_MS {
+            self.later.shorten_pauses(|deliveries| now.wall_ms.saturating_add(limits.pause.after(deliveries)));
+        }
     }
 
     /// Gives the records back whose locks have ended.

@@ -134,6 +134,26 @@ impl LaterRecords {
         }
     }
 
+    /// Shortens the pauses that end after `latest_end` of their number of deliveries. The records that wait behind them
+    /// follow.
+    pub(super) fn shorten_pauses(&mut self, latest_end: impl Fn(i16) -> i64) {
+        // The new ends by rank and old end. A blocked record comes after its blocker, and has the same of both.
+        let mut shortened: BTreeMap<(u32, i64), i64> = BTreeMap::new();
+        let mut changes = Vec::new();
+        for (offset, waiting) in &self.waiting {
+            let key = (waiting.rank, waiting.due_ms);
+            if waiting.deliveries > 0 && waiting.due_ms > latest_end(waiting.deliveries) {
+                shortened.insert(key, latest_end(waiting.deliveries));
+            }
+            let due_ms = shortened.get(&key).filter(|_| waiting.deliveries > 0 || waiting.rank != 0);
+            changes.extend(due_ms.map(|due_ms| (*offset, waiting.clone(), *due_ms)));
+        }
+        for (offset, waiting, due_ms) in changes {
+            self.by_time.remove(&(waiting.due_ms, offset));
+            self.wait_until(offset, due_ms);
+        }
+    }
+
     /// Returns the time at which the next record becomes due. `None` if there is none, or if too many are due already.
     pub(super) fn next_due(&self) -> Option<i64> {
         self.by_time.first().map(|(due_ms, _)| *due_ms).filter(|_| !self.is_full)

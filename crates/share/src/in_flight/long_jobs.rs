@@ -100,3 +100,17 @@ fn setting_the_clock_moves_delays_but_no_locks() {
     flight.next(Now { wall_ms: -500, steady_ms: LIMITS.lock_ms }, &LIMITS);
     assert_eq!(flight.count(), [2, 0, 0, 0]);
 }
+
+#[test]
+fn a_pause_is_not_stretched_when_the_clock_is_set_back() {
+    let limits = ShareLimits { pause: Pause { first_ms: 20_000, factor: 1, most_ms: 20_000 }, ..LONG };
+    let (mut flight, ahead) = (InFlight::begin(0), Now { wall_ms: 1_800_000, steady_ms: 0 });
+    flight.learn(0, Traits { due_ms: 1_900_000, rank: 0 }, ahead);
+    flight.acquire(1, 1, &mut acquirer("a", 0, 1, limits));
+    flight.next(ahead, &limits);
+    flight.release("a", ahead, &limits);
+    flight.next(at(5000), &limits);
+    assert_eq!(flight.next_expiry_in(at(5000)), Some(20_000));
+    assert_eq!(flight.next(at(25_000), &limits), Some(1));
+    assert_eq!(flight.count(), [1, 0, 1, 0], "the delayed record keeps its time");
+}

@@ -133,6 +133,8 @@ pub struct InFlight {
     /// The number of records that were chosen and acquired since the last turn of the oldest one (see `choice`).
     turn: usize,
     failures: Failures,
+    /// The last difference between the wall clock and the steady one. `i64::MAX` before the first look.
+    clock_offset_ms: i64,
 }
 
 /// The records in flight in the form for the store.
@@ -153,7 +155,7 @@ impl InFlight {
     pub fn begin(offset: i64) -> Self {
         let later = LaterRecords::default();
         let (ranks, failures) = (BTreeMap::new(), Failures::default());
-        InFlight { runs: Runs::new(offset), later, ranks, known: offset, turn: 0, failures }
+        InFlight { runs: Runs::new(offset), later, ranks, known: offset, turn: 0, failures, clock_offset_ms: i64::MAX }
     }
 
     /// Creates the window from a stored state, after a change of leader. All records that are neither acknowledged nor archived are available. A
@@ -327,6 +329,7 @@ impl InFlight {
     /// Returns the offset from which on there may be records for a member, or `None` if too many are in flight. Before that,
     /// ends the locks whose time is up, and makes records available that are due now.
     pub fn next(&mut self, now: Now, limits: &ShareLimits) -> Option<i64> {
+        self.follow_clock(now, limits);
         self.expire(now, limits);
         self.later.move_due(now.wall_ms, usize::try_from(limits.records).unwrap_or(0), limits.by_key);
         self.set_aside_if_stalled(limits);

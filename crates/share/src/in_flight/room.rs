@@ -44,7 +44,8 @@ impl InFlight {
         self.runs.change(self.runs.start(), self.runs.end() - 1, |run| run.state = State::Archived);
     }
 
-    fn may_have_deliverable(&self, limits: &ShareLimits) -> bool {
+    /// Returns false if no record in flight can be delivered now.
+    pub fn may_have_deliverable(&self, limits: &ShareLimits) -> bool {
         match limits.by_key {
             true => self.known() < self.runs.end() || !self.choose(Order::Key, 1).is_empty(),
             false => self.first_available().is_some(),

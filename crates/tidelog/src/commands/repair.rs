@@ -94,6 +94,11 @@ impl Repair {
             }
         }
         self.output.print_table(&lost)?;
+        if !lost_brokers.is_empty() && repairable > 0 {
+            eprintln!(
+                "partitions that were only on the lost brokers are not listed: `tidelog cluster status` names them later"
+            );
+        }
         match (beyond_repair, repairable) {
             (0, 0) => Ok(()),
             (0, _) if self.accept_loss && !lost_brokers.is_empty() => {

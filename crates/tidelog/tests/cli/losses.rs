@@ -92,7 +92,7 @@ fn a_cluster_continues_from_its_last_disk_when_an_operator_accepts_the_risk() {
         fs::remove_dir_all(cluster.broker(id).data_dir()).unwrap();
     }
     wait_for(at, "naming the remedy", |status| status["problems"].to_string().contains("--lost-brokers"));
-    cluster.broker(3).stop().unwrap();
+    cluster.broker(3).kill().unwrap(); // before its first checkpoint
 
     let survivor = &cluster.brokers()[2];
     for (ids, problem) in [("2,3", "broker 3 owns this directory"), ("1,7", "broker 7 is in none")] {

@@ -1,4 +1,4 @@
-//! One broker's clock is a month ahead for a while.
+//! One broker's clock is wrong by a month for a while.
 
 use std::path::Path;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopi
 use wire::messages::{BrokerId, ListOffsetsRequest, TopicName};
 
 use super::takeovers::{cluster_of, leader, make_topic, write_to_all};
-use crate::sim::client::{Admin, Connection, Context};
+use crate::sim::client::{Admin, Connection, Context, NewTopic};
 use crate::sim::run::in_simulated_time;
 use crate::sim::topics::Topic;
 
@@ -30,13 +30,13 @@ async fn log_start(context: &Context, topic: &Topic) -> i64 {
 }
 
 /// Lets the clock of a leader jump, and deletes a topic afterwards. Returns the log start of an older topic.
-async fn log_start_after_jump(lasts: Duration) -> i64 {
+async fn log_start_after_jump(error_ms: i64, lasts: Duration) -> i64 {
     let context = cluster_of(3).await;
     let old = make_topic(&context, Admin::new(&context, "admin"), "old").await;
     let deleted = make_topic(&context, Admin::new(&context, "admin"), "deleted").await;
     sleep(super::takeovers::BALANCING_TIME).await;
     let node = context.fleet.at(&leader(&context, &old, None).await).unwrap().clone();
-    node.clock().set_error(MONTH_MS);
+    node.clock().set_error(error_ms);
     sleep(lasts).await;
     make_topic(&context, Admin::new(&context, "admin"), "meanwhile").await; // an entry in each shard
     write_to_all(&context, &deleted, 10).await;
@@ -53,10 +53,27 @@ async fn log_start_after_jump(lasts: Duration) -> i64 {
 
 #[test]
 fn a_short_jump_neither_deletes_records_nor_stops_the_cleanup() {
-    assert_eq!(in_simulated_time(1, log_start_after_jump(Duration::from_secs(6))), 0);
+    for error_ms in [MONTH_MS, -MONTH_MS] {
+        assert_eq!(in_simulated_time(1, log_start_after_jump(error_ms, Duration::from_secs(6))), 0);
+    }
 }
 
 #[test]
 fn a_jump_that_lasts_is_believed_and_does_not_stop_the_cleanup() {
-    assert_eq!(in_simulated_time(1, log_start_after_jump(Duration::from_secs(320))), 1);
+    assert_eq!(in_simulated_time(1, log_start_after_jump(MONTH_MS, Duration::from_secs(320))), 1);
+}
+
+#[test]
+fn records_that_are_appended_during_a_short_jump_back_are_kept() {
+    in_simulated_time(1, async {
+        let context = cluster_of(1).await;
+        let configs = vec![("message.timestamp.type".to_owned(), "LogAppendTime".to_owned())];
+        let new_topic = NewTopic { name: "stamped".to_owned(), partitions: 1, replicas: 1, configs, nth: 0 };
+        let topic = Admin::new(&context, "admin").create(&new_topic).await;
+        context.fleet.nodes()[0].clock().set_error(-MONTH_MS);
+        leader(&context, &topic, None).await; // writes a record
+        context.fleet.nodes()[0].clock().set_error(0);
+        sleep(CLEANUP_TIME).await;
+        assert_eq!(log_start(&context, &topic).await, 0);
+    });
 }

@@ -112,6 +112,10 @@ async fn describe_one(client: &Client, queue: &str) -> Result<(Facts, Table), Fa
     if let Some(problem) = partitions.iter().find_map(|partition: &SharePartition| partition.problem.clone()) {
         facts.fact("problem", problem);
     }
+    let uncounted = partitions.iter().filter(|partition| partition.figures.is_none()).count();
+    if uncounted > 0 {
+        facts.fact("partitions not counted", uncounted);
+    }
     Ok((facts, table))
 }
 
