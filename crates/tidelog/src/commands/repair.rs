@@ -58,7 +58,7 @@ impl Repair {
                     repairable += 1;
                     let ids: Vec<String> = survivors.iter().map(|member| member.broker.to_string()).collect();
                     let at_risk = match newest {
-                        Some((0, _)) => "all its records".to_owned(),
+                        Some((0, _)) => "its records, if it had any".to_owned(),
                         Some((time_ms, _)) => format!("records written after {}", print_moment(*time_ms)),
                         None => "changes to topics, users and settings that this broker has missed".to_owned(),
                     };
@@ -66,7 +66,9 @@ impl Repair {
                         "{group}: no majority; it can continue on broker {}, and may lose {at_risk}",
                         ids.join(", ")
                     );
-                    for partition in newest.iter().flat_map(|(_, partitions)| partitions) {
+                    let partitions = newest.iter().flat_map(|(_, partitions)| partitions);
+                    // The internal topics have a hundred partitions, and most of them are unused.
+                    for partition in partitions.filter(|it| it.kept_below > 0 || !it.topic.as_str().starts_with("__")) {
                         let (topic, unknown) = (partition.topic.to_string(), serde_json::Value::Null);
                         let (index, end) = (partition.partition.into(), partition.kept_below.into());
                         lost.row([group.to_string().into(), topic.into(), index, end, unknown]);
