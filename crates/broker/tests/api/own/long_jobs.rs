@@ -57,7 +57,7 @@ async fn jobs_that_are_deleted_before_they_are_finished_are_counted() {
 
 #[tokio::test(start_paused = true)]
 async fn delays_follow_a_clock_that_is_corrected_after_the_start() {
-    for (error_ms, delay_ms) in [(600_000, 300_000), (-600_000, 5_000)] {
+    for (error_ms, delay_ms) in [(600_000, 120_000), (-600_000, 5_000)] {
         let clock = SimulatedClock::new(error_ms);
         let running = Rc::new(start_by(clock.clone(), &SimDisk::new(0), &[]).await);
         clock.error_ms.store(0, Ordering::Relaxed);
@@ -68,7 +68,7 @@ async fn delays_follow_a_clock_that_is_corrected_after_the_start() {
         let mut worker = Worker::new(&target, &group, &topic).await;
         let due_ms = clock.now_ms() + delay_ms;
         write(&mut connection, &topic, "later", "k", ("queue.due.ms", &due_ms.to_string())).await;
-        while worker.ask(&[]).await.is_empty() {}
+        while worker.ask(&[]).await.is_empty() && clock.now_ms() < due_ms + 1000 {}
         let late_ms = clock.now_ms() - due_ms;
         assert!((0..500).contains(&late_ms), "{late_ms} ms late after an error of {error_ms} ms");
     }
