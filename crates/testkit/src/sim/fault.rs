@@ -42,6 +42,9 @@ pub(crate) enum Fault {
     RestoreWithoutNewest,
     /// A standalone broker freezes, and a standby takes over from its backup. Then the first one resumes.
     Standby,
+    /// A broker loses power while a second one is behind, and the third one freezes. The first two then elect a leader.
+    #[cfg_attr(not(test), expect(dead_code, reason = "other faults do this by chance, too rarely for a test"))]
+    PowerCutWithoutNewest,
     /// A new broker joins. This happens once in a run.
     Join,
 }

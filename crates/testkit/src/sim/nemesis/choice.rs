@@ -65,7 +65,14 @@ impl Fault {
 
     /// Returns true if no broker may have another fault at the same time.
     pub(super) fn needs_all_brokers(self) -> bool {
-        matches!(self, Fault::AllDown(_) | Fault::Failover | Fault::PartialPartition | Fault::RestoreWithoutNewest)
+        matches!(
+            self,
+            Fault::AllDown(_)
+                | Fault::PowerCutWithoutNewest
+                | Fault::Failover
+                | Fault::PartialPartition
+                | Fault::RestoreWithoutNewest
+        )
     }
 
     /// Returns true if a broker may give up its replicas of Raft groups after this fault. If another disk is wiped at

@@ -37,6 +37,24 @@ impl Worker {
         self.restart(node, how).await;
     }
 
+    pub(super) async fn cut_power_without_newest(&mut self, node: &Arc<Node>) {
+        let others: Vec<Arc<Node>> =
+            self.context.fleet.nodes().iter().filter(|it| it.id() != node.id()).cloned().collect();
+        let [behind, newest] = &others[..] else { return };
+        if !self.reserve_power_cut(node).await {
+            return;
+        }
+        let routes = self.routes(behind, Cut::Full);
+        self.context.fleet.links().cut(routes.clone());
+        sleep(self.rng.millis(2_000..4_000)).await;
+        newest.pause();
+        node.down(Down::PowerCut).await;
+        self.context.fleet.links().mend(routes);
+        self.up(node, false).await;
+        sleep(self.rng.millis(3_000..6_000)).await;
+        newest.resume();
+    }
+
     pub(super) async fn pause(&mut self, node: &Node) {
         self.context.world.count("pauses");
         node.pause();

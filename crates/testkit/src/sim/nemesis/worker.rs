@@ -107,6 +107,7 @@ impl Worker {
             Fault::Restore => self.restore(node).await,
             Fault::RestoreWithoutNewest => self.restore_without_newest(node).await,
             Fault::Standby => self.take_over_by_standby(node).await,
+            Fault::PowerCutWithoutNewest => self.cut_power_without_newest(node).await,
             Fault::Join => self.join(node).await,
         }
     }

@@ -47,7 +47,7 @@ fn members_that_forget_their_votes_and_what_they_confirmed_lose_what_was_acknowl
 fn members_that_go_on_with_what_a_power_cut_left_of_their_memory_lose_what_was_acknowledged() {
     // With `hides_power_cuts`, such a member takes the power cut for a restart of the broker alone. So it does not know
     // that it has lost entries that it had confirmed, and that the others rely on.
-    let faults = Some(vec![POWER_CUT, Fault::Pause, Fault::Partition(Cut::Full)]);
+    let faults = Some(vec![Fault::PowerCutWithoutNewest]);
     let hidden = Tampering { hides_power_cuts: true, faults, ..Tampering::default() };
     // Other records take the offsets of the lost ones, usually before a consumer reads to the end. So the end of a partition
     // rarely goes back in such a run.
