@@ -152,12 +152,12 @@ pub(crate) fn check_batch(
     partition: &Partition,
     most_named: usize,
 ) -> Result<(Bytes, Option<Recompression>), Refused> {
-    let now_ms = broker.env.clock.now_ms();
     let topic = &settings.config;
     let stamped = topic.message_timestamp_type == config::TimestampType::LogAppendTime;
     let timestamps = match stamped {
         true => Timestamps::LogAppendTime,
         false => {
+            let now_ms = broker.env.clock.now_ms();
             Timestamps::around(now_ms, topic.message_timestamp_before_max_ms, topic.message_timestamp_after_max_ms)
         }
     };
@@ -174,7 +174,7 @@ pub(crate) fn check_batch(
         error => error.into(),
     })?;
     let batch = match stamped {
-        true => restamped(&batch, TimestampType::LogAppendTime, now_ms),
+        true => restamped(&batch, TimestampType::LogAppendTime, broker.env.stable_clock.now_ms()),
         false if !info.max_timestamp_is_stated => restamped(&batch, TimestampType::CreateTime, info.max_timestamp),
         false => batch,
     };

@@ -129,7 +129,7 @@ impl Lane {
         messages: &[Message],
         position: i64,
     ) -> Result<i64, ErrorCode> {
-        let now_ms = broker.env.clock.now_ms();
+        let now_ms = broker.env.stable_clock.now_ms();
         let mut references = BatchBuilder::new();
         let position = position.to_be_bytes();
         for (index, message) in messages.iter().enumerate() {

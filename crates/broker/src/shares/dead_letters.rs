@@ -123,7 +123,7 @@ impl SharePartition {
     ) -> Result<DeadLetterBatch, String> {
         let (partition, topic) = broker.partition_for_dead_letters(wanted, &self.partition).await?;
         let (this, wanted) = (self.clone(), wanted.clone());
-        let now_ms = broker.env.clock.now_ms();
+        let now_ms = broker.env.stable_clock.now_ms();
         let built = broker.env.blocking(move || {
             let (batch, count) = this.build(&wanted, &records, &topic, now_ms)?;
             records.truncate(count);
