@@ -50,7 +50,7 @@ impl ShardHere {
     /// still does if it has the only replica.
     ///
     /// A new leader that has not yet applied all committed entries may know less than clients were told, so it must not
-    /// answer. The only replica has told clients nothing that it has not applied.
+    /// answer. The only replica answers all the same, so that it can be read on a full disk.
     #[inline]
     pub fn leading_term(&self, me: BrokerId) -> Option<u64> {
         let status = *self.status.borrow();
