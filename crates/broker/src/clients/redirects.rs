@@ -14,7 +14,7 @@ const MAX_DURATION: Duration = Duration::from_secs(10);
 /// The pause after which a client counts as having followed the redirect.
 const MAX_PAUSE: Duration = Duration::from_secs(5);
 
-/// What a client has asked the wrong broker for.
+/// The subject of a request that was sent to the wrong broker.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Redirect {
     Partition(PartitionId),

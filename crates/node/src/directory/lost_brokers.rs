@@ -1,4 +1,4 @@
-//! Lets the Raft groups that have lost their majority for good continue with their surviving replicas, while no broker
+//! Lets the Raft groups that have permanently lost their majority continue with their surviving replicas, while no broker
 //! runs on the data directory. The leaders then add new replicas, as they do for any broker with an empty directory.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,7 +10,7 @@ use journal::Journal;
 use model::RaftGroupId;
 use raft::{MemberId, Members};
 
-use crate::directory::{checkpointed, group_dir, groups_with_dirs};
+use crate::directory::{checkpointed, group_dir, stored_groups};
 
 const NOT_A_MEMBER: &str =
     "is in none of the Raft groups here: check the id; if this directory is repaired already, start the broker";
@@ -25,8 +25,7 @@ pub(super) fn survivors(
     lost: &BTreeSet<i32>,
 ) -> io::Result<BTreeMap<RaftGroupId, BTreeSet<MemberId>>> {
     let mut groups = BTreeMap::new();
-    // A group has no directory before its first checkpoint.
-    for group in BTreeSet::from_iter(groups_with_dirs(disk, dir)?.into_iter().chain(journal.groups())) {
+    for group in stored_groups(disk, dir, journal)? {
         let log = journal.group(group);
         let Ok(checkpoint) = checkpointed(disk, dir, group) else { continue };
         if log.damage().is_none() && !shard::is_left(disk, &group_dir(dir, group))? {

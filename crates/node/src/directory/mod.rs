@@ -22,6 +22,7 @@ pub(crate) mod repair;
 pub(crate) mod restore;
 pub(crate) mod sizes;
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -54,6 +55,15 @@ pub(crate) fn groups_with_dirs(disk: &dyn Disk, data_dir: &Path) -> io::Result<V
     let groups = data_dir.join("groups");
     let entries = if disk.exists(&groups)? { disk.list(&groups)? } else { Vec::new() };
     Ok(entries.iter().filter_map(|entry| entry.name.parse().ok()).map(RaftGroupId).collect())
+}
+
+/// Returns the groups that have a directory or entries in the journal. A group has no directory before its first checkpoint.
+pub(crate) fn stored_groups(
+    disk: &dyn Disk,
+    data_dir: &Path,
+    journal: &journal::Journal,
+) -> io::Result<BTreeSet<RaftGroupId>> {
+    Ok(groups_with_dirs(disk, data_dir)?.into_iter().chain(journal.groups()).collect())
 }
 
 /// Returns the last entry that the manifest of a group includes. The group must not run.

@@ -25,7 +25,7 @@ use shard::{distrust, distrusted, trust};
 use tokio::time::timeout;
 
 use crate::calls::kinds;
-use crate::directory::{boot, group_dir, groups_with_dirs};
+use crate::directory::{boot, group_dir, stored_groups};
 use crate::error::StartError;
 use crate::leadership::report::encode_groups;
 use crate::machine::env::Env;
@@ -63,8 +63,7 @@ pub(crate) fn note_lost_power(
     let disk = &*env.disk;
     let note = || {
         if has_peers && boot::has_lost_power(disk, dir, &env.boot)? {
-            let mut groups: BTreeSet<RaftGroupId> = journal.groups().into_iter().collect();
-            groups.extend(groups_with_dirs(disk, dir)?);
+            let mut groups = stored_groups(disk, dir, journal)?;
             groups.remove(&RaftGroupId::CONTROLLER); // the controller's entries are synced in this mode too
             groups
                 .retain(|group| !matches!(distrusted(disk, &group_dir(dir, *group)), Ok(Some(why)) if why == RESTORED));

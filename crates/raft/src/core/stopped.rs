@@ -46,7 +46,7 @@ pub fn stored_members(log: &GroupLog, checkpoint: Option<&Applied>) -> io::Resul
 }
 
 /// Appends a membership that no majority has agreed to. The group may lose committed entries: this is only for one whose
-/// majority is gone for good.
+/// majority is permanently lost.
 ///
 /// Do the same on all of `voters`. Their logs keep their order then, so the newest one wins the election. A voter
 /// that was left out refuses to vote.

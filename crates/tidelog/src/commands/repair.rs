@@ -16,7 +16,7 @@ pub(crate) struct Repair {
     /// they have; without this flag nothing is removed
     #[arg(long)]
     accept_loss: bool,
-    /// Ids of brokers whose disks are lost for good, separated by commas. Shows what the cluster may lose without them; with
+    /// Ids of brokers whose disks are permanently lost, separated by commas. Shows what the cluster may lose without them; with
     /// --accept-loss, it continues from the surviving replicas. Stop all surviving brokers first, and run this on each
     #[arg(long, value_name = "IDS", value_delimiter = ',')]
     lost_brokers: Vec<i32>,
