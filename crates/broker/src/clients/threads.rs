@@ -19,7 +19,10 @@ use tokio::runtime::Handle;
 use tokio::time::{Instant, sleep};
 
 use crate::broker::Broker;
+use crate::metrics::machine_idle_seconds;
+use idle_cores::IdleCores;
 
+mod idle_cores;
 #[cfg(test)]
 mod tests;
 
@@ -32,14 +35,16 @@ struct Thresholds {
     spread_above: f64,
     /// Below this load, all connections go back to the first thread.
     gather_below: f64,
+    /// True if connections leave the first thread only while the machine has an idle core.
+    needs_idle_core: bool,
 }
 
 /// The thresholds if the first thread serves only clients.
-const CLIENTS_ALONE: Thresholds = Thresholds { spread_above: 0.35, gather_below: 0.15 };
+const CLIENTS_ALONE: Thresholds = Thresholds { spread_above: 0.35, gather_below: 0.15, needs_idle_core: false };
 
 /// The thresholds if the first thread also runs the Raft groups. Each request served on another thread then wakes two
 /// threads, which costs more than most requests.
-const WITH_GROUPS: Thresholds = Thresholds { spread_above: 0.9, gather_below: 0.5 };
+const WITH_GROUPS: Thresholds = Thresholds { spread_above: 0.9, gather_below: 0.5, needs_idle_core: true };
 
 /// If the load of the busiest thread is above this, the number of threads in use is doubled.
 const DOUBLE_ABOVE: f64 = 0.7;
@@ -108,7 +113,7 @@ impl ClientThreads {
         let busy = || -> Vec<Duration> {
             others().map(|thread| thread.metrics().worker_total_busy_duration(0)).chain([own_time()]).collect()
         };
-        let (mut busy_before, mut then) = (busy(), Instant::now());
+        let (mut busy_before, mut then, mut idle_cores) = (busy(), Instant::now(), IdleCores::default());
         loop {
             tokio::select! {
                 biased;
@@ -119,7 +124,13 @@ impl ClientThreads {
             let load = |(busy, before): (&Duration, &Duration)| (*busy - *before).div_duration_f64(now - then);
             let loads: Vec<f64> = busy.iter().zip(&busy_before).map(load).collect();
             broker.metrics.idle.note(1.0 - loads.iter().sum::<f64>() / self.threads.len() as f64, now - then);
-            self.spread(self.thresholds.threads(self.in_use.load(Ordering::Relaxed), &loads).min(self.threads.len()));
+            let in_use = self.in_use.load(Ordering::Relaxed);
+            let wanted = self.thresholds.threads(in_use, &loads).min(self.threads.len());
+            let needs_idle_core = self.thresholds.needs_idle_core && in_use == 0 && wanted > 0;
+            let idle_seconds = if needs_idle_core { machine_idle_seconds(&*broker.env.disk) } else { None };
+            if idle_cores.has_one(now, idle_seconds) {
+                self.spread(wanted);
+            }
             (busy_before, then) = (busy, now);
         }
     }

@@ -43,6 +43,7 @@ pub(crate) use idle::Idle;
 pub(crate) use led::serve;
 pub use members::RaftMember;
 pub use process::Process;
+pub(crate) use process::machine_idle_seconds;
 pub use pulse::{GroupBehind, Pulse};
 pub use pushed::ClientNumber;
 pub use replicas::{LedReplica, Replica};

@@ -1,4 +1,4 @@
-//! The memory and the CPU time of this process, as Linux reports them.
+//! The memory and the CPU time of this process, and the idle time of the machine, as Linux reports them.
 
 use std::path::Path;
 
@@ -20,7 +20,7 @@ pub struct Process {
 /// Linux reports CPU time in units of 1/100 s (`USER_HZ`), regardless of the kernel's tick rate.
 const TICKS_PER_SECOND: f64 = 100.0;
 
-/// The maximum number of bytes to read from a file in `/proc`. The files used here are always shorter.
+/// The maximum number of bytes to read from a file in `/proc`. The fields used here always come earlier.
 const MAX_FILE_BYTES: usize = 4096;
 
 impl Process {
@@ -38,6 +38,17 @@ impl Process {
             cpu_seconds: cpu_seconds(&text(disk, "/proc/self/stat")?)?,
         })
     }
+}
+
+/// Returns the time for which the machine's cores have been idle, in sum, or `None` if `/proc/stat` is missing.
+pub(crate) fn machine_idle_seconds(disk: &dyn Disk) -> Option<f64> {
+    idle_seconds(&text(disk, "/proc/stat")?)
+}
+
+/// Adds up the fields `idle` and `iowait` of `/proc/stat`. Some sandboxes report only zeros.
+fn idle_seconds(stat: &str) -> Option<f64> {
+    let ticks: Option<f64> = stat.split_whitespace().skip(4).take(2).map(|ticks| ticks.parse::<f64>().ok()).sum();
+    Some(ticks? / TICKS_PER_SECOND).filter(|seconds| *seconds > 0.0)
 }
 
 /// Reads a file of `/proc`. Its length is given as 0, so `disk::read_start` would read nothing.
@@ -65,5 +76,12 @@ mod tests {
         assert!(now.resident_bytes > 1 << 20 && now.own_bytes <= now.resident_bytes && now.threads > 0, "{now:?}");
         assert_eq!(cpu_seconds("7 (a b) c) S 1 1 1 0 -1 4 0 0 0 0 150 50 0 0 20 0"), Some(2.0));
         assert_eq!(cpu_seconds("7 (a b) S 1"), None);
+    }
+
+    #[test]
+    fn waiting_for_the_disk_counts_as_idle_time() {
+        assert!(machine_idle_seconds(&disk::RealDisk).is_some());
+        assert_eq!(idle_seconds("cpu  1 2 3 400 50 6 7 8 0 0\ncpu0 1"), Some(4.5));
+        assert_eq!(idle_seconds("cpu  0 0 0 0 0 0 0 0 0 0"), None);
     }
 }
