@@ -3,11 +3,13 @@
 use std::fmt;
 use std::path::PathBuf;
 
-use clap::ValueEnum;
+use clap::{Args, ValueEnum};
 use testkit::process::{Broker, Cluster, ProcessError, Usage};
+use tokio::runtime::Runtime;
 
 use crate::Failure;
 use crate::kafka::Kafka;
+use crate::rows::warm_up_java;
 
 /// The meaning of an acknowledgement.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
@@ -45,8 +47,54 @@ pub(crate) enum Contender {
     Running(String),
 }
 
-/// The brokers to measure. They are started when the first row needs them, and run until the end. So Java is warm from
-/// earlier rows.
+/// The arguments that select the brokers to measure.
+#[derive(Args)]
+pub(crate) struct Selection {
+    /// The meaning of an acknowledgement [default: a broker for each]
+    #[arg(long)]
+    durability: Option<Durability>,
+    /// Executable of Tidelog; several are compared with the first
+    #[arg(long, value_name = "PATH")]
+    binary: Vec<PathBuf>,
+    /// Compares with Apache Kafka 4.4.0, too (needs Java and Maven); it syncs only with --durability fsync
+    #[arg(long)]
+    against_kafka: bool,
+    /// Clusters of three, with a replica of each partition on every broker
+    #[arg(long)]
+    pub(crate) cluster: bool,
+    /// A running broker to measure, instead of starting one
+    #[arg(long, value_name = "HOST:PORT", conflicts_with_all = ["binary", "against_kafka", "cluster", "durability"])]
+    bootstrap: Option<String>,
+}
+
+impl Selection {
+    /// Returns the brokers to measure. All are compared with the first.
+    pub(crate) fn contenders(&self) -> Result<Vec<Contender>, Failure> {
+        if let Some(address) = &self.bootstrap {
+            return Ok(vec![Contender::Running(address.clone())]);
+        }
+        let own = std::env::current_exe()?.with_file_name("tidelog");
+        let binaries = if self.binary.is_empty() { std::slice::from_ref(&own) } else { &self.binary };
+        let durabilities: &[Durability] = match &self.durability {
+            Some(one) => std::slice::from_ref(one),
+            None => &[Durability::Relaxed, Durability::Fsync],
+        };
+        if self.cluster {
+            let kafka = self.against_kafka.then_some(Contender::KafkaCluster);
+            let tidelogs = durabilities.iter().flat_map(|&durability| {
+                binaries.iter().map(move |binary| Contender::TidelogCluster(binary.clone(), durability))
+            });
+            return Ok(kafka.into_iter().chain(tidelogs).collect());
+        }
+        let kafka = self.against_kafka.then_some(Contender::Kafka(self.durability.unwrap_or(Durability::Relaxed)));
+        let tidelogs = durabilities
+            .iter()
+            .flat_map(|&durability| binaries.iter().map(move |binary| Contender::Tidelog(binary.clone(), durability)));
+        Ok(kafka.into_iter().chain(tidelogs).collect())
+    }
+}
+
+/// The brokers to measure. They are started when the first row needs them, and run until the end.
 pub(crate) struct StartedContenders {
     pub(crate) contenders: Vec<Contender>,
     started: Vec<Started>,
@@ -57,9 +105,13 @@ impl StartedContenders {
         StartedContenders { contenders, started: Vec::new() }
     }
 
-    pub(crate) fn brokers(&mut self) -> Result<&mut [Started], Failure> {
+    pub(crate) fn brokers(&mut self, runtime: &Runtime) -> Result<&mut [Started], Failure> {
         for contender in &self.contenders[self.started.len()..] {
-            self.started.push(contender.start()?);
+            let mut broker = contender.start()?;
+            if contender.is_java() {
+                runtime.block_on(warm_up_java(&mut broker))?;
+            }
+            self.started.push(broker);
         }
         Ok(&mut self.started)
     }
@@ -78,6 +130,10 @@ impl Contender {
     /// Returns true for a single broker of Tidelog that syncs before it acknowledges.
     pub(crate) fn is_synced_tidelog(&self) -> bool {
         matches!(self, Contender::Tidelog(_, Durability::Fsync))
+    }
+
+    pub(crate) fn is_java(&self) -> bool {
+        matches!(self, Contender::Kafka(_) | Contender::KafkaCluster)
     }
 
     pub(crate) fn start(&self) -> Result<Started, Failure> {

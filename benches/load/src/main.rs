@@ -14,6 +14,7 @@
 //! | `stolen` | the time that other machines took |
 //! | `scale` | many partitions, connections and groups |
 //! | `http` | the HTTP port |
+//! | `perf_test` | Kafka's own benchmarks |
 //! | `memory` | brokers under a memory limit |
 //! | `messages` | single messages, written and worked on, beside message brokers that are not Kafka |
 
@@ -26,6 +27,7 @@ mod kafka;
 mod memory;
 mod messages;
 mod meter;
+mod perf_test;
 mod requests;
 mod rows;
 mod scale;
@@ -34,15 +36,15 @@ mod stolen;
 mod table;
 
 use std::error::Error;
-use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Parser, Subcommand, ValueEnum};
 
-use contender::{Contender, Durability, StartedContenders};
+use contender::{Selection, StartedContenders};
 use http::Http;
 use memory::Memory;
 use messages::Messages;
+use perf_test::PerfTest;
 use rows::{Lengths, Row};
 use scale::Scale;
 use stolen::Stolen;
@@ -64,21 +66,8 @@ struct Arguments {
     /// Seconds of each measurement that makes a broker warm; they are repeated until it gets no faster
     #[arg(long, default_value_t = 2.0)]
     warm_up: f64,
-    /// The meaning of an acknowledgement [default: a broker for each]
-    #[arg(long)]
-    durability: Option<Durability>,
-    /// Executable of Tidelog; several are compared with the first
-    #[arg(long, value_name = "PATH")]
-    binary: Vec<PathBuf>,
-    /// Compares with Apache Kafka 4.4.0, too (needs Java and Maven)
-    #[arg(long)]
-    against_kafka: bool,
-    /// Clusters of three, with a replica of each partition on every broker
-    #[arg(long)]
-    cluster: bool,
-    /// A running broker to measure, instead of starting one
-    #[arg(long, value_name = "HOST:PORT", conflicts_with_all = ["binary", "against_kafka", "cluster", "durability"])]
-    bootstrap: Option<String>,
+    #[command(flatten)]
+    brokers: Selection,
     /// Number of rounds; each measures every contender once, and medians count
     #[arg(long, default_value_t = 1)]
     rounds: usize,
@@ -97,33 +86,8 @@ enum Command {
     Http(Http),
     /// Measures the peak memory of overloaded brokers in cgroups with a memory limit
     Memory(Memory),
-}
-
-impl Arguments {
-    /// Returns the brokers to measure. All are compared with the first.
-    fn contenders(&self) -> Result<Vec<Contender>, Failure> {
-        if let Some(address) = &self.bootstrap {
-            return Ok(vec![Contender::Running(address.clone())]);
-        }
-        let own = std::env::current_exe()?.with_file_name("tidelog");
-        let binaries = if self.binary.is_empty() { std::slice::from_ref(&own) } else { &self.binary };
-        let durabilities: &[Durability] = match &self.durability {
-            Some(one) => std::slice::from_ref(one),
-            None => &[Durability::Relaxed, Durability::Fsync],
-        };
-        if self.cluster {
-            let kafka = self.against_kafka.then_some(Contender::KafkaCluster);
-            let tidelogs = durabilities.iter().flat_map(|&durability| {
-                binaries.iter().map(move |binary| Contender::TidelogCluster(binary.clone(), durability))
-            });
-            return Ok(kafka.into_iter().chain(tidelogs).collect());
-        }
-        let kafkas = durabilities.iter().filter(|_| self.against_kafka).map(|&durability| Contender::Kafka(durability));
-        let tidelogs = durabilities
-            .iter()
-            .flat_map(|&durability| binaries.iter().map(move |binary| Contender::Tidelog(binary.clone(), durability)));
-        Ok(kafkas.chain(tidelogs).collect())
-    }
+    /// Runs kafka-producer-perf-test and kafka-consumer-perf-test against each broker
+    PerfTest(PerfTest),
 }
 
 fn main() -> Result<(), Failure> {
@@ -134,10 +98,11 @@ fn main() -> Result<(), Failure> {
         Some(Command::Messages(messages)) => return messages.measure(&runtime),
         Some(Command::Http(http)) => return http.measure(&runtime),
         Some(Command::Memory(memory)) => return memory.measure(&runtime),
+        Some(Command::PerfTest(perf_test)) => return perf_test.measure(&runtime),
         None => {}
     }
-    let contenders = arguments.contenders()?;
-    let rows = if arguments.cluster { &Row::OF_CLUSTERS } else { Row::value_variants() };
+    let contenders = arguments.brokers.contenders()?;
+    let rows = if arguments.brokers.cluster { &Row::OF_CLUSTERS } else { Row::value_variants() };
     if let Some(row) = arguments.rows.iter().find(|row| !rows.contains(row)) {
         let rows: Vec<&str> = rows.iter().map(|row| row.name()).collect();
         return Err(format!("{} measures one broker; clusters are measured by {}", row.name(), rows.join(", ")).into());

@@ -69,6 +69,9 @@ pub(crate) const PARTITIONS: i32 = 8;
 /// The time that a load takes to become steady.
 pub(crate) const LEAD_IN: Duration = Duration::from_millis(300);
 
+/// The time for which Java's broker is loaded after its start.
+pub(crate) const JAVA_WARM_UP: Duration = Duration::from_secs(40);
+
 /// A broker is warm after this many measurements in a row that are not better than the best one before. The limit is
 /// for Java, which gets faster for up to a minute.
 const STABLE_MEASUREMENTS: usize = 3;
@@ -129,7 +132,7 @@ impl Row {
             return Ok(all);
         }
         let has_baseline = self.is_bound_by_disk() && running.contenders.iter().any(Contender::is_synced_tidelog);
-        let (brokers, mut baseline) = (running.brokers()?, Vec::new());
+        let (brokers, mut baseline) = (running.brokers(runtime)?, Vec::new());
         let mut is_new = Vec::new();
         for broker in brokers.iter_mut() {
             is_new.push(runtime.block_on(make_topic(&broker.address(), self.name(), self.partitions()))?);
@@ -140,13 +143,13 @@ impl Row {
             self.warm_up(runtime, broker, lengths)?;
         }
         for _ in 0..rounds {
-            for (broker, figures) in brokers.iter_mut().zip(&mut all) {
-                rustix::fs::sync(); // so that nobody pays for the writes of the one before
-                figures.push(self.run(runtime, broker, lengths, LEAD_IN)?);
-            }
             if has_baseline {
                 rustix::fs::sync();
                 baseline.push(bare::run(self.load(), lengths.measured)?);
+            }
+            for (broker, figures) in brokers.iter_mut().zip(&mut all) {
+                rustix::fs::sync(); // so that nobody pays for the writes of the one before
+                figures.push(self.run(runtime, broker, lengths, LEAD_IN)?);
             }
         }
         all.extend(has_baseline.then_some(baseline));
@@ -232,6 +235,14 @@ impl Row {
             _ => batches,
         }
     }
+}
+
+/// Loads a broker with small requests, which need little disk space, until Java has compiled its hot code.
+pub(crate) async fn warm_up_java(broker: &mut Started) -> Result<(), Failure> {
+    const TOPIC: &str = "warm-up";
+    make_topic(&broker.address(), TOPIC, PARTITIONS).await?;
+    Row::Single100.load().run(broker, TOPIC, Duration::ZERO, JAVA_WARM_UP).await?;
+    Ok(client(&broker.address())?.delete_topic(TOPIC).await?)
 }
 
 pub(crate) fn client(address: &str) -> Result<Client, Failure> {
