@@ -33,6 +33,7 @@
 //! | `mapped` | a mapped file, and the positions at which it could not be read |
 //! | `chunk`, `send` | bytes in memory or in a mapped file; sending them to a socket |
 //! | `small` | reading and replacing small files as a whole |
+//! | `write_back` | starting the write-back of a growing file in steps |
 
 mod chunk;
 mod mapped;
@@ -41,6 +42,7 @@ mod real;
 mod send;
 mod sim;
 mod small;
+mod write_back;
 
 use std::io::{self, ErrorKind, IoSlice};
 use std::ops::Range;
@@ -55,6 +57,7 @@ pub use real::RealDisk;
 pub use send::send;
 pub use sim::{Operation, SimDisk};
 pub use small::{read_start, replace};
+pub use write_back::{pace_write_back, write_back_steps};
 
 /// A file system with files and directories. Use it as `Arc<dyn Disk>`.
 ///

@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind, IoSlice};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use disk::{Disk, File, Open};
+use disk::{Disk, File, Open, pace_write_back};
 use model::RwLock;
 
 /// The name of a file that is being filled with zeros. It is removed at start.
@@ -13,9 +13,6 @@ const UNFINISHED_NAME: &str = "zeroing";
 
 /// The zeros that one call writes. The page cache keeps them as one unit, which each later write and sync walks through.
 const ZEROS: &[u8] = &[0; 128 << 10];
-
-/// The write-back of zeros is started in steps of this many bytes.
-const WRITE_BACK_BYTES: u64 = 1 << 20;
 
 /// Returns the name of a file, such as `00000000000000000001.journal`. Data directories hold such names, so the form
 /// can't change.
@@ -124,10 +121,8 @@ impl Dir {
             }
             let zeros = &ZEROS[..ZEROS.len().min((len - offset) as usize)];
             file.write_all_at(&[IoSlice::new(zeros)], offset)?;
+            pace_write_back(&*file, offset, offset + zeros.len() as u64);
             offset += zeros.len() as u64;
-            if offset % WRITE_BACK_BYTES == 0 {
-                file.start_write_back(offset - WRITE_BACK_BYTES, WRITE_BACK_BYTES);
-            }
         }
         file.sync_data()?;
         Ok(file)

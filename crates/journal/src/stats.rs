@@ -3,7 +3,8 @@
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::time::Duration;
 
-use model::{Histogram, Times};
+use model::{Histogram, Mutex, Times};
+use tokio::time::Instant;
 
 use crate::format::Position;
 use crate::live_files::NOTHING_HELD;
@@ -29,6 +30,8 @@ pub struct Stats {
     pub stalls: u64,
     /// The time of each sync.
     pub sync_times: Times,
+    /// The age of the oldest write or sync that is in progress. It keeps growing while the disk hangs.
+    pub io_wait: Duration,
 }
 
 /// The writer's counters, shared with all handles.
@@ -42,6 +45,10 @@ pub(crate) struct Counters {
     pub(crate) files_recycled: AtomicU64,
     pub(crate) stalls: AtomicU64,
     pub(crate) sync_times: Histogram,
+    /// The write or sync that the writer's thread is in.
+    pub(crate) writer_io: Stopwatch,
+    /// The sync that another thread is in.
+    pub(crate) background_io: Stopwatch,
     /// Bytes since the oldest entry that is not purged.
     pub(crate) live_bytes: AtomicU64,
     /// The generation of the current file.
@@ -64,6 +71,10 @@ impl Counters {
         count(&self.syncs, 1);
     }
 
+    pub(crate) fn io_wait(&self) -> Duration {
+        self.writer_io.elapsed().max(self.background_io.elapsed())
+    }
+
     pub(crate) fn snapshot(&self, queued_bytes: u64) -> Stats {
         let get = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         Stats {
@@ -76,7 +87,27 @@ impl Counters {
             files_recycled: get(&self.files_recycled),
             stalls: get(&self.stalls),
             sync_times: self.sync_times.times(),
+            io_wait: self.io_wait(),
         }
+    }
+}
+
+/// Times one blocking call at a time. Other threads can read it during the call.
+#[derive(Default)]
+pub(crate) struct Stopwatch(Mutex<Option<Instant>>);
+
+impl Stopwatch {
+    /// Makes the call, and returns its result and duration.
+    pub(crate) fn time<T>(&self, call: impl FnOnce() -> T) -> (T, Duration) {
+        let begun = Instant::now();
+        *self.0.lock() = Some(begun);
+        let result = call();
+        *self.0.lock() = None;
+        (result, begun.elapsed())
+    }
+
+    fn elapsed(&self) -> Duration {
+        self.0.lock().map_or(Duration::ZERO, |begun| begun.elapsed())
     }
 }
 

@@ -5,12 +5,11 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::history::{Contents, DIR, IDENTITY, in_one_thread, new_disk, open, options};
+use crate::history::{Contents, DIR, IDENTITY, and_wait, in_one_thread, new_disk, open, options};
 use bytes::Bytes;
 use disk::SimDisk;
 use journal::{Done, Entry, EntryId, Journal, JournalError, Options};
 use model::{BoxFuture, Executor, Inline, RaftGroupId};
-use tokio::sync::oneshot;
 
 const VOTER: RaftGroupId = RaftGroupId(1);
 const BUSY: RaftGroupId = RaftGroupId(2);
@@ -30,9 +29,7 @@ fn entry(index: u64) -> Entry {
 
 /// Makes a request, and waits for it and for the background work that it causes.
 async fn request(make: impl FnOnce(Done)) -> io::Result<()> {
-    let (done, result) = oneshot::channel();
-    make(Box::new(|result| done.send(result).unwrap_or_default()));
-    let result = tokio::time::timeout(Duration::from_secs(3), result).await?.unwrap();
+    let result = tokio::time::timeout(Duration::from_secs(3), and_wait(make)).await?;
     tokio::time::sleep(Duration::from_millis(1)).await;
     result
 }

@@ -1,14 +1,14 @@
 //! Tests of the journal on real files, with real threads.
 
-use std::io::{self, ErrorKind};
+use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::current;
 
-use crate::history::{DIR, IDENTITY, new_disk};
+use crate::history::{DIR, IDENTITY, and_wait, new_disk};
 use disk::RealDisk;
-use journal::{Done, Entry, EntryId, GroupLog, Journal, Options, Recovery};
+use journal::{Entry, EntryId, GroupLog, Journal, Options, Recovery};
 use model::{BoxFuture, Executor, RaftGroupId, Threads};
 use tokio::sync::oneshot;
 
@@ -27,12 +27,6 @@ fn id(index: u64) -> EntryId {
 fn entry(index: u64) -> Entry {
     let payload = index.to_le_bytes().repeat(1 + index as usize % 300);
     Entry { id: id(index), kind: Entry::NORMAL, payload: payload.into() }
-}
-
-async fn and_wait(request: impl FnOnce(Done)) -> io::Result<()> {
-    let (done, durable) = oneshot::channel();
-    request(Box::new(|result| done.send(result).unwrap()));
-    durable.await.unwrap()
 }
 
 /// Appends a Raft group's entries in small steps. Sometimes purges all but the last 100.

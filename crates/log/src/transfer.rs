@@ -15,13 +15,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::BytesMut;
-use disk::{Disk, File, Open};
+use disk::{Disk, File, Open, pace_write_back};
 use serde::{Deserialize, Serialize};
 
 use crate::log_state::SharedLog;
 use crate::segments::name::{Kind, Name};
 use crate::segments::segment::{Segment, SegmentFacts};
-use crate::write::write_back::pace_write_back;
 use crate::{LogDescription, LogError, PartitionLog};
 pub(crate) use batches::Batches;
 use stage::StagedFiles;

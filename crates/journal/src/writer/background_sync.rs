@@ -27,16 +27,11 @@ const UNSYNCED_BYTES: u64 = 16 << 20;
 
 /// The work of one sync.
 pub(super) struct SyncJob {
-    /// The end of the journal when the sync began.
-    pub(super) end: Position,
     /// The files with unsynced writes that are still needed.
     pub(super) files: Vec<Arc<dyn File>>,
     /// The dead files with unsynced writes.
     pub(super) dead: Vec<Arc<dyn File>>,
-    /// The generation of the oldest needed file, if there are dead files before it.
-    pub(super) needed_from: Option<u32>,
-    /// The gap that saves the sync of the dead files.
-    pub(super) gap: Option<Gap>,
+    pub(super) outcome: Synced,
 }
 
 /// A gap in the generations, before the oldest needed file.
@@ -50,20 +45,23 @@ pub(crate) struct Gap {
 
 /// The result of a [`SyncJob`].
 pub(crate) struct Synced {
-    end: Position,
-    needed_from: Option<u32>,
-    gap: Option<Gap>,
+    /// The end of the journal when the sync began.
+    pub(super) end: Position,
+    /// The generation of the oldest needed file, if there are dead files before it.
+    pub(super) needed_from: Option<u32>,
+    /// The gap that saves the sync of the dead files.
+    pub(super) gap: Option<Gap>,
 }
 
 impl SyncJob {
     fn run(mut self, dir: &Dir) -> io::Result<Synced> {
         self.files.iter().try_for_each(|file| file.sync_data())?;
         // A rename can fail on a full disk, and the sync of a directory needs a free file descriptor.
-        self.gap.take_if(|gap| dir.rename(gap.generation, gap.renamed_to).is_err());
-        if self.gap.is_none() || dir.sync().is_err() {
+        self.outcome.gap.take_if(|gap| dir.rename(gap.generation, gap.renamed_to).is_err());
+        if self.outcome.gap.is_none() || dir.sync().is_err() {
             self.dead.iter().try_for_each(|file| file.sync_data())?;
         }
-        Ok(Synced { end: self.end, needed_from: self.needed_from, gap: self.gap })
+        Ok(self.outcome)
     }
 }
 
@@ -82,9 +80,8 @@ impl Writer {
         (self.is_syncing, self.last_sync) = (true, Instant::now());
         let (job, shared) = (self.space.plan_sync(self.synced, self.previous), self.shared.clone());
         self.shared.executor.blocking(Box::new(move || {
-            let begun = Instant::now();
-            let result = job.run(&shared.dir);
-            shared.counters.count_sync(begun.elapsed());
+            let (result, duration) = shared.counters.background_io.time(|| job.run(&shared.dir));
+            shared.counters.count_sync(duration);
             shared.queue.synced(result);
         }));
     }

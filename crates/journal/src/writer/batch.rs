@@ -44,17 +44,7 @@ pub(super) struct Batch {
     pub(super) clean_stop: bool,
 }
 
-/// The size of a [`Batch`].
-pub(super) struct Shape {
-    pub(super) payloads: usize,
-    pub(super) entry_bytes: u64,
-}
-
 impl Batch {
-    pub(super) fn shape(&self) -> Shape {
-        Shape { payloads: self.payloads.len(), entry_bytes: self.entry_bytes }
-    }
-
     /// Returns true if the batch has no request.
     pub(super) fn is_empty(&self) -> bool {
         self.changes.is_empty() && self.dones.is_empty()

@@ -26,7 +26,7 @@ use crate::recovery::Tail;
 use crate::shared::SharedJournal;
 use crate::stats::count;
 pub(crate) use background_sync::Synced;
-use batch::{Batch, Shape};
+use batch::Batch;
 use placement::Placement;
 use space::{RETRY_DELAY, Space, is_full};
 
@@ -234,9 +234,12 @@ impl Writer {
         }
         self.wrote = true;
         self.previous = self.space.advance(position, batch.padded_bytes());
-        if (self.shared.options.sync || batch.must_sync)
-            && let Err(error) = self.sync(batch.shape()).await
-        {
+        let synced = match (self.shared.options.sync, batch.must_sync) {
+            (true, _) => self.sync(&batch),
+            (false, true) => self.wait_until_synced().await,
+            (false, false) => Ok(()),
+        };
+        if let Err(error) = synced {
             return self.fail(batch, &error);
         }
         self.publish(&batch, position);
@@ -268,19 +271,15 @@ impl Writer {
         parts.extend(batch.payloads.iter().map(|payload| IoSlice::new(payload)));
         parts.push(IoSlice::new(&PADDING[..padding]));
         let offset = if header.is_some() { 0 } else { position.offset() };
-        (position, file.file.write_all_at(&parts, offset))
+        (position, self.shared.counters.writer_io.time(|| file.file.write_all_at(&parts, offset)).0)
     }
 
-    /// Syncs all writes, of which `last` is the newest.
-    async fn sync(&mut self, last: Shape) -> io::Result<()> {
-        if !self.shared.options.sync {
-            return self.wait_until_synced().await;
-        }
-        let begun = Instant::now();
-        self.space.current().file.sync_data()?;
-        let duration = begun.elapsed();
+    /// Syncs the last write on this thread. All earlier ones must be synced.
+    fn sync(&mut self, last: &Batch) -> io::Result<()> {
+        let (result, duration) = self.shared.counters.writer_io.time(|| self.space.current().file.sync_data());
+        result?;
         self.shared.counters.count_sync(duration);
-        let is_alone = last.payloads == 1 && self.shared.queue.bytes() == last.entry_bytes;
+        let is_alone = last.payloads.len() == 1 && self.shared.queue.bytes() == last.entry_bytes;
         self.placement.synced(last.entry_bytes, duration, is_alone);
         self.synced = self.previous;
         Ok(())

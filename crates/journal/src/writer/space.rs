@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::background_sync::{Gap, SyncJob};
+use super::background_sync::{Gap, SyncJob, Synced};
 use crate::files::OpenFile;
 use crate::format::{PAGE_BYTES, Position};
 use crate::recovery::Tail;
@@ -131,7 +131,8 @@ impl Space {
         let gap =
             newest.and_then(|newest| Some(Gap { generation: newest.generation, renamed_to: self.vacant.take()? }));
         let files = needed.into_iter().chain([&self.current]).map(|file| file.file.clone()).collect();
-        SyncJob { end, files, dead: dead.into_iter().map(|file| file.file.clone()).collect(), needed_from, gap }
+        let dead = dead.into_iter().map(|file| file.file.clone()).collect();
+        SyncJob { files, dead, outcome: Synced { end, needed_from, gap } }
     }
 
     pub(super) fn next_is_ready(&self) -> bool {

@@ -319,3 +319,10 @@ fn entry(rng: &mut Rng, term: u64, index: u64) -> Entry {
     let kind = if rng.below(30) == 0 { Entry::MEMBERSHIP } else { Entry::NORMAL };
     Entry { id: EntryId { term, node: 1, index }, kind, payload: payload.into() }
 }
+
+/// Makes a request, and returns its result.
+pub(crate) async fn and_wait(request: impl FnOnce(journal::Done)) -> std::io::Result<()> {
+    let (done, result) = tokio::sync::oneshot::channel();
+    request(Box::new(|result| done.send(result).unwrap_or_default()));
+    result.await.unwrap()
+}

@@ -6,31 +6,14 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use disk::{Disk, File, Open};
+use disk::{Disk, File, Open, pace_write_back, write_back_steps};
 use model::Mutex;
 
-/// Write-back is started in steps of this many bytes, so that a checkpoint has little left to sync.
-const WRITE_BACK_BYTES: u64 = 1024 * 1024;
-
-/// The maximum number of steps that [`WriteBack`] has in the disk's queue. Each sync waits behind them.
+/// The maximum number of steps of 1 MiB that [`WriteBack`] has in the disk's queue. Each sync waits behind them.
 const MAX_IN_FLIGHT: usize = 4;
 
 /// The maximum number of steps that wait in [`WriteBack`]. Further ones are left to the next checkpoint.
 const MAX_WAITING: usize = 1024;
-
-/// Starts writing new data to the disk in small steps, so that a later sync does not delay the journal's syncs. The
-/// data is between the positions `before` and `after`. On a busy disk this call takes up to 50 ms, like a write, which
-/// is short enough for the calling thread to send its heartbeats in time.
-pub(crate) fn pace_write_back(file: &dyn File, before: u64, after: u64) {
-    if let Some(step) = completed_steps(before, after) {
-        file.start_write_back(step.start, step.end - step.start);
-    }
-}
-
-fn completed_steps(before: u64, after: u64) -> Option<Range<u64>> {
-    let step = |position: u64| position / WRITE_BACK_BYTES * WRITE_BACK_BYTES;
-    Some(step(before)..step(after)).filter(|steps| !steps.is_empty())
-}
 
 /// The write-back of all logs on a dedicated thread, for a broker whose appends don't wait for the disk. It keeps the
 /// disk's queue short, and tells how far the disk is behind. Until it is [enabled](Self::enable), the thread that appends
@@ -63,7 +46,7 @@ impl WriteBack {
     /// Reports new data in a file, between the positions `before` and `after`.
     pub(crate) fn wrote(&self, file: &dyn File, target: impl FnOnce() -> Target, before: u64, after: u64) {
         let Some(wake) = self.wake.get() else { return pace_write_back(file, before, after) };
-        let Some(steps) = completed_steps(before, after) else { return };
+        let Some(steps) = write_back_steps(before, after) else { return };
         let mut waiting = self.waiting.lock();
         if waiting.len() < MAX_WAITING {
             self.backlog_bytes.fetch_add(steps.end - steps.start, Ordering::Relaxed);

@@ -21,8 +21,8 @@ const RETAINED_CHECKPOINTS: u64 = 8;
 /// stay well below the size at which produce requests are rejected.
 const BURST_CHECKPOINTS: u64 = 8;
 
-/// The time for which a burst of writes may stay unsynced in the journal.
-const BURST_SYNC_INTERVAL: Duration = Duration::from_secs(5);
+/// The time for which a burst of writes may stay unsynced in the journal. It lets the burst's checkpoint come first.
+const BURST_SYNC_INTERVAL: Duration = Sizes::BURST_DURATION.saturating_add(Duration::from_secs(1));
 
 /// The cap on the default number of shards that a broker leads for each replication factor. The default is one shard
 /// per core, up to this number. More shards would share the same disk and gain nothing.
@@ -49,6 +49,9 @@ pub struct Sizes {
 }
 
 impl Sizes {
+    /// The time after a checkpoint during which [`burst_bytes`](Self::burst_bytes) applies.
+    pub const BURST_DURATION: Duration = Duration::from_secs(4);
+
     /// Takes the configured sizes. A size that is not configured is fitted to a file system of `total_bytes`.
     pub(crate) fn new(config: &BrokerConfig, total_bytes: u64) -> Sizes {
         let size = |setting: &str, bytes: u64, share: u64| match config.origin(setting) {

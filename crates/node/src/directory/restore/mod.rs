@@ -291,12 +291,13 @@ impl Restore {
             let begun = Instant::now();
             let next = self.blocking(|it| it.location.current()).await?;
             self.progress.lock().1 = Instant::now();
-            remaining = match next.is_same_as(&current) {
+            let is_silent = next.is_same_as(&current);
+            remaining = match is_silent {
                 true => remaining.saturating_sub(POLL_INTERVAL),
                 false if next.is_lost() => remaining.max(Duration::from_millis(current.heartbeat_timeout_ms() as u64)),
                 false => silence(&next),
             };
-            if !next.is_same_as(&current) {
+            if !is_silent {
                 extension = bucket::MAX_BACKOFF;
             } else if begun.elapsed() > POLL_INTERVAL {
                 remaining += take(&mut extension); // the request has outlasted an outage by its own retries

@@ -1,0 +1,21 @@
+//! Write-back in small steps, so that a later sync has little left to do, and does not delay the journal's syncs.
+
+use std::ops::Range;
+
+use crate::File;
+
+const STEP_BYTES: u64 = 1 << 20;
+
+/// Starts the write-back of the steps that a file has completed by growing from `before` to `after` bytes. On a busy disk
+/// this call takes up to 50 ms, like a write, which is short enough for the calling thread to send its heartbeats in time.
+pub fn pace_write_back(file: &dyn File, before: u64, after: u64) {
+    if let Some(steps) = write_back_steps(before, after) {
+        file.start_write_back(steps.start, steps.end - steps.start);
+    }
+}
+
+/// Returns the range of the steps that a file has completed by growing from `before` to `after` bytes.
+pub fn write_back_steps(before: u64, after: u64) -> Option<Range<u64>> {
+    let step = |position: u64| position / STEP_BYTES * STEP_BYTES;
+    Some(step(before)..step(after)).filter(|steps| !steps.is_empty())
+}
