@@ -37,6 +37,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} can't write to its disk any more"
 
+      - alert: TidelogDiskHangs
+        expr: tidelog_journal_io_wait_seconds > 30
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has waited {{ $value | humanizeDuration }} for a write to its disk"
+
       - alert: TidelogRecordsDamaged
         expr: tidelog_damaged_ranges > 0
         labels: { severity: critical }

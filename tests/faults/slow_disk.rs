@@ -1,7 +1,8 @@
-//! A disk that is slower than the producers.
+//! A disk that is slow, or hangs.
 
-use support::librdkafka::{create_topic, producer};
-use testkit::process::Broker;
+use support::librdkafka::{create_topic, flush, producer};
+use support::{LIMIT, Program};
+use testkit::process::{Broker, binary};
 
 use crate::kit::records::KeptRecords;
 use crate::kit::strace::Fault;
@@ -18,4 +19,41 @@ fn producers_in_relaxed_mode_wait_for_a_slow_checkpoint_and_get_no_error() {
     broker.kill().unwrap();
     broker.restart_as(&launch).unwrap();
     kept.check(&broker.address(), 0);
+}
+
+#[test]
+fn a_hung_sync_is_reported_until_it_ends() {
+    const PROBLEM: &str = "the disk has not finished a write to the journal";
+    // Only the journal's thread makes this many calls.
+    let mut broker = Fault::at("fdatasync", 40).hangs(&Broker::launch(), 20).start().unwrap();
+    let address = broker.address();
+    create_topic(&address, "kept", 1, &[]);
+    let status = || Program::new(binary()).args(["cluster", "status", "--bootstrap", &address]).finish().stdout;
+    let mut kept = KeptRecords::of("kept");
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            let producer = producer(&address, &[("linger.ms", "0")]);
+            (0..40).for_each(|_| assert_eq!(kept.try_produce(&producer, 0, 1, 40_000), []));
+        });
+        broker.process().wait_for_lines(PROBLEM, 1, LIMIT).unwrap();
+        assert!(status().contains(PROBLEM));
+    });
+    assert!(!status().contains(PROBLEM));
+    kept.check(&address, 0);
+}
+
+#[test]
+fn a_shutdown_cancels_a_checkpoint_that_would_take_a_minute() {
+    const PARTITIONS: i32 = 400;
+    let launch = Broker::launch().set("shards.per.broker", 1);
+    let mut broker = Fault::at("fdatasync", 1).slows(&launch, 150).start().unwrap();
+    create_topic(&broker.address(), "kept", PARTITIONS, &[]);
+    let mut kept = KeptRecords::of("kept");
+    let producer = producer(&broker.address(), &[("linger.ms", "200")]);
+    (0..PARTITIONS).for_each(|partition| kept.send(&producer, partition, 1, 100));
+    assert_eq!(kept.settle(flush(&producer)), []);
+    broker.stop().unwrap();
+    assert!(!broker.printed().contains("WARN"), "{}", broker.printed());
+    broker.restart_as(&launch).unwrap();
+    (0..PARTITIONS).step_by(133).for_each(|partition| kept.check(&broker.address(), partition));
 }

@@ -211,6 +211,8 @@ impl Node {
             self.journal.shutdown().await;
             shards.await;
         }
+        // The journal has all that no checkpoint has synced, and the next start writes it again.
+        self.files.abandon();
         if let Some(peers) = self.links.peers() {
             peers.shutdown().await;
         }

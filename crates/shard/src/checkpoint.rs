@@ -111,12 +111,19 @@ impl Machine {
         self.unsaved().in_flight = pending.edits.keys().cloned().collect_tree();
         let (unsaved, manifest, health) = (self.unsaved.clone(), self.manifest.clone(), self.health.clone());
         Box::new(move || {
-            if let Err(why) = syncs.into_iter().try_for_each(SyncJob::run) {
-                match why.is_final() {
-                    true => health.fail(&why), // no checkpoint follows, so nobody needs the changes any more
-                    false => unsaved.lock().put_back(pending),
+            for sync in syncs {
+                // A shutdown waits for this job, and thousands of partitions take many seconds to sync.
+                if health.is_stopping() {
+                    unsaved.lock().put_back(pending);
+                    return Err(io::Error::other("the shard is stopping"));
                 }
-                return Err(io::Error::other(why));
+                if let Err(why) = sync.run() {
+                    match why.is_final() {
+                        true => health.fail(&why), // no checkpoint follows, so nobody needs the changes any more
+                        false => unsaved.lock().put_back(pending),
+                    }
+                    return Err(io::Error::other(why));
+                }
             }
             let edits = pending.edits.iter().map(|(key, value)| (key.clone(), value.clone())).collect();
             // Checked under the manifest's lock. A snapshot that is installed after this check also commits after this

@@ -12,6 +12,8 @@ pub struct Health {
     stalled: AtomicBool,
     /// True after a failed sync, until a restart.
     failed: AtomicBool,
+    /// True once a shutdown has cancelled the running checkpoint.
+    stopping: AtomicBool,
     /// The greatest term whose first entry is applied.
     term: AtomicU64,
     reasons: Mutex<Reasons>,
@@ -75,6 +77,14 @@ impl Health {
             tracing::error!(%why, "a checkpoint could not be synced; produce requests are rejected until a restart replays the journal");
             self.reasons().failed = Some(why.to_string());
         }
+    }
+
+    pub(crate) fn stop(&self) {
+        self.stopping.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_stopping(&self) -> bool {
+        self.stopping.load(Ordering::Relaxed)
     }
 
     fn reasons(&self) -> MutexGuard<'_, Reasons> {

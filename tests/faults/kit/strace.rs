@@ -53,6 +53,12 @@ impl Fault {
         self.injected(launch, &[&STRACE[..], &[QUICKLY]].concat(), &format!("delay_enter={}", delay_ms * 1000), "+")
     }
 
+    /// Delays only this call.
+    #[track_caller]
+    pub(crate) fn hangs(&self, launch: &Launch, seconds: u32) -> Launch {
+        self.injected(launch, &[&STRACE[..], &[QUICKLY]].concat(), &format!("delay_enter={seconds}000000"), "")
+    }
+
     /// `later` is `+` to include the calls after this one.
     #[track_caller]
     fn injected(&self, launch: &Launch, strace: &[&str], what: &str, later: &str) -> Launch {

@@ -6,8 +6,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::{StreamExt, stream};
 use model::RaftGroupId;
+use node::Sizes;
+use shard::Shard;
 use tokio::time::Instant;
 
 use crate::broker::Broker;
@@ -20,10 +22,6 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// needs a timer, because no new records arrive to trigger the next checkpoint.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
-/// The time after a checkpoint during which [`Sizes::burst_bytes`](node::Sizes::burst_bytes) applies. It is shorter than
-/// the journal's sync interval, so that the next checkpoint comes before the sync.
-const BURST: Duration = Duration::from_secs(4);
-
 /// The maximum number of shards that take a checkpoint concurrently. Each needs a thread.
 const MAX_CONCURRENT: usize = 8;
 
@@ -32,16 +30,20 @@ const WRITE_EVERY: Duration = Duration::from_secs(2);
 
 /// Takes checkpoints until the broker stops.
 pub(crate) async fn run(broker: Arc<Broker>) {
+    tokio::select! {
+        biased;
+        () = broker.stop.requested() => {}
+        () = take_checkpoints(&broker) => {}
+    }
+}
+
+async fn take_checkpoints(broker: &Broker) {
     let mut troubles = Troubles::default();
     let mut taken = Instant::now();
     let (started, mut written) = (Instant::now(), Instant::now());
     let mut renewed = Renewal { at: Instant::now(), requests: u64::MAX };
     loop {
-        tokio::select! {
-            biased;
-            () = broker.stop.requested() => return,
-            () = tokio::time::sleep(CHECK_INTERVAL) => {}
-        }
+        tokio::time::sleep(CHECK_INTERVAL).await;
         if written.elapsed() >= WRITE_EVERY && broker.files.has_buffered() {
             let files = broker.files.clone();
             broker.env.executor.blocking(Box::new(move || files.write_buffers()));
@@ -50,21 +52,21 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         let live_bytes = broker.journal.live_bytes();
         let mut held_bytes = broker.backpressure.held_bytes(live_bytes);
         let is_stuck = taken.elapsed() >= RETRY_PAUSE && broker.disk_space.is_behind(live_bytes);
-        if is_stuck || is_due(&broker, held_bytes, taken) {
+        if is_stuck || is_due(broker, held_bytes, taken) {
             let written_before = broker.journal.stats().bytes;
-            checkpoint_all(&broker, &mut troubles).await;
+            checkpoint_all(broker, &mut troubles).await;
             // Bytes written during the checkpoint don't count toward `held_bytes`, because the next checkpoint can free
             // them.
             let new_bytes = broker.journal.stats().bytes - written_before;
             (held_bytes, taken) = (broker.journal.live_bytes().saturating_sub(new_bytes), Instant::now());
         }
         broker.backpressure.set_held_bytes(held_bytes);
-        if renewed.is_over(&broker) {
-            checkpoint_all(&broker, &mut troubles).await; // so that the journal needs no old entries
+        if renewed.is_over(broker) {
+            checkpoint_all(broker, &mut troubles).await; // so that the journal needs no old entries
             broker.journal.renew();
             renewed = Renewal { at: Instant::now(), requests: broker.journal.stats().requests };
         }
-        collect_garbage(&broker, started.elapsed(), &mut troubles).await;
+        collect_garbage(broker, started.elapsed(), &mut troubles).await;
     }
 }
 
@@ -87,7 +89,8 @@ impl Renewal {
 /// byte is enough.
 fn is_due(broker: &Broker, held_bytes: u64, last: Instant) -> bool {
     let live_bytes = broker.journal.live_bytes();
-    let is_burst = last.elapsed() < BURST && !broker.disk_space.awaits_checkpoint(live_bytes, held_bytes);
+    let is_burst =
+        last.elapsed() < Sizes::BURST_DURATION && !broker.disk_space.awaits_checkpoint(live_bytes, held_bytes);
     let limit = if is_burst { broker.sizes.burst_bytes } else { broker.sizes.checkpoint_bytes };
     let freed_bytes = live_bytes.saturating_sub(held_bytes);
     freed_bytes > limit || (freed_bytes > 0 && broker.journal.out_of_room())
@@ -99,13 +102,14 @@ pub(crate) async fn checkpoint_all(broker: &Broker, troubles: &mut Troubles) {
     let begun = Instant::now();
     troubles.note(RaftGroupId::CONTROLLER, broker.controller.checkpoint().await);
     let shards = broker.shards.load_full();
-    let writable: Vec<_> = shards.values().map(|here| &here.shard).filter(|it| it.health().accepts_writes()).collect();
+    let checkpoint = async |shard: &Shard| {
+        (shard.id(), if shard.health().accepts_writes() { Some(shard.checkpoint().await) } else { None })
+    };
+    let checkpoints: Vec<_> = shards.values().map(|here| checkpoint(&here.shard)).collect();
     // During a burst, all that arrives during the checkpoint is written twice. So the shards don't take turns then.
-    let concurrent = if broker.sizes.has_bursts() { MAX_CONCURRENT } else { 1 };
-    for shards in writable.chunks(concurrent) {
-        for (shard, result) in shards.iter().zip(join_all(shards.iter().map(|shard| shard.checkpoint())).await) {
-            troubles.note(shard.id(), result);
-        }
+    let mut results = stream::iter(checkpoints).buffered(if broker.sizes.has_bursts() { MAX_CONCURRENT } else { 1 });
+    while let Some((id, result)) = results.next().await {
+        result.into_iter().for_each(|result| troubles.note(id, result));
     }
     broker.metrics.checkpoints.count(begun.elapsed());
 }

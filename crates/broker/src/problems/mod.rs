@@ -11,6 +11,7 @@
 //! | `cluster` | the problems of all brokers, and differences between them |
 //! | `links` | the faults of the network between brokers |
 //! | `failed_reads` | remembers the partitions that can't be read here |
+//! | `hung_disk` | a disk that does not respond |
 //! | `crashes` | the background tasks that have panicked |
 
 mod bucket;
@@ -18,6 +19,7 @@ mod catch_up;
 mod cluster;
 mod crashes;
 mod failed_reads;
+mod hung_disk;
 mod links;
 mod own;
 

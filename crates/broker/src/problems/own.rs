@@ -28,7 +28,7 @@ impl Broker {
     /// Returns the problems that only this broker can see. Excludes offline brokers and leaderless shards, which other
     /// brokers can see for themselves.
     pub(super) async fn local_problems(&self) -> Vec<Problem> {
-        let mut found: Vec<Problem> = self.problems_of_disk().into_iter().collect();
+        let mut found: Vec<Problem> = self.hung_disk().into_iter().chain(self.problems_of_disk()).collect();
         found.extend(self.refused_writes());
         found.extend(self.invalid_certificates().await);
         found.extend(self.denied_file.lock().as_ref().map(|path| {

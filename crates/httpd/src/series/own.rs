@@ -23,6 +23,9 @@ pub(super) const SERIES: &[Series] = &[
     histogram("tidelog_journal_sync_seconds", "Duration of journal syncs.", |now, out| {
         out.times(&[], &now.journal.sync_times);
     }),
+    gauge("tidelog_journal_io_wait_seconds", "Age of the oldest unfinished write or sync of the journal.", |now, out| {
+        out.one(now.journal.io_wait.as_secs_f64());
+    }),
     counter("tidelog_journal_written_bytes_total", "Bytes written to the journal.", |now, out| {
         out.one(now.journal.bytes as f64);
     }),

@@ -66,6 +66,11 @@ impl FileCache {
         self.open.count()
     }
 
+    /// Closes all segments without a sync, as a crash would. No checkpoint of their logs may follow.
+    pub fn abandon(&self) {
+        self.open.forget(|_| true);
+    }
+
     /// Adds a log to the list of those with a write buffer.
     pub(crate) fn list_buffered(&self, log: &Arc<SharedLog>) {
         self.buffered.lock().push(Arc::downgrade(log));

@@ -112,8 +112,8 @@ impl OpenFiles {
         drop(closed); // close the files after releasing the lock
     }
 
-    /// Closes the files of the segments for which `is_gone` is true, without a sync. These segments are deleted, but the
-    /// disk frees their space only when the files are closed.
+    /// Closes the files of the segments for which `is_gone` is true, without a sync. The disk frees the space of a deleted
+    /// segment only when its files are closed.
     pub(crate) fn forget(&self, is_gone: impl Fn(&OpenSegment) -> bool) {
         let gone = self.open.lock().remove_where(is_gone);
         gone.iter().for_each(|segment| segment.forget_unsynced());

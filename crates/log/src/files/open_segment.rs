@@ -94,7 +94,7 @@ impl OpenSegment {
         }
     }
 
-    /// Counts all bytes as synced, since the files are deleted.
+    /// Counts all bytes as synced, since no checkpoint will rely on them.
     pub(crate) fn forget_unsynced(&self) {
         self.unsynced.store(0, Ordering::Release);
     }
