@@ -3,11 +3,11 @@
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::time::Duration;
 
-use model::{Histogram, Mutex, Times};
-use tokio::time::Instant;
+use model::{Histogram, Times};
 
 use crate::format::Position;
 use crate::live_files::NOTHING_HELD;
+use crate::writer::Stopwatch;
 
 /// Counters since the journal was opened.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -89,25 +89,6 @@ impl Counters {
             sync_times: self.sync_times.times(),
             io_wait: self.io_wait(),
         }
-    }
-}
-
-/// Times one blocking call at a time. Other threads can read it during the call.
-#[derive(Default)]
-pub(crate) struct Stopwatch(Mutex<Option<Instant>>);
-
-impl Stopwatch {
-    /// Makes the call, and returns its result and duration.
-    pub(crate) fn time<T>(&self, call: impl FnOnce() -> T) -> (T, Duration) {
-        let begun = Instant::now();
-        *self.0.lock() = Some(begun);
-        let result = call();
-        *self.0.lock() = None;
-        (result, begun.elapsed())
-    }
-
-    fn elapsed(&self) -> Duration {
-        self.0.lock().map_or(Duration::ZERO, |begun| begun.elapsed())
     }
 }
 

@@ -57,6 +57,9 @@ use crate::topics::Topics;
 /// journal, and would otherwise never stop.
 const SHARD_STOP_TIMEOUT: Duration = Duration::from_millis(300);
 
+/// The further time after which a shutdown cancels the running checkpoints.
+const CHECKPOINT_GRACE: Duration = Duration::from_secs(1);
+
 impl Node {
     /// Opens the data directory, joins or bootstraps the cluster, and starts the controller. The returned lock keeps
     /// other brokers out of the directory. `listeners` are the endpoints advertised to clients.
@@ -209,7 +212,10 @@ impl Node {
         });
         if timeout(SHARD_STOP_TIMEOUT, &mut shards).await.is_err() {
             self.journal.shutdown().await;
-            shards.await;
+            if timeout(CHECKPOINT_GRACE, &mut shards).await.is_err() {
+                self.shards.load().values().for_each(|here| here.shard.cancel_checkpoints());
+                shards.await;
+            }
         }
         // The journal has all that no checkpoint has synced, and the next start writes it again.
         self.files.abandon();

@@ -4,7 +4,6 @@
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use disk::Disk;
@@ -13,7 +12,6 @@ use log::FileCache;
 use model::{Executor, Mutex, PartitionId, RaftGroupId};
 use raft::{Group, Proposal, ProposeError, RaftError, Status};
 use tokio::sync::watch;
-use tokio::time::timeout;
 
 use crate::ShardError;
 use crate::catch_up::{LocalShard, Source, StagingDir, blocking, fetch, serve};
@@ -27,9 +25,6 @@ use crate::producer_queries::{ActiveProducer, ProducerQueries};
 use crate::restore::Home;
 use crate::sweep::partitions_with_files;
 use crate::view::View;
-
-/// The time after which a shutdown cancels a running checkpoint.
-const CHECKPOINT_GRACE: Duration = Duration::from_secs(1);
 
 /// The configuration, the files and the directories that a shard needs to start.
 pub struct Options {
@@ -206,12 +201,14 @@ impl Shard {
         Ok(Box::new(fetch(here, offer, source, &*self.0.executor).await?))
     }
 
+    /// Makes the running checkpoint and all later ones fail before their next sync. This is for a shutdown.
+    pub fn cancel_checkpoints(&self) {
+        self.0.health.stop();
+    }
+
     /// Stops the Raft group, and waits until no checkpoint or fetch uses the shard's files.
     pub async fn shutdown(&self) {
-        if timeout(CHECKPOINT_GRACE, self.0.group.shutdown()).await.is_err() {
-            self.0.health.stop();
-            self.0.group.shutdown().await;
-        }
+        self.0.group.shutdown().await;
         self.0.stage.at_rest().await;
     }
 }

@@ -8,6 +8,7 @@ mod background_sync;
 mod batch;
 mod placement;
 mod space;
+mod stopwatch;
 
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};
@@ -29,6 +30,7 @@ pub(crate) use background_sync::Synced;
 use batch::Batch;
 use placement::Placement;
 use space::{RETRY_DELAY, Space, is_full};
+pub(crate) use stopwatch::Stopwatch;
 
 const PADDING: &[u8] = &[0; PAGE_BYTES as usize];
 
