@@ -25,7 +25,7 @@ pub(crate) struct PerfTest {
     records: u64,
 }
 
-/// What the tools report, and the CPU time of the brokers.
+/// The results of both tools, and the CPU time of the brokers.
 struct Report {
     produced_mib_per_second: f64,
     p50_ms: f64,
