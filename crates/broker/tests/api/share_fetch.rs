@@ -16,8 +16,8 @@ use wire::messages::{ShareAcknowledgeRequest, ShareFetchRequest, ShareFetchRespo
 
 use crate::incremental_alter_configs::{DONE, GROUP, SET, alter};
 use crate::share_group_heartbeat::{MEMBER, join, settle, stay};
-use crate::support::requests::{append, str_bytes};
-use crate::support::{Connection, Target, Topic, error};
+use crate::support::requests::{append, metadata, str_bytes};
+use crate::support::{Connection, Target, Topic, a_moment, error};
 
 /// The newest version of the API.
 const NEWEST: i16 = 2;
@@ -220,7 +220,20 @@ pub(crate) async fn a_member_waits_for_min_bytes_but_not_beyond_its_time(target:
     sharer.max_wait = Duration::from_secs(20);
     append(&mut producer, &topic, 0, &[&["few"]]).await;
     let (begun, many) = (Instant::now(), "x".repeat(1_000));
-    let (taken, ()) = tokio::join!(sharer.take(&[]), async { append(&mut producer, &topic, 0, &[&[&many]]).await });
+    let produce = async {
+        append(&mut producer, &topic, 0, &[&[&many]]).await;
+        // Kafka unlocks the partition after it has answered the previous fetch. If that is late, it looks at the waiting
+        // fetch again only at the end of another request.
+        loop {
+            a_moment().await;
+            producer.call_unrecorded(12, &metadata(&[])).await;
+        }
+    };
+    let taken = tokio::select! {
+        biased;
+        taken = sharer.take(&[]) => taken,
+        never = produce => never,
+    };
     assert_eq!(taken, [(2, 3, 1)]);
     assert!(begun.elapsed() < sharer.max_wait, "the records have not ended the wait");
 }
