@@ -123,12 +123,17 @@ impl ClientThreads {
             let (busy, now) = (busy(), Instant::now());
             let load = |(busy, before): (&Duration, &Duration)| (*busy - *before).div_duration_f64(now - then);
             let loads: Vec<f64> = busy.iter().zip(&busy_before).map(load).collect();
-            broker.metrics.idle.note(1.0 - loads.iter().sum::<f64>() / self.threads.len() as f64, now - then);
+            let load: f64 = loads.iter().sum();
+            broker.metrics.idle.note(1.0 - load / self.threads.len() as f64, now - then);
             let in_use = self.in_use.load(Ordering::Relaxed);
             let wanted = self.thresholds.threads(in_use, &loads).min(self.threads.len());
-            let needs_idle_core = self.thresholds.needs_idle_core && in_use == 0 && wanted > 0;
-            let idle_seconds = if needs_idle_core { machine_idle_seconds(&*broker.env.disk) } else { None };
-            if idle_cores.has_one(now, idle_seconds) {
+            // The window starts below the threshold for spreading, so that a short dip in the load does not end it.
+            if self.thresholds.needs_idle_core && in_use == 0 && load > self.thresholds.gather_below {
+                if self.threads.len() > 1 && idle_cores.has_one(now, machine_idle_seconds(&*broker.env.disk)) {
+                    self.spread(wanted);
+                }
+            } else {
+                idle_cores = IdleCores::default();
                 self.spread(wanted);
             }
             (busy_before, then) = (busy, now);

@@ -45,10 +45,11 @@ pub(crate) fn machine_idle_seconds(disk: &dyn Disk) -> Option<f64> {
     idle_seconds(&text(disk, "/proc/stat")?)
 }
 
-/// Adds up the fields `idle` and `iowait` of `/proc/stat`. Some sandboxes report only zeros.
+/// Adds up the fields `nice`, `idle` and `iowait` of `/proc/stat`, since low-priority work gives way to the broker. Some
+/// sandboxes report only zeros.
 fn idle_seconds(stat: &str) -> Option<f64> {
-    let ticks: Option<f64> = stat.split_whitespace().skip(4).take(2).map(|ticks| ticks.parse::<f64>().ok()).sum();
-    Some(ticks? / TICKS_PER_SECOND).filter(|seconds| *seconds > 0.0)
+    let field = |position| stat.split_whitespace().nth(position)?.parse::<f64>().ok();
+    Some((field(2)? + field(4)? + field(5)?) / TICKS_PER_SECOND).filter(|seconds| *seconds > 0.0)
 }
 
 /// Reads a file of `/proc`. Its length is given as 0, so `disk::read_start` would read nothing.
@@ -79,9 +80,10 @@ mod tests {
     }
 
     #[test]
-    fn waiting_for_the_disk_counts_as_idle_time() {
-        assert!(machine_idle_seconds(&disk::RealDisk).is_some());
-        assert_eq!(idle_seconds("cpu  1 2 3 400 50 6 7 8 0 0\ncpu0 1"), Some(4.5));
+    fn low_priority_work_and_waiting_for_the_disk_count_as_idle_time() {
+        let stat = std::fs::read_to_string("/proc/stat").unwrap();
+        assert!(machine_idle_seconds(&disk::RealDisk).is_some() == idle_seconds(&stat).is_some());
+        assert_eq!(idle_seconds("cpu  1 25 3 400 50 6 7 8 0 0\ncpu0 1"), Some(4.75));
         assert_eq!(idle_seconds("cpu  0 0 0 0 0 0 0 0 0 0"), None);
     }
 }

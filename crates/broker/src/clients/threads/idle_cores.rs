@@ -16,18 +16,17 @@ pub(super) struct IdleCores(Option<(Instant, f64)>);
 
 impl IdleCores {
     /// Takes a sample of the machine's total idle time. Returns true if it ends a window in which a core was idle.
-    /// Without a sample, discards the window and returns true.
+    /// Also returns true if the machine does not report its idle time, or if that time decreases, as with some versions of
+    /// lxcfs.
     pub(super) fn has_one(&mut self, now: Instant, idle_seconds: Option<f64>) -> bool {
-        let Some(idle_seconds) = idle_seconds else {
-            self.0 = None;
-            return true;
-        };
+        let Some(idle_seconds) = idle_seconds else { return self.0.is_none() };
         let (begun, before) = *self.0.get_or_insert((now, idle_seconds));
         if now - begun < WINDOW {
             return false;
         }
         self.0 = Some((now, idle_seconds));
-        idle_seconds - before >= MIN_IDLE_CORES * (now - begun).as_secs_f64()
+        let idle_cores = (idle_seconds - before) / (now - begun).as_secs_f64();
+        !(0.0..MIN_IDLE_CORES).contains(&idle_cores)
     }
 }
 
@@ -39,10 +38,11 @@ mod tests {
     fn a_core_is_idle_if_a_whole_window_says_so_or_there_is_no_sample() {
         let (mut cores, start) = (IdleCores::default(), Instant::now());
         let mut has_one = |millis, idle| cores.has_one(start + Duration::from_millis(millis), idle);
+        assert!(has_one(0, None));
         assert!(!has_one(0, Some(100.0)) && !has_one(500, Some(100.5)), "the window is too short");
         assert!(!has_one(1000, Some(100.6)));
         assert!(has_one(2000, Some(101.4)));
-        assert!(has_one(2500, None));
-        assert!(!has_one(9000, Some(200.0)), "a new window begins");
+        assert!(!has_one(2500, None), "one read has failed");
+        assert!(has_one(3000, Some(50.0)), "the counter is faulty");
     }
 }
