@@ -79,18 +79,14 @@ impl Selection {
             Some(one) => std::slice::from_ref(one),
             None => &[Durability::Relaxed, Durability::Fsync],
         };
-        if self.cluster {
-            let kafka = self.against_kafka.then_some(Contender::KafkaCluster);
-            let tidelogs = durabilities.iter().flat_map(|&durability| {
-                binaries.iter().map(move |binary| Contender::TidelogCluster(binary.clone(), durability))
-            });
-            return Ok(kafka.into_iter().chain(tidelogs).collect());
-        }
-        let kafka = self.against_kafka.then_some(Contender::Kafka(self.durability.unwrap_or(Durability::Relaxed)));
+        let (kafka, tidelog): (_, fn(_, _) -> _) = match self.cluster {
+            true => (Contender::KafkaCluster, Contender::TidelogCluster),
+            false => (Contender::Kafka(self.durability.unwrap_or(Durability::Relaxed)), Contender::Tidelog),
+        };
         let tidelogs = durabilities
             .iter()
-            .flat_map(|&durability| binaries.iter().map(move |binary| Contender::Tidelog(binary.clone(), durability)));
-        Ok(kafka.into_iter().chain(tidelogs).collect())
+            .flat_map(|&durability| binaries.iter().map(move |binary| tidelog(binary.clone(), durability)));
+        Ok(self.against_kafka.then_some(kafka).into_iter().chain(tidelogs).collect())
     }
 }
 

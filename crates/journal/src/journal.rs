@@ -3,7 +3,6 @@
 use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
 
 use disk::Disk;
 use model::{Executor, Mutex, RaftGroupId};
@@ -123,11 +122,6 @@ impl Journal {
     /// work while this is true.
     pub fn out_of_room(&self) -> bool {
         self.handle.shared.counters.out_of_room.load(Ordering::Relaxed)
-    }
-
-    /// Returns [`Stats::io_wait`].
-    pub fn io_wait(&self) -> Duration {
-        self.handle.shared.counters.io_wait()
     }
 
     /// Returns the journal's counters.

@@ -71,10 +71,6 @@ impl Counters {
         count(&self.syncs, 1);
     }
 
-    pub(crate) fn io_wait(&self) -> Duration {
-        self.writer_io.elapsed().max(self.background_io.elapsed())
-    }
-
     pub(crate) fn snapshot(&self, queued_bytes: u64) -> Stats {
         let get = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         Stats {
@@ -87,7 +83,7 @@ impl Counters {
             files_recycled: get(&self.files_recycled),
             stalls: get(&self.stalls),
             sync_times: self.sync_times.times(),
-            io_wait: self.io_wait(),
+            io_wait: self.writer_io.elapsed().max(self.background_io.elapsed()),
         }
     }
 }

@@ -4,7 +4,7 @@
 use std::io::{ErrorKind, IoSlice};
 use std::path::{Path, PathBuf};
 
-use crate::history::{Contents, DIR, Histories, IDENTITY, Rng, in_one_thread, new_disk, open, options};
+use crate::history::{Contents, DIR, Histories, IDENTITY, Rng, and_wait, in_one_thread, new_disk, open, options};
 use bytes::Bytes;
 use disk::{Disk, Open, SimDisk};
 use journal::{Entry, EntryId, Journal, JournalError, Options};
@@ -29,9 +29,7 @@ fn entry(index: u64) -> Entry {
 /// Appends entries one by one, so that each has a write and its own page.
 async fn append_each(journal: &Journal, group: RaftGroupId, indexes: std::ops::Range<u64>) {
     for index in indexes {
-        let (done, durable) = oneshot::channel();
-        journal.group(group).append(vec![entry(index)], Box::new(|result| done.send(result).unwrap()));
-        durable.await.unwrap().unwrap();
+        and_wait(|done| journal.group(group).append(vec![entry(index)], done)).await.unwrap();
     }
 }
 
@@ -160,9 +158,7 @@ fn damaged_groups_can_be_purged_with_their_files() {
 fn files_of_a_damaged_group_are_kept_while_other_groups_write() {
     let vote_of = |journal: &Journal| journal.group(A).state().vote;
     let save_vote = async |journal: &Journal, vote: &'static str| {
-        let (done, durable) = oneshot::channel();
-        journal.group(A).save_vote(Bytes::from(vote), Box::new(|result| done.send(result).unwrap()));
-        durable.await.unwrap().unwrap();
+        and_wait(|done| journal.group(A).save_vote(Bytes::from(vote), done)).await.unwrap();
     };
     let small = Options { file_bytes: 64 << 10, first_file_bytes: 64 << 10, ..Options::default() };
     let disk = new_disk(1);
@@ -181,9 +177,7 @@ fn files_of_a_damaged_group_are_kept_while_other_groups_write() {
             assert_eq!(recovery.damage[0].group, Some(A));
             let last = entry(entries.end - 1).id;
             append_each(&journal, B, entries).await;
-            let (done, durable) = oneshot::channel();
-            journal.group(B).purge(last, Box::new(|result| done.send(result).unwrap()));
-            durable.await.unwrap().unwrap();
+            and_wait(|done| journal.group(B).purge(last, done)).await.unwrap();
             journal.shutdown().await;
             assert!(journal.live_bytes() > 2 * small.file_bytes, "the files of A are held");
         });
@@ -216,9 +210,7 @@ fn a_missing_file_that_is_put_back_brings_its_groups_back() {
             // The files of group C are recycled, and no others.
             let last = entry(entries.end - 1).id;
             append_each(&journal, C, entries).await;
-            let (done, durable) = oneshot::channel();
-            journal.group(C).purge(last, Box::new(|result| done.send(result).unwrap()));
-            durable.await.unwrap().unwrap();
+            and_wait(|done| journal.group(C).purge(last, done)).await.unwrap();
             journal.shutdown().await;
         });
     }
@@ -236,9 +228,7 @@ fn damage_in_a_purged_entry_is_of_no_account() {
     let disk = ten_entries();
     in_one_thread(async {
         let (journal, _) = open(&disk, Options::default()).unwrap();
-        let (done, durable) = oneshot::channel();
-        journal.group(A).purge(entry(2).id, Box::new(|result| done.send(result).unwrap()));
-        durable.await.unwrap().unwrap();
+        and_wait(|done| journal.group(A).purge(entry(2).id, done)).await.unwrap();
     });
     disk.flip_bit(&path(1), FIRST_WRITE + 2 * 4096 + PAYLOAD, 0).unwrap();
     in_one_thread(async {

@@ -7,12 +7,11 @@ use std::io::IoSlice;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::history::{Contents, DIR, IDENTITY, in_one_thread, new_disk};
+use crate::history::{Contents, DIR, IDENTITY, and_wait, in_one_thread, new_disk};
 use bytes::Bytes;
 use disk::{Disk, Open, RealDisk, SimDisk};
-use journal::{Done, Entry, EntryId, Journal, Options};
+use journal::{Entry, EntryId, Journal, Options};
 use model::{Inline, RaftGroupId};
-use tokio::sync::oneshot;
 
 const A: RaftGroupId = RaftGroupId::CONTROLLER;
 const B: RaftGroupId = RaftGroupId(7);
@@ -40,30 +39,24 @@ fn entry(id: EntryId, kind: u8, payload: &'static str) -> Entry {
     Entry { id, kind, payload: Bytes::from_static(payload.as_bytes()) }
 }
 
-/// Makes a request and waits for it, so that each request gets its own write.
-async fn and_wait(request: impl FnOnce(Done)) {
-    let (done, durable) = oneshot::channel();
-    request(Box::new(|result| done.send(result).unwrap()));
-    durable.await.unwrap().unwrap();
-}
-
-/// Writes each kind of record, and fills files so that the journal changes to the next file twice.
+/// Writes each kind of record, and fills files so that the journal changes to the next file twice. Each request is
+/// awaited, so that it gets its own write.
 async fn write(journal: &Journal) {
     let (a, b) = (journal.group(A), journal.group(B));
-    and_wait(|done| a.save_vote(Bytes::from_static(b"vote of a"), done)).await;
+    and_wait(|done| a.save_vote(Bytes::from_static(b"vote of a"), done)).await.unwrap();
     let first = [
         entry(id(0, 0, 0), Entry::MEMBERSHIP, "members"),
         entry(id(3, 1, 1), Entry::BLANK, ""),
         entry(id(3, 1, 2), Entry::NORMAL, "two"),
     ];
-    and_wait(|done| a.append(first.to_vec(), done)).await;
+    and_wait(|done| a.append(first.to_vec(), done)).await.unwrap();
     a.save_committed(id(3, 1, 1));
-    and_wait(|done| a.truncate_after(Some(1), done)).await;
-    and_wait(|done| a.append(vec![entry(id(4, 2, 2), Entry::NORMAL, "another two")], done)).await;
+    and_wait(|done| a.truncate_after(Some(1), done)).await.unwrap();
+    and_wait(|done| a.append(vec![entry(id(4, 2, 2), Entry::NORMAL, "another two")], done)).await.unwrap();
     b.purge(id(8, 1, 999), Box::new(|_| {}));
-    and_wait(|done| b.append(vec![entry(id(9, -1, 1000), Entry::NORMAL, "b starts at 1000")], done)).await;
-    and_wait(|done| a.purge(id(0, 0, 0), done)).await;
-    and_wait(|done| b.append(vec![entry(id(9, -1, 1001), Entry::NORMAL, "b goes on")], done)).await;
+    and_wait(|done| b.append(vec![entry(id(9, -1, 1000), Entry::NORMAL, "b starts at 1000")], done)).await.unwrap();
+    and_wait(|done| a.purge(id(0, 0, 0), done)).await.unwrap();
+    and_wait(|done| b.append(vec![entry(id(9, -1, 1001), Entry::NORMAL, "b goes on")], done)).await.unwrap();
     journal.shutdown().await;
 }
 

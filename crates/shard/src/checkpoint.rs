@@ -113,7 +113,7 @@ impl Machine {
         Box::new(move || {
             for sync in syncs {
                 // A shutdown waits for this job, and thousands of partitions take many seconds to sync.
-                if health.is_stopping() {
+                if health.are_checkpoints_cancelled() {
                     unsaved.lock().put_back(pending);
                     return Err(io::Error::other("the shard is stopping"));
                 }

@@ -13,7 +13,7 @@ pub struct Health {
     /// True after a failed sync, until a restart.
     failed: AtomicBool,
     /// True once a shutdown has cancelled the running checkpoint.
-    stopping: AtomicBool,
+    checkpoints_cancelled: AtomicBool,
     /// The greatest term whose first entry is applied.
     term: AtomicU64,
     reasons: Mutex<Reasons>,
@@ -79,12 +79,12 @@ impl Health {
         }
     }
 
-    pub(crate) fn stop(&self) {
-        self.stopping.store(true, Ordering::Relaxed);
+    pub(crate) fn cancel_checkpoints(&self) {
+        self.checkpoints_cancelled.store(true, Ordering::Relaxed);
     }
 
-    pub(crate) fn is_stopping(&self) -> bool {
-        self.stopping.load(Ordering::Relaxed)
+    pub(crate) fn are_checkpoints_cancelled(&self) -> bool {
+        self.checkpoints_cancelled.load(Ordering::Relaxed)
     }
 
     fn reasons(&self) -> MutexGuard<'_, Reasons> {

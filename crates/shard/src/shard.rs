@@ -203,7 +203,7 @@ impl Shard {
 
     /// Makes the running checkpoint and all later ones fail before their next sync. This is for a shutdown.
     pub fn cancel_checkpoints(&self) {
-        self.0.health.stop();
+        self.0.health.cancel_checkpoints();
     }
 
     /// Stops the Raft group, and waits until no checkpoint or fetch uses the shard's files.

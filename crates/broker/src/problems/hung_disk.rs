@@ -13,7 +13,7 @@ const HUNG: Duration = Duration::from_secs(30);
 
 impl Broker {
     pub(crate) fn hung_disk(&self) -> Option<Problem> {
-        let wait = Some(self.journal.io_wait()).filter(|wait| *wait >= SLOW)?;
+        let wait = Some(self.journal.stats().io_wait).filter(|wait| *wait >= SLOW)?;
         Some(Problem::new(
             if wait < HUNG { Effect::Limited } else { Effect::Down },
             format!("the disk has not finished a write to the journal for {} s", wait.as_secs()),
