@@ -47,6 +47,9 @@ impl FrameReader {
 
     /// Returns the buffer to which received bytes are appended. It has room for at least one more byte.
     pub fn buffer(&mut self) -> &mut BytesMut {
+        if self.arrived.is_empty() && self.arrived.try_reclaim(IDLE_BYTES) {
+            return &mut self.arrived; // the earlier frames are dropped, and their memory is still in the CPU's cache
+        }
         let room = self.arrived.capacity() - self.arrived.len();
         if room == 0 || (self.arrived.is_empty() && room < IDLE_BYTES / 2) {
             self.arrived.reserve(self.bytes_to_reserve());

@@ -19,14 +19,14 @@
 //! Before the first batch of a transaction is written to a partition, the transaction's coordinator must know of it. From
 //! version 12 the broker tells it; clients of earlier versions tell it themselves (KIP-890).
 
-use std::sync::Arc;
+use std::ops::Range;
 
 use bytes::Bytes;
 use model::ErrorCode;
-use raft::{Proposal, ProposeError};
+use raft::Proposal;
 use security::QuotaKind;
 use shard::entry::AppendEntry;
-use shard::{AppendResult, Outcome, Partition, Shard};
+use shard::{Outcome, Shard};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 use wire::messages::ProduceRequest;
@@ -67,23 +67,29 @@ pub(crate) async fn begin(context: Context, header: &RequestHeader, body: Bytes)
     let deadline = if request.acks == -1 { Deadline::new(request.timeout_ms) } else { Deadline::without_timeout() };
     let mut batches = check(&context, &request, &mut parts);
     let used = context.broker.quotas.are_set().then(|| (body_bytes, arrived.elapsed().saturating_sub(delay)));
-    check_schemas(&context, &mut batches, &mut parts).await;
-    let recompressing = recompress(&context, &mut batches, &mut parts).await;
-    let transaction = enlist(&context, &request, &mut batches, &mut parts).await;
-    let appends = propose_appends(&context, batches, transaction, &mut parts).await;
+    let (mut recompressing, mut transaction) = (None, None);
+    if batches.iter().any(|batch| batch.admitted.needs_preparation()) {
+        let prepare = async {
+            check_schemas(&context, &mut batches, &mut parts).await;
+            recompressing = recompress(&context, &mut batches, &mut parts).await;
+            transaction = enlist(&context, &request, &mut batches, &mut parts).await;
+        };
+        Box::pin(prepare).await; // boxed, so that other requests have a small future
+    }
+    let appends = propose_appends(&context, &mut batches, transaction, &mut parts).await;
     drop(recompressing);
     let proposed = Instant::now();
 
-    let (version, correlation_id) = (header.version, header.correlation_id);
+    let (version, correlation_id, acks) = (header.version, header.correlation_id, request.acks);
     let response = async move {
         for append in appends {
-            append.collect(&mut parts, deadline).await;
+            append.collect(&batches, &mut parts, deadline).await;
         }
         context.broker.count_produced(&parts, arrived, proposed);
         let throttle_time_ms = used.map_or(0, |(bytes, spent)| {
             context.charge(QuotaKind::Produced, bytes as f64).max(context.charge_time(spent))
         });
-        if request.acks != 0 {
+        if acks != 0 {
             let response = respond(&context, parts).with_throttle_time_ms(throttle_time_ms);
             let response = wire::encode_response(version, correlation_id, response)?;
             return Ok(EncodedResponse::new(response, throttle_time_ms));
@@ -123,9 +129,6 @@ struct Batch {
     shard: Shard,
     admitted: Admitted,
 }
-
-/// The partitions with batches in one shard's entry, in its order, each with the position of its part.
-type Positions = Vec<(usize, Arc<Partition>)>;
 
 /// Checks each part of the request. Returns the batches that passed.
 fn check(context: &Context, request: &ProduceRequest, parts: &mut [Part]) -> Vec<Batch> {
@@ -268,83 +271,71 @@ fn producer_error(error: ErrorCode, version: i16) -> ErrorCode {
 /// Proposes one entry for each shard. Waits while a shard has too many bytes in flight.
 async fn propose_appends(
     context: &Context,
-    batches: Vec<Batch>,
+    batches: &mut [Batch],
     transaction: Option<i64>,
     parts: &mut [Part],
 ) -> Vec<Append> {
-    let max_batches = batches.len();
-    let mut shards: Vec<(Shard, Vec<Bytes>, Positions, Option<usize>)> = Vec::with_capacity(1);
-    for Batch { part, shard, admitted: Admitted { partition, batch, min_replicas: wanted, .. } } in batches {
-        let known = shards.iter().position(|(known, ..)| known.id() == shard.id());
-        let known = known.unwrap_or_else(|| {
-            shards.push((shard, Vec::with_capacity(max_batches), Vec::with_capacity(max_batches), None));
-            shards.len() - 1
-        });
-        let (_, batches, positions, min_replicas) = &mut shards[known];
-        batches.push(batch);
-        positions.push((part, partition));
-        *min_replicas = wanted.max(*min_replicas);
-    }
-    let mut appends = Vec::with_capacity(shards.len());
-    for (shard, batches, positions, min_replicas) in shards {
-        let mut entry = AppendEntry::default();
-        batches.iter().zip(&positions).for_each(|(batch, (_, partition))| entry.push(partition.id, batch));
-        if let Some(number) = transaction {
-            entry.in_transaction(number);
-        }
-        match shard.propose(entry.encode(context.broker.env.stable_clock.now_ms())).await {
-            Ok(proposal) => appends.push(Append { shard, positions, proposal, min_replicas }),
-            Err(why) => store_error(parts, &positions, &Refused::from(why.code())),
+    batches.sort_by_key(|batch| batch.shard.id());
+    let (mut appends, mut end) = (Vec::with_capacity(1), 0);
+    for batches in batches.chunk_by_mut(|it, next| it.shard.id() == next.shard.id()) {
+        let range = end..end + batches.len();
+        end = range.end;
+        let entry = take_entry(batches, transaction, context.broker.env.stable_clock.now_ms());
+        match batches[0].shard.propose(entry).await {
+            Ok(proposal) => appends.push(Append { batches: range, proposal }),
+            Err(why) => store_error(parts, batches, why.code()),
         }
     }
     appends
 }
 
+/// Copies the batches into an entry, and frees their own bytes.
+fn take_entry(batches: &mut [Batch], transaction: Option<i64>, now_ms: i64) -> Bytes {
+    let mut entry = AppendEntry::default();
+    batches.iter().for_each(|Batch { admitted, .. }| entry.push(admitted.partition.id, &admitted.batch));
+    if let Some(number) = transaction {
+        entry.in_transaction(number);
+    }
+    let entry = entry.encode(now_ms);
+    batches.iter_mut().for_each(|batch| batch.admitted.batch = Bytes::new());
+    entry
+}
+
 /// An entry that is being committed by a shard.
 struct Append {
-    shard: Shard,
-    positions: Positions,
+    /// The positions of its batches among those of the request.
+    batches: Range<usize>,
     proposal: Proposal<Outcome>,
-    /// The number of replicas that must have the entry, if a majority is not enough.
-    min_replicas: Option<usize>,
 }
 
 impl Append {
-    async fn collect(self, parts: &mut [Part], deadline: Deadline) {
-        let Append { shard, positions, proposal, min_replicas } = self;
-        let outcome = deadline.wait(&shard, proposal).await;
-        if let (Some(Ok((id, Outcome::Appended(_)))), Some(count)) = (&outcome, min_replicas) {
+    /// Waits for the entry, and stores the results of its batches.
+    async fn collect(self, batches: &[Batch], parts: &mut [Part], deadline: Deadline) {
+        let batches = &batches[self.batches];
+        let shard = &batches[0].shard;
+        let (id, results) = match deadline.wait(shard, self.proposal).await {
+            Some(Ok((id, Outcome::Appended(results)))) => (id, results),
+            Some(Ok((_, Outcome::Refused(code)))) => return store_error(parts, batches, code),
+            Some(Ok(_)) => return store_error(parts, batches, ErrorCode::UnknownServerError),
+            Some(Err(why)) => return store_error(parts, batches, why.code()),
+            None => return store_error(parts, batches, ErrorCode::RequestTimedOut),
+        };
+        if let Some(count) = batches.iter().filter_map(|batch| batch.admitted.min_replicas).max() {
             // A majority has the entry, so it stays. The error says only that fewer replicas have it than requested.
-            let held = deadline.wait(&shard, shard.group().replicated_to(id.index, count)).await;
+            let held = deadline.wait(shard, shard.group().replicated_to(id.index, count)).await;
             if !matches!(held, Some(Ok(()))) {
-                return store_error(parts, &positions, &Refused::from(ErrorCode::NotEnoughReplicasAfterAppend));
+                return store_error(parts, batches, ErrorCode::NotEnoughReplicasAfterAppend);
             }
         }
-        store_results(parts, positions, outcome);
+        for (Batch { part, admitted, .. }, result) in batches.iter().zip(results) {
+            let refused = |code| Refused::from(code).with_log_start(admitted.partition.log.log_start());
+            parts[*part].result = Some(result.map_err(refused));
+        }
     }
 }
 
-/// Stores the results of one shard's entry. `None` means that the time was over.
-fn store_results(
-    parts: &mut [Part],
-    positions: Positions,
-    outcome: Option<Result<(journal::EntryId, Outcome), ProposeError>>,
-) {
-    let appended: Vec<AppendResult> = match outcome {
-        Some(Ok((_, Outcome::Appended(appended)))) => appended,
-        Some(Ok((_, Outcome::Refused(code)))) => return store_error(parts, &positions, &Refused::from(code)),
-        Some(Ok(_)) => return store_error(parts, &positions, &Refused::from(ErrorCode::UnknownServerError)),
-        Some(Err(why)) => return store_error(parts, &positions, &Refused::from(why.code())),
-        None => return store_error(parts, &positions, &Refused::from(ErrorCode::RequestTimedOut)),
-    };
-    for ((part, partition), result) in positions.into_iter().zip(appended) {
-        let refused = |code| Refused::from(code).with_log_start(partition.log.log_start());
-        parts[part].result = Some(result.map_err(refused));
-    }
-}
-
-fn store_error(parts: &mut [Part], positions: &Positions, why: &Refused) {
-    for (part, _) in positions {
-        parts[*part].result = Some(Err(why.clone()));
+fn store_error(parts: &mut [Part], batches: &[Batch], code: ErrorCode) {
+    for batch in batches {
+        parts[batch.part].result = Some(Err(code.into()));
     }
 }

@@ -10,10 +10,11 @@
 //! Kafka counts a request as soon as its length prefix has arrived, and has no limit by default. Here a length prefix
 //! costs nothing if the request itself never arrives.
 
-use std::future::Future;
+use std::future::{Future, poll_fn};
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::task::Poll;
 use std::time::Duration;
 
 use tokio::sync::{Mutex, Notify};
@@ -91,6 +92,9 @@ impl Budget {
         done: impl Future<Output = Result<T, E>>,
     ) -> Result<T, Close> {
         let mut done = pin!(done);
+        if let Poll::Ready(result) = poll_fn(|task| Poll::Ready(done.as_mut().poll(task))).await {
+            return result.map_err(Into::into); // without reading the clock
+        }
         let mut left = idle;
         loop {
             let patience = if holds_share { left.min(STALLED_AFTER) } else { left };

@@ -43,7 +43,8 @@ const JOINED_BYTES: usize = 64 * 1024;
 /// The state of a client's connection, without its socket.
 pub(crate) struct Connection {
     broker: Arc<Broker>,
-    peer: Peer,
+    /// Shared with the requests in flight. A login changes a copy.
+    peer: Arc<Peer>,
     cold: Cold,
     inbox: RequestReader,
     in_work: VecDeque<InWork>,
@@ -71,6 +72,7 @@ impl Connection {
     pub(crate) fn new(broker: Arc<Broker>, peer: Peer, cold: Cold) -> Self {
         let inbox = RequestReader::new(&broker.config(), broker.budget.clone());
         broker.open_connections.add(&peer);
+        let peer = Arc::new(peer);
         Connection { broker, peer, cold, inbox, in_work: VecDeque::new(), muted_until: None, login: None }
     }
 
@@ -78,7 +80,7 @@ impl Connection {
     /// the principal, as in Kafka.
     pub(crate) fn set_certificate_principal(&mut self, principal: Option<Arc<str>>) {
         if !self.peer.listener.has_login {
-            self.peer.set_principal(principal);
+            Arc::make_mut(&mut self.peer).set_principal(principal);
         }
     }
 
@@ -197,8 +199,9 @@ impl Connection {
     {
         let LoggedIn { principal, expires, is_by_token } =
             login::log_in(&self.broker, &self.peer, &mut self.inbox, stream, first, self.cold).await?;
-        self.peer.set_principal(Some(principal));
-        self.peer.is_by_token = is_by_token;
+        let peer = Arc::make_mut(&mut self.peer);
+        peer.set_principal(Some(principal));
+        peer.is_by_token = is_by_token;
         self.login = Some((Instant::now(), expires));
         Ok(())
     }

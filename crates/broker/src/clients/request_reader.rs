@@ -52,7 +52,7 @@ impl RequestReader {
                     return Ok((frame, share));
                 }
             }
-            self.read(stream).await?;
+            self.read(stream, is_busy).await?;
         }
     }
 
@@ -68,12 +68,12 @@ impl RequestReader {
         pending().await
     }
 
-    async fn read<S: AsyncRead + Unpin>(&mut self, stream: &mut S) -> Result<(), Close> {
-        let holds_share = self.share.is_some();
-        match self.budget.wait(self.idle, holds_share, stream.read_buf(self.frames.buffer())).await? {
-            0 => Err(Close::Gone),
-            _ => Ok(()),
-        }
+    async fn read<S: AsyncRead + Unpin>(&mut self, stream: &mut S, is_busy: bool) -> Result<(), Close> {
+        let (holds_share, read) = (self.share.is_some(), stream.read_buf(self.frames.buffer()));
+        // A client that waits for a response is not idle, so it needs no timer.
+        let bytes =
+            if is_busy && !holds_share { read.await? } else { self.budget.wait(self.idle, holds_share, read).await? };
+        if bytes == 0 { Err(Close::Gone) } else { Ok(()) }
     }
 }
 

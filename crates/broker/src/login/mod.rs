@@ -120,7 +120,7 @@ pub(crate) struct Login<'a> {
 /// Lets a client log in. `first` is its first request, if it was read already.
 pub(crate) async fn log_in<S>(
     broker: &Arc<Broker>,
-    peer: &Peer,
+    peer: &Arc<Peer>,
     inbox: &mut RequestReader,
     stream: &mut S,
     first: Option<Bytes>,
@@ -142,7 +142,7 @@ where
 /// Runs the handshake and the messages of the mechanism, until the client is logged in or rejected.
 async fn converse<S>(
     broker: &Arc<Broker>,
-    peer: &Peer,
+    peer: &Arc<Peer>,
     security: &ListenerSecurity,
     inbox: &mut RequestReader,
     stream: &mut S,
@@ -212,7 +212,7 @@ fn refusal(mechanism: Mechanism, why: &LoginError) -> String {
 /// are wrapped in SaslAuthenticate requests. After a SaslHandshake of version 0, they are the mechanism's raw bytes.
 async fn choose<S>(
     broker: &Arc<Broker>,
-    peer: &Peer,
+    peer: &Arc<Peer>,
     security: &ListenerSecurity,
     inbox: &mut RequestReader,
     stream: &mut S,

@@ -13,8 +13,8 @@ use crate::produce::produced::Part;
 impl Broker {
     /// Counts an answered produce request. `arrived` is when it arrived, and `proposed` when its records were proposed.
     pub(crate) fn count_produced(&self, parts: &[Part], arrived: Instant, proposed: Instant) {
-        self.metrics.requests.answered(ApiKey::Produce, arrived);
-        self.metrics.requests.commits.own().count(proposed.elapsed());
+        let total = self.metrics.requests.answered(ApiKey::Produce, arrived);
+        self.metrics.requests.commits.own().count(total.saturating_sub(proposed - arrived));
         for parts in parts.chunk_by(|it, next| it.topic == next.topic) {
             let mut traffic = Traffic::default();
             for Part { data, result, .. } in parts {

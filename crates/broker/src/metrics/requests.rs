@@ -36,11 +36,13 @@ impl Default for Requests {
 }
 
 impl Requests {
-    /// Counts an answered request that arrived at this time.
-    pub(crate) fn answered(&self, api: ApiKey, arrived: Instant) {
+    /// Counts an answered request that arrived at this time. Returns its duration.
+    pub(crate) fn answered(&self, api: ApiKey, arrived: Instant) -> Duration {
+        let duration = arrived.elapsed();
         if let Some(total) = usize::try_from(api.code()).ok().and_then(|code| self.totals.get(code)) {
-            total.get_or_init(Striped::default).own().count(arrived.elapsed());
+            total.get_or_init(Striped::default).own().count(duration);
         }
+        duration
     }
 
     /// Counts a fetch that waited for records.

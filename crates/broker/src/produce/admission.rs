@@ -45,6 +45,13 @@ pub(crate) struct Admitted {
     pub(crate) transactional: Option<Producer>,
 }
 
+impl Admitted {
+    /// Returns true if the batch needs a schema check, a recompression or its transaction before it is proposed.
+    pub(crate) fn needs_preparation(&self) -> bool {
+        self.needs_schema.is_some() || self.recompression.is_some() || self.transactional.is_some()
+    }
+}
+
 /// Checks the data of one partition in a produce request, and returns the first error. The checks run in Kafka's order.
 /// If the topic rejects records, the error lists at most `max_listed` of them.
 pub(crate) fn admit(

@@ -11,7 +11,7 @@ use crate::clients::client_peer::Peer;
 #[derive(Clone)]
 pub(crate) struct Context {
     pub(crate) broker: Arc<Broker>,
-    pub(crate) peer: Peer,
+    pub(crate) peer: Arc<Peer>,
     pub(crate) version: i16,
     pub(crate) client_id: Option<StrBytes>,
 }

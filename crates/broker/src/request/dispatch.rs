@@ -17,7 +17,7 @@ use crate::request::response::StartedRequest;
 /// Decodes a frame and starts the handler of its request.
 pub(crate) async fn begin(
     broker: &Arc<Broker>,
-    peer: &Peer,
+    peer: &Arc<Peer>,
     frame: Bytes,
     fallback: api::Handler,
 ) -> Result<StartedRequest, Close> {

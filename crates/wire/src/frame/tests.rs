@@ -37,6 +37,17 @@ fn frames_come_out_as_they_went_in_however_they_arrive() {
 }
 
 #[test]
+fn the_memory_of_a_dropped_frame_is_used_for_the_next() {
+    let mut reader = FrameReader::new(1000);
+    let first = feed(&mut reader, &framed(&[1; 100]), 1000);
+    let second = feed(&mut reader, &framed(&[2; 100]), 1000);
+    assert!(first == [vec![1; 100]] && second == [vec![2; 100]]);
+    let address = first[0].as_ptr();
+    drop((first, second));
+    assert_eq!(feed(&mut reader, &framed(&[3; 100]), 1000)[0].as_ptr(), address);
+}
+
+#[test]
 fn an_announced_length_reserves_nothing() {
     let mut reader = FrameReader::new(100 << 20);
     let frames = feed(&mut reader, &[&(95_000_000u32).to_be_bytes()[..], &[0; 1000]].concat(), 100);
