@@ -34,7 +34,7 @@ use crate::request::response::{EncodedResponse, PendingResponse, StartedRequest}
 /// (`max.in.flight.requests.per.connection`).
 const MAX_IN_FLIGHT: usize = 16;
 
-/// The minimum time between two logins on a connection, as in Kafka. An earlier one is rejected.
+/// The minimum time between two reauthentications on a connection, as in Kafka. An earlier one is rejected.
 const MIN_LOGIN_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The size up to which responses that are ready are joined in one write.
@@ -50,8 +50,17 @@ pub(crate) struct Connection {
     in_work: VecDeque<InWork>,
     /// The time until which the client is throttled by a quota.
     muted_until: Option<Instant>,
-    /// The time of the last login, and the time after which the client must log in again.
-    login: Option<(Instant, Option<Instant>)>,
+    /// `None` until the client has logged in.
+    login: Option<Login>,
+}
+
+/// The times of a connection's login.
+#[derive(Clone, Copy)]
+struct Login {
+    /// The time of the last reauthentication.
+    renewed: Option<Instant>,
+    /// The time after which the client must log in again.
+    expires: Option<Instant>,
 }
 
 /// The reason why `serve` returns.
@@ -202,15 +211,16 @@ impl Connection {
         let peer = Arc::make_mut(&mut self.peer);
         peer.set_principal(Some(principal));
         peer.is_by_token = is_by_token;
-        self.login = Some((Instant::now(), expires));
+        self.login = Some(Login { renewed: self.login.map(|_| Instant::now()), expires });
         Ok(())
     }
 
     /// Returns true if a request begins another login (KIP-368). After a login has expired, no other request is answered.
     fn logs_in_again(&self, frame: &[u8]) -> Result<bool, Close> {
-        let Some((since, expires)) = self.login else { return Ok(false) };
+        let Some(Login { renewed, expires }) = self.login else { return Ok(false) };
         if frame.starts_with(&ApiKey::SaslHandshake.code().to_be_bytes()) {
-            return Ok(since.elapsed() >= MIN_LOGIN_INTERVAL); // if it comes too early, its handler rejects it
+            // If it comes too early, its handler rejects it.
+            return Ok(renewed.is_none_or(|at| at.elapsed() >= MIN_LOGIN_INTERVAL));
         }
         match expires.is_some_and(|expires| Instant::now() >= expires) {
             true => Err(Close::LoginExpired),

@@ -61,6 +61,15 @@ async fn a_client_logs_in_again_before_its_login_expires_or_is_cut_off() {
     late.expect_close().await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn the_first_reauthentication_may_follow_the_login_at_once_but_the_second_may_not() {
+    let target = target("logins::often", &Rc::new(start(&SimDisk::new(0), &["connections.max.reauth.ms=5000"]).await));
+    let mut connection = target.connect_as("shop").await;
+    assert_eq!(log_in_again(&mut connection, "shop").await.session_lifetime_ms, 5000);
+    let again = SaslHandshakeRequest::default().with_mechanism(str_bytes("SCRAM-SHA-512"));
+    assert_eq!(error(connection.call_unrecorded(1, &again).await.error_code), ErrorCode::IllegalSaslState);
+}
+
 /// An issuer of tokens, whose public key is in a file.
 struct Issuer(EcdsaKeyPair, SystemRandom);
 
