@@ -117,6 +117,11 @@ impl Journal {
         self.handle.shared.queue.failed()
     }
 
+    /// Returns true once a [shutdown](Self::shutdown) has begun. The journal then rejects all requests.
+    pub fn is_shut_down(&self) -> bool {
+        self.handle.shared.queue.is_shut_down()
+    }
+
     /// Returns true if the disk has no room for another journal file. Appends continue in the current file. When that
     /// is full, appends wait, without an error, until there is room or a purge frees a file. Callers should reject new
     /// work while this is true.

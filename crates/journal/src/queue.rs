@@ -134,6 +134,11 @@ impl Queue {
         self.notify.notify_one();
     }
 
+    /// Returns true if the queue was closed on purpose, and not by a failure.
+    pub(crate) fn is_shut_down(&self) -> bool {
+        self.waiting.lock().closed.is_some() && !self.failed()
+    }
+
     /// Tells the writer that the last handle was dropped.
     pub(crate) fn abandon(&self) {
         self.abandoned.store(true, Ordering::Release);

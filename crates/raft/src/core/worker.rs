@@ -115,7 +115,7 @@ async fn run(
     if let Err(reason) = taken_part {
         tracing::error!("raft group {} does not take part in elections: {reason}", config.group);
     }
-    Watcher { shared, raft, terms, status: &status, lease_lost: None }.run(stopping).await;
+    Watcher { shared, raft, journal, terms, status: &status, lease_lost: None }.run(stopping).await;
     // Waits until the last apply and the last checkpoint have released the state machine's files. Handles wait in turn
     // until `status` is dropped.
     all_gone.recv().await;
@@ -272,6 +272,7 @@ enum Duty {
 struct Watcher<'a> {
     shared: Arc<SharedMember>,
     raft: Raft,
+    journal: Journal,
     /// The latest term whose first entry has gone to the state machine.
     terms: watch::Receiver<u64>,
     status: &'a watch::Sender<Status>,
@@ -320,7 +321,9 @@ impl Watcher<'_> {
         // The result does not matter: a panic was already logged.
         raft.shutdown().await.ok();
         let ended = raft.metrics().borrow_watched().running_state.clone();
-        if let Err(why @ (Fatal::StorageError(_) | Fatal::Panicked)) = &ended {
+        if let Err(why @ (Fatal::StorageError(_) | Fatal::Panicked)) = &ended
+            && !self.journal.is_shut_down()
+        {
             tracing::error!(group = %self.shared.group, %why, "this broker's replica of a Raft group has failed");
         }
         let failed = matches!(ended, Err(Fatal::StorageError(_)));
