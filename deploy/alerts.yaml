@@ -38,10 +38,10 @@ groups:
           summary: "{{ $labels.instance }} can't write to its disk any more"
 
       - alert: TidelogDiskHangs
-        expr: tidelog_journal_io_wait_seconds > 30
+        expr: tidelog_disk_io_wait_seconds > 30
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} has waited {{ $value | humanizeDuration }} for a write to its disk"
+          summary: "{{ $labels.instance }} has waited {{ $value | humanizeDuration }} for its disk"
 
       - alert: TidelogRecordsDamaged
         expr: tidelog_damaged_ranges > 0

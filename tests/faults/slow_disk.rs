@@ -1,11 +1,15 @@
 //! A disk that is slow, or hangs.
 
-use support::librdkafka::{create_topic, flush, producer};
+use rdkafka::producer::Producer;
+use support::librdkafka::{create_replicated_topic, create_topic, flush, producer};
 use support::{LIMIT, Program};
-use testkit::process::{Broker, binary};
+use testkit::process::{Broker, Cluster, binary};
 
+use crate::kit::files::named;
 use crate::kit::records::KeptRecords;
 use crate::kit::strace::Fault;
+
+const PROBLEM: &str = "a disk has not responded";
 
 #[test]
 fn producers_in_relaxed_mode_wait_for_a_slow_checkpoint_and_get_no_error() {
@@ -23,7 +27,6 @@ fn producers_in_relaxed_mode_wait_for_a_slow_checkpoint_and_get_no_error() {
 
 #[test]
 fn a_hung_sync_is_reported_until_it_ends() {
-    const PROBLEM: &str = "the disk has not finished a write to the journal";
     // Only the journal's thread makes this many calls.
     let mut broker = Fault::at("fdatasync", 40).hangs(&Broker::launch(), 20).start().unwrap();
     let address = broker.address();
@@ -39,6 +42,26 @@ fn a_hung_sync_is_reported_until_it_ends() {
         assert!(status().contains(PROBLEM));
     });
     assert!(!status().contains(PROBLEM));
+    kept.check(&address, 0);
+}
+
+#[test]
+fn a_leader_that_hangs_on_a_segment_reports_it_and_lets_its_producer_go_to_the_next_leader() {
+    let mut cluster = Cluster::start(3).unwrap();
+    let address = cluster.addresses();
+    create_replicated_topic(&address, "kept", 1, 3);
+    // The request's own timeout must not be what ends the wait.
+    let patient = [("enable.idempotence", "true"), ("request.timeout.ms", "280000"), ("socket.timeout.ms", "290000")];
+    let (producer, mut kept) = (producer(&address, &patient), KeptRecords::of("kept"));
+    assert_eq!(kept.try_produce(&producer, 0, 5, 60_000), []);
+    let metadata = producer.client().fetch_metadata(Some("kept"), LIMIT).unwrap();
+    let leader = cluster.broker(metadata.topics()[0].partitions()[0].leader() as usize);
+
+    let segments = named(&leader.data_dir().join("topics/kept"), ".log");
+    let strace = Fault::at("pwritev", 1).on(segments).blocks(leader.process().id());
+    assert_eq!(kept.try_produce(&producer, 0, 5, 60_000), []);
+    leader.process().wait_for_lines(PROBLEM, 1, LIMIT).unwrap();
+    drop(strace);
     kept.check(&address, 0);
 }
 

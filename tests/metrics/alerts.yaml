@@ -10,7 +10,7 @@ tests:
       - { series: 'kafka_server_replicamanager_underminisrpartitioncount{instance="a"}', values: 0x60 }
       - { series: 'kafka_server_replicamanager_underreplicatedpartitions{instance="a"}', values: 0x60 }
       - { series: 'kafka_log_logmanager_offlinelogdirectorycount{instance="a"}', values: 0x60 }
-      - { series: 'tidelog_journal_io_wait_seconds{instance="a"}', values: 2x60 }
+      - { series: 'tidelog_disk_io_wait_seconds{instance="a"}', values: 2x60 }
       - { series: 'tidelog_damaged_ranges{instance="a"}', values: 0x60 }
       - { series: 'tidelog_bucket_failing_seconds{instance="a"}', values: 0x60 }
       - { series: 'tidelog_backup_age_seconds{instance="a"}', values: 5x60 }
@@ -45,7 +45,7 @@ tests:
       - { series: 'kafka_server_replicamanager_underminisrpartitioncount{instance="a"}', values: 0x9 2x50 }
       - { series: 'kafka_server_replicamanager_underreplicatedpartitions{instance="a"}', values: 0x9 1x50 }
       - { series: 'kafka_log_logmanager_offlinelogdirectorycount{instance="a"}', values: 0x9 1x50 }
-      - { series: 'tidelog_journal_io_wait_seconds{instance="a"}', values: 0x9 0+60x50 }
+      - { series: 'tidelog_disk_io_wait_seconds{instance="a"}', values: 0x9 0+60x50 }
       - { series: 'tidelog_damaged_ranges{instance="a"}', values: 0x9 1x50 }
       - { series: 'tidelog_bucket_failing_seconds{instance="a"}', values: 0x9 700+60x50 }
       - { series: 'tidelog_backup_age_seconds{instance="a"}', values: 5x9 700+60x50 }

@@ -48,6 +48,7 @@ use std::io::{self, ErrorKind, IoSlice};
 use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use rustix::io::Errno;
 
@@ -127,6 +128,12 @@ pub trait Disk: Send + Sync + 'static {
     /// Locks a file for this process, and creates it if missing. Returns `WouldBlock` if the file is locked. The lock
     /// ends when the guard is dropped or the process ends.
     fn lock(&self, path: &Path) -> io::Result<Box<dyn Send + Sync>>;
+
+    /// Returns the age of the oldest read, write or sync that this process waits for, or zero. It keeps growing while a
+    /// disk hangs.
+    fn io_wait(&self) -> Duration {
+        Duration::ZERO
+    }
 }
 
 /// An open file. All I/O is positional, so that many threads can share a handle.

@@ -7,6 +7,7 @@ use std::ops::Range;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use rustix::fs::{
     Access, Advice, AtFlags, CWD, FlockOperation, OFlags, accessat, fadvise, fdatasync, flock, statvfs, syncfs,
@@ -15,6 +16,9 @@ use rustix::io::{Errno, ReadWriteFlags, preadv2, pwritev};
 
 use crate::mapped::{MappedFile, ReachedLength};
 use crate::{Disk, Entry, File, Map, Open, check_same_parent, raw, shortened_under_map};
+use in_flight::track;
+
+mod in_flight;
 
 /// The maximum number of buffers that one `pwritev` accepts on Linux (`UIO_MAXIOV`).
 const MAX_PARTS_PER_WRITE: usize = 1024;
@@ -25,12 +29,9 @@ pub struct RealDisk;
 
 impl Disk for RealDisk {
     fn open(&self, path: &Path, how: Open) -> io::Result<Arc<dyn File>> {
-        let file = fs::OpenOptions::new()
-            .read(true)
-            .write(how != Open::Read)
-            .create(how == Open::Create)
-            .create_new(how == Open::CreateNew)
-            .open(path)?;
+        let mut options = fs::OpenOptions::new();
+        options.read(true).write(how != Open::Read).create(how == Open::Create).create_new(how == Open::CreateNew);
+        let file = track(|| options.open(path))?;
         Ok(Arc::new(RealFile { file: Arc::new(file), reached: Arc::default(), uncached: None }))
     }
 
@@ -49,24 +50,24 @@ impl Disk for RealDisk {
     }
 
     fn create_dir_all(&self, path: &Path) -> io::Result<()> {
-        fs::create_dir_all(path)
+        track(|| fs::create_dir_all(path))
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         check_same_parent(from, to)?;
-        fs::rename(from, to)
+        track(|| fs::rename(from, to))
     }
 
     fn link(&self, from: &Path, to: &Path) -> io::Result<()> {
-        fs::hard_link(from, to)
+        track(|| fs::hard_link(from, to))
     }
 
     fn remove_file(&self, path: &Path) -> io::Result<()> {
-        fs::remove_file(path)
+        track(|| fs::remove_file(path))
     }
 
     fn remove_dir(&self, path: &Path) -> io::Result<()> {
-        fs::remove_dir(path)
+        track(|| fs::remove_dir(path))
     }
 
     fn list(&self, dir: &Path) -> io::Result<Vec<Entry>> {
@@ -91,7 +92,7 @@ impl Disk for RealDisk {
     }
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
-        fs::File::open(or_here(dir))?.sync_all()
+        track(|| fs::File::open(or_here(dir))?.sync_all())
     }
 
     fn sync_tree(&self, dir: &Path) -> io::Result<()> {
@@ -115,6 +116,10 @@ impl Disk for RealDisk {
         let file = fs::OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)?;
         retry(|| flock(&file, FlockOperation::NonBlockingLockExclusive))?;
         Ok(Box::new(file)) // the lock belongs to the open file, and ends with it
+    }
+
+    fn io_wait(&self) -> Duration {
+        in_flight::oldest_age()
     }
 }
 
@@ -144,10 +149,10 @@ struct RealFile {
 impl File for RealFile {
     fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
         loop {
-            let read = match &self.uncached {
+            let read = track(|| match &self.uncached {
                 Some(chunk) => chunk.lock().unwrap_or_else(PoisonError::into_inner).read_at(&self.file, buf, offset),
                 None => self.file.read_at(buf, offset),
-            };
+            });
             match read {
                 Err(e) if e.kind() == ErrorKind::Interrupted => {}
                 other => return other,
@@ -156,13 +161,13 @@ impl File for RealFile {
     }
 
     fn write_all_at(&self, parts: &[IoSlice<'_>], offset: u64) -> io::Result<()> {
-        let end = write_parts(parts, offset, |parts, offset| retry(|| pwritev(&self.file, parts, offset)))?;
+        let end = write_parts(parts, offset, |parts, offset| track(|| retry(|| pwritev(&self.file, parts, offset))))?;
         self.reached.grow_to(end);
         Ok(())
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        retry(|| fdatasync(&self.file))
+        track(|| retry(|| fdatasync(&self.file)))
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
@@ -170,7 +175,7 @@ impl File for RealFile {
         if Arc::strong_count(&self.reached) > 1 && len < self.len()? {
             return Err(shortened_under_map());
         }
-        self.file.set_len(len)?;
+        track(|| self.file.set_len(len))?;
         self.reached.set(len);
         Ok(())
     }
@@ -184,11 +189,11 @@ impl File for RealFile {
     }
 
     fn start_write_back(&self, offset: u64, len: u64) {
-        let _is_a_hint = raw::sync_file_range(&self.file, offset, len, libc::SYNC_FILE_RANGE_WRITE);
+        let _is_a_hint = track(|| raw::sync_file_range(&self.file, offset, len, libc::SYNC_FILE_RANGE_WRITE));
     }
 
     fn wait_for_write_back(&self, offset: u64, len: u64) -> io::Result<()> {
-        let waited = raw::sync_file_range(&self.file, offset, len, libc::SYNC_FILE_RANGE_WAIT_BEFORE);
+        let waited = track(|| raw::sync_file_range(&self.file, offset, len, libc::SYNC_FILE_RANGE_WAIT_BEFORE));
         // Other errors mean that the call is not supported or not permitted here.
         waited.or_else(|error| match Errno::from_io_error(&error) {
             Some(Errno::IO | Errno::NOSPC | Errno::DQUOT) => Err(error),

@@ -7,7 +7,6 @@ use model::{Histogram, Times};
 
 use crate::format::Position;
 use crate::live_files::NOTHING_HELD;
-use crate::writer::Stopwatch;
 
 /// Counters since the journal was opened.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -30,8 +29,6 @@ pub struct Stats {
     pub stalls: u64,
     /// The time of each sync.
     pub sync_times: Times,
-    /// The age of the oldest write or sync that is in progress. It keeps growing while the disk hangs.
-    pub io_wait: Duration,
 }
 
 /// The writer's counters, shared with all handles.
@@ -45,10 +42,6 @@ pub(crate) struct Counters {
     pub(crate) files_recycled: AtomicU64,
     pub(crate) stalls: AtomicU64,
     pub(crate) sync_times: Histogram,
-    /// The write or sync that the writer's thread is in.
-    pub(crate) writer_io: Stopwatch,
-    /// The sync that another thread is in.
-    pub(crate) background_io: Stopwatch,
     /// Bytes since the oldest entry that is not purged.
     pub(crate) live_bytes: AtomicU64,
     /// The generation of the current file.
@@ -83,7 +76,6 @@ impl Counters {
             files_recycled: get(&self.files_recycled),
             stalls: get(&self.stalls),
             sync_times: self.sync_times.times(),
-            io_wait: self.writer_io.elapsed().max(self.background_io.elapsed()),
         }
     }
 }

@@ -3,7 +3,8 @@
 use std::path::PathBuf;
 use std::process::Command;
 
-use testkit::process::{Launch, require};
+use support::LIMIT;
+use testkit::process::{Child, Launch, require};
 
 /// The command. With -D strace is not the parent, so the started process is the broker itself.
 const STRACE: [&str; 6] = ["strace", "-D", "-f", "-qqq", "-o", "/dev/null"];
@@ -59,17 +60,30 @@ impl Fault {
         self.injected(launch, &[&STRACE[..], &[QUICKLY]].concat(), &format!("delay_enter={seconds}000000"), "")
     }
 
+    /// Blocks this call and all later ones in a running process, until the returned strace ends.
+    #[track_caller]
+    pub(crate) fn blocks(&self, process: u32) -> Child {
+        require::ptrace_attach();
+        let mut strace = Command::new(require::program("strace"));
+        strace.args(["-f", "-o", "/dev/null", "-p", &process.to_string()]);
+        let mut strace = Child::spawn(strace.args(self.arguments("delay_enter=600s", "+"))).unwrap();
+        strace.wait_for_lines("attached", 1, LIMIT).unwrap();
+        strace
+    }
+
     /// `later` is `+` to include the calls after this one.
     #[track_caller]
     fn injected(&self, launch: &Launch, strace: &[&str], what: &str, later: &str) -> Launch {
         require_strace();
+        launch.clone().under(strace.iter().copied().map(str::to_owned).chain(self.arguments(what, later)))
+    }
+
+    fn arguments(&self, what: &str, later: &str) -> Vec<String> {
         let Self { call, number, files } = self;
-        let inject = format!("inject={call}:{what}:when={number}{later}");
-        let mut strace: Vec<String> = strace.iter().copied().map(str::to_owned).collect();
-        strace.extend(["-e".to_owned(), format!("trace={call}"), "-e".to_owned(), "signal=none".to_owned()]);
-        strace.extend(files.iter().flat_map(|file| ["-P".to_owned(), file.display().to_string()]));
-        strace.extend(["-e".to_owned(), inject]);
-        launch.clone().under(strace)
+        let expressions =
+            [format!("trace={call}"), "signal=none".to_owned(), format!("inject={call}:{what}:when={number}{later}")];
+        let paths = files.iter().flat_map(|file| ["-P".to_owned(), file.display().to_string()]);
+        expressions.into_iter().flat_map(|expression| ["-e".to_owned(), expression]).chain(paths).collect()
     }
 }
 

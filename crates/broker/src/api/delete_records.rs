@@ -116,12 +116,14 @@ async fn advance_starts(context: &Context, wanted: &mut [Result<Wanted, ErrorCod
     let mut queued = Vec::with_capacity(shards.len());
     for ForShard { shard, new_starts, positions } in shards.into_values() {
         let entry = entry::advance_start(context.broker.env.stable_clock.now_ms(), &new_starts);
-        let proposed = deadline.wait(&shard, shard.propose(entry)).await;
+        let proposed = deadline.wait(&context.broker, &shard, shard.propose(entry)).await;
         queued.push((shard, positions, proposed));
     }
     for (shard, positions, proposed) in queued {
         let moved = match proposed {
-            Some(Ok(proposal)) => deadline.wait(&shard, proposal).await.map(|done| done.map(|(_, outcome)| outcome)),
+            Some(Ok(proposal)) => {
+                deadline.wait(&context.broker, &shard, proposal).await.map(|done| done.map(|(_, outcome)| outcome))
+            }
             Some(Err(why)) => Some(Err(why)),
             None => None,
         };

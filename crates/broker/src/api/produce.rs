@@ -23,6 +23,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use model::ErrorCode;
+use node::Node;
 use raft::Proposal;
 use security::QuotaKind;
 use shard::entry::AppendEntry;
@@ -83,7 +84,7 @@ pub(crate) async fn begin(context: Context, header: &RequestHeader, body: Bytes)
     let (version, correlation_id, acks) = (header.version, header.correlation_id, request.acks);
     let response = async move {
         for append in appends {
-            append.collect(&batches, &mut parts, deadline).await;
+            append.collect(&context.broker, &batches, &mut parts, deadline).await;
         }
         context.broker.count_produced(&parts, arrived, proposed);
         let throttle_time_ms = used.map_or(0, |(bytes, spent)| {
@@ -310,10 +311,10 @@ struct Append {
 
 impl Append {
     /// Waits for the entry, and stores the results of its batches.
-    async fn collect(self, batches: &[Batch], parts: &mut [Part], deadline: Deadline) {
+    async fn collect(self, node: &Node, batches: &[Batch], parts: &mut [Part], deadline: Deadline) {
         let batches = &batches[self.batches];
         let shard = &batches[0].shard;
-        let (id, results) = match deadline.wait(shard, self.proposal).await {
+        let (id, results) = match deadline.wait(node, shard, self.proposal).await {
             Some(Ok((id, Outcome::Appended(results)))) => (id, results),
             Some(Ok((_, Outcome::Refused(code)))) => return store_error(parts, batches, code),
             Some(Ok(_)) => return store_error(parts, batches, ErrorCode::UnknownServerError),
@@ -322,7 +323,7 @@ impl Append {
         };
         if let Some(count) = batches.iter().filter_map(|batch| batch.admitted.min_replicas).max() {
             // A majority has the entry, so it stays. The error says only that fewer replicas have it than requested.
-            let held = deadline.wait(shard, shard.group().replicated_to(id.index, count)).await;
+            let held = deadline.wait(node, shard, shard.group().replicated_to(id.index, count)).await;
             if !matches!(held, Some(Ok(()))) {
                 return store_error(parts, batches, ErrorCode::NotEnoughReplicasAfterAppend);
             }

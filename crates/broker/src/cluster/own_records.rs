@@ -65,7 +65,8 @@ impl Broker {
         let mut entry = AppendEntry::default();
         entry.push(partition, &batch);
         let proposal = shard.propose(entry.encode(self.env.stable_clock.now_ms())).await.map_err(|why| why.code())?;
-        let outcome = Deadline::without_timeout().wait(&shard, proposal).await.ok_or(ErrorCode::RequestTimedOut)?;
+        let outcome =
+            Deadline::without_timeout().wait(self, &shard, proposal).await.ok_or(ErrorCode::RequestTimedOut)?;
         match outcome.map_err(|why| why.code())?.1 {
             Outcome::Appended(results) => {
                 let first = results.into_iter().next().unwrap_or(Err(ErrorCode::UnknownServerError));

@@ -1,5 +1,7 @@
 //! A snapshot of all metrics of a broker. `crates/httpd/src/series` exports it, so a new field must be added there too.
 
+use std::time::Duration;
+
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -37,6 +39,8 @@ pub struct Snapshot {
     pub journal_live_bytes: u64,
     /// True if the data directory can't be written any more, until a restart.
     pub has_failed_disk: bool,
+    /// The age of the oldest unfinished read, write or sync on any of the broker's disks.
+    pub io_wait: Duration,
     /// The disk's size and free space, or `None` if unknown.
     pub disk: Option<DiskRoom>,
     /// The background work.
@@ -111,6 +115,7 @@ impl Broker {
             journal: self.journal.stats(),
             journal_live_bytes: self.journal.live_bytes(),
             has_failed_disk: failed || self.journal.failed(),
+            io_wait: self.env.disk.io_wait(),
             disk: self.disk_room(),
             work: Work {
                 checkpoints: self.metrics.checkpoints.times(),

@@ -1,11 +1,11 @@
-//! A disk that does not finish a write or a sync, and reports no error either.
+//! A disk that does not finish a read, a write or a sync, and reports no error either.
 
 use std::time::Duration;
 
 use super::{Effect, Problem};
 use crate::broker::Broker;
 
-/// The wait for one write or sync from which it is reported.
+/// The wait for one call from which it is reported.
 const SLOW: Duration = Duration::from_secs(10);
 
 /// The wait from which the broker is not ready. By then, clients' requests time out.
@@ -13,11 +13,11 @@ const HUNG: Duration = Duration::from_secs(30);
 
 impl Broker {
     pub(crate) fn hung_disk(&self) -> Option<Problem> {
-        let wait = Some(self.journal.stats().io_wait).filter(|wait| *wait >= SLOW)?;
+        let wait = Some(self.env.disk.io_wait()).filter(|wait| *wait >= SLOW)?;
         Some(Problem::new(
             if wait < HUNG { Effect::Limited } else { Effect::Down },
-            format!("the disk has not finished a write to the journal for {} s", wait.as_secs()),
-            "check the volume and the kernel's log; the broker continues when the disk responds",
+            format!("a disk has not responded for {} s", wait.as_secs()),
+            "check the data and journal volumes, and the kernel's log; the broker continues when the disk responds",
         ))
     }
 }

@@ -4,6 +4,7 @@ use std::future::Future;
 use std::pin::pin;
 use std::time::Duration;
 
+use node::Node;
 use shard::Shard;
 use tokio::time::{Instant, timeout_at};
 
@@ -11,7 +12,7 @@ use tokio::time::{Instant, timeout_at};
 /// (`request.timeout.ms`).
 const OWN_DISK_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The interval at which a waiting request checks that the shard has a leader. That is cheaper than a watch for each request.
+/// The interval at which a waiting request checks the shard's leader. That is cheaper than a watch for each request.
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The deadline for the entries of one request.
@@ -34,17 +35,19 @@ impl Deadline {
     }
 
     /// Waits for an entry. Returns `None` on timeout, or if the shard has other replicas and this replica can't reach a
-    /// majority. The entry may still be committed later.
+    /// majority or is no longer the leader. The entry may still be committed later.
     ///
     /// The client's timeout applies only if the shard has other replicas, as in Kafka, since some clients send 0.
-    pub(crate) async fn wait<T>(self, shard: &Shard, done: impl Future<Output = T>) -> Option<T> {
+    pub(crate) async fn wait<T>(self, node: &Node, shard: &Shard, done: impl Future<Output = T>) -> Option<T> {
         let (mut done, end) = (pin!(done), self.begun + self.replicas);
         loop {
             let check = end.min(Instant::now() + LEADER_CHECK_INTERVAL);
             if let Ok(done) = timeout_at(check, done.as_mut()).await {
                 return Some(done);
             }
-            if check == end || !shard.status().borrow().ready {
+            // A replica that is blocked on its disk does not update its status. Only other brokers report its successor.
+            let is_deposed = node.lead_of(shard.id()).is_some_and(|lead| lead.leader != node.id());
+            if check == end || is_deposed || !shard.status().borrow().ready {
                 break;
             }
         }

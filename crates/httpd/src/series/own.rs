@@ -23,9 +23,6 @@ pub(super) const SERIES: &[Series] = &[
     histogram("tidelog_journal_sync_seconds", "Duration of journal syncs.", |now, out| {
         out.times(&[], &now.journal.sync_times);
     }),
-    gauge("tidelog_journal_io_wait_seconds", "Age of the oldest unfinished write or sync of the journal.", |now, out| {
-        out.one(now.journal.io_wait.as_secs_f64());
-    }),
     counter("tidelog_journal_written_bytes_total", "Bytes written to the journal.", |now, out| {
         out.one(now.journal.bytes as f64);
     }),
@@ -91,6 +88,9 @@ pub(super) const SERIES: &[Series] = &[
         for member in &now.raft {
             out.times(&[("group", Number(member.group.into()))], &member.applies);
         }
+    }),
+    gauge("tidelog_disk_io_wait_seconds", "Age of the oldest unfinished read, write or sync.", |now, out| {
+        out.one(now.io_wait.as_secs_f64());
     }),
     gauge("tidelog_disk_size_bytes", "Size of the file system with the data directory.", |now, out| {
         disk(now, out, |disk| Some(disk.total_bytes? as f64));

@@ -80,8 +80,9 @@ impl Writer {
         (self.is_syncing, self.last_sync) = (true, Instant::now());
         let (job, shared) = (self.space.plan_sync(self.synced, self.previous), self.shared.clone());
         self.shared.executor.blocking(Box::new(move || {
-            let (result, duration) = shared.counters.background_io.time(|| job.run(&shared.dir));
-            shared.counters.count_sync(duration);
+            let begun = Instant::now();
+            let result = job.run(&shared.dir);
+            shared.counters.count_sync(begun.elapsed());
             shared.queue.synced(result);
         }));
     }

@@ -8,7 +8,6 @@ mod background_sync;
 mod batch;
 mod placement;
 mod space;
-mod stopwatch;
 
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};
@@ -30,7 +29,6 @@ pub(crate) use background_sync::Synced;
 use batch::Batch;
 use placement::Placement;
 use space::{RETRY_DELAY, Space, is_full};
-pub(crate) use stopwatch::Stopwatch;
 
 const PADDING: &[u8] = &[0; PAGE_BYTES as usize];
 
@@ -273,13 +271,14 @@ impl Writer {
         parts.extend(batch.payloads.iter().map(|payload| IoSlice::new(payload)));
         parts.push(IoSlice::new(&PADDING[..padding]));
         let offset = if header.is_some() { 0 } else { position.offset() };
-        (position, self.shared.counters.writer_io.time(|| file.file.write_all_at(&parts, offset)).0)
+        (position, file.file.write_all_at(&parts, offset))
     }
 
     /// Syncs the last write on this thread. All earlier ones must be synced.
     fn sync(&mut self, last: &Batch) -> io::Result<()> {
-        let (result, duration) = self.shared.counters.writer_io.time(|| self.space.current().file.sync_data());
-        result?;
+        let begun = Instant::now();
+        self.space.current().file.sync_data()?;
+        let duration = begun.elapsed();
         self.shared.counters.count_sync(duration);
         let is_alone = last.payloads.len() == 1 && self.shared.queue.bytes() == last.entry_bytes;
         self.placement.synced(last.entry_bytes, duration, is_alone);
