@@ -26,6 +26,7 @@ const OF_ONE_BROKER: &[&str] = &[
     "http",
     "journal.cache.bytes",
     "journal.checkpoint.bytes",
+    "journal.dir",
     "journal.file.bytes",
     "listener.security.protocol.map",
     "listeners",
@@ -97,7 +98,7 @@ mod tests {
     #[test]
     fn settings_of_one_broker_exist_and_are_not_compared() {
         assert!(OF_ONE_BROKER.iter().all(|name| table::find_broker(name).is_some()));
-        assert_eq!(shared(&["node.id=2", "broker.rack=a", "max.connections=7"]), shared(&[]));
+        assert_eq!(shared(&["node.id=2", "broker.rack=a", "journal.dir=j", "max.connections=7"]), shared(&[]));
     }
 
     #[test]
