@@ -65,11 +65,11 @@ fn an_offset_that_is_not_there_is_refused_with_those_that_are() {
 fn it_follows_until_it_is_told_to_stop() {
     let broker = ten_records();
     let at = &broker.address();
-    for stop in [Signal::INT, Signal::TERM] {
+    for (stop, record) in [(Signal::INT, "one more"), (Signal::TERM, "another")] {
         let mut follower = spawn(at, &["consume", "t", "--last", "1", "--print-offset"]);
         follower.wait_for_line("print what is there", LIMIT, |_| Some(())).unwrap();
-        write(at, "t", "one more\n");
-        follower.wait_for_lines("one more", 1, LIMIT).unwrap();
+        write(at, "t", &format!("{record}\n"));
+        follower.wait_for_lines(record, 1, LIMIT).unwrap();
         follower.signal(stop).unwrap();
         let ended = follower.finish(LIMIT).unwrap();
         assert_eq!((ended.status.code(), ended.stderr.as_str()), (Some(0), ""));
