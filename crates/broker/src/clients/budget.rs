@@ -10,7 +10,7 @@
 //! Kafka counts a request as soon as its length prefix has arrived, and has no limit by default. Here a length prefix
 //! costs nothing if the request itself never arrives.
 
-use std::future::{Future, poll_fn};
+use std::future::Future;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -92,7 +92,7 @@ impl Budget {
         done: impl Future<Output = Result<T, E>>,
     ) -> Result<T, Close> {
         let mut done = pin!(done);
-        if let Poll::Ready(result) = poll_fn(|task| Poll::Ready(done.as_mut().poll(task))).await {
+        if let Poll::Ready(result) = futures::poll!(done.as_mut()) {
             return result.map_err(Into::into); // without reading the clock
         }
         let mut left = idle;

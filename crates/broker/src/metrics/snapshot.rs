@@ -1,10 +1,9 @@
 //! A snapshot of all metrics of a broker. `crates/httpd/src/series` exports it, so a new field must be added there too.
 
-use std::time::Duration;
-
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 pub use journal::Stats as JournalStats;
 use model::{Times, TopicName};
