@@ -11,7 +11,7 @@
 //! | `console` | only shown, because it never ends or needs another machine |
 //! | `js before`, `py before` | only shown: a program for another broker, beside the one that replaces it |
 //!
-//! `localhost:9092` is replaced by the address of the test's broker.
+//! `localhost:9092` and `localhost:5672` are replaced by the addresses of the test's broker.
 #![expect(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
 
 mod commands;
@@ -23,16 +23,19 @@ use std::path::Path;
 use commands::Commands;
 use page::{Block, blocks};
 use support::TestBroker;
+use testkit::process::Broker;
 
 /// Runs a page. Fewer than `least` commands mean that the page has lost its marks.
 #[track_caller]
 fn run(page: &str, least: usize) {
     let text = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(page)).unwrap();
-    let broker = TestBroker::with_defaults();
+    let mut broker = Broker::launch().set("amqp", "127.0.0.1:0").start().unwrap();
+    let amqp = broker.url("amqp").unwrap().replace("amqp://", "");
+    let broker = TestBroker::Own(Box::new(broker));
     let commands = Commands::new(&broker);
     let (mut printed, mut run) = (None, 0);
     for Block { language, line, text } in blocks(&text) {
-        let text = text.replace("localhost:9092", &broker.address());
+        let text = text.replace("localhost:9092", &broker.address()).replace("localhost:5672", &amqp);
         match language {
             "js" | "py" => commands.write(&text),
             "sh" => {

@@ -10,8 +10,9 @@ use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::error::KafkaError;
 use rdkafka::types::RDKafkaErrorCode;
 use rdkafka::{Offset, TopicPartitionList};
-use support::LIMIT;
 use support::librdkafka::{config, create_topic, flush, producer};
+use support::{LIMIT, amqp};
+use testkit::amqp::Event;
 use testkit::process::{Broker, Launch};
 
 use crate::kit::files::{cut, named};
@@ -217,4 +218,30 @@ fn a_broker_that_cannot_replay_its_journal_reports_no_earlier_end() {
 
 fn is_full(path: &Path) -> bool {
     rustix::fs::statvfs(path).unwrap().f_bavail == 0
+}
+
+#[tokio::test]
+async fn an_amqp_publisher_is_blocked_on_a_full_disk_and_its_message_is_stored_later() {
+    let disk = Tmpfs::of_mib(DISK_MIB);
+    let mut broker = launch_on(&disk).set("amqp", "127.0.0.1:0").start().unwrap();
+    create_topic(&broker.address(), "in-the-way", 1, &[]);
+    KeptRecords::of("in-the-way").produce(&broker.address(), 0, 1200, 8000);
+    let test = async {
+        let (mut publisher, mut worker) = (amqp::connect(&mut broker).await, amqp::connect(&mut broker).await);
+        publisher.declare("jobs", &[]).await.unwrap();
+        let mut published = 1;
+        while amqp::publish_confirmed(&mut publisher, "", "jobs", &[0; 100_000]).await {
+            published += 1;
+        }
+        worker.consume("jobs", 1, false).await.unwrap();
+        let first = worker.delivery().await.unwrap();
+        worker.ack(first.tag).await.unwrap();
+        worker.close().await.unwrap();
+
+        admin(&broker.address()).delete_topics(&["in-the-way"], &AdminOptions::new()).await.unwrap();
+        assert!(matches!(publisher.next().await.unwrap(), Event::Confirm { is_stored: true, .. }));
+        assert_eq!(publisher.next().await.unwrap(), Event::Blocked(false));
+        assert_eq!(publisher.count("jobs").await.unwrap(), published - 1);
+    };
+    tokio::time::timeout(LIMIT, test).await.unwrap();
 }

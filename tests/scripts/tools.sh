@@ -27,6 +27,7 @@ install_tools() {
   fi
   if has apt-get; then install shells install_shells deploy/image/root.sh; else needs debian shells; fi
   install_from_conda minio minio-server=2025.01.20
+  install_from_conda rabbitmq rabbitmq-server=4.2
   install_from_conda kubernetes kubernetes-server=1.34 kubernetes-client=1.34 kubernetes-helm=4 etcd=3.4
 }
 
@@ -43,7 +44,7 @@ how_to_get() {
       fi
       return ;;
     failed) echo "fix the error in target/tools/logs/$1.log, then ./test.sh --clients"; return ;;
-    micromamba) echo "put micromamba on the PATH (it installs Kubernetes, Helm and MinIO from conda-forge)"; return ;;
+    micromamba) echo "put micromamba on the PATH (it installs Kubernetes, Helm, MinIO and RabbitMQ from conda-forge)"; return ;;
     go) echo "put Go 1.21 or later on the PATH, or micromamba, which installs it"; return ;;
     node) echo "put Node.js 20.19 or later and npm on the PATH, or micromamba, which installs them"; return ;;
     debian) echo "run the tests on Debian or Ubuntu, whose static shells go into the container image"; return ;;
@@ -211,7 +212,7 @@ install_from_conda() {
 # Libraries
 
 install_node_libraries() {
-  local libraries=(kafkajs platformatic confluent_javascript console schemas) library
+  local libraries=(kafkajs platformatic confluent_javascript console schemas amqplib) library
   provide node nodejs=22 node npm || { needs node "${libraries[@]}"; return; }
   for library in "${libraries[@]}"; do
     install "$library" install_npm_packages "tests/clients/$library/package-lock.json"
@@ -247,7 +248,14 @@ download_kafka() { mvn --batch-mode --quiet --file tests/kafka package; }
 
 build_go() {
   CGO_ENABLED=0 go build -C tests/clients/go -buildvcs=false -o "$1/" ./... &&
-    CGO_ENABLED=0 go test -C tests/clients/go -c -o "$1/watermill" github.com/ThreeDotsLabs/watermill-kafka/v3/pkg/kafka
+    CGO_ENABLED=0 go test -C tests/clients/go -c -o "$1/watermill" github.com/ThreeDotsLabs/watermill-kafka/v3/pkg/kafka &&
+    CGO_ENABLED=0 go test -C tests/clients/go -c -o "$1/amqp091" -tags integration github.com/rabbitmq/amqp091-go
 }
 
-install_python() { python3 -m venv "$1" && "$1/bin/pip" install --no-compile -r tests/clients/python/requirements.txt; }
+install_python() {
+  local requirements=tests/clients/python/requirements.txt
+  python3 -m venv "$1" && "$1/bin/pip" install --no-compile -r $requirements || return
+  # Only kombu's source package has its tests.
+  "$1/bin/pip" download --no-deps --no-binary kombu --dest "$1" "$(grep ^kombu== $requirements)" &&
+    mkdir "$1/kombu" && tar --extract --file "$1"/kombu-*.tar.gz --directory "$1/kombu" --strip-components=1
+}

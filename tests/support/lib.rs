@@ -6,6 +6,7 @@
 //! The helpers panic on errors, as tests do.
 
 mod alone;
+pub mod amqp;
 mod broker;
 mod kafka;
 pub mod librdkafka;
@@ -20,7 +21,8 @@ pub use alone::alone;
 pub use broker::{TestBroker, unique};
 pub use kafka::{Kafka, free_port};
 pub use program::{
-    Program, go, java_client, jvm_of_tools, kafka_program, kafka_tool, kcat, node, node_modules, python, python_program,
+    Program, go, java_client, java_program, jvm_of_tools, kafka_program, kafka_tool, kcat, node, node_modules, python,
+    python_program,
 };
 pub use tools::Tools;
 

@@ -45,7 +45,12 @@ pub fn go(library: &str, walk: &str, broker: &TestBroker) -> Program {
 
 /// Returns a walk in `tests/clients/java/client`. BOOTSTRAP has the broker's address.
 pub fn java_client(walk: &str, broker: &TestBroker) -> Program {
-    Program::from(java("client")).env("BOOTSTRAP", &broker.address()).arg(format!("tidelog.{walk}"))
+    java_program("client", walk).env("BOOTSTRAP", &broker.address())
+}
+
+/// Returns a program of a module in `tests/clients/java`.
+pub fn java_program(module: &str, class: &str) -> Program {
+    Program::from(java(module)).arg(format!("tidelog.{class}"))
 }
 
 /// Returns one of Kafka's own tools, by its class in `org.apache.kafka.tools`. It runs in its own JVM.

@@ -3,6 +3,7 @@
 //!
 //! | module | job |
 //! |---|---|
+//! | `amqp` | AMQP's queues, exchanges, bindings, connections and consumers |
 //! | `health` | the state of a cluster, and its problems with their fixes |
 //! | `json` | records as JSON |
 //! | `plain` | values of settings with units |
@@ -13,6 +14,7 @@
 //! | `user` | creating a user with its ACLs, and the settings for its clients |
 //! | `target`, `time`, `size` | parsers for offsets, times, durations and sizes |
 
+mod amqp;
 mod health;
 mod json;
 mod plain;
@@ -25,6 +27,7 @@ mod target;
 mod time;
 mod user;
 
+pub use amqp::{AmqpQueue, Listing, import_definitions};
 pub use health::{ClusterState, Problem, UnderReplicated};
 pub use json::RecordJson;
 pub use plain::plain_value;

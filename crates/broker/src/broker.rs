@@ -9,6 +9,7 @@ use model::{ErrorCode, PartitionId};
 use node::Node;
 
 use crate::access::audit::Audit;
+use crate::amqp_clients::AmqpConnections;
 use crate::background::backup_state::Backups;
 use crate::background::bucket_state::BucketChecks;
 use crate::background::bucket_state::Tiering;
@@ -22,6 +23,7 @@ use crate::clients::stats::OpenConnections;
 use crate::cluster::led_partition::LedPartition;
 use crate::fetch::{RemoteReads, Sessions};
 use crate::groups::Groups;
+use crate::messaging::Messaging;
 use crate::metrics::Metrics;
 use crate::problems::{CatchUp, Crashes, FailedReads};
 use crate::produce::backpressure::Backpressure;
@@ -45,6 +47,10 @@ pub struct Broker {
     pub(crate) transactions: Transactions,
     pub(crate) shares: Shares,
     pub(crate) queues: Queues,
+    pub(crate) messaging: Messaging,
+    /// The URL for AMQP clients, if the port is open.
+    pub(crate) amqp_url: OnceLock<String>,
+    pub(crate) amqp_connections: AmqpConnections,
     pub(crate) quotas: Quotas,
     pub(crate) sessions: Sessions,
     pub(crate) telemetry: Telemetry,
@@ -91,6 +97,11 @@ impl Broker {
     /// Returns the listeners for clients.
     pub fn listeners(&self) -> &[Arc<Listener>] {
         &self.listeners
+    }
+
+    /// Returns the URL for AMQP clients, or `None` if they are not served.
+    pub fn amqp_url(&self) -> Option<&str> {
+        self.amqp_url.get().map(String::as_str)
     }
 
     /// Lets clients read and change the log levels of this process. Only the first call has an effect.

@@ -18,6 +18,7 @@
 //! | `groups`, `transactions` | the tasks of their coordinators |
 //! | `shares` | share groups at the leaders of their partitions |
 //! | `queues` | share groups for clients that do not support them |
+//! | `messaging`, `amqp_clients` | runs the queues of AMQP; serves their clients |
 //! | `cluster` | requests to other brokers, and records that the broker itself writes |
 //! | `download` | fetches documents over HTTP |
 //! | `settings` | settings that change while the broker runs |
@@ -27,6 +28,7 @@
 //! | `background` | reconciling, checkpoints, retention, compaction, free disk space |
 
 mod access;
+mod amqp_clients;
 mod api;
 mod background;
 mod broker;
@@ -37,6 +39,7 @@ mod download;
 mod fetch;
 mod groups;
 mod login;
+mod messaging;
 pub mod metrics;
 mod object_counts;
 mod problems;

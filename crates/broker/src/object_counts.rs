@@ -14,6 +14,11 @@ impl Broker {
             ("topics with traffic", self.metrics.topics.count()),
             ("lanes", self.queues.lane_count()),
         ];
-        counts.into_iter().chain(self.groups.object_counts()).chain(self.shares.object_counts()).collect()
+        counts
+            .into_iter()
+            .chain(self.groups.object_counts())
+            .chain(self.shares.object_counts())
+            .chain(self.messaging.object_counts())
+            .collect()
     }
 }

@@ -16,6 +16,7 @@ use node::{Descriptors, Env, Incoming, Lock, Node, Port, StartError, Workers};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::timeout;
 
+use crate::amqp_clients::{self, AmqpPort};
 use crate::background;
 use crate::background::backup_state::Backups;
 use crate::background::bucket_state::BucketChecks;
@@ -32,6 +33,7 @@ use crate::cluster::{calls, stateful_set};
 use crate::cold::COLD;
 use crate::fetch::{RemoteReads, Sessions};
 use crate::groups::Groups;
+use crate::messaging::Messaging;
 use crate::produce::backpressure::Backpressure;
 use crate::produce::disk_space::DiskSpace;
 use crate::produce::known_schemas::KnownSchemas;
@@ -81,6 +83,7 @@ impl Running {
         for listener in config.listeners() {
             bound.push(listener::bind(listener, backlog, &env).await?);
         }
+        let amqp = AmqpPort::bind(&config, backlog).await?;
         let listeners = bound.iter().map(|bound| bound.listener.clone()).collect();
         let port = match config.cluster_config() {
             Some(cluster) => Some(Port::bind(cluster).await?),
@@ -92,6 +95,7 @@ impl Running {
         };
         let (broker, lock) = open(config, env, workers, listeners, port).await?;
         serve(&broker, bound).await;
+        amqp.into_iter().for_each(|amqp| amqp.open(&broker));
         Ok(Running { broker, lock })
     }
 
@@ -138,6 +142,11 @@ impl Running {
         }
     }
 
+    /// Serves an AMQP client like [`attach`](Self::attach). Does nothing if the setting `amqp` is off.
+    pub fn attach_amqp(&self, stream: impl amqp::Stream + 'static, address: SocketAddr) {
+        amqp_clients::serve(&self.broker, Box::new(stream), address);
+    }
+
     /// Stops the broker: hands over its leaderships, ends all requests, and takes a last checkpoint, so that the next
     /// start has nothing to replay.
     #[cfg_attr(not(debug_assertions), inline)] // see `cold`
@@ -147,6 +156,7 @@ impl Running {
 
     async fn end(self) {
         let broker = self.broker;
+        broker.messaging.shut_down().await;
         // Transfer leadership first, so that the other brokers need not detect that this broker is gone.
         let config = broker.config();
         let patience = if config.stateful_set().is_some() { TRANSFER_IN_POD } else { TRANSFER_AT_STOP };
@@ -184,7 +194,10 @@ pub(crate) async fn open(
     let (node, lock) = Node::open(config.clone(), env, workers, advertised, port, other_pods).await?;
     let descriptors = Descriptors::within(node.env.descriptors);
     descriptors.tell_if_few(node.env.descriptors);
-    let broker = Arc::new(Broker {
+    let broker = Arc::new_cyclic(|this| Broker {
+        messaging: Messaging::new(this.clone(), &node.env),
+        amqp_url: Default::default(),
+        amqp_connections: Default::default(),
         groups: Groups::default(),
         transactions: Transactions::default(),
         shares: Shares::new(&node.env),

@@ -6,16 +6,15 @@ use std::time::Duration;
 
 use model::BrokerId;
 
+use crate::amqp::{self, AmqpListener};
 use crate::cluster::{self, ClusterConfig};
 use crate::error::ConfigError;
 use crate::http;
-use crate::layers::{Given, LISTENER_PREFIX, Layers};
+use crate::layers::{Given, Layers};
 use crate::listeners::{self, HostPort, Listener};
-use crate::load::suggest::OF_ONE_LISTENER;
 use crate::origin::Origin;
 use crate::security::Authorizer;
-use crate::setting::{Setting, Support};
-use crate::table;
+use crate::setting::Setting;
 use crate::topic::TopicConfig;
 
 /// All settings of this broker. They are built once at start ([`BrokerConfig::load`]), and again for each dynamic
@@ -38,6 +37,7 @@ pub struct BrokerConfig {
     values: Values,
     listeners: Vec<Listener>,
     http: Option<HostPort>,
+    pub(crate) amqp: Option<AmqpListener>,
     cluster_config: Option<ClusterConfig>,
     /// The limits of connections for single addresses.
     per_ip: BTreeMap<String, i32>,
@@ -196,15 +196,15 @@ impl BrokerConfig {
         let topic_defaults = TopicConfig::read(|name| layers.topic_default(name));
         let listeners = listeners::from_settings(&layers, &host_name)?;
         let http = http::from_settings(&layers)?;
-        let per_ip = listeners::limits_per_address(&layers)?;
-        let authorizer = Authorizer::read(&layers)?;
-        let cluster_config = None;
+        let amqp = amqp::from_settings(&layers, &listeners)?;
+        let (per_ip, authorizer) = (listeners::limits_per_address(&layers)?, Authorizer::read(&layers)?);
         let mut config = BrokerConfig {
             brokers,
             values,
             listeners,
             http,
-            cluster_config,
+            amqp,
+            cluster_config: None,
             per_ip,
             authorizer,
             topic_defaults,
@@ -408,49 +408,10 @@ impl BrokerConfig {
         self.layers().origin(name)
     }
 
-    /// All settings in the order of their names, as `tidelog config effective` shows them.
-    pub fn effective(&self) -> Vec<EffectiveValue> {
-        let row = |(name, setting): (&str, &'static Setting)| EffectiveValue {
-            name: name.to_owned(),
-            setting,
-            value: self.value(name).map(|value| setting.masked(value)),
-            origin: self.origin(name),
-        };
-        let mut rows: Vec<_> = table::broker().iter().map(|setting| row((setting.name, setting))).collect();
-        rows.extend(self.of_listeners().into_iter().map(row));
-        rows.sort_by(|one, other| one.name.cmp(&other.name));
-        rows
-    }
-
     /// Maps the name of each per-listener override to the definition of the setting that it overrides.
     pub(crate) fn of_listeners(&self) -> BTreeMap<&str, &'static Setting> {
         let names = self.at_start.keys().chain(self.for_this_broker.keys());
         names.filter_map(|name| Some((name.as_str(), listeners::listener_setting(name)?))).collect()
-    }
-
-    /// Returns the settings given at start that have no effect in this version, by reason. They are accepted so that a
-    /// configuration made for Kafka works.
-    pub fn without_effect(&self) -> BTreeMap<String, Vec<&str>> {
-        let mut by_reason: BTreeMap<String, Vec<&str>> = BTreeMap::new();
-        for (name, given) in &self.at_start {
-            let Some(setting) = table::find_broker(name).filter(|one| one.default != Some(&given.value)) else {
-                continue;
-            };
-            let reason = match setting.support {
-                Support::Later(with) => format!("this version lacks {with}"),
-                Support::Idle(reason) => reason.to_owned(),
-                Support::Works | Support::Refused(_) => continue,
-            };
-            by_reason.entry(reason).or_default().push(name);
-        }
-        for (name, meant) in &self.unknown {
-            let reason = match name.starts_with(LISTENER_PREFIX) {
-                true => OF_ONE_LISTENER.to_owned(),
-                false => format!("Apache Kafka 4.4 has no such setting{meant}"),
-            };
-            by_reason.entry(reason).or_default().push(name);
-        }
-        by_reason
     }
 
     /// Rejects a topic's flush interval with relaxed durability: the broker could not keep its promise about unsynced
@@ -478,19 +439,6 @@ impl BrokerConfig {
     fn text(&self, name: &str) -> &str {
         self.value(name).expect("a setting that is read has a default")
     }
-}
-
-/// One row of [`BrokerConfig::effective`].
-#[derive(Clone, Debug)]
-pub struct EffectiveValue {
-    /// The name. It includes the listener's prefix if this is a per-listener override.
-    pub name: String,
-    /// The setting's definition.
-    pub setting: &'static Setting,
-    /// The value. A password is shown as stars, and `None` is Kafka's null.
-    pub value: Option<String>,
-    /// The origin of the value.
-    pub origin: Origin,
 }
 
 /// Checks a broker setting that was changed while running, and returns the value as Kafka prints it. A value with an

@@ -28,8 +28,9 @@
 //! | `origin` | the source of a value, such as a file or a flag |
 //! | `cross` | rules between settings |
 //! | `broker`, `topic`, `group` | typed values |
+//! | `effective` | lists the values in effect, and the settings without effect |
 //! | `topic_overrides` | the settings that a topic overrides |
-//! | `listeners`, `cluster`, `http` | the addresses for clients, for other brokers, and for metrics |
+//! | `listeners`, `amqp`, `cluster`, `http` | the addresses for clients, for other brokers, and for metrics |
 //! | `security`, `tls`, `tokens`, `jaas` | certificates, logins, and who may do what |
 //! | `queue` | names and settings of queues that brokers and tools agree on |
 //! | `client_metrics` | subscriptions to client metrics |
@@ -40,6 +41,7 @@
 //! | `duration`, `error` | ISO 8601 durations; errors |
 //! | `reference` | the page `docs/reference/configuration.md`, made from the tables |
 
+mod amqp;
 mod broker;
 mod change;
 mod client_metrics;
@@ -48,6 +50,7 @@ mod cross;
 mod describe;
 mod duration;
 mod dynamic;
+mod effective;
 mod error;
 mod group;
 mod http;
@@ -70,7 +73,8 @@ mod topic_overrides;
 mod value;
 
 pub use self::security::{Authorizer, Certificate, ClientCertificates, ListenerSecurity, MECHANISMS, Pem, Protocol};
-pub use broker::{BrokerConfig, Durability, EffectiveValue};
+pub use amqp::AmqpListener;
+pub use broker::{BrokerConfig, Durability};
 pub use change::{MAX_SETTINGS_BYTES, Owner};
 pub use client_metrics::ClientMetricsConfig;
 pub use cluster::{ClusterConfig, ClusterTls, ClusterTlsFiles};
@@ -80,6 +84,7 @@ pub use describe::{
 };
 pub use duration::{parse_iso_8601_ms, parse_short_ms};
 pub use dynamic::validate_dynamic;
+pub use effective::EffectiveValue;
 pub use error::ConfigError;
 pub use group::{group_value, group_values_out_of_bounds, validate_group_overrides};
 pub use jaas::parse_jaas;

@@ -10,6 +10,7 @@ use crate::table;
 /// should be the same on all brokers, since clients can't know which broker answers them.
 const OF_ONE_BROKER: &[&str] = &[
     "advertised.listeners",
+    "amqp",
     "broker.id",
     "broker.rack",
     "catch.up.max.bytes.per.second",

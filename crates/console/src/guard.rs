@@ -13,6 +13,7 @@ use axum::middleware::Next;
 use axum::response::{Html, IntoResponse, Response};
 use serde_json::json;
 
+use crate::management::is_management_path;
 use crate::records;
 use crate::registry;
 use crate::shared::access::{Access, host, host_name};
@@ -87,7 +88,9 @@ async fn admit(site: &Site, request: &mut Parts) -> Result<(), Failure> {
     let is_known_host = site.access.knows_host(host_name(host(&request.headers))) || site.wants_login().await;
     check(&site.access, request, is_known_host)
         .inspect_err(|why| tracing::info!(why = why.message(), "rejected a request"))?;
-    if request.uri.path().starts_with("/assets/") {
+    // RabbitMQ's tools always send a password. Without security any login works, as over AMQP.
+    let path = request.uri.path();
+    if path.starts_with("/assets/") || (is_management_path(path) && !site.wants_login().await) {
         return Ok(());
     }
     match authenticate(site, &request.headers).await? {
@@ -151,7 +154,8 @@ fn check(access: &Access, request: &Parts, is_known_host: bool) -> Result<(), Fa
     // A proxy may have replaced the Host header. Browsers say whether the page is the console's own, but only over
     // HTTPS and on localhost. Elsewhere, the operator must have listed the proxy. Another site may use another port of
     // that host, so the port must match too, unless the request is a form with a CSRF token.
-    let is_form = || !(registry::is_registry_path(path) || records::is_v3(path) || records::is_write_path(path));
+    let apis = [registry::is_registry_path, records::is_v3, records::is_write_path, is_management_path];
+    let is_form = || !apis.iter().any(|is_api| is_api(path));
     let is_proxy = |origin: &str| match headers.get("sec-fetch-site") {
         Some(site) => site == "same-origin" && access.knows_host(host_name(origin)),
         None if is_form() => access.lists_host(host_name(origin)),

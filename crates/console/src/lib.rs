@@ -17,10 +17,12 @@
 //! | `web` | the web console |
 //! | `registry` | the schema registry's API |
 //! | `records` | producing and consuming records over HTTP |
-//! | `shared` | authentication, limits and errors for all three; it imports none of them |
+//! | `management` | passes RabbitMQ's management API on to the brokers |
+//! | `shared` | authentication, limits and errors for all of these; it imports none of them |
 //! | `router`, `guard` | the table of all URLs; the middleware that all requests pass through |
 
 mod guard;
+mod management;
 mod records;
 mod registry;
 mod router;

@@ -1,6 +1,7 @@
 //! The table of all URLs.
 
 use crate::guard::guard;
+use crate::management;
 use crate::records as records_api;
 use crate::registry;
 use crate::shared::access::Access;
@@ -12,8 +13,9 @@ use crate::web::History;
 use crate::web::broker_history::BrokerHistory;
 use crate::web::layout::{SCRIPT, STYLES};
 use crate::web::pages::{
-    access, api, clients, cluster, dead_letters, download, group, groups, login, move_offsets, new_user, overview,
-    queue, queues, record, records, send, settings, subject, subjects, topic, topics, transactions, users,
+    access, amqp, amqp_queue, api, clients, cluster, dead_letters, download, group, groups, login, move_offsets,
+    new_user, overview, queue, queues, record, records, send, settings, subject, subjects, topic, topics, transactions,
+    users,
 };
 use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use axum::middleware::from_fn_with_state;
@@ -89,6 +91,12 @@ impl Console {
             .route("/queues/{queue}/redrive", get(dead_letters::redrive_form).post(dead_letters::redrive_chosen))
             .route("/queues/{queue}/drop", get(dead_letters::drop_form).post(dead_letters::drop_all))
             .route("/queues/{queue}/delete", get(queue::delete_form).post(queue::delete))
+            .route("/amqp", get(amqp::queues))
+            .route("/amqp/{list}", get(amqp::list))
+            .route("/amqp/queues/{vhost}/{queue}", get(amqp_queue::show))
+            .route("/amqp/queues/{vhost}/{queue}/replay", post(amqp_queue::replay))
+            .route("/amqp/queues/{vhost}/{queue}/purge", get(amqp_queue::purge_form).post(amqp_queue::purge))
+            .route("/amqp/queues/{vhost}/{queue}/delete", get(amqp_queue::delete_form).post(amqp_queue::delete))
             .route("/registry", get(subjects::show).post(subjects::set_default_compatibility))
             .route("/registry/{subject}", get(subject::show).post(subject::set_compatibility))
             .route("/clients", get(clients::show))
@@ -106,6 +114,7 @@ impl Console {
             .route("/settings/{broker}", get(settings::of_broker).post(settings::change_broker))
             .route("/api", get(api::show))
             .route("/api/openapi.json", get(api::openapi))
+            .route("/api/{*rest}", any(management::forward))
             .route("/assets/console.css", get(|| asset("text/css; charset=utf-8", STYLES)))
             .route("/assets/console.js", get(|| asset("text/javascript; charset=utf-8", SCRIPT)))
             .route("/assets/icon.svg", get(|| asset("image/svg+xml", include_str!("web/assets/icon.svg"))))

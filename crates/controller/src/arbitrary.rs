@@ -2,8 +2,12 @@
 
 use model::{BrokerId, PartitionId, RaftGroupId, TopicId, TopicName};
 use proptest::prelude::*;
+use queue::{Options, QueueId};
 use security::{
     Acl, Credential, DelegationToken, Named, Operation, Pattern, Permission, QuotaEntity, ResourceType, Scram,
+};
+use topology::{
+    Binding, Change, Definition, Destination, Exchange, ExchangeKind, Name, QueueDefinition, Storage, Table,
 };
 use uuid::Uuid;
 
@@ -44,9 +48,51 @@ pub(crate) fn command() -> impl Strategy<Value = Command> {
         2 => several(quota_change()).prop_map(|changes| Command::ChangeQuotas(ChangeQuotas { changes })),
         2 => (several(token()), several("[st]"))
             .prop_map(|(put, remove)| Command::ChangeTokens(ChangeTokens { put, remove })),
+        6 => change_topology().prop_map(Command::ChangeTopology),
         1 => Just(Command::AllocateBrokerId(AllocateBrokerId {})),
         1 => levels().prop_map(|levels| Command::SetFeatures(SetFeatures { levels })),
     ]
+}
+
+fn change_topology() -> impl Strategy<Value = ChangeTopology> {
+    let name = || "[pq]".prop_map(|name| Name { vhost: "/".into(), name: name.into() });
+    let queue_id = || (0..60_u64).prop_map(QueueId);
+    let destination = || prop_oneof![name().prop_map(Destination::Exchange), queue_id().prop_map(Destination::Queue)];
+    let binding = || {
+        (name(), "[k#]", destination()).prop_map(|(source, key, destination)| Binding {
+            source,
+            key: key.into(),
+            destination,
+            arguments: Table::EMPTY,
+        })
+    };
+    let change = prop_oneof![
+        (name(), any::<bool>()).prop_map(|(name, is_auto_delete)| {
+            let exchange = Exchange { is_auto_delete, ..Exchange::plain(ExchangeKind::Topic) };
+            Change::Declare(Definition::Exchange(name, exchange.into()))
+        }),
+        (name(), topic_id()).prop_map(|(name, id)| Change::Declare(Definition::Queue(queue(name, id).into()))),
+        binding().prop_map(|binding| Change::Declare(Definition::Binding(binding))),
+        binding().prop_map(Change::Unbind),
+        (name(), any::<bool>()).prop_map(|(name, if_unused)| Change::DeleteExchange { name, if_unused }),
+        prop::collection::vec(queue_id(), 0..30).prop_map(Change::DeleteQueues),
+    ];
+    (change, prop::option::of(new_topic())).prop_map(|(change, topic)| ChangeTopology { change, topic })
+}
+
+/// Returns a durable queue without options, on an existing topic.
+pub(crate) fn queue(name: Name, topic: TopicId) -> QueueDefinition {
+    QueueDefinition {
+        id: QueueId(0),
+        name,
+        storage: Storage::Topic { id: topic, is_owned: false },
+        is_durable: true,
+        exclusive_to: None,
+        options: Options::default(),
+        dead_letter_exchange: None,
+        dead_letter_key: None,
+        arguments: Table::EMPTY,
+    }
 }
 
 fn user_change() -> impl Strategy<Value = UserChange> {

@@ -22,6 +22,7 @@ pub struct Feature {
 /// Raise `max` only in the change that fully supports the new level. Clients choose their protocols by these levels,
 /// and a level that a cluster has finalized must be supported forever.
 pub const FEATURES: &[Feature] = &[
+    Feature { name: AMQP_VERSION, min: 0, max: 1, kafka: 0 },
     Feature { name: "eligible.leader.replicas.version", min: 0, max: 0, kafka: 1 },
     Feature { name: GROUP_VERSION, min: 0, max: 1, kafka: 1 },
     Feature { name: METADATA_VERSION, min: 7, max: 33, kafka: 33 },
@@ -29,6 +30,9 @@ pub const FEATURES: &[Feature] = &[
     Feature { name: STREAMS_VERSION, min: 0, max: 1, kafka: 1 },
     Feature { name: TRANSACTION_VERSION, min: 0, max: 2, kafka: 2 },
 ];
+
+/// The feature for AMQP, which level 1 enables. Kafka does not have it.
+pub const AMQP_VERSION: &str = "amqp.version";
 
 /// The feature for groups. Level 1 enables consumer groups (KIP-848).
 pub const GROUP_VERSION: &str = "group.version";
@@ -83,7 +87,7 @@ mod tests {
 
     #[test]
     fn no_level_is_promised_that_kafka_does_not_know() {
-        for feature in FEATURES {
+        for feature in FEATURES.iter().filter(|feature| feature.name != AMQP_VERSION) {
             assert!(feature.min <= feature.max && feature.max <= feature.kafka, "{feature:?}");
         }
         assert!(FEATURES.is_sorted_by_key(|feature| feature.name));

@@ -47,16 +47,17 @@ mod store;
 pub use apply::{DRAINED, MAX_CONTROLLERS, Outcome, Refusal, apply, check_name};
 pub use command::{
     AllocateBrokerId, AllocateProducerIds, Arrival, Bootstrap, COMMAND_VERSION, ChangeAcls, ChangeQuotas,
-    ChangeShardMembers, ChangeTokens, ChangeUsers, Command, CreatePartitions, CreateShards, CreateTopics, DeleteTopics,
-    DrainBroker, FenceBroker, FinishMoves, MAX_COMMAND_BYTES, MembersChange, MovePartitions, NewPartitions, NewTopic,
-    PartitionMove, Precondition, QuotaChange, Registration, RemoveShards, SetControllers, SetFeatures, SetSettings,
-    SettingChange, SettingsChange, ShardRequest, UnregisterBroker, UserChange,
+    ChangeShardMembers, ChangeTokens, ChangeTopology, ChangeUsers, Command, CreatePartitions, CreateShards,
+    CreateTopics, DeleteTopics, DrainBroker, FenceBroker, FinishMoves, MAX_COMMAND_BYTES, MembersChange,
+    MovePartitions, NewPartitions, NewTopic, PartitionMove, Precondition, QuotaChange, Registration, RemoveShards,
+    SetControllers, SetFeatures, SetSettings, SettingChange, SettingsChange, ShardRequest, UnregisterBroker,
+    UserChange,
 };
 pub use controller::{Config, Controller, Environment, LostPartition, Reassignment, TopicResult};
 pub use error::{ControllerError, SubmitError};
 pub use features::{
-    FEATURES, Feature, FinalizedFeatures, GROUP_VERSION, METADATA_VERSION, SHARE_VERSION, STREAMS_VERSION, feature,
-    initial_levels, supported,
+    AMQP_VERSION, FEATURES, Feature, FinalizedFeatures, GROUP_VERSION, METADATA_VERSION, SHARE_VERSION,
+    STREAMS_VERSION, feature, initial_levels, supported,
 };
 pub use format::FormatError;
 pub use forward::{Alone, Forward, ForwardError, Forwarding};

@@ -30,6 +30,7 @@ pub(crate) use tests::differences;
 pub(crate) const VALUE_VERSION: u8 = 1;
 
 const ACL: &str = "acl";
+const AMQP: &str = "amqp";
 const APPLIED: &str = "applied";
 const CLUSTER: &str = "cluster";
 const FEATURES: &str = "features";
@@ -128,6 +129,7 @@ pub(crate) fn load(content: &BTreeMap<Bytes, Bytes>) -> Result<(Draft, Option<Ap
         let key = String::from_utf8_lossy(key);
         match key.split(':').next().unwrap_or_default() {
             ACL => draft.change_acls(&read::<StoredAcls>("set of ACLs", value)?.acls, &[]),
+            AMQP => draft.put_definition(read("AMQP definition", value)?),
             APPLIED => applied = Some(read_applied(value)?),
             BROKER => draft.put_broker(read::<BrokerImage>("broker", value)?),
             CLUSTER => load_cluster(&mut draft, read("cluster", value)?),
@@ -221,6 +223,7 @@ pub(crate) fn keys(image: &ClusterImage) -> BTreeSet<Key> {
         .chain(acls)
         .chain(quotas)
         .chain(tokens)
+        .chain(image.topology().keys().into_iter().map(Key::Definition))
         .collect()
 }
 
@@ -237,6 +240,11 @@ fn key_bytes(key: &Key) -> Bytes {
         Key::Acls(resource, pattern, name) => format!("{ACL}:{}:{}:{name}", resource.code(), pattern.code()).into(),
         Key::Quotas(entity) => quota_key(entity).into(),
         Key::Token(id) => format!("{TOKEN}:{id}").into(),
+        Key::Definition(key) => {
+            let mut bytes = format!("{AMQP}:").into_bytes();
+            format::write_fields(&mut bytes, key);
+            bytes.into()
+        }
     }
 }
 
@@ -291,6 +299,7 @@ fn value(image: &ClusterImage, key: &Key) -> Option<Bytes> {
             (!acls.is_empty()).then(|| write(&StoredAcls { acls }))
         }
         Key::Token(id) => image.token(id).map(|token| write(token.as_ref())),
+        Key::Definition(key) => image.topology().definition(key).map(|definition| write(&definition)),
         Key::Quotas(entity) => {
             let stored = |rates: &QuotaRates| StoredQuotas { entity: entity.clone(), rates: rates.clone() };
             image.quotas().get(entity).map(|rates| write(&stored(rates)))

@@ -63,7 +63,7 @@ impl ShardReplica {
 
     /// Returns the leading term if this broker also holds the lease, so that its reads are up to date.
     #[inline]
-    pub(crate) fn leased_term(&self, me: BrokerId) -> Option<u64> {
+    pub fn leased_term(&self, me: BrokerId) -> Option<u64> {
         self.leading_term(me).filter(|_| self.holds_lease())
     }
 

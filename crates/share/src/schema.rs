@@ -5,8 +5,8 @@
 //! an update only to raise the leader epoch when a partition has a new leader.
 //!
 //! Kafka has no record type for a deferred message (delayed, or retried after a backoff). Tidelog adds its own type,
-//! with a number far from Kafka's. All other types match Kafka's encoding byte for byte, which
-//! `crates/coordinator/tests/golden.rs` checks.
+//! with a number far from Kafka's, and another for the progress of an AMQP queue. All other types match Kafka's
+//! encoding byte for byte, which `crates/coordinator/tests/golden.rs` checks.
 
 use bytes::Bytes;
 use internal_topic::{Reader, RecordError, Writer};
@@ -21,6 +21,7 @@ const VALUE: &str = "the value of a share group's state";
 const SNAPSHOT: i16 = 0;
 const UPDATE: i16 = 1;
 const LATER: i16 = 1000;
+const BLOCK: i16 = 1001;
 
 const VERSION: i16 = 0;
 const TAG_COMPLETE: u32 = 0;
@@ -37,6 +38,8 @@ pub enum ShareRecord {
     Update,
     /// The entry for the deferred record at this offset.
     Later(i64),
+    /// The block of an AMQP queue's progress that begins at this offset. Only the crate `queue` reads its value.
+    Block(i64),
 }
 
 /// Encodes a key.
@@ -48,12 +51,13 @@ pub fn encode_share_key(kind: ShareRecord, key: &ShareKey) -> Bytes {
         ShareRecord::Snapshot => SNAPSHOT,
         ShareRecord::Update => UPDATE,
         ShareRecord::Later(_) => LATER,
+        ShareRecord::Block(_) => BLOCK,
     };
     let mut writer = Writer::new(number, false);
     writer.string(&key.group);
     writer.raw(key.partition.topic.0.as_bytes());
     writer.i32(key.partition.index);
-    if let ShareRecord::Later(offset) = kind {
+    if let ShareRecord::Later(offset) | ShareRecord::Block(offset) = kind {
         writer.i64(offset);
     }
     writer.finish()
@@ -63,7 +67,7 @@ pub fn encode_share_key(kind: ShareRecord, key: &ShareKey) -> Bytes {
 pub fn decode_share_key(key: &[u8]) -> Result<Option<(ShareRecord, ShareKey)>, RecordError> {
     let mut reader = Reader::new(KEY, key);
     let number = reader.i16()?;
-    if ![SNAPSHOT, UPDATE, LATER].contains(&number) {
+    if ![SNAPSHOT, UPDATE, LATER, BLOCK].contains(&number) {
         return Ok(None);
     }
     let group = reader.string("group")?.into();
@@ -72,7 +76,8 @@ pub fn decode_share_key(key: &[u8]) -> Result<Option<(ShareRecord, ShareKey)>, R
     let kind = match number {
         SNAPSHOT => ShareRecord::Snapshot,
         UPDATE => ShareRecord::Update,
-        _ => ShareRecord::Later(reader.i64()?),
+        LATER => ShareRecord::Later(reader.i64()?),
+        _ => ShareRecord::Block(reader.i64()?),
     };
     Ok(Some((kind, key)))
 }

@@ -6,7 +6,8 @@
 //! leader epoch.
 //!
 //! A deferred record (delayed, or retried after a backoff) has its own entry (`later`). The entry follows the
-//! partition's snapshot in the same batch, and takes effect only if that snapshot is accepted.
+//! partition's snapshot in the same batch, and takes effect only if that snapshot is accepted. The same holds
+//! for the blocks in which an AMQP queue stores its unfinished offsets.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -105,6 +106,8 @@ pub struct ShareStore {
     states: BTreeMap<ShareKey, ShareState>,
     /// The deferred records of each group and partition, by offset.
     later: BTreeMap<ShareKey, BTreeMap<i64, LaterRecord>>,
+    /// The blocks of AMQP queues, by state and offset.
+    blocks: BTreeMap<(ShareKey, i64), Bytes>,
     /// The group and partition of the last snapshot, or `None` if that snapshot was ignored. The `later` entries that
     /// follow a snapshot in the same batch belong to that snapshot.
     last_snapshot: Option<ShareKey>,
@@ -140,7 +143,23 @@ impl ShareStore {
         self.later.get(key).map_or(0, BTreeMap::len)
     }
 
+    /// Returns the blocks of an AMQP queue, starting at offset `from`.
+    pub fn blocks(&self, key: &ShareKey, from: i64) -> impl Iterator<Item = (i64, &Bytes)> + use<'_> {
+        self.blocks.range((key.clone(), from)..=(key.clone(), i64::MAX)).map(|((_, offset), block)| (*offset, block))
+    }
+
+    fn put_block(&mut self, key: &ShareKey, offset: i64, block: Option<&[u8]>) {
+        match block {
+            Some(block) => self.blocks.insert((key.clone(), offset), Bytes::copy_from_slice(block)),
+            None => self.blocks.remove(&(key.clone(), offset)),
+        };
+    }
+
     fn forget_later(&mut self, key: &ShareKey) {
+        for offset in self.blocks(key, 0).map(|(offset, _)| offset).collect::<Vec<i64>>() {
+            self.put_block(key, offset, None);
+            self.dirty.insert(encode_share_key(ShareRecord::Block(offset), key));
+        }
         for offset in self.later.remove(key).unwrap_or_default().into_keys() {
             self.dirty.insert(encode_share_key(ShareRecord::Later(offset), key));
         }
@@ -168,7 +187,8 @@ impl RecordStore for ShareStore {
             (ShareRecord::Snapshot, Some(value)) => {
                 let next = decode_share_state(value)?;
                 let is_next = |now: &ShareState| {
-                    next.leader_epoch >= now.leader_epoch && next.snapshot_epoch > now.snapshot_epoch
+                    // A busy group uses up the positive numbers within weeks, and then they wrap around.
+                    next.leader_epoch >= now.leader_epoch && next.snapshot_epoch.wrapping_sub(now.snapshot_epoch) > 0
                 };
                 let before = self.states.get(&key);
                 let counts = before.is_none_or(is_next);
@@ -189,6 +209,13 @@ impl RecordStore for ShareStore {
                 let record = value.map(decode_later_record).transpose()?;
                 if self.last_snapshot.as_ref() == Some(&key) {
                     self.put_later(&key, offset, record);
+                    self.dirty.insert(encode_share_key(kind, &key));
+                }
+                return Ok(());
+            }
+            (ShareRecord::Block(offset), block) => {
+                if self.last_snapshot.as_ref() == Some(&key) {
+                    self.put_block(&key, offset, block);
                     self.dirty.insert(encode_share_key(kind, &key));
                 }
                 return Ok(());
@@ -217,12 +244,14 @@ impl RecordStore for ShareStore {
         let later = self.later.iter().flat_map(|(key, later)| {
             later.keys().map(move |offset| encode_share_key(ShareRecord::Later(*offset), key))
         });
-        self.states.keys().map(|key| encode_share_key(ShareRecord::Snapshot, key)).chain(later).collect()
+        let blocks = self.blocks.keys().map(|(key, offset)| encode_share_key(ShareRecord::Block(*offset), key));
+        self.states.keys().map(|key| encode_share_key(ShareRecord::Snapshot, key)).chain(later).chain(blocks).collect()
     }
 
     fn record(&self, key: &[u8]) -> Option<(i64, Bytes)> {
         match decode_share_key(key).ok()?? {
             (ShareRecord::Later(offset), key) => Some((-1, encode_later_record(self.later.get(&key)?.get(&offset)?))),
+            (ShareRecord::Block(offset), key) => Some((-1, self.blocks.get(&(key, offset))?.clone())),
             (_, key) => Some((-1, encode_share_state(self.get(&key)?))),
         }
     }
@@ -230,6 +259,7 @@ impl RecordStore for ShareStore {
     fn load(&mut self, record_offset: i64, key: &[u8], value: &[u8]) -> Result<(), RecordError> {
         match decode_share_key(key)? {
             Some((ShareRecord::Later(offset), key)) => self.put_later(&key, offset, Some(decode_later_record(value)?)),
+            Some((ShareRecord::Block(offset), key)) => self.put_block(&key, offset, Some(value)),
             _ => self.apply(record_offset, key, Some(value))?,
         }
         Ok(())
@@ -268,6 +298,7 @@ mod tests {
         assert_eq!(put(0, 6, -1), 12, "another leader goes on from there");
         assert_eq!(put(3, 5, 13), 12, "the old leader writes nothing any more");
         assert_eq!(put(3, 6, 14), 14);
+        assert_eq!((put(i32::MAX, 6, 15), put(i32::MIN, 6, 16), put(i32::MAX, 6, 17)), (15, 16, 16));
     }
 
     #[test]

@@ -15,9 +15,11 @@
 //! | module | job |
 //! |---|---|
 //! | [`process`] | broker processes, and programs in any language |
+//! | [`amqp`] | a small AMQP client |
 //! | [`sim`] | brokers, clients and faults in one thread, from one seed |
 //! | [`history`] | checks of sends and polls against Tidelog's promises |
 
+pub mod amqp;
 pub mod history;
 pub mod process;
 pub mod sim;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use clap::{Parser, Subcommand};
 use rustix::time::{ClockId, clock_gettime};
-use testkit::sim::{Summary, run_cluster, run_with_all_clients, run_with_bucket};
+use testkit::sim::{Summary, run_cluster, run_with_all_clients, run_with_amqp, run_with_bucket};
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::FormatTime;
@@ -44,6 +44,9 @@ enum Command {
         /// Give the brokers a bucket, and restore them from it at the end.
         #[arg(long, conflicts_with = "all_clients")]
         bucket: bool,
+        /// Add AMQP publishers and consumers.
+        #[arg(long, conflicts_with_all = ["all_clients", "bucket"])]
+        amqp: bool,
         /// Print the log of each run too.
         #[arg(long)]
         verbose: bool,
@@ -84,7 +87,8 @@ fn watch() -> Sender<u64> {
 }
 
 fn main() -> ExitCode {
-    let Command::Simulate { seeds, from, seed, brokers, all_clients, bucket, verbose } = Arguments::parse().command;
+    let Command::Simulate { seeds, from, seed, brokers, all_clients, bucket, amqp, verbose } =
+        Arguments::parse().command;
     if verbose {
         let usual = || Targets::new().with_default(LevelFilter::INFO).with_target("openraft", LevelFilter::WARN);
         let from_env = std::env::var("RUST_LOG").ok().and_then(|filter| filter.parse().ok());
@@ -98,6 +102,7 @@ fn main() -> ExitCode {
         let run = match (all_clients, bucket) {
             (true, _) => run_with_all_clients,
             (false, true) => run_with_bucket,
+            (false, false) if amqp => run_with_amqp,
             (false, false) => run_cluster,
         };
         let report = run(seed, brokers);

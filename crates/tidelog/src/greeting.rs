@@ -28,6 +28,9 @@ pub(crate) fn greet(
     for listener in running.broker.listeners() {
         println!("  kafka       {}", listener.address());
     }
+    if let Some(url) = running.broker.amqp_url() {
+        println!("  amqp        {url}");
+    }
     if let Some(port) = port {
         let what = if config.console_enable() { "open it in a browser" } else { "metrics, health" };
         let scheme = if port.has_tls() { "https" } else { "http" };

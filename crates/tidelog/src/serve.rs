@@ -72,6 +72,9 @@ pub(crate) struct Settings {
     /// Address for the console, metrics and health checks over HTTP, or off [default: localhost:9644]
     #[arg(long, value_name = "HOST:PORT")]
     http: Option<String>,
+    /// Address on which RabbitMQ's clients connect, or off [default: localhost:5672, or off with --listen or in a cluster]
+    #[arg(long, value_name = "HOST:PORT")]
+    amqp: Option<String>,
     /// Enable TLS, authentication and ACLs; a certificate and an administrator are created if they are missing
     #[arg(long)]
     secure: bool,
@@ -129,6 +132,7 @@ impl Settings {
                 join: self.join.clone(),
                 cluster_listen: self.cluster_listen.clone(),
                 http: self.http.clone(),
+                amqp: self.amqp.clone(),
                 listen: self.listen.clone(),
                 advertise: self.advertise.clone(),
                 secure: self.secure,

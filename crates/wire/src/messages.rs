@@ -30,6 +30,7 @@ mod by_crate;
 mod delete_groups;
 mod describe_log_dirs;
 mod fetch;
+pub mod management;
 mod offsets;
 mod request_forms;
 mod response_forms;

@@ -11,6 +11,7 @@
   <modules>
     <module>tools</module>
     <module>client</module>
+    <module>spring</module>
   </modules>
 
   <properties>

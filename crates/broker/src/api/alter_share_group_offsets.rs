@@ -6,6 +6,7 @@ use controller::Refusal;
 use coordinator::GroupType;
 use coordinator::schema::{Key, encode_share_group};
 use model::{CollectTree, ErrorCode, PartitionId, TopicName};
+use queue::QueueId;
 use security::Operation::Read;
 use share::ShareState;
 use wire::messages::alter_share_group_offsets_request::{
@@ -63,6 +64,9 @@ async fn alter(
     request: AlterShareGroupOffsetsRequest,
 ) -> Result<Vec<AlterShareGroupOffsetsResponseTopic>, Refusal> {
     let broker = &context.broker;
+    if let Some((queue, partition)) = broker.queue_of_group(&request.group_id) {
+        return Ok(seek_queue(context, request, queue, partition).await);
+    }
     if !broker.idle_share_group_exists(&request.group_id).await? {
         // The group does not exist. It is created, at epoch 1, so that it begins at these offsets.
         let key = Key::ConsumerGroup(&request.group_id).encode_for(GroupType::Share);
@@ -93,7 +97,7 @@ async fn alter(
                 // The new state epoch tells the partition's leader that its own state is outdated. The store ignores a
                 // state whose snapshot epoch is not greater than the last.
                 let state = ShareState {
-                    snapshot_epoch: last.snapshot_epoch + 1,
+                    snapshot_epoch: last.snapshot_epoch.wrapping_add(1),
                     state_epoch: last.state_epoch + 1,
                     start_offset: requested.start_offset,
                     created_ms: now_ms,
@@ -118,4 +122,30 @@ async fn alter(
     broker.put_share_states(&request.group_id, moved.iter().map(|(id, state)| (*id, Some(state)))).await?;
     broker.close_shares(&request.group_id, named.into_iter()).await;
     Ok(topics)
+}
+
+/// Moves an AMQP queue. Its consumers may stay connected.
+async fn seek_queue(
+    context: &Context,
+    request: AlterShareGroupOffsetsRequest,
+    queue: QueueId,
+    partition: PartitionId,
+) -> Vec<AlterShareGroupOffsetsResponseTopic> {
+    let (image, mut topics) = (context.broker.image(), Vec::new());
+    for requested in request.topics {
+        let topic = image.topic(&requested.topic_name).map(|topic| topic.id);
+        let mut partitions = Vec::new();
+        for wanted in requested.partitions {
+            let (error, why) = match topic == Some(partition.topic) && wanted.partition_index == partition.index {
+                true => {
+                    (context.broker.seek_queue(queue, wanted.start_offset).await.err().unwrap_or(ErrorCode::None), None)
+                }
+                false => UNKNOWN_PARTITION,
+            };
+            partitions.push(result(wanted.partition_index, error, why));
+        }
+        let response = AlterShareGroupOffsetsResponseTopic::default().with_topic_name(requested.topic_name);
+        topics.push(response.with_topic_id(topic.map_or_else(uuid::Uuid::nil, |id| id.0)).with_partitions(partitions));
+    }
+    topics
 }

@@ -18,7 +18,8 @@
 //! (docs/architecture/decisions/0012-operators-steer-over-the-kafka-port.md).
 //!
 //! The topics `__connections` and `__storage` describe only the broker that receives the request
-//! ([`wire::messages::broker_status`]).
+//! ([`wire::messages::broker_status`]). The topic `__amqp` carries a request of RabbitMQ's management API
+//! ([`wire::messages::management`]).
 
 use std::collections::BTreeSet;
 
@@ -30,9 +31,11 @@ use tokio::time::Instant;
 use wire::messages::broker_status::{BrokerStatus, Connections, StorageStatus};
 use wire::messages::describe_quorum_request;
 use wire::messages::describe_quorum_response::{Listener, Node, PartitionData, ReplicaState, TopicData};
+use wire::messages::management::ManagementRequest;
 use wire::messages::{BrokerId, DescribeQuorumRequest, DescribeQuorumResponse, TopicName};
 
 use crate::access::{Access, Guard};
+use crate::amqp_clients::management_api;
 use crate::problems::{Effect, Problem};
 use crate::request::context::Context;
 use crate::request::text::text;
@@ -49,12 +52,18 @@ const SHARDS: &str = "__shard";
 /// Tidelog's name for the brokers with their problems.
 const BROKERS: &str = "__broker";
 
-pub(crate) fn guard(_: &mut DescribeQuorumRequest, access: &Access) -> Guard<DescribeQuorumResponse> {
+pub(crate) fn guard(request: &mut DescribeQuorumRequest, access: &Access) -> Guard<DescribeQuorumResponse> {
+    if ManagementRequest::of(request).is_some() {
+        return Guard::Pass; // the management API checks each queue and exchange
+    }
     Guard::require(access.cluster(Describe), |error| DescribeQuorumResponse::default().with_error_code(error.code()))
 }
 
 /// Describes the requested groups. Other topics are unknown.
 pub(crate) async fn handle(context: Context, request: DescribeQuorumRequest) -> DescribeQuorumResponse {
+    if let Some(request) = ManagementRequest::of(&request) {
+        return management_api::answer(context, request).await.wrap();
+    }
     if let Some(response) = local_status(&context, &request.topics).await {
         return response;
     }

@@ -44,7 +44,7 @@ use futures::FutureExt;
 use crate::broker::Broker;
 use crate::login::delegation;
 use crate::produce::backpressure;
-use crate::{groups, transactions};
+use crate::{groups, messaging, transactions};
 
 /// Starts all background tasks of a broker.
 #[cfg_attr(not(debug_assertions), inline)] // see `cold`
@@ -72,5 +72,6 @@ pub(crate) fn start(broker: &Arc<Broker>) {
         spawn("token expiry", delegation::run(broker.clone()).boxed());
     }
     spawn("group coordinator", groups::follow_leadership(broker.clone()).boxed());
+    spawn("message queues", messaging::supervisor::run(broker.clone()).boxed());
     broker.node.start_background();
 }

@@ -14,7 +14,7 @@ use crate::background::orphans::ListKnownObjects;
 use crate::broker::Broker;
 use crate::cluster::own_records;
 use crate::produce::schemas::FindUnknown;
-use crate::{metrics, problems, queues, shares, transactions};
+use crate::{messaging, metrics, problems, queues, shares, transactions};
 
 /// A request to another broker, such as the leader of a partition.
 ///
@@ -63,7 +63,7 @@ impl Broker {
     }
 }
 
-fn encode(value: &impl Serialize) -> Bytes {
+pub(crate) fn encode(value: &impl Serialize) -> Bytes {
     rmp_serde::to_vec_named(value).expect("writing to memory cannot fail").into()
 }
 
@@ -90,6 +90,8 @@ pub(crate) fn answer(broker: Option<Arc<Broker>>, kind: u8, body: Bytes) -> BoxF
             kinds::DESCRIBE => answer_to::<problems::Describe>(broker, body).await,
             kinds::SCHEMAS => answer_to::<FindUnknown>(broker, body).await,
             kinds::KNOWN_OBJECTS => answer_to::<ListKnownObjects>(broker, body).await,
+            kinds::ENVELOPES => answer_to::<messaging::Envelopes>(broker, body).await,
+            kinds::AMQP_REPORT => answer_to::<management::Wanted>(broker, body).await,
             kinds::LED => metrics::serve(broker).await,
             other => Err(format!("calls of kind {other} are not known to this version")),
         }

@@ -21,7 +21,7 @@ pub(crate) struct LedPartition {
     pub(crate) here: ShardReplica,
     pub(crate) replica: Arc<Partition>,
     /// The term of the shard's Raft group.
-    term: u64,
+    pub(crate) term: u64,
     pub(crate) leader_epoch: i32,
 }
 
@@ -59,6 +59,11 @@ impl LedPartition {
     /// lead, or the partition has moved to another shard, even if it has moved back.
     pub(crate) fn holds(&self, node: &Node) -> bool {
         self.here.leading_term(node.id()) == Some(self.term) && self.is_open()
+    }
+
+    /// Returns true if no other broker can have been elected yet.
+    pub(crate) fn has_lease(&self, node: &Node) -> bool {
+        self.here.leased_term(node.id()) == Some(self.term)
     }
 
     /// Returns true if the shard of this partition also has `partition`, so that one entry can have batches for both.

@@ -9,7 +9,7 @@
 //! |---|---|
 //! | `token_keys` | the keys that signed tokens are checked with |
 //! | `delegation` | delegation tokens |
-//! | `passwords` | the administrator's password |
+//! | `passwords` | checks passwords, and sets the administrator's |
 
 pub(crate) mod delegation;
 pub(crate) mod passwords;
@@ -378,27 +378,11 @@ impl Login<'_> {
         of_token.into_iter().chain(of_mechanism).min()
     }
 
-    /// Checks a PLAIN password against the listener's configured users. If none are configured, checks it against the
-    /// hash in the cluster image. Hashing takes milliseconds, which must not delay other clients.
     async fn plain(&self, message: &[u8]) -> Result<Step, LoginError> {
         let (user, password) = read_plain(message)?;
-        let (user, password) = (user.to_owned(), password.to_owned());
-        let image = self.broker.image();
-        let known = image.user(&user).filter(|_| self.security.plain_users.is_empty());
-        let known = known.and_then(|credentials| credentials.iter().next_back());
-        let nobody = || Credential::of_nobody(Scram::Sha256, &user, self.broker.meta.directory_id.as_bytes());
-        let (mechanism, credential) = match (self.security.plain_users.get(&user), known) {
-            (Some(configured), _) => {
-                // One iteration is enough for a hash that is compared at once and never stored.
-                let salt = self.broker.env.random.bytes().to_vec();
-                (Scram::Sha256, Credential::new(Scram::Sha256, configured, salt, 1))
-            }
-            (None, Some((mechanism, credential))) => (*mechanism, credential.clone()),
-            (None, None) => (Scram::Sha256, nobody()),
-        };
-        match self.broker.env.blocking(move || credential.fits(mechanism, &password)).await {
-            true => Ok(Step::Done(User::lasting(user), Bytes::new())),
-            false => Err(LoginError::Refused(user)),
+        match self.broker.check_password(&self.security.plain_users, user, password).await {
+            true => Ok(Step::Done(User::lasting(user.to_owned()), Bytes::new())),
+            false => Err(LoginError::Refused(user.to_owned())),
         }
     }
 }

@@ -1,4 +1,7 @@
-//! The passwords that the broker's own process sets at its start, such as the administrator's.
+//! Checks the passwords of clients. Sets those that the broker's own process has at its start, such as the
+//! administrator's.
+
+use std::collections::BTreeMap;
 
 use controller::{SubmitError, UserChange};
 use model::ErrorCode;
@@ -7,6 +10,30 @@ use security::{Credential, Scram};
 use crate::broker::Broker;
 
 impl Broker {
+    /// Checks a password against a listener's `configured` users. If there are none, checks it against the hash in the
+    /// cluster image. Hashing takes milliseconds, which must not delay other clients.
+    pub(crate) async fn check_password(
+        &self,
+        configured: &BTreeMap<String, String>,
+        user: &str,
+        password: &str,
+    ) -> bool {
+        let (image, password) = (self.image(), password.to_owned());
+        let known = image.user(user).filter(|_| configured.is_empty());
+        let known = known.and_then(|credentials| credentials.iter().next_back());
+        let (mechanism, credential) = match (configured.get(user), known) {
+            (Some(configured), _) => {
+                // One iteration is enough for a hash that is compared at once and never stored.
+                (Scram::Sha256, Credential::new(Scram::Sha256, configured, self.env.random.bytes().to_vec(), 1))
+            }
+            (None, Some((mechanism, credential))) => (*mechanism, credential.clone()),
+            (None, None) => {
+                (Scram::Sha256, Credential::of_nobody(Scram::Sha256, user, self.meta.directory_id.as_bytes()))
+            }
+        };
+        self.env.blocking(move || credential.fits(mechanism, &password)).await
+    }
+
     /// Creates a user with a password. Returns false if the user exists already, and changes nothing then.
     pub async fn create_user(&self, name: &str, password: &str) -> Result<bool, SubmitError> {
         if self.image().user(name).is_some() {

@@ -120,7 +120,7 @@ pub(crate) fn admit(
 ///
 /// The number is `min.insync.replicas`, limited to the number of replicas, as in Kafka. If it is more than a majority,
 /// and fewer replicas are in sync, the write is rejected.
-fn required_replicas(
+pub(crate) fn required_replicas(
     broker: &Broker,
     image: &ClusterImage,
     replica: &Replica<'_>,

@@ -41,6 +41,7 @@ use controller::ClusterImage;
 use model::{Mutex, PartitionId};
 
 use lane::Lane;
+pub(crate) use reference::Reference;
 pub(crate) use settings::{SOURCE as QUEUE_SOURCE, is_queue, source_of};
 pub(crate) use source::Order;
 pub(crate) use viewers::Viewer;

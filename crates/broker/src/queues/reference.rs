@@ -9,7 +9,7 @@ use model::{PartitionId, TopicId};
 
 /// A reference to a record of the source topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Reference {
+pub(crate) struct Reference {
     pub(super) partition: PartitionId,
     pub(super) offset: i64,
 }

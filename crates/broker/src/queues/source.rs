@@ -89,7 +89,7 @@ impl Broker {
 
     /// Acquires up to `most` available records of the source topic for a lane. Each call starts at a different broker
     /// and partition, so that none is starved.
-    pub(super) async fn take_records(
+    pub(crate) async fn take_records(
         self: &Arc<Self>,
         queue: &Arc<str>,
         member: &Arc<str>,
@@ -121,7 +121,7 @@ impl Broker {
 
     /// Applies a verdict, such as accept or release, to records that a lane has acquired. Sends it to the leaders of
     /// the records' partitions.
-    pub(super) async fn settle(
+    pub(crate) async fn settle(
         self: &Arc<Self>,
         queue: &str,
         member: &str,
@@ -142,7 +142,7 @@ impl Broker {
     }
 
     /// Waits until the source topic may have an available record for a queue.
-    pub(super) async fn wait_for_source(self: &Arc<Self>, queue: &str, source: &str, deadline: Instant) {
+    pub(crate) async fn wait_for_source(self: &Arc<Self>, queue: &str, source: &str, deadline: Instant) {
         let at_most = deadline.saturating_duration_since(Instant::now()).min(MAX_WAIT);
         let at_most_ms = u64::try_from(at_most.as_millis()).unwrap_or(0);
         let waits = self.leaders_of(source).into_iter().map(|(leader, partitions)| {

@@ -24,7 +24,7 @@ const TAKE_BYTES: usize = 1 << 20;
 pub(crate) struct Message {
     partition: PartitionId,
     offset: i64,
-    pub(super) deliveries: i16,
+    pub(crate) deliveries: i16,
     pub(super) timestamp: i64,
     #[serde(with = "serde_bytes")]
     pub(super) key: Option<Vec<u8>>,
@@ -34,7 +34,13 @@ pub(crate) struct Message {
 }
 
 impl Message {
-    pub(super) fn reference(&self) -> Reference {
+    pub(crate) fn to_queue_message(&self) -> queue::Message {
+        let headers = self.headers.iter().map(|(key, value)| (&key[..], value.as_ref().map_or(&[][..], |it| it)));
+        let [key, value] = [&self.key, &self.value].map(|it| it.as_deref().unwrap_or_default());
+        queue::Message::new(self.timestamp, key, value, headers)
+    }
+
+    pub(crate) fn reference(&self) -> Reference {
         Reference { partition: self.partition, offset: self.offset }
     }
 }

@@ -58,6 +58,9 @@ impl Broker {
         group: &str,
         of: &[PartitionId],
     ) -> Result<(), ErrorCode> {
+        if self.queue_of_group(group).is_some() {
+            return Err(ErrorCode::NonEmptyGroup);
+        }
         self.close_shares(group, of.iter().copied()).await;
         self.put_share_states(group, of.iter().map(|id| (*id, None))).await?;
         self.close_shares(group, of.iter().copied()).await;

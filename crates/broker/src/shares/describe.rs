@@ -7,11 +7,13 @@ use std::time::Duration;
 
 use config::group_values_out_of_bounds;
 use controller::Resource;
+use disk::ChunkReader;
 use futures::future::join_all;
+use log::ReadRange;
 use model::{CollectTree, PartitionId};
 use node::kinds;
 use peer::BoxFuture;
-use record::BatchHead;
+use record::{BatchHead, HEADER_BYTES};
 use serde::{Deserialize, Serialize};
 use share::{Lock, MAX_LATER, ShareLimits};
 use tokio::time::{Instant, timeout};
@@ -22,6 +24,7 @@ use super::partition::SharePartition;
 use super::{Member, Worker};
 use crate::broker::Broker;
 use crate::cluster::calls::PeerRequest;
+use crate::messaging::OwnedShare;
 
 /// The maximum wait for another broker. Without a response, the result omits its partitions.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -129,7 +132,23 @@ impl Broker {
             known.look_ahead_once(self.shares.now(), &settings);
             (known.key.group.to_string(), known.describe(&settings.limits))
         };
-        known.iter().filter(|known| known.partition.holds(self)).map(describe).collect()
+        let queues = self.owned_shares(None).into_iter().filter_map(|queue| self.describe_queue(queue));
+        known.iter().filter(|known| known.partition.holds(self)).map(describe).chain(queues).collect()
+    }
+
+    /// Describes an AMQP queue as a share group. May wait for the disk.
+    fn describe_queue(&self, OwnedShare { group, partition, start, stats }: OwnedShare) -> Option<(String, Described)> {
+        let led = self.led_at(partition).ok()?;
+        let count = [stats.ready, stats.held, 0, stats.dead].map(u64::cast_signed);
+        let first =
+            (count != [0; 4]).then(|| led.log.fetch(&first_batch(start.max(led.log.log_start()))).ok()).flatten();
+        let head = first
+            .and_then(|first| BatchHead::copy_of(ChunkReader::new(first.chunks.first()?).get(0, HEADER_BYTES).ok()?));
+        let oldest_ms = head.map_or(-1, |head| head.base_timestamp());
+        Some((
+            group,
+            Described { partition, end: led.log.log_end(), count, oldest_ms, problem: None, locks: Vec::new() },
+        ))
     }
 
     /// Saves what [`Broker::described_shares`] has found out about delayed and deleted records.
@@ -142,6 +161,13 @@ impl Broker {
     }
 
     async fn describe_here(self: &Arc<Self>, question: DescribeShares) -> Vec<Described> {
+        if let Some((queue, _)) = self.queue_of_group(&question.group) {
+            let (broker, owned) = (self.clone(), self.owned_shares(Some(queue)).into_iter());
+            return self
+                .env
+                .blocking(move || owned.filter_map(|it| Some(broker.describe_queue(it)?.1)).collect())
+                .await;
+        }
         let group: Arc<str> = question.group.into();
         let settings = self.shares.settings_of(self, &group);
         let out_of_bounds = self.image().settings(&Resource::Group(group.to_string())).and_then(|own| {
@@ -181,6 +207,10 @@ impl Broker {
         };
         locks.into_iter().map(described).collect()
     }
+}
+
+fn first_batch(from: i64) -> ReadRange {
+    ReadRange { from, to: i64::MAX, max_bytes: 1, min_one_batch: true, may_wait: true }
 }
 
 impl SharePartition {

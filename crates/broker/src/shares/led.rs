@@ -71,6 +71,9 @@ impl Broker {
         if let Some(known) = known() {
             return Ok(known);
         }
+        if self.queue_of_group(group).is_some() {
+            return Err(ErrorCode::GroupAuthorizationFailed); // only the AMQP queue may use this group
+        }
         // One at a time, so that two requests do not open the same partition.
         let _opening = self.shares.opening.lock().await;
         if let Some(known) = known() {

@@ -95,7 +95,7 @@ impl SharePartition {
         Ok(())
     }
 
-    /// Applies a verdict to records that a queue has acquired for a member. For `Accept` and `Release`, waits until the
+    /// Applies a verdict to records that a queue has acquired for a member. For a consumer's verdict, waits until the
     /// change is durable.
     pub(super) async fn settle(
         self: &Arc<Self>,
@@ -114,7 +114,7 @@ impl SharePartition {
         };
         self.partition.changed(); // wakes members that wait for records
         self.report_dropped(broker, &failures);
-        if matches!(verdict, Verdict::Accept | Verdict::Release) {
+        if matches!(verdict, Verdict::Accept | Verdict::Release | Verdict::Reject) {
             self.save(broker).await?;
         }
         self.write_dead_letters(broker);
@@ -193,7 +193,7 @@ impl SharePartition {
         let flight = self.flight();
         let Stored { start, batches, complete, later } = flight.records.stored(archived);
         let next = ShareState {
-            snapshot_epoch: last.snapshot_epoch + 1,
+            snapshot_epoch: last.snapshot_epoch.wrapping_add(1),
             state_epoch: last.state_epoch,
             leader_epoch: self.partition.leader_epoch,
             start_offset: start,

@@ -41,8 +41,8 @@ pub(crate) struct ShareStates {
     group: String,
     /// The records to write. If it is empty, the response has all states of the group.
     records: Vec<Record>,
-    /// If set, requests the delayed records of one state instead. Holds the key of the state, and the first offset to
-    /// return.
+    /// If set, requests the delayed records of one state instead, or its blocks. Holds the key of the state or of a
+    /// block, and the first offset to return.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     later: Option<(serde_bytes::ByteBuf, i64)>,
 }
@@ -94,28 +94,62 @@ impl Broker {
         key: &ShareKey,
         leader_epoch: i32,
     ) -> Result<(ShareState, Vec<(i64, LaterRecord)>), ErrorCode> {
+        let (state, entries) = self.claim(key, leader_epoch, ShareRecord::Snapshot).await?;
+        let decode = |(offset, value): (i64, Bytes)| Some((offset, decode_later_record(&value).ok()?));
+        Ok((state, entries.into_iter().map(decode).collect::<Option<_>>().ok_or(ErrorCode::UnknownServerError)?))
+    }
+
+    /// Like [`Broker::claim_share_state`], for an AMQP queue. Returns its state and its blocks.
+    pub(crate) async fn claim_share_blocks(
+        self: &Arc<Self>,
+        key: &ShareKey,
+        leader_epoch: i32,
+    ) -> Result<(ShareState, Vec<(i64, Bytes)>), ErrorCode> {
+        self.claim(key, leader_epoch, ShareRecord::Block(0)).await
+    }
+
+    /// Claims a state, and reads its entries by offset: its blocks if `kind` is a block, and otherwise its delayed
+    /// records.
+    async fn claim(
+        self: &Arc<Self>,
+        key: &ShareKey,
+        leader_epoch: i32,
+        kind: ShareRecord,
+    ) -> Result<(ShareState, Vec<(i64, Bytes)>), ErrorCode> {
         let record = (encode_share_key(ShareRecord::Update, key), Some(encode_share_leader(0, leader_epoch)));
         let state = self.write_records(&key.group, vec![record]).await?.pop().flatten();
         // With another epoch, a later leader has claimed the state.
         let state = state.filter(|state| state.leader_epoch == leader_epoch).ok_or(ErrorCode::NotLeaderOrFollower)?;
-        let name = encode_share_key(ShareRecord::Snapshot, key);
-        let mut later: Vec<(i64, LaterRecord)> = Vec::new();
+        let (name, mut entries) = (encode_share_key(kind, key), Vec::<(i64, Bytes)>::new());
         loop {
-            let from = later.last().map_or(0, |(last, _)| last + 1);
+            let from = entries.last().map_or(0, |(last, _)| last + 1);
             let question = Some((serde_bytes::ByteBuf::from(&name[..]), from));
             let more = self.ask_share_coordinator(&key.group, Vec::new(), question).await?;
             if more.is_empty() {
-                return Ok((state, later));
+                return Ok((state, entries));
             }
             for record in more {
-                let offset = decode_share_key(&record.key).ok().flatten().map(|(kind, _)| kind);
-                let value = record.value.as_deref().map(decode_later_record);
-                match (offset, value) {
-                    (Some(ShareRecord::Later(offset)), Some(Ok(record))) => later.push((offset, record)),
+                match (decode_share_key(&record.key), record.value) {
+                    (Ok(Some((ShareRecord::Later(offset) | ShareRecord::Block(offset), _))), Some(value)) => {
+                        entries.push((offset, value.into()));
+                    }
                     _ => return Err(ErrorCode::UnknownServerError),
                 }
             }
         }
+    }
+
+    /// Writes the state of an AMQP queue with the changes to its blocks. Returns the state that is stored afterwards.
+    pub(crate) async fn write_share_blocks(
+        self: &Arc<Self>,
+        key: &ShareKey,
+        state: &ShareState,
+        blocks: &[(i64, Option<Bytes>)],
+    ) -> Result<Option<ShareState>, ErrorCode> {
+        let mut records = vec![(encode_share_key(ShareRecord::Snapshot, key), Some(encode_share_state(state)))];
+        records
+            .extend(blocks.iter().map(|(at, block)| (encode_share_key(ShareRecord::Block(*at), key), block.clone())));
+        self.write_records(&key.group, records).await.map(|mut stored| stored.swap_remove(0))
     }
 
     /// Writes a group's state, the changes to its delayed records, and optionally a batch for another partition. They
@@ -210,7 +244,14 @@ impl Broker {
         let lead = self.lead_in(TopicName::SHARE_GROUP_STATE, &question.group)?;
         if let Some((name, from)) = question.later {
             let store = lead.share_states().ok_or(ErrorCode::NotCoordinator)?;
-            let (_, key) = decode_share_key(&name).ok().flatten().ok_or(ErrorCode::InvalidRequest)?;
+            let (kind, key) = decode_share_key(&name).ok().flatten().ok_or(ErrorCode::InvalidRequest)?;
+            if let ShareRecord::Block(_) = kind {
+                let record = |(offset, block): (i64, &Bytes)| Record {
+                    key: encode_share_key(ShareRecord::Block(offset), &key).into(),
+                    value: Some(block.to_vec()),
+                };
+                return Ok(store.blocks(&key, from).take(DELAYED_PER_ANSWER).map(record).collect());
+            }
             let later = store.later(&key, from).take(DELAYED_PER_ANSWER);
             let record = |(offset, record): (i64, &LaterRecord)| Record {
                 key: encode_share_key(ShareRecord::Later(offset), &key).into(),
@@ -239,7 +280,7 @@ impl Broker {
 }
 
 fn is_state(key: &Bytes) -> bool {
-    !matches!(decode_share_key(key), Ok(Some((ShareRecord::Later(_), _))))
+    !matches!(decode_share_key(key), Ok(Some((ShareRecord::Later(_) | ShareRecord::Block(_), _))))
 }
 
 fn decode(record: &Record) -> Result<Option<(PartitionId, ShareState)>, ErrorCode> {

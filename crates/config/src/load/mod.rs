@@ -69,6 +69,8 @@ pub struct Flags {
     pub advertise: Vec<String>,
     /// `--http`
     pub http: Option<String>,
+    /// `--amqp`
+    pub amqp: Option<String>,
     /// `--secure`
     pub secure: bool,
 }
@@ -134,6 +136,7 @@ impl Flags {
             ("cluster.join", "--join", &self.join),
             ("cluster.listen", "--cluster-listen", &self.cluster_listen),
             ("http", "--http", &self.http),
+            ("amqp", "--amqp", &self.amqp),
         ];
         for (name, flag, value) in plain {
             if let Some(value) = value {

@@ -10,6 +10,8 @@ pub(super) const SETTINGS: &[Setting] = &[
         .works("Cluster id that clients are told; the same as `CLUSTER_ID` in a container. If unset, the random id by which the brokers recognize their cluster and its bucket."),
     boolean("allow.everyone.if.no.acl.found").default("false")
         .works("With an authorizer, allows all users to use a resource that no ACL matches. Kafka's authorizer has the same setting."),
+    string("amqp").rule(Rule::NotEmpty)
+        .works("`host:port` on which RabbitMQ's clients connect (AMQP 0-9-1), or `off`; the same as `--amqp`. It has the TLS and the authentication of the most secure listener. If unset, a standalone broker without `listeners` uses localhost:5672, or 5671 with TLS, if the port is free. Otherwise it is off."),
     long("broker.replacement.ms").default("1800000").at_least(0)
         .works("Time after which other brokers take over the replicas of an offline broker."),
     long("catch.up.max.bytes.per.second").default("67108864").at_least(1_048_576)

@@ -8,6 +8,7 @@ use crate::{BrokerConfig, TopicConfig, environment_name, is_reserved};
 
 /// Settings that accessors of their own read, instead of the tables of numbers and switches.
 const READ_BY_HAND: &[&str] = &[
+    "amqp",
     "advertised.cluster.id",
     "advertised.listeners",
     "allow.everyone.if.no.acl.found",

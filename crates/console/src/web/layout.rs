@@ -22,11 +22,12 @@ pub(crate) const SCRIPT: &str = concat!(
 static ASSET_VERSION: LazyLock<u32> = LazyLock::new(|| murmur2([STYLES, SCRIPT].concat().as_bytes()));
 
 /// The entries of the navigation: the first path segment of a page, and its label.
-const NAVIGATION: [(&str, &str); 10] = [
+const NAVIGATION: [(&str, &str); 11] = [
     ("", "Overview"),
     ("topics", "Topics"),
     ("groups", "Groups"),
     ("queues", "Queues"),
+    ("amqp", "AMQP"),
     ("registry", "Schemas"),
     ("transactions", "Transactions"),
     ("clients", "Clients"),

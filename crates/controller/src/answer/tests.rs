@@ -105,6 +105,10 @@ fn golden() -> Vec<(CommandAnswer, &'static [u8])> {
         ),
         (applied(Ok(Outcome::AclsChanged)), b"\x01\x01\x82\xa5index\xcd\x01,\xa7outcome\x81\xa2Ok\xacacls_changed"),
         (applied(Ok(Outcome::TokensChanged)), b"\x01\x01\x82\xa5index\xcd\x01,\xa7outcome\x81\xa2Ok\xaetokens_changed"),
+        (
+            applied(Ok(Outcome::TopologyChanged(Err(topology::ChangeError::NoQueue)))),
+            b"\x01\x01\x82\xa5index\xcd\x01,\xa7outcome\x81\xa2Ok\x81\xb0topology_changed\x81\xa3Err\xa8no_queue",
+        ),
         (applied(Ok(Outcome::QuotasChanged)), b"\x01\x01\x82\xa5index\xcd\x01,\xa7outcome\x81\xa2Ok\xaequotas_changed"),
     ]
 }

@@ -19,6 +19,7 @@ mod shards;
 #[cfg(test)]
 mod tests;
 mod topics;
+mod topology;
 mod users;
 
 use std::ops::Range;
@@ -89,6 +90,8 @@ pub enum Outcome {
     QuotasChanged,
     /// The delegation tokens were changed.
     TokensChanged,
+    /// The result of a change to exchanges, queues or bindings.
+    TopologyChanged(Result<(), ::topology::ChangeError>),
 }
 
 /// Applies a command. `index` is its position in the controller's log.
@@ -120,6 +123,7 @@ pub fn apply(draft: &mut Draft, command: Command, index: u64) -> Result<Outcome,
         Command::ChangeAcls(command) => users::change_acls(draft, &command),
         Command::ChangeQuotas(command) => users::change_quotas(draft, command),
         Command::ChangeTokens(command) => users::change_tokens(draft, command),
+        Command::ChangeTopology(command) => topology::change(draft, command, index),
     }
 }
 

@@ -20,6 +20,12 @@ fn set_one(draft: &mut Draft, change: SettingsChange) -> Result<(), Refusal> {
             let unknown =
                 || Refusal::new(ErrorCode::UnknownTopicOrPartition, format!("The topic '{name}' does not exist."));
             let topic = draft.image().topic(name.as_str()).ok_or_else(unknown)?;
+            let is_compacted = new.get("cleanup.policy").is_some_and(|policy| policy.contains("compact"));
+            if is_compacted && let Some(queue) = draft.image().topology().queue_of_topic(topic.id) {
+                let message =
+                    format!("The topic {name} stores the AMQP queue {}, so it can't be compacted.", queue.name);
+                return Err(Refusal::new(ErrorCode::InvalidConfig, message));
+            }
             let topic = TopicImage { configs: new, ..TopicImage::clone(topic) };
             draft.put_topic(topic);
         }

@@ -17,7 +17,7 @@ pub(super) fn create(draft: &mut Draft, command: CreateTopics) -> Outcome {
     Outcome::TopicsCreated(command.topics.into_iter().map(|topic| create_one(draft, topic)).collect())
 }
 
-fn create_one(draft: &mut Draft, topic: NewTopic) -> Result<Arc<TopicImage>, Refusal> {
+pub(super) fn create_one(draft: &mut Draft, topic: NewTopic) -> Result<Arc<TopicImage>, Refusal> {
     let image = draft.image();
     check_name(image, &topic.name)?;
     if topic.id == TopicId::NIL || image.topic_by_id(topic.id).is_some() {
@@ -63,14 +63,21 @@ pub(super) fn delete(draft: &mut Draft, command: &DeleteTopics) -> Outcome {
 }
 
 fn delete_one(draft: &mut Draft, id: TopicId) -> Result<Arc<TopicImage>, Refusal> {
-    let deleted = draft.remove_topic(id).ok_or_else(unknown_id)?;
+    let deleted = remove(draft, id).ok_or_else(unknown_id)?;
+    super::topology::forget_topic(draft, id);
+    Ok(deleted)
+}
+
+/// Removes a topic with the moves of its partitions.
+pub(super) fn remove(draft: &mut Draft, id: TopicId) -> Option<Arc<TopicImage>> {
+    let deleted = draft.remove_topic(id)?;
     for (index, _) in deleted.numbered() {
         let partition = PartitionId { topic: id, index };
         if draft.image().move_of(partition).is_some() {
             draft.remove_move(partition);
         }
     }
-    Ok(deleted)
+    Some(deleted)
 }
 
 pub(super) fn grow(draft: &mut Draft, command: CreatePartitions) -> Outcome {
@@ -81,6 +88,11 @@ fn grow_one(draft: &mut Draft, growth: NewPartitions) -> Result<Arc<TopicImage>,
     let topic = draft.image().topic_by_id(growth.topic).ok_or_else(unknown_id)?;
     if topic.partitions.len() != growth.current as usize {
         return Err(Refusal::stale(format!("The topic {} has {} partitions now.", topic.name, topic.partitions.len())));
+    }
+    if let Some(queue) = draft.image().topology().queue_of_topic(topic.id) {
+        let message =
+            format!("The topic {} stores the AMQP queue {}, which needs one partition.", topic.name, queue.name);
+        return Err(Refusal::new(ErrorCode::InvalidPartitions, message));
     }
     let mut topic = TopicImage::clone(topic);
     topic.partitions.extend(growth.shards.into_iter().map(PartitionImage::new));

@@ -352,3 +352,13 @@ pub struct SetFeatures {
     /// The new level of each feature by its name. Level 0 switches a feature off.
     pub levels: BTreeMap<String, i16>,
 }
+
+/// Changes exchanges, queues or bindings.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct ChangeTopology {
+    /// The change. A new queue gets the index of this command as its id.
+    pub change: topology::Change,
+    /// The topic to create for a new queue.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub topic: Option<NewTopic>,
+}

@@ -18,10 +18,10 @@ use crate::format::{self, FormatError};
 
 pub use bodies::{
     AllocateBrokerId, AllocateProducerIds, Arrival, Bootstrap, ChangeAcls, ChangeQuotas, ChangeShardMembers,
-    ChangeTokens, ChangeUsers, CreatePartitions, CreateShards, CreateTopics, DeleteTopics, DrainBroker, FenceBroker,
-    FinishMoves, MembersChange, MovePartitions, NewPartitions, NewTopic, PartitionMove, Precondition, QuotaChange,
-    Registration, RemoveShards, SetControllers, SetFeatures, SetSettings, SettingChange, SettingsChange, ShardRequest,
-    UnregisterBroker, UserChange,
+    ChangeTokens, ChangeTopology, ChangeUsers, CreatePartitions, CreateShards, CreateTopics, DeleteTopics, DrainBroker,
+    FenceBroker, FinishMoves, MembersChange, MovePartitions, NewPartitions, NewTopic, PartitionMove, Precondition,
+    QuotaChange, Registration, RemoveShards, SetControllers, SetFeatures, SetSettings, SettingChange, SettingsChange,
+    ShardRequest, UnregisterBroker, UserChange,
 };
 
 /// The format version of the entries that this build writes, and the newest that it reads.
@@ -112,14 +112,19 @@ commands! {
     ChangeQuotas(ChangeQuotas) = 21;
     /// Creates, renews and removes delegation tokens, either all or none.
     ChangeTokens(ChangeTokens) = 22;
+    /// Changes exchanges, queues or bindings. It needs level 1 of `amqp.version`.
+    ChangeTopology(ChangeTopology) = 23;
 }
 
 impl Command {
     /// Returns true if applying the command twice is safe. Such a command is resent if its result is unknown. At worst
     /// some ids are wasted, or a broker gets a higher epoch.
     pub fn is_repeatable(&self) -> bool {
-        use Command::{AllocateBrokerId, AllocateProducerIds, CreateShards, RegisterBroker};
-        matches!(self, AllocateBrokerId(_) | AllocateProducerIds(_) | CreateShards(_) | RegisterBroker(_))
+        use Command::{AllocateBrokerId, AllocateProducerIds, ChangeTopology, CreateShards, RegisterBroker};
+        matches!(
+            self,
+            AllocateBrokerId(_) | AllocateProducerIds(_) | ChangeTopology(_) | CreateShards(_) | RegisterBroker(_)
+        )
     }
 }
 

@@ -1,9 +1,11 @@
 //! The bytes of the commands in the controller's log, which must stay as they are.
 
 use model::{BrokerId, PartitionId, RaftGroupId, TopicId, TopicName};
+use queue::QueueId;
 use security::{
     Acl, Credential, DelegationToken, Named, Operation, Pattern, Permission, QuotaEntity, ResourceType, Scram,
 };
+use topology::Change;
 use uuid::Uuid;
 
 use super::*;
@@ -109,6 +111,10 @@ fn golden() -> Vec<(Command, &'static [u8])> {
         (Command::ChangeAcls(ChangeAcls { add: vec![acl], remove: vec![] }), CHANGE_ACLS),
         (Command::ChangeQuotas(ChangeQuotas { changes: vec![quota, no_quota] }), CHANGE_QUOTAS),
         (Command::ChangeTokens(ChangeTokens { put: vec![token], remove: vec!["old".into()] }), CHANGE_TOKENS),
+        (
+            Command::ChangeTopology(ChangeTopology { change: Change::DeleteQueues(vec![QueueId(7)]), topic: None }),
+            DELETE_QUEUES,
+        ),
     ]
 }
 
@@ -166,6 +172,7 @@ const CHANGE_QUOTAS: &[u8] = b"\x01\x15\x81\xa7changes\x92\x83\xa6entity\x82\xa4
     \xb8connection_creation_rate\xa4rate\xc0";
 const CHANGE_TOKENS: &[u8] = b"\x01\x16\x82\xa3put\x91\x87\xa2id\xa3new\xa5owner\xa9User:shop\xa9requester\xa8User:ops\
     \xa8renewers\x91\xa8User:job\xa9issued_ms\x01\xaaexpires_ms\x02\xa7ends_ms\x03\xa6remove\x91\xa3old";
+const DELETE_QUEUES: &[u8] = b"\x01\x17\x81\xa6change\x81\xaddelete_queues\x91\x07";
 
 #[test]
 fn entries_hold_these_bytes() {
@@ -180,8 +187,8 @@ fn entries_hold_these_bytes() {
 fn every_kind_has_golden_bytes() {
     let mut kinds: Vec<u8> = golden().iter().map(|(command, _)| command.kind()).collect();
     kinds.dedup();
-    assert_eq!(kinds, (1..=22).collect::<Vec<u8>>());
-    assert_eq!(Command::decode(&[COMMAND_VERSION, 23, 0x80]), Err(FormatError::UnknownKind { kind: 23 }));
+    assert_eq!(kinds, (1..=23).collect::<Vec<u8>>());
+    assert_eq!(Command::decode(&[COMMAND_VERSION, 24, 0x80]), Err(FormatError::UnknownKind { kind: 24 }));
 }
 
 #[test]

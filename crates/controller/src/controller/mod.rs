@@ -7,6 +7,7 @@ mod plans;
 mod replica;
 mod submit;
 mod topics;
+mod topology;
 
 use std::fmt;
 use std::io;

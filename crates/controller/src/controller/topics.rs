@@ -70,7 +70,7 @@ impl Controller {
         self.inner.config.shard_health.leaderless_shards(image)
     }
 
-    fn new_topic_id(&self) -> TopicId {
+    pub(super) fn new_topic_id(&self) -> TopicId {
         TopicId::from_random(self.inner.random.bytes())
     }
 }

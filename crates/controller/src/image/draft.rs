@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use model::{BrokerId, PartitionId, RaftGroupId, TopicId};
 use security::{Acl, DelegationToken, Pattern, QuotaEntity, ResourceType};
+use topology::{Change, ChangeError, Definition, QueueDefinition};
 use uuid::Uuid;
 
 use super::{
@@ -38,6 +39,8 @@ pub enum Key {
     Quotas(QuotaEntity),
     /// A delegation token.
     Token(String),
+    /// An exchange, a queue or a binding.
+    Definition(topology::Key),
 }
 
 /// The only way to change an image. Every change records the key of the part.
@@ -225,6 +228,18 @@ impl Draft {
     pub(crate) fn remove_token(&mut self, id: &str) {
         self.changed.insert(Key::Token(id.to_owned()));
         self.image.tokens.remove(id);
+    }
+
+    /// Adds a definition that was stored.
+    pub(crate) fn put_definition(&mut self, definition: Definition) {
+        self.changed.insert(Key::Definition(Arc::make_mut(&mut self.image.topology).insert(definition)));
+    }
+
+    /// Changes exchanges, queues or bindings. Returns the deleted queues.
+    pub(crate) fn change_topology(&mut self, change: Change) -> Result<Vec<Arc<QueueDefinition>>, ChangeError> {
+        let effects = Arc::make_mut(&mut self.image.topology).apply(change)?;
+        self.changed.extend(effects.changed.into_iter().map(Key::Definition));
+        Ok(effects.deleted_queues)
     }
 
     /// Adds partitions to the derived counts if `added` is true. Otherwise subtracts them.

@@ -14,6 +14,7 @@ use std::sync::Arc;
 use imbl::OrdMap;
 use model::{BrokerId, PartitionId, RaftGroupId, TopicId, TopicName};
 use security::{Credential, DelegationToken, QuotaEntity, Rules, Scram};
+use topology::Topology;
 
 use crate::features::FinalizedFeatures;
 
@@ -64,6 +65,7 @@ pub struct ClusterImage {
     acls: Rules,
     quotas: Quotas,
     tokens: OrdMap<String, Arc<DelegationToken>>,
+    topology: Arc<Topology>,
 }
 
 impl ClusterImage {
@@ -244,6 +246,12 @@ impl ClusterImage {
     /// Returns the number of delegation tokens.
     pub fn token_count(&self) -> usize {
         self.tokens.len()
+    }
+
+    /// Returns the exchanges, queues and bindings of AMQP.
+    #[inline]
+    pub fn topology(&self) -> &Arc<Topology> {
+        &self.topology
     }
 
     /// Returns the quotas.

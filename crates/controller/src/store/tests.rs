@@ -264,6 +264,50 @@ fn a_delegation_token_stands_under_its_id_until_it_is_removed() {
 }
 
 #[test]
+fn amqp_definitions_are_stored_as_these_bytes() {
+    use topology::{Binding, Definition, Destination, Exchange, ExchangeKind, Name, Table};
+    let name = |name: &str| Name { vhost: "/".into(), name: name.into() };
+    let mut queue = crate::arbitrary::queue(name("q"), TopicId::NIL);
+    queue.options.order = queue::Order::Priority(9);
+    let destination = Destination::Queue(queue.id);
+    let mut draft = Draft::default();
+    draft.put_definition(Definition::Exchange(name("e"), Exchange::plain(ExchangeKind::Topic).into()));
+    draft.put_definition(Definition::Queue(queue.into()));
+    draft.put_definition(Definition::Binding(Binding {
+        source: name("e"),
+        key: "k".into(),
+        destination,
+        arguments: Table::EMPTY,
+    }));
+    let changed = draft.take_changed();
+    let edits: Vec<_> = edits(draft.image(), &changed, &applied(1)).into_iter().collect();
+    for (key, value) in [
+        (
+            &b"amqp:\x81\xa8exchange\x82\xa5vhost\xa1/\xa4name\xa1e"[..],
+            &b"\x01\x81\xa8exchange\x92\x82\xa5vhost\xa1/\xa4name\xa1e\x87\xa4kind\xa5topic\xaais_durable\xc3\xaeis\
+            _auto_delete\xc2\xabis_internal\xc2\xa9alternate\xc0\xabdelay_queue\xc0\xa9arguments\xc4\x00"[..],
+        ),
+        (
+            &b"amqp:\x81\xa5queue\x00"[..],
+            &b"\x01\x81\xa5queue\x89\xa2id\x00\xa4name\x82\xa5vhost\xa1/\xa4name\xa1q\xa7storage\x81\xa5topic\x82\
+            \xa2id\xc4\x10\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\xa8is_owned\xc2\xaais\
+            _durable\xc3\xacexclusive_to\xc0\xa7options\x8a\xa5order\x81\xa8priority\x09\xa6ttl_ms\xc0\xacmax_me\
+            ssages\xc0\xa9max_bytes\xc0\xa8overflow\xacdiscard_next\xacmax_releases\xc0\xb0has_dead_letters\xc2\
+            \xbahas_single_active_consumer\xc2\xaeis_auto_delete\xc2\xafidle_timeout_ms\xc0\xb4dead_letter_excha\
+            nge\xc0\xafdead_letter_key\xc0\xa9arguments\xc4\x00"[..],
+        ),
+        (
+            &b"amqp:\x81\xa7binding\x84\xa6source\x82\xa5vhost\xa1/\xa4name\xa1e\xa3key\xa1k\xabdestination\x81\xa5\
+            queue\x00\xa9arguments\xc4\x00"[..],
+            &b"\x01\x81\xa7binding\x84\xa6source\x82\xa5vhost\xa1/\xa4name\xa1e\xa3key\xa1k\xabdestination\x81\xa5q\
+            ueue\x00\xa9arguments\xc4\x00"[..],
+        ),
+    ] {
+        assert!(edits.contains(&(Bytes::from_static(key), Some(Bytes::from_static(value)))), "{edits:?}");
+    }
+}
+
+#[test]
 fn a_move_stands_under_a_key_of_its_own_until_it_is_over() {
     let mut draft = sample();
     let partition = PartitionId { topic: TopicId(Uuid::from_u128(1)), index: 0 };

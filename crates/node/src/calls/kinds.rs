@@ -66,3 +66,7 @@ pub const LOG_REPORTS: u8 = 28;
 pub const CLEARED_SHARDS: u8 = 29;
 /// Asks which objects in the bucket the receiver's replicas know.
 pub const KNOWN_OBJECTS: u8 = 30;
+/// A batch of commands and events between the gateways and the owners of message queues.
+pub const ENVELOPES: u8 = 31;
+/// Asks for the receiver's AMQP queues or connections, or closes a connection.
+pub const AMQP_REPORT: u8 = 32;

@@ -50,6 +50,8 @@ pub struct Memory {
     pub uploads: usize,
     /// The bodies of HTTP requests.
     pub http_body_bytes: usize,
+    /// The messages of all AMQP queues that are kept in memory.
+    pub queue_bytes: usize,
 }
 
 impl Memory {
@@ -85,6 +87,7 @@ impl Memory {
             bucket_reads: scaled(64),
             uploads: scaled(4).max(1),
             http_body_bytes: scaled(128 * MIB),
+            queue_bytes: scaled(256 * MIB),
         }
     }
 

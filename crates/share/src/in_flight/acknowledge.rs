@@ -42,6 +42,8 @@ pub enum Verdict {
     Undelivered,
     /// There is no record with this offset, because compaction has removed it.
     Gap,
+    /// No attempt will succeed. Only AMQP clients say so, which `amqp.version` keeps away from earlier versions.
+    Reject,
 }
 
 /// A range of consecutive records that a member acknowledges.
@@ -119,6 +121,8 @@ impl InFlight {
                 });
             }
             Verdict::Release => self.give_back(&self.held_by(member, offset, offset), now, limits),
+            Verdict::Reject if self.held_by(member, offset, offset).is_empty() => {}
+            Verdict::Reject => self.settle(member, offset, offset, Acknowledgement::Reject, now, limits),
             Verdict::Undelivered => self.change(offset, offset, |run| {
                 if run.is_acquired_by(member) {
                     run.state = State::Available;

@@ -67,6 +67,16 @@ impl Broker {
         self.address.to_string()
     }
 
+    /// Returns the URL with a scheme, such as `amqp` or `http`, that the broker has printed. It may have TLS.
+    ///
+    /// # Errors
+    /// The errors of [`Child::wait_for_line`].
+    pub fn url(&mut self, scheme: &str) -> Result<String, ProcessError> {
+        let is_url = |word: &&str| word.split_once("://").is_some_and(|(it, _)| it.trim_end_matches('s') == scheme);
+        let url = |line: &str| line.split(' ').find(is_url).filter(|_| line.starts_with("  ")).map(str::to_owned);
+        self.child.wait_for_line(&format!("print a URL for {scheme}"), READY_LIMIT, url)
+    }
+
     /// The broker's data directory.
     pub fn data_dir(&self) -> PathBuf {
         self.directory.path().join("data")

@@ -22,10 +22,10 @@ const FIRST_WITH_IDS: i16 = 13;
 /// progress for [`RECOVERY_TIMEOUT`].
 pub(crate) async fn expect_all_handled(context: &Context, topic: &Topic, dead_letters: SimPartition) {
     let mut left = acknowledged(context, topic);
-    let mut letters = DeadLetters { contacts: Contacts::new(context, "undertaker"), place: dead_letters, next: 0 };
+    let mut letters = RecordReader::new(context, dead_letters);
     let (mut before, mut end) = (left.len(), Instant::now() + RECOVERY_TIMEOUT);
     while Instant::now() < end {
-        let dead = letters.read().await;
+        let dead = BTreeSet::from_iter(letters.read(source).await);
         context.world.count_many("dead letters", dead.len() as u64);
         left.retain(|record| !dead.contains(record));
         context.world.promises(|promises| left.retain(|record| !promises.deliveries.may_be_accepted(record)));
@@ -63,19 +63,29 @@ fn acknowledged(context: &Context, topic: &Topic) -> BTreeSet<Record> {
     records
 }
 
-/// A reader of dead letters. It does not record them in the history, because the broker wrote them, and no client.
-struct DeadLetters {
+/// A reader of records that the broker has written, such as dead letters. It does not record them in the history.
+pub(crate) struct RecordReader {
     contacts: Contacts,
     place: SimPartition,
     /// The offset of the next fetch.
     next: i64,
+    /// The end of the partition, as of the last fetch.
+    end: Option<i64>,
 }
 
-impl DeadLetters {
-    /// Reads more dead letters, and returns the records that they are for.
-    async fn read(&mut self) -> BTreeSet<Record> {
-        let mut dead = BTreeSet::new();
-        let Some(leader) = self.contacts.leader(&self.place).await else { return dead };
+impl RecordReader {
+    pub(crate) fn new(context: &Context, place: SimPartition) -> Self {
+        RecordReader { contacts: Contacts::new(context, "record-reader"), place, next: 0, end: None }
+    }
+
+    pub(crate) fn is_at_end(&self) -> bool {
+        self.end.is_some_and(|end| self.next >= end)
+    }
+
+    /// Reads more records, and returns what `extract` finds in them.
+    pub(crate) async fn read<T>(&mut self, extract: fn(&RecordView<'_>) -> Option<T>) -> Vec<T> {
+        let mut found = Vec::new();
+        let Some(leader) = self.contacts.leader(&self.place).await else { return found };
         let partition = FetchPartition::default()
             .with_partition(self.place.index)
             .with_current_leader_epoch(-1)
@@ -90,17 +100,18 @@ impl DeadLetters {
         let answer = response.ok().and_then(|(_, response)| response.responses.into_iter().next()?.partitions.pop());
         let Some(answer) = answer.filter(|answer| answer.error_code == 0) else {
             self.contacts.forget_leader(&self.place);
-            return dead;
+            return found;
         };
+        self.end = Some(answer.high_watermark);
         let bytes = answer.records.unwrap_or_default();
         let mut rest = &bytes[..];
         while let Ok((batch, behind)) = BatchView::split_first(rest) {
             let Ok(records) = Records::of(&batch, MAX_DECOMPRESSED_BATCH_BYTES) else { break };
-            dead.extend(records.iter().flatten().filter_map(|record| source(&record)));
+            found.extend(records.iter().flatten().filter_map(|record| extract(&record)));
             self.next = batch.head().last_offset() + 1;
             rest = behind;
         }
-        dead
+        found
     }
 }
 

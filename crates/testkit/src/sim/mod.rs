@@ -28,6 +28,7 @@
 //! | `world`, `env`, `rng`, `trace` | shared by all parts: time, threads, random numbers, the fingerprint |
 //! | `fleet`, `node`, `network` | the brokers and their connections |
 //! | `client`, `topics` | producers, readers, group members, administrators |
+//! | `amqp` | AMQP publishers and consumers, with their checks |
 //! | `chores` | topics created and deleted, records deleted, partitions moved, brokers drained |
 //! | `backups` | the failures of an object store; the restore of all brokers at the end |
 //! | `fault`, `nemesis` | the kinds of faults, and who causes them |
@@ -38,6 +39,7 @@
 #[cfg(not(tokio_unstable))]
 compile_error!("a run cannot repeat itself unless tokio is seeded: build with the flags of .cargo/config.toml");
 
+mod amqp;
 mod backups;
 mod chores;
 mod client;
@@ -64,4 +66,4 @@ mod world;
 
 pub use promises::{Finding, Rule};
 pub use report::{Report, Summary};
-pub use run::{elapsed, run, run_cluster, run_with_all_clients, run_with_bucket};
+pub use run::{elapsed, run, run_cluster, run_with_all_clients, run_with_amqp, run_with_bucket};

@@ -310,6 +310,15 @@ impl Node {
 
     /// Opens a client's connection, if the broker runs. Also returns a number that changes with each start.
     pub(crate) fn connect(&self) -> Option<(DuplexStream, u64)> {
+        self.connect_with(Running::attach)
+    }
+
+    /// Opens an AMQP client's connection, if the broker runs.
+    pub(crate) fn connect_amqp(&self) -> Option<DuplexStream> {
+        self.connect_with(Running::attach_amqp).map(|(stream, _)| stream)
+    }
+
+    fn connect_with(&self, attach: fn(&Running, DuplexStream, SocketAddr)) -> Option<(DuplexStream, u64)> {
         let rng = self.world.rng();
         let mut state = self.state.lock();
         let State { disk, process, running, life, connection_handles, connections, .. } = &mut *state;
@@ -322,7 +331,7 @@ impl Node {
             None => connection.broker,
             Some(meddler) => network::meddled(connection.broker, meddler.clone()),
         };
-        process.within(|| running.attach(broker, address));
+        process.within(|| attach(running, broker, address));
         connection_handles.retain(|handle| !handle.is_finished());
         connection_handles.push(connection.cut);
         Some((connection.client, *life))

@@ -10,6 +10,7 @@ use tokio::runtime::RngSeed;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
+use super::amqp::AmqpWorkload;
 use super::backups;
 use super::chores;
 use super::client::{
@@ -52,6 +53,11 @@ pub fn run_with_all_clients(seed: u64, brokers: u8) -> Report {
     run_with(seed, brokers, &Tampering { has_all_clients: true, ..Tampering::default() })
 }
 
+/// Runs a seed with AMQP publishers and consumers.
+pub fn run_with_amqp(seed: u64, brokers: u8) -> Report {
+    run_with(seed, brokers, &Tampering { has_amqp: true, ..Tampering::default() })
+}
+
 /// Runs a seed whose brokers have tiered storage and backups, in a store that fails now and then.
 pub fn run_with_bucket(seed: u64, brokers: u8) -> Report {
     run_with(
@@ -82,6 +88,7 @@ pub(crate) fn run_with(seed: u64, brokers: u8, tampering: &Tampering) -> Report 
     report.option = match (tampering.has_all_clients, &tampering.bucket) {
         (true, _) => " --all-clients",
         (false, Some(_)) => " --bucket",
+        (false, None) if tampering.has_amqp => " --amqp",
         (false, None) => "",
     };
     report
@@ -147,6 +154,10 @@ async fn simulate(world: &Arc<World>, fleet: &Arc<Fleet>, scenario: &Scenario, t
         0 => None,
         _ => Some(start_share_group(&context, &mut admin, scenario, &topics[0], &mut until_over).await),
     };
+    let amqp = match tampering.has_amqp {
+        true => Some(AmqpWorkload::start(&context, &mut admin, scenario, (&mut until_calm, &mut until_over)).await),
+        false => None,
+    };
     until_calm.spawn(chores::look_up_leaders(context.clone(), topics.clone()));
     if let Some(bucket) = &tampering.bucket {
         until_calm.spawn(backups::trouble_store(context.clone(), bucket.real.clone(), scenario.backup_trial));
@@ -198,6 +209,9 @@ async fn simulate(world: &Arc<World>, fleet: &Arc<Fleet>, scenario: &Scenario, t
     }
     if let Some(dead_letters) = dead_letters {
         handled::expect_all_handled(&context, &topics[0], dead_letters.place(0)).await;
+    }
+    if let Some(amqp) = amqp {
+        amqp.check().await;
     }
     world.enter(Phase::Over);
     join_all(&mut until_over).await;

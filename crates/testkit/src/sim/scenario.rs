@@ -120,6 +120,10 @@ impl Scenario {
         if tampering.bucket.is_some() {
             scenario.draw_bucket(rng);
         }
+        if tampering.has_amqp {
+            let partitions = format!("share.coordinator.state.topic.num.partitions={}", 1 + rng.index(2));
+            scenario.settings.extend(["amqp=localhost".to_owned(), partitions]);
+        }
         if !tampering.has_all_clients {
             return scenario;
         }

@@ -75,6 +75,8 @@ fn libraries_are_used_only_by_the_crates_that_may() {
             "tokio",
             &[
                 "model",
+                "amqp",
+                "queue", // only for channels
                 "bucket",
                 "peer",
                 "journal",

@@ -103,6 +103,8 @@ fn apply_uses_no_clock_and_no_randomness() {
             "crates/client/",
             // Heartbeats, timeouts and nonces. Apply does not use them.
             "crates/peer/",
+            // Heartbeats, timeouts, and the timestamps of messages. Apply does not use them.
+            "crates/amqp/",
             // The time limits of requests to an object store.
             "crates/bucket/",
             // Heartbeats during a long upload.

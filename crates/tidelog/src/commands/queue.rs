@@ -2,8 +2,10 @@
 
 use std::error::Error;
 
+use admin::Listing;
 use clap::Subcommand;
 
+mod amqp;
 mod create;
 mod delete;
 mod describe;
@@ -11,6 +13,7 @@ mod purge;
 mod redrive;
 mod workers;
 
+use amqp::{Import, ListAmqp, Replay};
 use create::Create;
 use delete::Delete;
 use describe::{Describe, List};
@@ -31,7 +34,7 @@ Examples:
   tidelog queue create images --topic uploads --order key --from-beginning"
     )]
     Create(Box<Create>),
-    /// List queues and other share groups, with their record counts
+    /// List queues, other share groups and AMQP queues, with their record counts
     #[command(alias = "ls")]
     List(List),
     /// Show the record counts of queues by state: ready, in flight, delayed, failed, dead
@@ -50,8 +53,24 @@ worker gets the record if it is not acknowledged.")]
     /// Discard all pending records of queues; the records stay in their source topics
     Purge(Purge),
     /// Delete queues with their settings and their progress; the records stay in their topics
-    #[command(alias = "rm")]
+    #[command(
+        alias = "rm",
+        after_help = "An AMQP queue is deleted with its messages, unless its topic existed before it."
+    )]
     Delete(Delete),
+    /// Deliver the messages of an AMQP queue again, from an offset or a time
+    #[command(after_help = "Consumers may stay connected. Ready messages before the position are skipped.")]
+    Replay(Replay),
+    /// Declare the exchanges, queues and bindings of a RabbitMQ definitions file
+    Import(Import),
+    /// List AMQP exchanges
+    Exchanges(ListAmqp),
+    /// List AMQP bindings
+    Bindings(ListAmqp),
+    /// List AMQP connections
+    Connections(ListAmqp),
+    /// List AMQP consumers
+    Consumers(ListAmqp),
 }
 
 impl Queue {
@@ -64,6 +83,12 @@ impl Queue {
             Queue::Redrive(redrive) => redrive.connect.run(|client| redrive.run(client)),
             Queue::Purge(purge) => purge.connect.run(|client| purge.run(client)),
             Queue::Delete(delete) => delete.connect.run(|client| delete.run(client)),
+            Queue::Replay(replay) => replay.connect.run(|client| replay.run(client)),
+            Queue::Import(import) => import.connect.run(|client| import.run(client)),
+            Queue::Exchanges(list) => list.connect.run(|client| list.print(client, &Listing::EXCHANGES)),
+            Queue::Bindings(list) => list.connect.run(|client| list.print(client, &Listing::BINDINGS)),
+            Queue::Connections(list) => list.connect.run(|client| list.print(client, &Listing::CONNECTIONS)),
+            Queue::Consumers(list) => list.connect.run(|client| list.print(client, &Listing::CONSUMERS)),
         }
     }
 }

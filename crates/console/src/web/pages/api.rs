@@ -67,6 +67,17 @@ const ADDRESSES: &[Address] = &[
     },
     Address { path: "/queues", what: "Queues, and their records by state", fields: LISTED },
     Address { path: "/queues/{queue}", what: "A queue, and its dead letters", fields: &[] },
+    Address { path: "/amqp", what: "AMQP queues, and their messages by state", fields: LISTED },
+    Address {
+        path: "/amqp/{list}",
+        what: "AMQP's queues, exchanges, bindings, connections or consumers",
+        fields: LISTED,
+    },
+    Address {
+        path: "/amqp/queues/{vhost}/{queue}",
+        what: "An AMQP queue, with its bindings and consumers",
+        fields: &[],
+    },
     Address { path: "/registry", what: "Subjects of the schema registry", fields: LISTED },
     Address {
         path: "/registry/{subject}",
@@ -135,7 +146,9 @@ mod tests {
     #[test]
     fn every_page_with_data_is_described() {
         // Forms, files and the way in have no data of their own.
-        const OTHERS: [&str; 17] = [
+        const OTHERS: [&str; 19] = [
+            "/amqp/queues/{vhost}/{queue}/purge",
+            "/amqp/queues/{vhost}/{queue}/delete",
             "/login",
             "/new/topic",
             "/topics/{topic}/download",

@@ -2,6 +2,8 @@
 //! also the JSON response, and then renders it as HTML.
 
 pub(crate) mod access;
+pub(crate) mod amqp;
+pub(crate) mod amqp_queue;
 pub(crate) mod api;
 pub(crate) mod clients;
 pub(crate) mod cluster;

@@ -45,14 +45,18 @@ pub enum Rule {
     TwoOwners,
     /// A member committed an offset of a partition that another member has got.
     CommitNotFenced,
-    /// A share group got a record again that it had accepted.
+    /// A share group or an AMQP queue got a record again that it had accepted.
     AcceptedAgain,
-    /// Two members of a share group have one record.
+    /// Two members of a share group, or two AMQP consumers, have one record.
     TwoHolders,
     /// A share group got a record more often than it allows.
     DeliveredTooOften,
-    /// Long after the faults, a record of a share group is neither accepted nor among the dead letters.
+    /// Long after the faults, a record of a share group or a queue is neither accepted nor among the dead letters.
     NotHandled,
+    /// An AMQP message was delivered twice without the flag `redelivered`.
+    NotMarkedRedelivered,
+    /// The only consumer of an AMQP queue got the messages of a publisher out of order.
+    OutOfOrder,
     /// A broker allows something although the right to it was revoked.
     RightNotRevoked,
     /// A leader epoch went back, or one offset has two epochs.

@@ -9,6 +9,7 @@ use super::super::Failure;
 use super::super::confirm::Confirm;
 use super::super::connect::Connect;
 use super::super::output::Output;
+use super::amqp::Vhost;
 
 /// Arguments of `tidelog queue delete`.
 #[derive(Args)]
@@ -16,6 +17,8 @@ pub(crate) struct Delete {
     /// Names of the queues, or of other share groups
     #[arg(required = true, value_name = "QUEUE")]
     queues: Vec<String>,
+    #[command(flatten)]
+    vhost: Vhost,
     #[command(flatten)]
     confirm: Confirm,
     #[command(flatten)]
@@ -26,14 +29,24 @@ pub(crate) struct Delete {
 
 impl Delete {
     pub(super) async fn run(&self, client: Client) -> Result<(), Failure> {
-        self.confirm.ask(&format!("This deletes the queues and their progress: {}", self.queues.join(", ")))?;
+        self.confirm.ask(&format!(
+            "This deletes the queues and their progress, and the messages of AMQP queues: {}",
+            self.queues.join(", ")
+        ))?;
         let mut report = self.output.step_report();
         for queue in &self.queues {
-            if let Err(why) = delete_queue(&client, queue).await {
-                return report.end(Err(why.into()));
+            if let Err(why) = self.delete(&client, queue).await {
+                return report.end(Err(why));
             }
             report.step(&format!("deleted {queue}"), json!({ "queue": queue, "deleted": true }))?;
         }
         report.end(Ok(()))
+    }
+
+    async fn delete(&self, client: &Client, name: &str) -> Result<(), Failure> {
+        match self.vhost.find(client, name).await? {
+            Some(queue) => Ok(queue.delete(client).await?),
+            None => Ok(delete_queue(client, name).await?),
+        }
     }
 }

@@ -1,6 +1,6 @@
 //! `tidelog queue list` and `tidelog queue describe`: the records of queues by their state.
 
-use admin::{ATTEMPTS, DEAD_LETTERS, count_dead_letters, dead_letter_topic, workers};
+use admin::{ATTEMPTS, DEAD_LETTERS, Listing, count_dead_letters, dead_letter_topic, workers};
 use clap::Args;
 use client::{Client, Resource, ShareFigures, SharePartition};
 use model::{Clock, SystemClock};
@@ -9,6 +9,7 @@ use serde_json::Value;
 use super::super::Failure;
 use super::super::connect::Connect;
 use super::super::output::{Facts, Output, Table};
+use super::amqp::{self, Vhost};
 
 /// The type of share groups in a list of groups, as Kafka writes it.
 const SHARE_GROUP: &str = "share";
@@ -29,6 +30,8 @@ pub(crate) struct Describe {
     #[arg(required = true, value_name = "QUEUE")]
     queues: Vec<String>,
     #[command(flatten)]
+    vhost: Vhost,
+    #[command(flatten)]
     output: Output,
     #[command(flatten)]
     pub(super) connect: Connect,
@@ -36,8 +39,10 @@ pub(crate) struct Describe {
 
 impl List {
     pub(super) async fn print(&self, client: Client) -> Result<(), Failure> {
-        let headings = ["queue", "topic", "workers", "ready", "in work", "delayed", "failed", "dead"];
-        let mut table = Table::new("queues", &headings).columns_in_pipe(7);
+        let headings = ["queue", "topic", "workers", "ready", "in work", "delayed", "failed", "dead", "vhost"];
+        let amqp_queues = Listing::QUEUES.fetch(&client).await?;
+        let columns = headings.len() - usize::from(amqp_queues.is_empty());
+        let mut table = Table::new("queues", &headings[..columns]).columns_in_pipe(7);
         for group in client.groups().await?.into_iter().filter(|group| group.kind.eq_ignore_ascii_case(SHARE_GROUP)) {
             let partitions = client.share_group(&group.id).await?;
             let mut topics: Vec<&str> = partitions.iter().map(|partition| partition.topic.as_str()).collect();
@@ -47,7 +52,7 @@ impl List {
                 Ok(Some(letters)) => count_dead_letters(&client, &group.id, &letters).await.ok(),
                 _ => None,
             };
-            table.row([
+            let row = [
                 group.id.as_str().into(),
                 topics.join(",").into(),
                 workers(&client, &group.id).await.ok().flatten().into(),
@@ -56,7 +61,23 @@ impl List {
                 sum(&partitions, |figures| figures.later).into(),
                 sum(&partitions, |figures| figures.failed).into(),
                 dead.into(),
-            ]);
+                Value::Null,
+            ];
+            table.row(row.into_iter().take(columns));
+        }
+        for queue in amqp_queues {
+            let keys = [
+                "name",
+                "topic",
+                "consumers",
+                "messages_ready",
+                "messages_unacknowledged",
+                "",
+                "messages_dlx",
+                "",
+                "vhost",
+            ];
+            table.row(keys.map(|key| queue[key].clone()));
         }
         Ok(self.output.print_table(&table)?)
     }
@@ -66,7 +87,10 @@ impl Describe {
     pub(super) async fn print(&self, client: Client) -> Result<(), Failure> {
         let mut queues = Vec::new();
         for queue in &self.queues {
-            queues.push(describe_one(&client, queue).await?);
+            queues.push(match self.vhost.find(&client, queue).await? {
+                Some(queue) => amqp::describe(&client, &queue).await?,
+                None => describe_one(&client, queue).await?,
+            });
         }
         Ok(self.output.print_all(&queues)?)
     }

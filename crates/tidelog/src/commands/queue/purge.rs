@@ -9,6 +9,7 @@ use super::super::Failure;
 use super::super::confirm::Confirm;
 use super::super::connect::Connect;
 use super::super::output::Output;
+use super::amqp::Vhost;
 
 /// Arguments of `tidelog queue purge`.
 #[derive(Args)]
@@ -16,6 +17,8 @@ pub(crate) struct Purge {
     /// Names of the queues
     #[arg(required = true, value_name = "QUEUE")]
     queues: Vec<String>,
+    #[command(flatten)]
+    vhost: Vhost,
     #[command(flatten)]
     confirm: Confirm,
     #[command(flatten)]
@@ -29,11 +32,18 @@ impl Purge {
         self.confirm.ask(&format!("This discards all pending records of these queues: {}", self.queues.join(", ")))?;
         let mut report = self.output.step_report();
         for queue in &self.queues {
-            if let Err(why) = purge_queue(&client, queue).await {
-                return report.end(Err(why.into()));
+            if let Err(why) = self.purge(&client, queue).await {
+                return report.end(Err(why));
             }
             report.step(&format!("emptied {queue}"), json!({ "queue": queue, "purged": true }))?;
         }
         report.end(Ok(()))
+    }
+
+    async fn purge(&self, client: &Client, name: &str) -> Result<(), Failure> {
+        match self.vhost.find(client, name).await? {
+            Some(queue) => Ok(queue.purge(client).await?),
+            None => Ok(purge_queue(client, name).await?),
+        }
     }
 }

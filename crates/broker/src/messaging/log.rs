@@ -1,0 +1,178 @@
+//! Reads and appends the messages of a durable queue, at the leader of its partition.
+
+use std::io;
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use log::{LogError, ReadRange};
+use model::ErrorCode;
+use queue::Message;
+use record::{BatchBuilder, BatchError, BatchView, Header, MAX_DECOMPRESSED_BATCH_BYTES, Records};
+use shard::entry::AppendEntry;
+use shard::{Outcome, Partition};
+
+use crate::broker::Broker;
+use crate::cluster::led_partition::LedPartition;
+use crate::produce::admission::{check_batch, required_replicas};
+use crate::produce::deadline::Deadline;
+use crate::produce::produced::Refused;
+use crate::produce::schemas::NeedsSchema;
+
+/// The bytes to read at a time, and the size of the messages after which no further batch is decompressed.
+const READ_BYTES: usize = 256 << 10;
+
+/// The maximum size of a batch with several messages.
+const BATCH_BYTES: usize = 512 << 10;
+
+/// A range of offsets, and all messages in it.
+pub(super) type Messages = (Range<i64>, Vec<(i64, Message)>);
+
+/// The reason why messages were not appended.
+pub(super) enum AppendError {
+    /// The topic rejects them, for this reason.
+    Rejected(String),
+    /// They may have been appended. The next leader must get them again.
+    NotLeader,
+}
+
+impl From<Refused> for AppendError {
+    fn from(Refused { code, message, .. }: Refused) -> Self {
+        match code {
+            ErrorCode::NotLeaderOrFollower | ErrorCode::UnknownTopicId => AppendError::NotLeader,
+            _ => AppendError::Rejected(message.unwrap_or_else(|| code.name().to_owned())),
+        }
+    }
+}
+
+impl Broker {
+    /// Reads committed messages from the start of a range. Logs and reports an error, and then returns `None`.
+    pub(super) async fn read_messages(&self, led: &LedPartition, offsets: Range<i64>) -> Option<Messages> {
+        let (from, partition) = (offsets.start, led.replica.clone());
+        let result = match led.log.is_remote(from) || led.log.is_cold(from, READ_BYTES) {
+            true => self.env.blocking(move || read(&partition, offsets)).await,
+            false => read(&partition, offsets),
+        };
+        match result {
+            Ok(messages) => {
+                self.failed_reads.remove(led.id, from);
+                Some(messages).filter(|(offsets, _)| !offsets.is_empty())
+            }
+            Err(LogError::OffsetOutOfRange { start, .. }) if from < start => Some((from..start, Vec::new())),
+            Err(why) => {
+                self.report_failed_read(&led.replica, from, &why);
+                None
+            }
+        }
+    }
+
+    /// Returns the size up to which messages are appended together.
+    pub(super) fn batch_bytes(&self, led: &LedPartition) -> usize {
+        let limit =
+            self.image().topic_by_id(led.id.topic).map(|topic| self.topics.settings(topic).config.max_message_bytes);
+        BATCH_BYTES.min(limit.and_then(|limit| usize::try_from(limit / 2).ok()).unwrap_or(0))
+    }
+
+    /// Proposes messages after all earlier ones, with the checks of a produce request. The returned future resolves to
+    /// the first offset when they are durable.
+    pub(super) async fn append_messages(
+        self: &Arc<Self>,
+        led: &LedPartition,
+        messages: &[Message],
+    ) -> Result<BoxFuture<'static, Result<i64, AppendError>>, AppendError> {
+        let image = self.image();
+        let topic = image.topic_by_id(led.id.topic).ok_or(AppendError::NotLeader)?;
+        let settings = self.topics.settings(topic);
+        let replica = self.led(&image, topic, led.id.index).map_err(|_| AppendError::NotLeader)?;
+        let min_replicas = required_replicas(self, &image, &replica, settings.config.min_insync_replicas);
+        let min_replicas = min_replicas.map_err(Refused::from)?;
+        if self.bucket_access.is_fenced() {
+            return Err(fenced());
+        }
+        let (batch, _) = check_batch(self, &settings, build(messages)?, led, 1)?;
+        if let Some(needs) = NeedsSchema::of(&settings.config) {
+            Box::pin(self.check_schemas(&batch, needs)).await?;
+        }
+        let mut entry = AppendEntry::default();
+        entry.push(led.id, &batch);
+        let entry = entry.encode_in_term(self.env.stable_clock.now_ms(), led.term);
+        let (broker, shard, deadline) = (self.clone(), replica.shard, Deadline::without_timeout());
+        let proposal = shard.propose(entry).await.map_err(|_| AppendError::NotLeader)?;
+        let durable = async move {
+            let Some(Ok((id, Outcome::Appended(results)))) = deadline.wait(&broker, &shard, proposal).await else {
+                return Err(AppendError::NotLeader);
+            };
+            let appended = results.into_iter().next().ok_or(AppendError::NotLeader)?.map_err(Refused::from)?;
+            if let Some(count) = min_replicas {
+                let held = deadline.wait(&broker, &shard, shard.group().replicated_to(id.index, count)).await;
+                held.and_then(Result::ok).ok_or(Refused::from(ErrorCode::NotEnoughReplicasAfterAppend))?;
+            }
+            let is_backed_up = !broker.backups.are_awaited() || broker.backed_up().await;
+            if is_backed_up { Ok(appended.base_offset) } else { Err(fenced()) }
+        };
+        Ok(durable.boxed())
+    }
+}
+
+fn fenced() -> AppendError {
+    AppendError::Rejected("another broker has taken over the backup of this one".to_owned())
+}
+
+fn build(messages: &[Message]) -> Result<Bytes, AppendError> {
+    let (mut batch, mut headers) = (BatchBuilder::new(), Vec::new());
+    for message in messages {
+        headers.clear();
+        headers.extend(message.headers().map(|(key, value)| Header { key, value: Some(value) }));
+        let key = Some(message.key()).filter(|key| !key.is_empty());
+        batch.push(message.timestamp_ms(), key, Some(message.body()), &headers);
+    }
+    batch.build().map_err(|why| AppendError::Rejected(why.to_string()))
+}
+
+/// Reads messages from the start of a range. Blocks.
+fn read(partition: &Partition, offsets: Range<i64>) -> Result<Messages, LogError> {
+    let Range { start: from, end: to } = offsets;
+    let range = ReadRange { from, to, max_bytes: READ_BYTES as u64, min_one_batch: true, may_wait: true };
+    let committed = partition.fetch_committed(&range)?;
+    let Some(chunk) = committed.fetched.chunks.first() else { return Ok((from..from, Vec::new())) };
+    let bytes = chunk.read().map_err(|error| partition.log.chunk_error(error))?;
+    let (mut rest, mut end, mut messages, mut size) = (&bytes[..], from, Vec::new(), 0);
+    while !rest.is_empty() && end < to && size < READ_BYTES {
+        let decoded = BatchView::split_first(rest).and_then(|(batch, after)| {
+            batch.verify_crc()?;
+            let head = batch.head();
+            let is_hidden = head.attributes().is_control() || committed.aborted.iter().any(|it| it.has(&head));
+            Ok((if is_hidden { Vec::new() } else { decode(&batch, from..to)? }, head.last_offset() + 1, after))
+        });
+        match decoded {
+            Ok((more, batch_end, after)) => {
+                size += more.iter().map(|(_, message)| message.size_bytes()).sum::<usize>();
+                messages.extend(more);
+                (end, rest) = (batch_end.min(to), after);
+            }
+            Err(_) if end > from => break, // the next read gets the error
+            Err(why) => {
+                partition.log.read_checked(from, 1)?; // its error names the corrupt range, which is then repaired
+                return Err(partition.log.chunk_error(io::Error::other(why)));
+            }
+        }
+    }
+    Ok((from..end, messages))
+}
+
+fn decode(batch: &BatchView<'_>, offsets: Range<i64>) -> Result<Vec<(i64, Message)>, BatchError> {
+    let (records, mut messages, mut headers) =
+        (Records::of(batch, MAX_DECOMPRESSED_BATCH_BYTES)?, Vec::new(), Vec::new());
+    for record in &records {
+        let record = record?;
+        if offsets.contains(&record.offset) {
+            headers.clear();
+            headers.extend(record.headers.iter().map(|header| (header.key, header.value.unwrap_or_default())));
+            let (key, body) = (record.key.unwrap_or_default(), record.value.unwrap_or_default());
+            messages.push((record.offset, Message::new(record.timestamp, key, body, headers.iter().copied())));
+        }
+    }
+    Ok(messages)
+}

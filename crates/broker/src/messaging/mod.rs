@@ -1,0 +1,241 @@
+//! Runs the message queues of the crate `queue`: their storage, their timers, and the transport between brokers.
+//!
+//! Each queue that this broker owns has one task. A durable queue is owned by the leader of its partition, and stores
+//! its progress as the state of a share group (docs/architecture/decisions/0030-amqp-queues-push-from-their-leader.md).
+//!
+//! | module | job |
+//! |---|---|
+//! | `owner` | the task of one queue |
+//! | `log`, `progress` | a durable queue's messages; its progress in `__share_group_state` |
+//! | `meter` | the figures and rates of a queue |
+//! | `dead_letters` | forwards discarded messages to other queues |
+//! | `transport` | ordered delivery of commands and events between brokers |
+//! | `presence` | decides which brokers are gone, and whether this one is isolated |
+//! | `supervisor` | starts and ends the tasks of queues, and deletes abandoned queues |
+//! | `relay` | lets AMQP clients consume the queues for Kafka clients |
+//! | `share_view` | shows a queue to the tools for share groups |
+
+mod dead_letters;
+mod log;
+mod meter;
+mod owner;
+mod presence;
+mod progress;
+mod relay;
+mod share_view;
+pub(crate) mod supervisor;
+mod transport;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use controller::{SubmitError, TopicImage};
+use model::{CollectTree, Mutex, RwLock, TopicId};
+use node::Env;
+use queue::{Client, Command, Envelope, Event, QueueId};
+use tokio::sync::{Notify, mpsc, watch};
+use tokio::time::{Instant, timeout};
+use topology::{Change, ChangeError, QueueDefinition, Storage};
+
+use crate::broker::Broker;
+use meter::Meter;
+use owner::Input;
+pub(crate) use relay::relay_id;
+pub(crate) use share_view::OwnedShare;
+pub(crate) use transport::Envelopes;
+use transport::{BrokerTransport, Streams};
+
+/// The maximum time that a stop waits for connections to release their messages, and then for queues to store their
+/// progress.
+const STOP_TIMEOUT: Duration = Duration::from_millis(200);
+
+/// The message queues of a broker.
+pub(crate) struct Messaging {
+    /// The interface for clients of this broker.
+    pub(crate) client: Client,
+    /// A random number that identifies this process.
+    pub(crate) process: u64,
+    /// The numbers of the open connections, which may own exclusive queues.
+    pub(crate) connections: watch::Sender<BTreeSet<u64>>,
+    /// The reason why this broker serves no connections now.
+    pub(crate) unavailable: watch::Sender<Option<Unavailable>>,
+    /// False if this broker may have missed changes of the cluster image.
+    is_current: AtomicBool,
+    owned: RwLock<BTreeMap<QueueId, Arc<Owned>>>,
+    /// True if a task has ended, so that the supervisor may have to start another.
+    needs_scan: AtomicBool,
+    wake_supervisor: Notify,
+    /// The size of the messages of all queues in memory.
+    memory_bytes: AtomicUsize,
+    streams: Streams,
+    /// The last time at which this broker did not reach a majority.
+    cut_off_at: Mutex<Instant>,
+}
+
+/// The reason why a broker serves no connections.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Unavailable {
+    Isolated,
+    Stopping,
+}
+
+/// A queue that this broker owns.
+struct Owned {
+    mailbox: mpsc::UnboundedSender<Input>,
+    /// The figures, once the queue is open.
+    meter: Mutex<Option<Meter>>,
+    /// The first unfinished offset in the stored progress.
+    stored_start: AtomicI64,
+}
+
+/// The work of a queue's task.
+enum Job {
+    Own(Arc<QueueDefinition>),
+    Relay(Arc<TopicImage>),
+}
+
+impl Messaging {
+    pub(crate) fn new(broker: Weak<Broker>, env: &Env) -> Self {
+        let random = u128::from_le_bytes(env.random.bytes());
+        let process = (random ^ (random >> 64)) as u64;
+        Messaging {
+            client: Client::new(Box::new(BrokerTransport::new(broker)), process),
+            process,
+            connections: watch::Sender::default(),
+            unavailable: watch::Sender::new(None),
+            is_current: AtomicBool::new(false),
+            owned: RwLock::default(),
+            needs_scan: AtomicBool::new(false),
+            wake_supervisor: Notify::new(),
+            memory_bytes: AtomicUsize::new(0),
+            streams: Streams::default(),
+            cut_off_at: Mutex::new(Instant::now()),
+        }
+    }
+
+    /// Registers a connection, and returns its number.
+    pub(crate) fn add_connection(&self) -> u64 {
+        let number = self.client.unique_number();
+        self.connections.send_if_modified(|connections| connections.insert(number));
+        self.wake_supervisor.notify_one();
+        number
+    }
+
+    /// Removes a connection. With `has_queues`, the supervisor looks for exclusive queues that it has left behind.
+    pub(crate) fn remove_connection(&self, number: u64, has_queues: bool) {
+        self.connections.send_if_modified(|connections| connections.remove(&number));
+        self.needs_scan.fetch_or(has_queues, Ordering::Relaxed);
+    }
+
+    /// Returns the figures of the open queues: all, or only one.
+    pub(crate) fn meters(&self, only: Option<QueueId>) -> Vec<(QueueId, Meter)> {
+        let owned = self.owned.read();
+        let chosen = owned.range(only.unwrap_or(QueueId(0))..=only.unwrap_or(QueueId(u64::MAX)));
+        chosen.filter_map(|(id, owned)| Some((*id, (*owned.meter.lock())?))).collect()
+    }
+
+    pub(crate) fn object_counts(&self) -> [(&'static str, usize); 2] {
+        [("owned queues", self.owned.read().len()), ("queue links", self.client.queues().len())]
+    }
+
+    /// Closes the connections, and stores the progress of all queues.
+    pub(crate) async fn shut_down(&self) {
+        self.unavailable.send_replace(Some(Unavailable::Stopping));
+        timeout(STOP_TIMEOUT, self.connections.subscribe().wait_for(BTreeSet::is_empty)).await.ok();
+        let owned: Vec<Arc<Owned>> = self.owned.read().values().cloned().collect();
+        owned.iter().for_each(|owned| drop(owned.mailbox.send(Input::Stop)));
+        let closed = async {
+            for owned in owned {
+                owned.mailbox.closed().await;
+            }
+        };
+        timeout(STOP_TIMEOUT, closed).await.ok();
+    }
+}
+
+impl Broker {
+    /// Starts a task on the thread that serves queues and their clients best: that of the Raft groups, if they share one.
+    pub(crate) fn spawn_for_queues(&self, task: model::BoxFuture) {
+        match self.workers.shared() {
+            Some(shared) => drop(model::spawn_in(&shared, task)),
+            None => drop(model::spawn(task)),
+        }
+    }
+
+    /// Returns true if this broker should run a queue.
+    fn should_own(&self, queue: &QueueDefinition) -> bool {
+        let Some(id) = queue.partition() else {
+            return queue.storage == Storage::Memory { broker: self.id(), process: self.messaging.process };
+        };
+        let (shard, shards) = (self.image().partition(id).map(|place| place.shard), self.shards.load());
+        shard.and_then(|shard| shards.get(&shard)?.leading_term(self.id())).is_some()
+    }
+
+    /// Returns a queue that this broker owns, and starts its task if there is none.
+    fn owned_queue(self: &Arc<Self>, id: QueueId) -> Option<Arc<Owned>> {
+        if let Some(owned) = self.messaging.owned.read().get(&id) {
+            return Some(owned.clone());
+        }
+        let is_stopping = *self.messaging.unavailable.borrow() == Some(Unavailable::Stopping);
+        let image = Some(self.image()).filter(|_| !is_stopping)?;
+        let job = match image.topology().queue_by_id(id) {
+            Some(queue) => self.should_own(queue).then(|| Job::Own(queue.clone()))?,
+            None => Job::Relay(relay::relayed(&image, id)?.clone()),
+        };
+        let start = || {
+            let (mailbox, inputs) = mpsc::unbounded_channel();
+            let owned = Arc::new(Owned { mailbox, meter: Mutex::default(), stored_start: AtomicI64::new(0) });
+            self.spawn_for_queues(Box::pin(self.clone().run_queue(id, job, owned.clone(), inputs)));
+            owned
+        };
+        Some(self.messaging.owned.write().entry(id).or_insert_with(start).clone())
+    }
+
+    async fn run_queue(
+        self: Arc<Self>,
+        id: QueueId,
+        job: Job,
+        owned: Arc<Owned>,
+        mut inputs: mpsc::UnboundedReceiver<Input>,
+    ) {
+        let work = async {
+            match job {
+                Job::Own(queue) => owner::run(self.clone(), queue, owned, &mut inputs).await,
+                Job::Relay(topic) => Box::pin(relay::run(self.clone(), topic, &mut inputs)).await,
+            }
+        };
+        tokio::select! {
+            biased;
+            () = work => {}
+            () = self.stop.requested() => {}
+        }
+        self.messaging.owned.write().remove(&id);
+        self.messaging.needs_scan.store(true, Ordering::Relaxed);
+        inputs.close();
+        while let Some(input) = inputs.recv().await {
+            if let Input::Command(gateway, session, Command::Attach { .. }) = input {
+                self.send_envelope(gateway, Envelope::Event(id, session, Event::Detached));
+            }
+        }
+    }
+
+    /// Changes exchanges, queues or bindings, and returns when all live brokers know the change.
+    pub(crate) async fn change_topology(
+        &self,
+        change: Change,
+        topic: Option<controller::TopicSpec>,
+    ) -> Result<Result<(), ChangeError>, SubmitError> {
+        let result = self.controller.change_topology(change, topic).await?;
+        self.spread_to_present().await;
+        Ok(result)
+    }
+
+    /// Returns, for the topic of each durable queue, the offset up to which retention may delete records.
+    pub(crate) fn retention_limits(&self) -> BTreeMap<TopicId, i64> {
+        let (image, owned) = (self.image(), self.messaging.owned.read());
+        let start = |id| owned.get(&id).map_or(0, |owned| owned.stored_start.load(Ordering::Relaxed));
+        image.topology().queues().filter_map(|queue| Some((queue.partition()?.topic, start(queue.id)))).collect_tree()
+    }
+}

@@ -1,0 +1,136 @@
+//! Starts and ends the tasks of queues as leaders and definitions change, reacts to lost brokers, and deletes abandoned
+//! queues.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use controller::SubmitError;
+use futures::FutureExt;
+use futures::future::{BoxFuture, OptionFuture};
+use model::{BrokerId, CollectTree, RaftGroupId};
+use queue::QueueId;
+use tokio::time::sleep;
+use topology::{Change, QueueDefinition, Storage};
+
+use super::owner::Input;
+use crate::broker::Broker;
+
+/// The interval of all checks. It adds to the time of a failover.
+const INTERVAL: Duration = Duration::from_millis(100);
+
+/// The state from which the owners of queues follow: the image's version, and the terms in which this broker leads.
+type Leadership = (u64, Vec<(RaftGroupId, u64)>);
+
+/// The process of another broker when it was last connected, and whether the broker is gone.
+type Presence = (Option<u64>, bool);
+
+/// Runs until the broker stops. It sleeps while nothing uses queues.
+#[cfg_attr(not(debug_assertions), inline)] // see `cold`
+pub(crate) async fn run(broker: Arc<Broker>) {
+    let (messaging, mut images) = (&broker.messaging, broker.controller.watch());
+    let (mut scanned, mut presences) = (Leadership::default(), BTreeMap::new());
+    let mut deletion: Option<BoxFuture<'_, Result<(), SubmitError>>> = None;
+    loop {
+        let has_queues = images.borrow_and_update().topology().queues().next().is_some();
+        broker.check_isolation();
+        let has_lost_broker = broker.check_presences(&mut presences);
+        let leadership = broker.leadership_of_queues();
+        if messaging.needs_scan.swap(false, Ordering::Relaxed) || has_lost_broker || leadership != scanned {
+            broker.scan(leadership.1 != scanned.1);
+            scanned = leadership;
+            match deletion {
+                None => deletion = Some(broker.delete_abandoned_queues().boxed()),
+                Some(_) => messaging.needs_scan.store(true, Ordering::Relaxed),
+            }
+        }
+        messaging.client.tick();
+        let may_be_isolated = broker.links.peers().is_some() && broker.config().amqp().is_some();
+        let is_in_use = has_queues || may_be_isolated || !messaging.connections.borrow().is_empty();
+        let mut pause = std::pin::pin!(sleep(INTERVAL));
+        loop {
+            tokio::select! {
+                biased;
+                () = broker.stop.requested() => return,
+                Some(result) = OptionFuture::from(deletion.as_mut()) => {
+                    deletion = None;
+                    messaging.needs_scan.fetch_or(result.is_err(), Ordering::Relaxed);
+                }
+                () = &mut pause, if is_in_use => break,
+                () = messaging.wake_supervisor.notified(), if !is_in_use => break,
+                changed = images.changed(), if !is_in_use => match changed {
+                    Ok(()) => break,
+                    Err(_) => return,
+                },
+            }
+        }
+    }
+}
+
+impl Broker {
+    fn leadership_of_queues(&self) -> Leadership {
+        let shards = self.shards.load();
+        let terms = shards.iter().filter_map(|(id, here)| Some((*id, here.leading_term(self.id())?)));
+        (self.image().version(), terms.collect())
+    }
+
+    /// Starts the tasks of the queues that this broker now owns, and wakes those that may have to end.
+    fn scan(self: &Arc<Self>, has_new_terms: bool) {
+        let image = self.image();
+        for (id, owned) in self.messaging.owned.read().iter() {
+            if has_new_terms || !image.topology().queue_by_id(*id).is_some_and(|queue| self.should_own(queue)) {
+                owned.mailbox.send(Input::Check).ok();
+            }
+        }
+        image.topology().queues().for_each(|queue| drop(self.owned_queue(queue.id)));
+        self.messaging.client.forget_deleted();
+    }
+
+    /// Ends the sessions with brokers that are gone or have restarted. Returns true if there was one.
+    fn check_presences(&self, presences: &mut BTreeMap<BrokerId, Presence>) -> bool {
+        let Some(peers) = self.links.peers() else { return false };
+        let states = peers.states().borrow().clone();
+        let ids: Vec<BrokerId> = states.keys().chain(presences.keys()).copied().collect();
+        let before = std::mem::take(presences);
+        let mut has_lost = false;
+        for id in ids.into_iter().collect_tree::<std::collections::BTreeSet<BrokerId>>() {
+            let (last_process, was_gone) = before.get(&id).copied().unwrap_or_default();
+            let process = states.get(&id).and_then(|state| Some(state.identity()?.incarnation));
+            let is_gone = self.is_gone(id);
+            if (is_gone && !was_gone) || last_process.zip(process).is_some_and(|(last, now)| last != now) {
+                self.lose(id);
+                has_lost = true;
+            }
+            if states.contains_key(&id) {
+                presences.insert(id, (process.or(last_process).filter(|_| !is_gone), is_gone));
+            }
+        }
+        has_lost
+    }
+
+    fn lose(&self, id: BrokerId) {
+        self.messaging.streams.clear(id);
+        self.messaging.client.lose_owner(id);
+        self.messaging.owned.read().values().for_each(|owned| drop(owned.mailbox.send(Input::Lose(id))));
+    }
+
+    /// Deletes the queues in memory whose process or connection has ended. The controller's leader does it for brokers
+    /// that are gone.
+    pub(super) async fn delete_abandoned_queues(&self) -> Result<(), SubmitError> {
+        let (image, leads) = (self.image(), self.controller.leader() == Some(self.id()));
+        let is_abandoned = |queue: &&Arc<QueueDefinition>| match queue.storage {
+            Storage::Memory { broker, process } if broker == self.id() => {
+                let is_orphan = queue.exclusive_to.is_some_and(|it| !self.messaging.connections.borrow().contains(&it));
+                process != self.messaging.process || is_orphan
+            }
+            Storage::Memory { broker, .. } => leads && self.is_gone(broker),
+            Storage::Topic { .. } => false,
+        };
+        let abandoned: Vec<QueueId> = image.topology().queues().filter(is_abandoned).map(|queue| queue.id).collect();
+        if !abandoned.is_empty() {
+            self.controller.change_topology(Change::DeleteQueues(abandoned), None).await?.ok();
+        }
+        Ok(())
+    }
+}

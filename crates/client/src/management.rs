@@ -1,0 +1,18 @@
+//! Requests of RabbitMQ's management API, which Tidelog answers on its Kafka port.
+
+pub use wire::messages::management::{ManagementRequest, ManagementResponse};
+
+use crate::{Client, ClientError};
+
+impl Client {
+    /// Sends a request to any broker. Returns `None` if the broker does not support it.
+    ///
+    /// # Errors
+    /// Fails if no broker is reachable. The response has all other errors.
+    pub async fn management(&self, request: ManagementRequest) -> Result<Option<ManagementResponse>, ClientError> {
+        match self.call_any(&request.wrap()).await {
+            Err(ClientError::Unsupported { .. }) => Ok(None),
+            response => Ok(ManagementResponse::of(&response?)),
+        }
+    }
+}

@@ -1,0 +1,83 @@
+//! The lists of AMQP's queues, exchanges, bindings, connections and consumers.
+
+use admin::Listing;
+use axum::extract::{Path, Query};
+use maud::{Markup, html};
+use serde_json::{Value, json};
+
+use super::amqp_queue::url;
+use crate::shared::context::{HttpResult, RequestContext};
+use crate::shared::failure::Failure;
+use crate::web::format::{Listed, dash, live, number};
+use crate::web::layout::{scope, sentence};
+
+const LISTINGS: [Listing; 5] =
+    [Listing::QUEUES, Listing::EXCHANGES, Listing::BINDINGS, Listing::CONNECTIONS, Listing::CONSUMERS];
+
+pub(crate) async fn queues(context: RequestContext, Query(listed): Query<Listed>) -> HttpResult {
+    show(context, &Listing::QUEUES, listed).await
+}
+
+pub(crate) async fn list(
+    context: RequestContext,
+    Path(name): Path<String>,
+    Query(listed): Query<Listed>,
+) -> HttpResult {
+    let listing = LISTINGS.into_iter().find(|listing| listing.name == name);
+    show(context, &listing.ok_or_else(|| Failure::Missing("there is no page at this URL".to_owned()))?, listed).await
+}
+
+async fn show(context: RequestContext, listing: &Listing, listed: Listed) -> HttpResult {
+    let mut all = listing.fetch(&context.client).await?;
+    all.retain(|object| listing.row(object).iter().filter_map(Value::as_str).any(|text| listed.matches(text)));
+    let shown = listed.cut(&all);
+    context.show("AMQP", &json!({ "count": all.len(), listing.name: shown }), |_| html! {
+        h1 { "AMQP" }
+        nav.tabs aria-label="AMQP" { @for Listing { name, .. } in LISTINGS {
+            a href={ "/amqp/" (name) } aria-current=[(name == listing.name).then_some("page")] { (label(name)) }
+        } }
+        (listed.form(listing.name))
+        (live("amqp", 3, &html! {
+            @if all.is_empty() {
+                p.none { "There are no " (listing.name) @if !listed.find.is_empty() { " that match this filter" } ". RabbitMQ's clients create them." }
+            } @else { (table(listing, &shown)) }
+            (listed.pages(all.len()))
+        }))
+        (scope(&context))
+    })
+}
+
+/// Shows objects in the columns of their list.
+pub(super) fn table(listing: &Listing, objects: &[Value]) -> Markup {
+    let rows: Vec<Vec<Value>> = objects.iter().map(|object| listing.row(object)).collect();
+    let is_number = |column: usize| rows.iter().any(|row| row[column].is_number());
+    html! {
+        table {
+            thead { tr { @for (column, (heading, _)) in listing.columns.iter().enumerate() {
+                th.number[is_number(column)] { (label(heading)) }
+            } } }
+            tbody { @for row in &rows { tr { @for (column, value) in row.iter().enumerate() {
+                td.number[is_number(column)] { @match (listing.columns[column].0, value.as_str(), row[1].as_str()) {
+                    ("queue", Some(name), Some(vhost)) => a href=(url(vhost, name)) { (name) },
+                    ("topic", Some(topic), _) => a href={ "/topics/" (topic) } { (topic) },
+                    ("exchange", Some(""), _) => span.none { "(default)" },
+                    _ => (cell(value)),
+                } }
+            } } } }
+        }
+    }
+}
+
+pub(super) fn cell(value: &Value) -> Markup {
+    html! { @match value {
+        Value::Null => (dash()),
+        Value::String(text) => (text),
+        Value::Bool(value) => (if *value { "yes" } else { "no" }),
+        Value::Object(fields) => @for (name, value) in fields { code { (name) ": " (value) } br; },
+        other => (other.as_i64().map_or_else(|| other.to_string(), number)),
+    } }
+}
+
+fn label(name: &str) -> String {
+    sentence(name).trim_end_matches('.').to_owned()
+}

@@ -1,0 +1,300 @@
+//! A gateway's state for one queue. It holds everything that a new owner must be told.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use model::{BrokerId, CollectTree};
+use tokio::sync::oneshot;
+
+use super::{Client, Inbox, Notice};
+use crate::message::Message;
+use crate::protocol::{
+    Command, Consumer, ConsumerId, Credit, Delivery, Envelope, Event, QueueError, QueueId, Reply, Request, Verdict,
+};
+
+/// The time after which an operation fails. An election takes about a second, and a new owner waits a few seconds for
+/// an unreachable gateway.
+const TIMEOUT_MS: i64 = 30_000;
+
+/// The maximum size of the publishes that wait for free disk space. They outlive their connections, so the limits of
+/// connections don't bound them.
+const MAX_BLOCKED_BYTES: usize = 64 << 20;
+
+type Replier = oneshot::Sender<Result<Reply, QueueError>>;
+
+/// A gateway's state for one queue.
+pub(super) struct Link {
+    queue: QueueId,
+    session: Option<Session>,
+    /// The highest epoch of an owner that has announced itself.
+    epoch: i32,
+    consumers: BTreeMap<ConsumerId, (Consumer, Inbox)>,
+    held: BTreeMap<i64, Inbox>,
+    /// The publishes and requests without a response, by id.
+    operations: BTreeMap<u64, Operation>,
+    publish_bytes: usize,
+    /// The accepted and rejected offsets that the owner has not stored yet, with the ids of their commands.
+    unsaved: VecDeque<(u64, Vec<i64>, Verdict)>,
+    last_id: u64,
+    is_blocked: bool,
+    is_watched: bool,
+    is_deleted: bool,
+}
+
+#[derive(Clone, Copy)]
+struct Session {
+    owner: BrokerId,
+    number: u64,
+    /// True once the owner has answered [`Command::Attach`].
+    is_confirmed: bool,
+}
+
+struct Operation {
+    kind: OperationKind,
+    inbox: Inbox,
+    deadline_ms: i64,
+}
+
+enum OperationKind {
+    /// A message, with the caller's ticket.
+    Publish(Message, u64),
+    Request(Request, Replier),
+}
+
+impl Operation {
+    fn command(&self, id: u64) -> Command {
+        match &self.kind {
+            OperationKind::Publish(message, _) => Command::Publish { id, message: message.clone() },
+            OperationKind::Request(request, _) => Command::Request { id, request: request.clone() },
+        }
+    }
+}
+
+impl Link {
+    pub(super) fn new(queue: QueueId) -> Self {
+        let (consumers, held, operations, unsaved) = Default::default();
+        Link {
+            queue,
+            session: None,
+            epoch: 0,
+            consumers,
+            held,
+            operations,
+            publish_bytes: 0,
+            unsaved,
+            last_id: 0,
+            is_blocked: false,
+            is_watched: false,
+            is_deleted: false,
+        }
+    }
+
+    pub(super) fn publish(&mut self, client: &Client, message: Message, inbox: &Inbox, ticket: u64) {
+        if self.is_blocked {
+            if self.publish_bytes > MAX_BLOCKED_BYTES {
+                let error = QueueError::NotStored("the disk of the queue's leader is full".to_owned());
+                return drop(inbox.send(Notice::Published(ticket, Err(error))));
+            }
+            inbox.send(Notice::Blocked).ok();
+        }
+        self.publish_bytes += message.size_bytes();
+        self.begin(client, OperationKind::Publish(message, ticket), inbox);
+    }
+
+    pub(super) fn request(&mut self, client: &Client, request: Request, inbox: &Inbox, reply: Replier) {
+        self.begin(client, OperationKind::Request(request, reply), inbox);
+    }
+
+    fn begin(&mut self, client: &Client, kind: OperationKind, inbox: &Inbox) {
+        self.last_id += 1;
+        let operation =
+            Operation { kind, inbox: inbox.clone(), deadline_ms: client.transport.steady_ms() + TIMEOUT_MS };
+        let command = operation.command(self.last_id);
+        self.operations.insert(self.last_id, operation);
+        match self.session {
+            Some(_) => self.send(client, command),
+            // A link that is watched has tried recently. Each attempt sends all operations.
+            None if self.is_watched && self.operations.len() > 1 => {}
+            None => self.look_for_owner(client),
+        }
+    }
+
+    pub(super) fn grant(&mut self, client: &Client, id: ConsumerId, limit: Credit) {
+        if let Some((consumer, _)) = self.consumers.get_mut(&id) {
+            consumer.limit = limit;
+            self.send(client, Command::Grant { consumer: id, limit });
+        }
+    }
+
+    pub(super) fn settle(&mut self, client: &Client, mut offsets: Vec<i64>, verdict: Verdict, inbox: &Inbox) {
+        offsets.retain(|offset| {
+            self.held.get(offset).is_some_and(|holder| holder.same_channel(inbox)) && self.held.remove(offset).is_some()
+        });
+        if !offsets.is_empty() {
+            self.send_verdict(client, offsets, verdict);
+        }
+    }
+
+    fn send_verdict(&mut self, client: &Client, offsets: Vec<i64>, verdict: Verdict) {
+        self.last_id += 1;
+        // A new session releases all offsets that it does not list, so other verdicts need not be kept.
+        if matches!(verdict, Verdict::Accept | Verdict::Reject) {
+            self.unsaved.push_back((self.last_id, offsets.clone(), verdict));
+        }
+        self.send(client, Command::Settle { id: self.last_id, offsets, verdict });
+    }
+
+    fn send(&mut self, client: &Client, command: Command) {
+        if let Some(Session { owner, number, .. }) = self.session
+            && !client.transport.send(owner, Envelope::Command(self.queue, number, command))
+        {
+            self.session = None;
+        }
+    }
+
+    fn look_for_owner(&mut self, client: &Client) {
+        match client.transport.owner_of(self.queue) {
+            Ok(owner) => self.attach(client, owner),
+            Err(error) => self.is_deleted = error == QueueError::Deleted,
+        }
+    }
+
+    /// Begins a new session, and sends everything again that has no response.
+    fn attach(&mut self, client: &Client, owner: BrokerId) {
+        self.session = Some(Session { owner, number: client.unique_number(), is_confirmed: false });
+        self.is_blocked = false;
+        let consumers = self.consumers.values().map(|(consumer, _)| consumer.clone()).collect();
+        let unsaved = self.unsaved.iter().flat_map(|(_, offsets, _)| offsets);
+        let mut commands =
+            vec![Command::Attach { consumers, held: self.held.keys().chain(unsaved).copied().collect() }];
+        let settle = |(id, offsets, verdict)| Command::Settle { id, offsets, verdict };
+        commands.extend(self.unsaved.iter().cloned().map(settle));
+        commands.extend(self.operations.iter().map(|(id, operation)| operation.command(*id)));
+        commands.into_iter().for_each(|command| self.send(client, command));
+    }
+
+    pub(super) fn receive(&mut self, client: &Client, owner: BrokerId, number: u64, event: Event) {
+        let session = self.session.as_mut().filter(|session| session.owner == owner);
+        if let Event::Recover { epoch } = event {
+            // If an attach is on its way to this owner, a second one would only duplicate publishes.
+            if epoch >= self.epoch && session.is_none_or(|session| session.is_confirmed) {
+                self.attach(client, owner);
+            }
+            self.epoch = self.epoch.max(epoch);
+            return;
+        }
+        let Some(session) = session.filter(|session| session.number == number) else { return };
+        match event {
+            Event::Attached { lost } => {
+                session.is_confirmed = true;
+                for inbox in lost.iter().filter_map(|offset| self.held.remove(offset)) {
+                    inbox.send(Notice::Lost).ok();
+                }
+                let lost: BTreeSet<i64> = lost.into_iter().collect_tree();
+                self.unsaved.iter_mut().for_each(|(_, offsets, _)| offsets.retain(|offset| !lost.contains(offset)));
+            }
+            Event::Detached => self.lose_owner(owner),
+            Event::Deleted => self.is_deleted = true,
+            Event::Deliver { consumer, delivery } => self.deliver(client, consumer, delivery),
+            Event::Published { id, result } => self.complete(client, id, result.map(|()| Reply::default())),
+            Event::Reply { id, result } => self.complete(client, id, result),
+            Event::Saved { through } => while self.unsaved.pop_front_if(|(id, _, _)| *id <= through).is_some() {},
+            Event::Blocked(is_blocked) => {
+                self.is_blocked = is_blocked;
+                let publishes = self.operations.values().filter(|it| matches!(it.kind, OperationKind::Publish(..)));
+                publishes.filter(|_| is_blocked).for_each(|publish| drop(publish.inbox.send(Notice::Blocked)));
+            }
+            Event::Recover { .. } => {}
+        }
+    }
+
+    fn deliver(&mut self, client: &Client, id: ConsumerId, delivery: Delivery) {
+        let offset = delivery.offset;
+        if let Some((consumer, inbox)) = self.consumers.get_mut(&id) {
+            consumer.delivered.add(&delivery.message);
+            if inbox.send(Notice::Delivery(self.queue, id, delivery)).is_ok() {
+                return drop(self.held.insert(offset, inbox.clone()));
+            }
+        }
+        self.send_verdict(client, vec![offset], Verdict::Undelivered);
+    }
+
+    fn complete(&mut self, client: &Client, id: u64, result: Result<Reply, QueueError>) {
+        let taken = result.as_ref().ok().and_then(|reply| Some(reply.delivery.as_ref()?.offset));
+        let holder = self.operations.remove(&id).and_then(|operation| self.answer(operation, result));
+        match (taken, holder) {
+            (Some(offset), Some(inbox)) => drop(self.held.insert(offset, inbox)),
+            (Some(offset), None) => self.send_verdict(client, vec![offset], Verdict::Undelivered),
+            (None, _) => {}
+        }
+    }
+
+    /// Passes a result to the caller. Returns its inbox if it was still waiting for the reply to a request.
+    fn answer(&mut self, operation: Operation, result: Result<Reply, QueueError>) -> Option<Inbox> {
+        let Operation { kind, inbox, .. } = operation;
+        match kind {
+            OperationKind::Publish(message, ticket) => {
+                self.publish_bytes -= message.size_bytes();
+                inbox.send(Notice::Published(ticket, result.map(drop))).ok();
+                None
+            }
+            OperationKind::Request(request, replier) => {
+                match (request, &result) {
+                    (Request::Subscribe(consumer), Ok(Reply { seniority, .. })) => {
+                        self.consumers
+                            .insert(consumer.id, (Consumer { seniority: *seniority, ..consumer }, inbox.clone()));
+                    }
+                    (Request::Unsubscribe(consumer), _) => drop(self.consumers.remove(&consumer)),
+                    _ => {}
+                }
+                replier.send(result).ok().map(|()| inbox)
+            }
+        }
+    }
+
+    pub(super) fn lose_owner(&mut self, owner: BrokerId) {
+        if self.session.take_if(|session| session.owner == owner).is_some() {
+            self.is_blocked = false;
+        }
+    }
+
+    pub(super) fn tick(&mut self, client: &Client) {
+        self.is_watched = false;
+        let now_ms = client.transport.steady_ms();
+        let mut expired = Vec::new();
+        for (id, operation) in &mut self.operations {
+            match operation.kind {
+                OperationKind::Publish(..) if self.is_blocked => operation.deadline_ms = now_ms + TIMEOUT_MS,
+                _ if operation.deadline_ms <= now_ms => expired.push(*id),
+                _ => {}
+            }
+        }
+        if !expired.is_empty() {
+            expired.into_iter().for_each(|id| self.complete(client, id, Err(QueueError::Unavailable)));
+            self.session = None; // a new session withdraws them at the owner
+        }
+        if self.session.is_none() {
+            self.look_for_owner(client);
+        }
+    }
+
+    /// Returns true if the link now needs [`Link::tick`], and did not before.
+    pub(super) fn starts_waiting(&mut self) -> bool {
+        let needs_tick = !self.operations.is_empty() || self.session.is_none();
+        needs_tick && !std::mem::replace(&mut self.is_watched, true)
+    }
+
+    pub(super) fn is_deleted(&self) -> bool {
+        self.is_deleted
+    }
+
+    /// Fails all operations and cancels all consumers, because the queue was deleted.
+    pub(super) fn delete(&mut self) {
+        (self.is_deleted, self.session) = (true, None);
+        for (_, operation) in std::mem::take(&mut self.operations) {
+            self.answer(operation, Err(QueueError::Deleted));
+        }
+        for (id, (_, inbox)) in std::mem::take(&mut self.consumers) {
+            inbox.send(Notice::Cancelled(id)).ok();
+        }
+    }
+}

@@ -1,0 +1,119 @@
+//! New messages: the length limits that reject them, and their batches for the log.
+
+use super::dispatch::MAX_LETTERS;
+use super::{DeadLetter, DeadReason, Origin, Queue};
+use crate::message::Message;
+use crate::options::Overflow;
+use crate::protocol::{Event, QueueError};
+
+/// Messages to append to the log together.
+#[derive(Debug, Default)]
+pub struct Batch {
+    origins: Vec<Origin>,
+    messages: Vec<Message>,
+}
+
+impl Batch {
+    /// Returns the messages, in order.
+    pub fn messages(&self) -> &[Message] {
+        &self.messages
+    }
+}
+
+impl Queue {
+    /// Returns the size of the next message to append, if one is waiting.
+    pub fn next_append_bytes(&self) -> Option<usize> {
+        // The length is not known until all gateways have reported what they hold.
+        let needs_length = self.options.overflow != Overflow::DiscardNext;
+        let next = self.incoming.front().filter(|_| !(needs_length && self.is_recovering()));
+        next.map(|(_, message)| message.size_bytes())
+    }
+
+    /// Returns the next messages to append: at least one, and otherwise at most `max_bytes`. Rejects the messages that
+    /// exceed a length limit. The caller must pass the results of batches to [`Queue::appended`] in order.
+    pub fn take_batch(&mut self, max_bytes: usize) -> Option<Batch> {
+        let (mut batch, mut bytes) = (Batch::default(), 0);
+        let length = self.length();
+        while self.next_append_bytes().is_some_and(|next| bytes == 0 || bytes + next <= max_bytes)
+            && let Some((origin, message)) = self.incoming.pop_front()
+        {
+            let body_bytes = message.body().len() as u64;
+            if self.rejects(length, body_bytes) {
+                self.reject(origin, message);
+                continue;
+            }
+            self.appending = (self.appending.0 + 1, self.appending.1 + body_bytes);
+            bytes += message.size_bytes();
+            batch.origins.push(origin);
+            batch.messages.push(message);
+        }
+        (bytes > 0).then_some(batch)
+    }
+
+    fn rejects(&self, length: u64, body_bytes: u64) -> bool {
+        // A message that a consumer gets immediately does not count.
+        let Some(waiting) = (length + self.appending.0).checked_sub(self.spare_credit()) else { return false };
+        let bytes = self.ready_bytes + self.appending.1 + body_bytes;
+        self.options.overflow != Overflow::DiscardNext && self.exceeds_limits(waiting + 1, bytes)
+    }
+
+    pub(super) fn exceeds_limits(&self, messages: u64, bytes: u64) -> bool {
+        self.options.max_messages.is_some_and(|max| messages > max)
+            || self.options.max_bytes.is_some_and(|max| bytes > max)
+    }
+
+    fn reject(&mut self, origin: Origin, message: Message) {
+        self.totals.discarded += 1;
+        self.send(origin, Event::Published { id: origin.id, result: Err(QueueError::Full) });
+        // The publisher learns of the rejection, so nothing is lost silently if there are too many dead letters.
+        let is_wanted = self.options.overflow == Overflow::RejectToDeadLetters && self.options.has_dead_letters;
+        if is_wanted && self.letters.len() < MAX_LETTERS {
+            self.letters.push(DeadLetter { offset: None, reason: DeadReason::Overflow, message });
+        }
+    }
+
+    /// Takes the result of appending a batch: the offset of its first message, or the reason why it was not stored.
+    pub fn appended(&mut self, batch: Batch, result: Result<i64, QueueError>, now_ms: i64) {
+        let Batch { origins, messages } = batch;
+        let body_bytes: usize = messages.iter().map(|message| message.body().len()).sum();
+        self.appending = (self.appending.0 - messages.len() as u64, self.appending.1 - body_bytes as u64);
+        for origin in origins {
+            self.send(origin, Event::Published { id: origin.id, result: result.clone().map(drop) });
+        }
+        let Ok(first) = result else { return };
+        let end = first + messages.len() as i64;
+        self.totals.published += messages.len() as u64;
+        (self.fresh_from, self.appended_to) = (self.fresh_from.min(first), end);
+        // Otherwise the messages are read from the log when their turn comes.
+        if first == self.read_to && !self.is_recovering() && (!self.is_stored || self.has_room_to_read_ahead()) {
+            self.load(first..end, (first..).zip(messages).collect(), now_ms);
+        }
+        if !self.is_stored {
+            self.log_end = end;
+        }
+    }
+
+    /// Sets the offset after the last message that can be read.
+    pub fn set_log_end(&mut self, log_end: i64) {
+        self.has_other_writers |= log_end > self.log_end.max(self.appended_to);
+        self.log_end = self.log_end.max(log_end);
+    }
+
+    /// Returns the offset after the last message that can be read.
+    pub fn log_end(&self) -> i64 {
+        self.log_end
+    }
+
+    /// Returns true while publishes wait for free disk space.
+    pub fn is_blocked(&self) -> bool {
+        self.is_blocked
+    }
+
+    /// Tells the gateways that publishes wait for free disk space, or that they continue.
+    pub fn set_blocked(&mut self, is_blocked: bool) {
+        if std::mem::replace(&mut self.is_blocked, is_blocked) != is_blocked {
+            let sessions = self.sessions.iter();
+            self.events.extend(sessions.map(|(gateway, it)| (*gateway, it.number, Event::Blocked(is_blocked))));
+        }
+    }
+}

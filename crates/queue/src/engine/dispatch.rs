@@ -1,0 +1,152 @@
+//! Delivers, expires or discards the next message of a queue.
+
+use std::cmp::Reverse;
+
+use model::BrokerId;
+
+use super::index::{Cache, Entry};
+use super::{DeadLetter, DeadReason, Queue};
+use crate::options::Overflow;
+use crate::protocol::{Delivery, Event};
+
+/// The maximum number and size of the dead letters that are loaded at a time.
+pub(super) const MAX_LETTERS: usize = 1000;
+const MAX_LETTER_BYTES: usize = 4 << 20;
+
+/// The maximum number of dead messages, at 16 bytes each. At this limit, a queue whose next message must be discarded
+/// stops until dead letters can be stored again.
+const MAX_DEAD: usize = 10_000_000;
+
+/// The reason why a step can't continue.
+pub(super) enum Pause {
+    /// The caller must read messages from this offset.
+    Read(i64),
+    /// A snapshot or dead letters must be stored first.
+    Write,
+}
+
+impl Queue {
+    /// Delivers and discards messages, and answers requests. If it returns an offset, the caller must
+    /// [`load`](Queue::load) the messages from there, and call it again.
+    ///
+    /// Call it only while no other broker can be the owner.
+    pub fn step(&mut self, now_ms: i64) -> Option<i64> {
+        if self.is_recovering() || self.must_be_deleted {
+            return None;
+        }
+        match self.dispatch(now_ms).and_then(|()| self.answer_requests(now_ms)) {
+            Ok(()) => self.fresh_from = i64::MAX,
+            Err(Pause::Read(offset)) => return Some(offset),
+            Err(Pause::Write) => {}
+        }
+        if let Some(offset) = self.load_dead_letters() {
+            return Some(offset);
+        }
+        if self.cache.until_ms.is_some_and(|until_ms| until_ms <= now_ms) {
+            self.cache = Cache::default();
+        }
+        let is_abandoned = self.options.is_auto_delete && self.had_consumer && self.consumers.is_empty();
+        self.must_be_deleted |= is_abandoned || self.idle_until_ms().is_some_and(|until_ms| until_ms <= now_ms);
+        self.prepare_save();
+        None
+    }
+
+    /// Returns the time at which [`Queue::step`] has work to do, even without a command.
+    pub fn next_step_ms(&self) -> Option<i64> {
+        let expires_ms = self.ready.peek().map(|Reverse(entry)| entry.expires_ms);
+        let expires_ms = expires_ms.filter(|expires_ms| *expires_ms < i64::MAX && self.dead.len() < MAX_DEAD);
+        let times = [expires_ms, self.cache.until_ms, self.idle_until_ms()];
+        times.into_iter().flatten().min().filter(|_| !self.is_recovering())
+    }
+
+    fn idle_until_ms(&self) -> Option<i64> {
+        let timeout_ms = self.options.idle_timeout_ms.filter(|_| self.consumers.is_empty());
+        timeout_ms.map(|timeout_ms| self.last_use_ms.saturating_add(timeout_ms))
+    }
+
+    /// Processes messages until the next one has to wait for a consumer, or there is none.
+    pub(super) fn dispatch(&mut self, now_ms: i64) -> Result<(), Pause> {
+        loop {
+            if let Some(offset) = self.needs_reading() {
+                return Err(Pause::Read(offset));
+            }
+            let Some(&Reverse(entry)) = self.ready.peek() else { return Ok(()) };
+            if self.cache.get(entry.offset).is_none() && !self.progress.is_unfinished(entry.offset) {
+                self.pop_ready(); // its dead letter was stored after a seek had made it ready again
+                continue;
+            }
+            let is_expired = entry.expires_ms <= now_ms;
+            let consumer = self.consumers.next(self.options.has_single_active_consumer);
+            if let Some(key @ (gateway, consumer)) = consumer.filter(|_| !is_expired || entry.offset >= self.fresh_from)
+            {
+                let delivery = self.hold(entry, gateway)?;
+                self.consumers.count_delivery(key, &delivery.message);
+                self.events.push((gateway, self.sessions[&gateway].number, Event::Deliver { consumer, delivery }));
+                continue;
+            }
+            let overflows =
+                self.options.overflow == Overflow::DiscardNext && self.exceeds_limits(self.length(), self.ready_bytes);
+            if !is_expired && !overflows {
+                return Ok(());
+            }
+            if self.dead.len() >= MAX_DEAD {
+                return Err(Pause::Write);
+            }
+            self.pop_ready();
+            self.discard(entry.offset, if is_expired { DeadReason::Expired } else { DeadReason::Overflow });
+        }
+    }
+
+    /// Gives the next ready message, which is `entry`, to a gateway.
+    pub(super) fn hold(&mut self, entry: Entry, gateway: BrokerId) -> Result<Delivery, Pause> {
+        let offset = entry.offset;
+        if self.is_stored && !self.saving.allows_delivery_of(offset) {
+            return Err(Pause::Write);
+        }
+        let message = self.cache.get(offset).ok_or(Pause::Read(offset))?.clone();
+        self.pop_ready();
+        self.held.insert(offset, (gateway, Some(entry)));
+        self.progress.extend_to(offset + 1);
+        self.totals.delivered += 1;
+        let releases = self.progress.releases(offset);
+        Ok(Delivery { offset, is_redelivered: releases > 0 || offset < self.inherited_to, releases, message })
+    }
+
+    pub(super) fn discard(&mut self, offset: i64, reason: DeadReason) {
+        self.totals.discarded += 1;
+        if !self.options.has_dead_letters {
+            return self.finish(offset);
+        }
+        self.dead.push_back((offset, reason));
+        self.unread_dead.extend((offset >= self.read_to).then_some(offset));
+    }
+
+    /// Turns dead messages into letters. Returns the offset of one that must be read first.
+    fn load_dead_letters(&mut self) -> Option<i64> {
+        let mut bytes: usize = self.letters.iter().map(|letter| letter.message.size_bytes()).sum();
+        while let Some(&(offset, reason)) = self.dead.front()
+            && self.letters.len() < MAX_LETTERS
+            && bytes < MAX_LETTER_BYTES
+        {
+            if self.progress.is_unfinished(offset) {
+                let Some(message) = self.cache.get(offset).cloned() else { return Some(offset) };
+                bytes += message.size_bytes();
+                self.letters.push(DeadLetter { offset: Some(offset), reason, message });
+            }
+            self.dead.pop_front();
+        }
+        None
+    }
+
+    /// Returns dead letters. The caller passes them to [`Queue::forwarded`] when they are stored.
+    pub fn take_dead_letters(&mut self) -> Vec<DeadLetter> {
+        self.totals.dead += self.letters.len() as u64;
+        std::mem::take(&mut self.letters)
+    }
+
+    /// Finishes messages whose dead letters are stored.
+    pub fn forwarded(&mut self, letters: &[DeadLetter]) {
+        self.totals.dead -= letters.len() as u64;
+        letters.iter().filter_map(|letter| letter.offset).for_each(|offset| self.finish(offset));
+    }
+}

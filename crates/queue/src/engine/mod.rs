@@ -1,0 +1,249 @@
+//! A queue at its owner, as a state machine.
+//!
+//! A message is *unread* (only in the log), *ready*, *held* by a gateway, *dead* (waiting to become a dead letter), or
+//! *finished*. A queue in arrival order reads only as far as it delivers, so its backlog takes no memory.
+//!
+//! The caller passes commands to [`Queue::handle`], and then calls [`Queue::step`] until it needs no more messages. It
+//! stores [`Queue::take_batch`] and [`Queue::take_snapshot`], forwards [`Queue::take_dead_letters`], and sends
+//! [`Queue::take_events`].
+//!
+//! | module | job |
+//! |---|---|
+//! | `sessions` | commands of gateways: attaching, and settling messages |
+//! | `admission` | new messages, and the length limits that reject them |
+//! | `index` | the ready messages, and the cache of their bodies |
+//! | `dispatch` | delivers, expires and discards the next message |
+//! | `consumers` | chooses the consumer for the next message |
+//! | `requests` | answers requests |
+//! | `saving` | decides when the progress must be stored |
+
+mod admission;
+mod consumers;
+mod dispatch;
+mod index;
+mod requests;
+mod saving;
+mod sessions;
+#[cfg(test)]
+mod tests;
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet, BinaryHeap, VecDeque};
+
+use model::BrokerId;
+use serde::{Deserialize, Serialize};
+
+pub use admission::Batch;
+use consumers::Consumers;
+use index::{Cache, Entry};
+use saving::Saving;
+use sessions::Session;
+
+use crate::message::Message;
+use crate::options::Options;
+use crate::progress::Progress;
+use crate::protocol::{Event, Request};
+
+/// A queue at its owner.
+pub struct Queue {
+    options: Options,
+    /// False if the messages exist only in `cache`.
+    is_stored: bool,
+    progress: Progress,
+    saving: Saving,
+    /// The messages below this offset may have been delivered by an earlier owner.
+    inherited_to: i64,
+    /// The first unread offset.
+    read_to: i64,
+    /// The offset of the first message that can be read, and the offset after the last one.
+    log_start: i64,
+    log_end: i64,
+    /// The first offset that was appended since the last step. Such a message is delivered even if its TTL is 0.
+    fresh_from: i64,
+    /// The offset after the last message that this owner has appended.
+    appended_to: i64,
+    /// True once others have written to the log, and once it has had offsets without a message.
+    has_other_writers: bool,
+    has_gaps: bool,
+    /// The end of the log at the last seek, and its time. The TTLs of earlier messages count from that time.
+    replayed: (i64, i64),
+    ready: BinaryHeap<Reverse<Entry>>,
+    /// The size of the bodies in `ready`.
+    ready_bytes: u64,
+    /// The gateway that holds each message. The entry is missing if the message is held since an earlier owner, and is
+    /// still unread.
+    held: BTreeMap<i64, (BrokerId, Option<Entry>)>,
+    dead: VecDeque<(i64, DeadReason)>,
+    /// The dead messages that were held since an earlier owner, and are still unread.
+    unread_dead: BTreeSet<i64>,
+    /// The dead messages whose bodies are loaded.
+    letters: Vec<DeadLetter>,
+    cache: Cache,
+    /// The publishes that wait to be appended.
+    incoming: VecDeque<(Origin, Message)>,
+    /// The number and the body bytes of the messages that are being appended.
+    appending: (u64, u64),
+    is_blocked: bool,
+    consumers: Consumers,
+    had_consumer: bool,
+    last_use_ms: i64,
+    sessions: BTreeMap<BrokerId, Session>,
+    /// The gateways that have not yet told a new owner what they hold. Nothing is delivered until all have.
+    awaited: BTreeSet<BrokerId>,
+    requests: VecDeque<(Origin, Request)>,
+    must_be_deleted: bool,
+    events: Vec<(BrokerId, u64, Event)>,
+    totals: Stats,
+}
+
+/// The sender of a command, and the command's id.
+#[derive(Clone, Copy, Debug)]
+struct Origin {
+    gateway: BrokerId,
+    session: u64,
+    id: u64,
+}
+
+/// A discarded message, which stays unfinished until the caller has forwarded it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DeadLetter {
+    /// The offset, or `None` if the queue has rejected the message.
+    pub offset: Option<i64>,
+    /// The reason why the message was discarded.
+    pub reason: DeadReason,
+    /// The message.
+    pub message: Message,
+}
+
+/// The reason why a message was discarded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DeadReason {
+    /// A consumer has rejected it.
+    Rejected,
+    /// Its TTL has passed.
+    Expired,
+    /// The queue was at its length limit.
+    Overflow,
+    /// It was released too often.
+    ReleasedTooOften,
+}
+
+/// The figures of a queue. The totals count from the time that this owner took over.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Stats {
+    /// The number of messages that wait for a consumer.
+    pub ready: u64,
+    /// The number of messages that consumers hold.
+    pub held: u64,
+    /// The number of messages whose dead letters are not stored yet.
+    pub dead: u64,
+    /// The number of consumers.
+    pub consumers: u64,
+    /// The total of messages that gateways have published.
+    pub published: u64,
+    /// The total of deliveries.
+    pub delivered: u64,
+    /// The total of accepted messages.
+    pub accepted: u64,
+    /// The total of messages that were rejected, have expired, or exceeded a limit.
+    pub discarded: u64,
+}
+
+impl Queue {
+    /// Creates a queue whose messages exist only in memory.
+    pub fn in_memory(options: Options, now_ms: i64) -> Self {
+        Queue { is_stored: false, ..Queue::stored(options, Progress::new(0), 0, 0, BTreeSet::new(), now_ms) }
+    }
+
+    /// Creates a queue on a log, from its last [`Snapshot`](crate::Snapshot). The caller must send [`Event::Recover`] to
+    /// all `gateways`.
+    pub fn stored(
+        options: Options,
+        progress: Progress,
+        horizon: i64,
+        log_end: i64,
+        gateways: BTreeSet<BrokerId>,
+        now_ms: i64,
+    ) -> Self {
+        Queue {
+            options,
+            is_stored: true,
+            saving: Saving::new(horizon),
+            inherited_to: horizon.min(log_end),
+            read_to: progress.next_unfinished(0),
+            progress,
+            log_start: 0,
+            log_end,
+            fresh_from: i64::MAX,
+            appended_to: 0,
+            has_other_writers: false,
+            has_gaps: false,
+            replayed: (0, 0),
+            ready: BinaryHeap::new(),
+            ready_bytes: 0,
+            held: BTreeMap::new(),
+            dead: VecDeque::new(),
+            unread_dead: BTreeSet::new(),
+            letters: Vec::new(),
+            cache: Cache::default(),
+            incoming: VecDeque::new(),
+            appending: (0, 0),
+            is_blocked: false,
+            consumers: Consumers::default(),
+            had_consumer: false,
+            last_use_ms: now_ms,
+            sessions: BTreeMap::new(),
+            awaited: gateways,
+            requests: VecDeque::new(),
+            must_be_deleted: false,
+            events: Vec::new(),
+            totals: Stats::default(),
+        }
+    }
+
+    /// Returns the current figures.
+    pub fn stats(&self) -> Stats {
+        Stats {
+            ready: self.length(),
+            held: self.held.len() as u64,
+            dead: (self.dead.len() + self.letters.len()) as u64 + self.totals.dead,
+            consumers: self.consumers.len() as u64,
+            ..self.totals
+        }
+    }
+
+    /// Returns the number of messages that the consumers could get immediately.
+    pub fn spare_credit(&self) -> u64 {
+        self.consumers.spare_messages(self.options.has_single_active_consumer)
+    }
+
+    /// Returns the events to send, each with its gateway and session.
+    pub fn take_events(&mut self) -> impl Iterator<Item = (BrokerId, u64, Event)> + use<> {
+        std::mem::take(&mut self.events).into_iter()
+    }
+
+    /// Returns true if the caller must delete the queue. It must do that before it sends further events, because they
+    /// include the reply to the request that has caused the deletion.
+    pub fn must_be_deleted(&self) -> bool {
+        self.must_be_deleted
+    }
+
+    /// Ends all sessions. If the queue was not deleted, the gateways look for its next owner.
+    pub fn close(&mut self, is_deleted: bool) {
+        if self.must_be_deleted && !is_deleted {
+            self.events.retain(|(_, _, event)| !matches!(event, Event::Reply { .. })); // the requests are sent again
+        }
+        let end = || if is_deleted { Event::Deleted } else { Event::Detached };
+        let sessions = std::mem::take(&mut self.sessions).into_iter();
+        self.events.extend(sessions.map(|(gateway, session)| (gateway, session.number, end())));
+    }
+
+    fn send(&mut self, to: Origin, event: Event) {
+        self.events.push((to.gateway, to.session, event));
+    }
+
+    fn is_recovering(&self) -> bool {
+        !self.awaited.is_empty()
+    }
+}

@@ -1,0 +1,39 @@
+//! Message queues that push messages to their consumers, independent of any client protocol.
+//!
+//! Each queue has one *owner*: the leader of its partition, or the broker whose memory holds it. A client may connect
+//! to any broker, which is then its *gateway*.
+//!
+//! ```text
+//!   connection ──▶ Client ── Command ──▶ Queue ◀──▶ partition log, or memory
+//!       ▲         (gateway)             (owner)
+//!       └─ Notice ───┴──────── Event ──────┘
+//! ```
+//!
+//! The gateway remembers its consumers, the messages that they hold, and unconfirmed publishes. A new owner asks all
+//! gateways for this state, so consumers do not notice a change of the owner.
+//!
+//! The crate does no I/O and has no clock. `crates/broker/src/messaging` provides storage, timers and the transport.
+//!
+//! | module | job |
+//! |---|---|
+//! | `message`, `options` | a message; the settings of a queue |
+//! | `protocol` | the commands and events between gateways and owners |
+//! | `client` | [`Client`], the gateway's side |
+//! | `engine` | [`Queue`], the owner's side |
+//! | `progress` | the unfinished messages of a queue, in the form that is stored |
+
+mod client;
+mod engine;
+mod message;
+mod options;
+mod progress;
+mod protocol;
+
+pub use client::{Client, Inbox, Notice, Pending, Transport};
+pub use engine::{Batch, DeadLetter, DeadReason, Queue, Stats};
+pub use message::{Message, PRIORITY_HEADER, TTL_HEADER};
+pub use options::{Options, Order, Overflow};
+pub use progress::{Progress, Snapshot};
+pub use protocol::{
+    Command, Consumer, ConsumerId, Credit, Delivery, Envelope, Event, QueueError, QueueId, Reply, Request, Verdict,
+};

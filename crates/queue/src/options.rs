@@ -1,0 +1,55 @@
+//! The settings of a queue. They are stored in the cluster image, so fields and variants must keep their names.
+
+use serde::{Deserialize, Serialize};
+
+/// The settings of a queue, which never change.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Options {
+    /// The order of delivery.
+    pub order: Order,
+    /// The maximum time that a message waits for a consumer. Only the next message to be delivered can expire.
+    pub ttl_ms: Option<i64>,
+    /// The maximum number of ready messages.
+    pub max_messages: Option<u64>,
+    /// The maximum size of the bodies of all ready messages.
+    pub max_bytes: Option<u64>,
+    /// The action at either maximum.
+    pub overflow: Overflow,
+    /// The number of times that a message may be released. One more release discards it.
+    pub max_releases: Option<u32>,
+    /// True if discarded messages become dead letters.
+    pub has_dead_letters: bool,
+    /// True if only the oldest consumer gets messages.
+    pub has_single_active_consumer: bool,
+    /// True if the queue is deleted when its last consumer leaves.
+    pub is_auto_delete: bool,
+    /// The time without consumers and requests after which the queue is deleted.
+    pub idle_timeout_ms: Option<i64>,
+}
+
+/// The order in which ready messages are delivered or expire.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Order {
+    /// The order of arrival.
+    #[default]
+    Arrival,
+    /// The highest priority first. Priorities above this maximum count as the maximum.
+    Priority(u8),
+    /// The earliest expiry first. With dead letters and without consumers, such a queue delays messages.
+    Expiry,
+}
+
+/// The action of a full queue.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Overflow {
+    /// Discards the message that would be delivered next.
+    #[default]
+    DiscardNext,
+    /// Rejects the new message.
+    Reject,
+    /// Rejects the new message, and makes it a dead letter.
+    RejectToDeadLetters,
+}

@@ -1,0 +1,24 @@
+//! The exchanges, queues and bindings of AMQP 0-9-1, and the routing of messages through them.
+//!
+//! A [`Topology`] is a part of the cluster image. The crate is pure: it does no I/O, and has no clock.
+//!
+//! | module | job |
+//! |---|---|
+//! | `table` | field tables, the format of arguments and headers |
+//! | `definitions` | an exchange, a queue and a binding |
+//! | `topology` | all definitions, and the changes to them |
+//! | `routing` | finds the queues for a message |
+//! | `topic_names` | the name of a queue's topic |
+
+mod definitions;
+mod routing;
+mod table;
+#[cfg(test)]
+mod tests;
+mod topic_names;
+mod topology;
+
+pub use definitions::{Binding, Definition, Destination, Exchange, ExchangeKind, Key, Name, QueueDefinition, Storage};
+pub use routing::{DELAY_HEADER, Target};
+pub use table::{Field, Fields, MalformedTable, Table, TableBuilder, Value, Values};
+pub use topology::{Change, ChangeError, Effects, Topology};

@@ -1,0 +1,125 @@
+//! Killed brokers, and a consumer that stops reading.
+
+use std::collections::BTreeSet;
+
+use support::amqp::{Client, connect, publish_confirmed};
+use support::{LIMIT, Program};
+use testkit::amqp::{Argument, Event};
+use testkit::process::{Cluster, binary};
+use tokio::time::timeout;
+
+use crate::launch;
+
+/// Runs a test that would otherwise wait forever for a missing message.
+fn with_timeout(test: impl Future<Output = ()>) {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    runtime.block_on(async { timeout(LIMIT, test).await }).unwrap();
+}
+
+async fn next_number(client: &mut Client) -> (u64, u64) {
+    let delivery = client.delivery().await.unwrap();
+    (delivery.tag, std::str::from_utf8(&delivery.body).unwrap().trim().parse().unwrap())
+}
+
+#[test]
+fn a_kill_under_load_loses_no_confirmed_message_and_no_definition() {
+    with_timeout(async {
+        let mut broker = launch().start().unwrap();
+        let mut publisher = connect(&mut broker).await;
+        publisher.declare("jobs", &[]).await.unwrap();
+        publisher.bind_to_fanout("jobs").await.unwrap();
+        publisher.declare_exclusive("private").await.unwrap();
+        for number in 1..=3000 {
+            publisher.publish("amq.fanout", "", 0, number.to_string().as_bytes()).await.unwrap();
+        }
+        let mut confirmed = 0;
+        while confirmed < 1000 {
+            let Event::Confirm { tag, is_stored: true, .. } = publisher.next().await.unwrap() else { panic!("a nack") };
+            confirmed = tag;
+        }
+        let mut worker = connect(&mut broker).await;
+        worker.consume("jobs", 10, false).await.unwrap();
+        for _ in 0..100 {
+            let (tag, _) = next_number(&mut worker).await;
+            worker.ack(tag).await.unwrap();
+        }
+        worker.close().await.unwrap();
+        broker.kill().unwrap();
+        broker.restart().unwrap();
+
+        let mut worker = connect(&mut broker).await;
+        assert!(publish_confirmed(&mut worker, "amq.fanout", "", b"0").await);
+        worker.consume("jobs", 0, false).await.unwrap();
+        let first = worker.delivery().await.unwrap();
+        assert_eq!((&first.body[..], first.is_redelivered), (&b"101"[..], true));
+        let mut last = 101;
+        while let (_, number @ 1..) = next_number(&mut worker).await {
+            assert_eq!(number, last + 1);
+            last = number;
+        }
+        assert!(last >= confirmed, "{confirmed} were confirmed, and the last one is {last}");
+        assert!(worker.count("private").await.unwrap_err().to_string().contains("NOT_FOUND"));
+    });
+}
+
+#[test]
+fn a_consumer_keeps_its_connection_and_its_messages_when_the_leader_is_killed() {
+    with_timeout(async {
+        let mut cluster = Cluster::start_as(&vec![launch(); 3]).unwrap();
+        let mut publisher = connect(cluster.broker(1)).await;
+        publisher.declare("jobs", &[]).await.unwrap();
+        for number in 0..10 {
+            assert!(publish_confirmed(&mut publisher, "", "jobs", number.to_string().as_bytes()).await);
+        }
+        let describe = ["topic", "describe", "jobs", "--output", "json", "--bootstrap", &cluster.addresses()];
+        let topic: serde_json::Value = serde_json::from_str(&Program::new(binary()).args(describe).run()).unwrap();
+        let leader = topic["partitions"][0]["leader"].as_u64().unwrap() as usize;
+        let [first, second] = [leader % 3 + 1, (leader + 1) % 3 + 1];
+
+        // The consumer at the leader loses its messages, and the one at another broker keeps them.
+        let (mut doomed, mut survivor) = (connect(cluster.broker(leader)).await, connect(cluster.broker(first)).await);
+        for (consumer, numbers) in [(&mut survivor, [0, 1]), (&mut doomed, [2, 3])] {
+            consumer.consume("jobs", 2, false).await.unwrap();
+            assert_eq!([next_number(consumer).await.1, next_number(consumer).await.1], numbers);
+        }
+        cluster.broker(leader).kill().unwrap();
+
+        let mut other = connect(cluster.broker(second)).await;
+        assert!(publish_confirmed(&mut other, "", "jobs", b"10").await);
+        other.consume("jobs", 0, false).await.unwrap();
+        let mut received = BTreeSet::new();
+        while received.len() < 9 {
+            assert!(received.insert(next_number(&mut other).await.1));
+        }
+        assert_eq!(received, (2..=10).collect());
+        survivor.ack(1).await.unwrap();
+        survivor.close().await.unwrap();
+        assert_eq!(next_number(&mut other).await.1, 1);
+    });
+}
+
+#[test]
+fn a_consumer_that_stops_reading_holds_few_messages_and_blocks_nobody() {
+    with_timeout(async {
+        const COUNT: usize = 1000;
+        let mut broker = launch().start().unwrap();
+        let (mut stalled, mut publisher) = (connect(&mut broker).await, connect(&mut broker).await);
+        stalled.declare("jobs", &[("x-queue-type", Argument::Text("quorum"))]).await.unwrap();
+        stalled.consume("jobs", 0, false).await.unwrap();
+        for number in 0..COUNT {
+            assert!(
+                publish_confirmed(&mut publisher, "", "jobs", format!("{number}{}", " ".repeat(100_000)).as_bytes())
+                    .await
+            );
+        }
+        let ready = publisher.count("jobs").await.unwrap();
+        assert!(ready > 700, "only {ready} are left for other consumers");
+
+        drop(stalled);
+        publisher.consume("jobs", 0, false).await.unwrap();
+        let mut received = BTreeSet::new();
+        while received.len() < COUNT {
+            assert!(received.insert(next_number(&mut publisher).await.1));
+        }
+    });
+}

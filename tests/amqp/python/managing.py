@@ -1,0 +1,108 @@
+"""The management API, the console's pages and `tidelog queue`."""
+
+import json
+import tempfile
+from urllib.parse import quote
+
+from checks import connect, drain, error_of, eventually, http, tidelog
+
+DEFINITIONS = {
+    "users": [{"name": "shop", "password_hash": "x"}],
+    "policies": [{"name": "mirror", "pattern": "", "definition": {"ha-mode": "all"}}],
+    "exchanges": [{"name": "shop", "vhost": "/", "type": "topic", "durable": True, "arguments": {}}],
+    "queues": [
+        {"name": "orders", "vhost": "/", "durable": True, "arguments": {"x-max-length": 9, "tags": [{"a": 1.5}]}},
+        {"name": "<b>/ü", "vhost": "north", "durable": True, "arguments": []},
+    ],
+    "bindings": [
+        {"source": "shop", "vhost": "/", "destination": "orders", "destination_type": "queue", "routing_key": "order.#"}
+    ],
+}
+
+
+def listed(*arguments):
+    return json.loads(tidelog("queue", *arguments, "--output", "json"))
+
+
+# A file that would change how queues behave is rejected as a whole.
+with_ttl = DEFINITIONS | {"policies": [{"name": "ttl", "definition": {"message-ttl": 5}}]}
+status, error = http("/api/definitions", "POST", with_ttl)
+assert status == 400 and "'ttl' sets message-ttl" in error["reason"], error
+assert http("/api/definitions", "POST", {"name": "package.json"})[0] == 400
+deep = json.loads('{"a":' * 40 + "1" + "}" * 40)
+assert http("/api/queues/%2F/deep", "PUT", {"arguments": deep})[0] == 400
+assert http("/api/queues") == (200, [])
+
+with tempfile.NamedTemporaryFile("w") as file:
+    json.dump(DEFINITIONS, file)
+    file.flush()
+    for _ in range(2):
+        assert tidelog("queue", "import", file.name).startswith("declared 1 exchange, 2 queues, 1 binding; skipped 1 user")
+exported = http("/api/definitions")[1]
+assert exported["queues"][0]["arguments"] == DEFINITIONS["queues"][0]["arguments"]
+assert http("/api/definitions/copy", "POST", exported)[0] == 200
+assert [queue["name"] for queue in http("/api/queues/copy")[1]] == ["<b>/ü", "orders"]
+
+channel = connect(connection_name="packer")
+for order in "abc":
+    channel.basic_publish("shop", "order.new", order)
+channel.basic_qos(prefetch_count=1)
+held = next(channel.consume("orders"))[0]
+
+# The requests of KEDA and Flower.
+queue = http("/api/queues/%2F/orders")[1]
+assert [queue[key] for key in ["messages", "messages_ready", "messages_unacknowledged", "consumers"]] == [3, 2, 1, 1]
+page = http("/api/queues/%2F?page=1&use_regex=true&pagination=false&name=%5Eord.%2A&page_size=100")[1]
+assert ([item["messages"] for item in page["items"]], page["page_count"]) == ([3], 1)
+assert eventually(lambda: http("/api/queues/%2F/orders")[1]["message_stats"]["publish_details"]["rate"]) > 0
+assert http("/api/overview")[1]["queue_totals"]["messages"] == 3
+assert [http(path)[0] for path in ["/api/queues/%2F/none", "/api/policies", "/api/queues?page=0"]] == [404, 404, 400]
+assert 'group="queue:orders"' in http("/metrics", accept="text/plain")[1]
+
+assert [(it["ready"], it["in_work"]) for it in listed("list") if it["vhost"] == "/"] == [(2, 1)]
+assert listed("describe", "orders")["bindings"][0]["key"] == "order.#"
+assert [(it["queue"], it["prefetch"]) for it in listed("consumers")] == [("orders", 1)]
+assert "shop" in [it["exchange"] for it in listed("exchanges")]
+assert "no AMQP queue 'orders'" in tidelog("queue", "describe", "orders", "--vhost", "north", fails=True)
+
+for path, text in [("", "orders"), ("/bindings", "order.#"), ("/connections", "packer"), ("/queues/~~2F~/orders", "Replay")]:
+    status, html = http("/amqp" + path, accept="text/html")
+    assert status == 200 and text in html and "<b>" not in html, (path, html)
+
+# A replay delivers acknowledged and purged messages again.
+channel.basic_ack(held.delivery_tag)
+channel.cancel()
+tidelog("queue", "purge", "orders", "--yes")
+assert drain(channel, "orders") == []
+tidelog("queue", "replay", "orders", "--from", "1h", "--yes")
+assert drain(channel, "orders") == ["a", "b", "c"]
+assert http("/amqp/queues/~~2F~/orders/replay", "POST", b"from=2")[0] == 200
+assert drain(channel, "orders") == ["c"]
+
+assert "no message at or after" in tidelog("queue", "replay", "orders", "--from", "99", "--yes", fails=True)
+
+# A dead letter for a full queue waits, is counted, and blocks no other.
+channel.exchange_declare("dead")
+for queue, arguments in [("full", {"x-max-length": 0, "x-overflow": "reject-publish"}), ("free", {})]:
+    channel.queue_declare(queue, durable=True, arguments=arguments)
+    channel.queue_bind(queue, "dead", queue)
+channel.queue_declare("brief", durable=True, arguments={"x-message-ttl": 0, "x-dead-letter-exchange": "dead"})
+channel.queue_bind("brief", "amq.fanout")
+channel.basic_publish("amq.fanout", "full", "stuck")
+assert eventually(lambda: http("/api/queues/%2F/brief")[1]["messages_dlx"]) == 1
+channel.basic_publish("amq.fanout", "free", "passes")
+assert eventually(lambda: drain(channel, "free")) == ["passes"]
+assert http("/api/queues/%2F/brief?if-empty=true", "DELETE")[0] == 400
+channel.queue_delete("full")
+eventually(lambda: http("/api/queues/%2F/brief")[1]["messages"] == 0)
+for queue in ["brief", "free"]:
+    channel.queue_delete(queue)
+
+[connection] = listed("connections")
+assert http("/api/connections/" + quote(connection["connection"]), "DELETE")[0] == 204
+assert error_of(lambda: channel.connection.sleep(60))[0] == 320
+
+tidelog("queue", "delete", "<b>/ü", "--vhost", "north", "--yes")
+assert http("/api/queues/%2F/orders", "DELETE")[0] == 204
+assert {it["vhost"] for it in listed("list")} == {"copy"}
+print("done")

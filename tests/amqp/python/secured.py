@@ -1,0 +1,73 @@
+"""TLS, passwords and ACLs. The user `shop` may do anything with the topics that begin with `shop.`."""
+
+import base64
+import json
+import os
+import ssl
+import urllib.error
+import urllib.request
+
+import pika
+from checks import drain, error_of, tidelog
+
+TLS = ssl.create_default_context(cafile=os.environ["CA"])
+
+
+def connect(user, password):
+    parameters = pika.URLParameters(os.environ["AMQP_URL"].replace("//", f"//{user}:{password}@"))
+    parameters.ssl_options = pika.SSLOptions(TLS, parameters.host)
+    channel = pika.BlockingConnection(parameters).channel()
+    channel.confirm_delivery()
+    return channel
+
+
+def api(path, login, method="GET"):
+    headers = {"Authorization": "Basic " + base64.b64encode(login.encode()).decode()}
+    request = urllib.request.Request(f"{os.environ['HTTP_URL']}/api/{path}", headers=headers, method=method)
+    try:
+        return json.load(urllib.request.urlopen(request, context=TLS))
+    except urllib.error.HTTPError as error:
+        return error.status
+
+
+for user, password in [("guest", "guest"), ("shop", "wrong")]:
+    try:
+        connect(user, password)
+        raise AssertionError(f"{user} was let in")
+    except pika.exceptions.ProbableAuthenticationError as error:
+        assert "403" in str(error) and "wrong" not in str(error), error
+
+admin = connect("admin", os.environ["TIDELOG_PASSWORD"])
+admin.queue_declare("payroll", durable=True)
+admin.basic_publish("", "payroll", "secret")
+
+shop = connect("shop", "tea-and-biscuits")
+shop.queue_declare("shop.orders", durable=True)
+shop.basic_publish("", "shop.orders", "tea")
+assert drain(shop, "shop.orders") == ["tea"]
+
+to_payroll = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "payroll"}
+for needed, action in [
+    ("Read", lambda channel: channel.basic_get("payroll")),
+    ("Read", lambda channel: channel.queue_purge("payroll")),
+    ("Read", lambda channel: channel.queue_bind("shop.orders", "amq.topic", "#")),
+    ("Write", lambda channel: channel.basic_publish("", "payroll", "raise")),
+    ("Write", lambda channel: channel.queue_declare("shop.trick", durable=True, arguments=to_payroll)),
+    ("Delete", lambda channel: channel.queue_delete("payroll")),
+    ("Create", lambda channel: channel.exchange_declare("other")),
+]:
+    code, text = error_of(lambda: action(connect("shop", "tea-and-biscuits")))
+    assert code == 403 and f"ACL for {needed}" in text, text
+
+login = "shop:tea-and-biscuits"
+assert [queue["name"] for queue in api("queues", login)] == ["shop.orders"]
+assert [api("queues/%2F/payroll", login), api("queues/%2F/payroll", login, "DELETE"), api("connections", login)] == [403] * 3
+assert api("queues", "guest:guest") == 401
+assert drain(admin, "payroll") == ["secret"]
+
+shop.basic_consume("shop.orders", lambda *delivery: print("a removed user got", delivery))
+tidelog("user", "remove", "shop", "--yes", "--user", "admin")
+admin.basic_publish("", "shop.orders", "coffee")
+assert error_of(shop.start_consuming)[0] == 403
+assert drain(admin, "shop.orders") == ["coffee"]
+print("done")
