@@ -5,8 +5,10 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use support::Program;
+use support::{Program, amqp};
+use testkit::amqp::AmqpClient;
 use testkit::process::{Broker, binary};
+use tokio::net::TcpStream;
 
 fn fixture(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("faults/formats").join(name)
@@ -33,10 +35,10 @@ fn sorted(lines: &str) -> Vec<String> {
 }
 
 #[track_caller]
-fn assert_opens(name: &str) {
+fn assert_opens(name: &str) -> Broker {
     // The records and the commits are older than the default retention.
     let launch = Broker::launch().set("log.retention.ms", -1).set("offsets.retention.minutes", i32::MAX);
-    let mut broker = launch.start().unwrap();
+    let mut broker = launch.set("amqp", "127.0.0.1:0").start().unwrap();
     broker.kill().unwrap();
     fs::remove_dir_all(broker.data_dir()).unwrap();
     let archive = fixture(&format!("{name}.tar.gz"));
@@ -59,6 +61,7 @@ fn assert_opens(name: &str) {
     broker.restart().unwrap();
     let after = records(&broker);
     assert!(after.len() == expected.len() + 1 && expected.iter().all(|record| after.contains(record)), "{after:#?}");
+    broker
 }
 
 #[test]
@@ -69,4 +72,16 @@ fn the_directory_of_a_stopped_broker_of_format_1_opens() {
 #[test]
 fn the_directory_of_a_killed_broker_of_format_1_opens() {
     assert_opens("1-killed");
+}
+
+#[tokio::test]
+async fn amqp_waits_for_an_upgrade_of_the_cluster() {
+    let mut broker = assert_opens("1-stopped");
+    let stream = TcpStream::connect(broker.url("amqp").unwrap().trim_start_matches("amqp://")).await.unwrap();
+    let refusal = AmqpClient::open(stream).await.unwrap_err().to_string();
+    assert!(refusal.contains("tidelog cluster upgrade"), "{refusal}");
+    run_tidelog(&broker, &["cluster", "upgrade"]);
+    let mut client = amqp::connect(&mut broker).await;
+    client.declare("jobs", &[]).await.unwrap();
+    assert!(amqp::publish_confirmed(&mut client, "", "jobs", b"first").await);
 }
