@@ -17,7 +17,9 @@
 //! | `perf_test` | Kafka's own benchmarks |
 //! | `memory` | brokers under a memory limit |
 //! | `messages` | single messages, written and worked on, beside message brokers that are not Kafka |
+//! | `amqp_scale` | AMQP queues that are long, or many |
 
+mod amqp_scale;
 mod bare;
 mod contender;
 mod exchange;
@@ -40,6 +42,7 @@ use std::time::Duration;
 
 use clap::{Parser, Subcommand, ValueEnum};
 
+use amqp_scale::AmqpScale;
 use contender::{Selection, StartedContenders};
 use http::Http;
 use memory::Memory;
@@ -82,6 +85,8 @@ enum Command {
     Scale(Scale),
     /// Measures single messages beside NATS, RabbitMQ, Redis and Kafka's share groups: written, and worked on
     Messages(Messages),
+    /// Measures the memory of a long AMQP queue, and the CPU time of many idle ones
+    AmqpScale(AmqpScale),
     /// Measures the HTTP port beside the Kafka port: single records, and schema lookups
     Http(Http),
     /// Measures the peak memory of overloaded brokers in cgroups with a memory limit
@@ -96,6 +101,7 @@ fn main() -> Result<(), Failure> {
     match &arguments.command {
         Some(Command::Scale(scale)) => return scale.measure(&runtime),
         Some(Command::Messages(messages)) => return messages.measure(&runtime),
+        Some(Command::AmqpScale(scale)) => return runtime.block_on(scale.measure()),
         Some(Command::Http(http)) => return http.measure(&runtime),
         Some(Command::Memory(memory)) => return memory.measure(&runtime),
         Some(Command::PerfTest(perf_test)) => return perf_test.measure(&runtime),

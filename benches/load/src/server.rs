@@ -40,7 +40,10 @@ impl Server {
     }
 
     fn process(&self) -> u32 {
-        child_of(self.script.id()).unwrap_or(self.script.id())
+        // A server that was started directly may have children too, such as Redis while it rewrites its log.
+        let id = self.script.id();
+        let is_script = fs::read_link(format!("/proc/{id}/exe")).is_ok_and(|it| it.to_string_lossy().ends_with("sh"));
+        child_of(id).filter(|_| is_script).unwrap_or(id)
     }
 }
 

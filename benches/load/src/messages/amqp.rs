@@ -1,4 +1,4 @@
-//! RabbitMQ, by AMQP 0-9-1.
+//! RabbitMQ or Tidelog, by AMQP 0-9-1.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
@@ -49,12 +49,18 @@ pub(super) struct Amqp {
     queue_type: QueueType,
     /// True if the server sends messages to this connection.
     consumes: bool,
+    pub(super) prefetch: u16,
 }
 
 impl Amqp {
     pub(super) async fn open(address: &str, queue: &str, queue_type: QueueType) -> Result<Self, Failure> {
-        let mut amqp =
-            Amqp { socket: Socket::connect(address).await?, queue: queue.to_owned(), queue_type, consumes: false };
+        let mut amqp = Amqp {
+            socket: Socket::connect(address).await?,
+            queue: queue.to_owned(),
+            queue_type,
+            consumes: false,
+            prefetch: 1,
+        };
         amqp.socket.send(b"AMQP\0\0\x09\x01").await?;
         amqp.expect(START).await?;
         let login = arguments(|out| {
@@ -141,14 +147,14 @@ impl Amqp {
         Ok(message)
     }
 
-    /// Asks for messages, one at a time.
+    /// Asks for messages.
     async fn consume(&mut self) -> Result<(), Failure> {
-        let one = arguments(|out| {
+        let limit = arguments(|out| {
             out.put_u32(0); // no limit of bytes
-            out.put_u16(1); // one message
+            out.put_u16(self.prefetch);
             out.put_u8(0); // for each consumer
         });
-        self.call(QOS, &one, QOS_OK).await?;
+        self.call(QOS, &limit, QOS_OK).await?;
         let consume = arguments(|out| {
             out.put_u16(0); // reserved
             put_short(out, &self.queue);
@@ -180,7 +186,7 @@ impl Amqp {
         let came = (payload.get_u16(), payload.get_u16());
         if kind != METHOD || came != wanted {
             let text = String::from_utf8_lossy(&payload);
-            return Err(format!("RabbitMQ sent {came:?}, not {wanted:?}: {text}").into());
+            return Err(format!("the server sent {came:?}, not {wanted:?}: {text}").into());
         }
         Ok(payload)
     }

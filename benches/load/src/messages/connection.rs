@@ -25,7 +25,9 @@ impl Connection {
                 Connection::Share(Box::new(Share::open(address, queue).await?))
             }
             System::Nats => Connection::Nats(Nats::open(address, queue).await?),
-            System::RabbitmqQuorum => Connection::Amqp(Amqp::open(address, queue, QueueType::Quorum).await?),
+            System::TidelogAmqp | System::RabbitmqQuorum => {
+                Connection::Amqp(Amqp::open(address, queue, QueueType::Quorum).await?)
+            }
             System::RabbitmqClassic => Connection::Amqp(Amqp::open(address, queue, QueueType::Classic).await?),
             System::RedisStream => Connection::Stream(Stream::open(address, queue).await?),
             System::RedisList => Connection::List(List::open(address, queue).await?),
@@ -42,6 +44,14 @@ impl Connection {
         }
     }
 
+    /// Sets the number of messages that an AMQP worker may hold.
+    pub(super) fn with_prefetch(mut self, prefetch: u16) -> Self {
+        if let Connection::Amqp(amqp) = &mut self {
+            amqp.prefetch = prefetch;
+        }
+        self
+    }
+
     /// Sends a message, and waits until the server has it.
     pub(super) async fn send(&mut self, message: &[u8]) -> Result<(), Failure> {
         match self {
@@ -53,7 +63,7 @@ impl Connection {
         }
     }
 
-    /// Waits for a message, acknowledges it, and returns it. Except for RabbitMQ, this also waits until the server has
+    /// Waits for a message, acknowledges it, and returns it. Except with AMQP, this also waits until the server has
     /// confirmed the acknowledgement.
     pub(super) async fn work(&mut self) -> Result<Bytes, Failure> {
         match self {

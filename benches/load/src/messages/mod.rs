@@ -67,9 +67,12 @@ enum Load {
     /// This number of workers, each with one message at a time. Twice as many messages are in the queue or at work. The
     /// latency counts from the sending of a message to the end of its acknowledgement.
     Worked(usize),
+    /// Like `Worked`, with 100 senders, and 10 workers that may each hold 100 messages. Only for AMQP.
+    Prefetched,
 }
 
-const LOADS: [Load; 5] = [Load::Written(1), Load::Written(100), Load::Worked(1), Load::Worked(10), Load::Worked(100)];
+const LOADS: [Load; 6] =
+    [Load::Written(1), Load::Written(100), Load::Worked(1), Load::Worked(10), Load::Worked(100), Load::Prefetched];
 
 impl Messages {
     pub(crate) fn measure(&self, runtime: &Runtime) -> Result<(), Failure> {
@@ -86,7 +89,7 @@ impl Messages {
                 continue;
             };
             runtime.block_on(WARM_UP_LOAD.run(*system, &server, "warm-up", Duration::from_secs_f64(self.warm_up)))?;
-            for load in LOADS {
+            for load in LOADS.into_iter().filter(|load| system.speaks_amqp() || !matches!(load, Load::Prefetched)) {
                 let round = |round| {
                     let queue = format!("{}-{round}", load.name());
                     runtime.block_on(load.run(*system, &server, &queue, measured))
@@ -104,6 +107,7 @@ impl Load {
         match self {
             Load::Written(senders) => format!("written-{senders}"),
             Load::Worked(workers) => format!("worked-{workers}"),
+            Load::Prefetched => "prefetch-100".to_owned(),
         }
     }
 
@@ -114,22 +118,22 @@ impl Load {
         let load = async {
             let mut tasks = JoinSet::new();
             let begun = Instant::now();
-            match self {
-                Load::Written(senders) => {
-                    for _ in 0..senders {
-                        let connection = Connection::open(system, server.address(), queue).await?;
-                        tasks.spawn_local(write(connection, latencies.clone()));
-                    }
-                }
-                Load::Worked(workers) => {
-                    let slots = Rc::new(Semaphore::new(2 * workers));
-                    for _ in 0..workers {
-                        let worker = Connection::open(system, server.address(), queue).await?;
-                        tasks.spawn_local(work(worker, begun, slots.clone(), latencies.clone()));
-                        let sender = Connection::open(system, server.address(), queue).await?;
-                        tasks.spawn_local(supply(sender, begun, slots.clone()));
-                    }
-                }
+            let (senders, workers, prefetch) = match self {
+                Load::Written(senders) => (senders, 0, 0),
+                Load::Worked(workers) => (workers, workers, 1),
+                Load::Prefetched => (100, 10, 100),
+            };
+            let slots = Rc::new(Semaphore::new(2 * workers * usize::from(prefetch)));
+            for _ in 0..workers {
+                let worker = Connection::open(system, server.address(), queue).await?.with_prefetch(prefetch);
+                tasks.spawn_local(work(worker, begun, slots.clone(), latencies.clone()));
+            }
+            for _ in 0..senders {
+                let sender = Connection::open(system, server.address(), queue).await?;
+                match workers {
+                    0 => tasks.spawn_local(write(sender, latencies.clone())),
+                    _ => tasks.spawn_local(supply(sender, begun, slots.clone())),
+                };
             }
             while let Some(ended) = tasks.join_next().await {
                 ended??;

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use clap::ValueEnum;
 use tempfile::TempDir;
-use testkit::process::{ProcessError, Usage};
+use testkit::process::{Broker, ProcessError, Usage};
 
 use crate::Failure;
 use crate::contender::{Contender, Durability, Started};
@@ -17,6 +17,7 @@ use crate::server::Server;
 pub(super) enum System {
     Tidelog,
     TidelogRelaxed,
+    TidelogAmqp,
     Kafka,
     Nats,
     RabbitmqQuorum,
@@ -27,7 +28,7 @@ pub(super) enum System {
 
 /// A running message broker. Dropping it ends the server.
 pub(super) enum Running {
-    /// A broker that knows Kafka's protocol, and its address. The cell is there because [`Started::usage`] needs
+    /// A broker that knows Kafka's protocol, and the address for the load. The cell is there because [`Started::usage`] needs
     /// `&mut`.
     Kafka(std::cell::RefCell<Started>, String),
     Other {
@@ -59,11 +60,20 @@ impl System {
             System::Tidelog => Contender::Tidelog(tidelog.to_owned(), Durability::Fsync),
             System::TidelogRelaxed => Contender::Tidelog(tidelog.to_owned(), Durability::Relaxed),
             System::Kafka => Contender::Kafka(Durability::Relaxed),
+            System::TidelogAmqp => {
+                let mut broker = Broker::launch().binary(tidelog).http(None).set("amqp", "127.0.0.1:0").start()?;
+                let address = broker.url("amqp")?.replace("amqp://", "");
+                return Ok(Some(Running::Kafka(Started::Tidelog(broker).into(), address)));
+            }
             _ => return self.start_other(),
         };
         let started = contender.start()?;
         let address = started.address();
         Ok(Some(Running::Kafka(started.into(), address)))
+    }
+
+    pub(super) fn speaks_amqp(self) -> bool {
+        matches!(self, System::TidelogAmqp | System::RabbitmqQuorum | System::RabbitmqClassic)
     }
 
     fn start_other(self) -> Result<Option<Running>, Failure> {
@@ -97,9 +107,9 @@ impl System {
 
 /// Returns the command for a RabbitMQ with all its files in this directory.
 fn rabbitmq(data: &Path) -> Command {
-    // The script on the path runs only as the package's own user.
-    const SCRIPT: &str = "/usr/lib/rabbitmq/bin/rabbitmq-server";
-    let mut command = Command::new(SCRIPT);
+    let bin = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../target/tools/rabbitmq/bin"); // from `./test.sh`
+    let mut command = Command::new(bin.join("rabbitmq-server"));
+    command.env("PATH", format!("{}:{}", bin.display(), std::env::var("PATH").unwrap_or_default()));
     let file = |name: &str| -> PathBuf { data.join(name) };
     command.env("RABBITMQ_NODE_IP_ADDRESS", "127.0.0.1").env("RABBITMQ_NODE_PORT", "19672");
     command.env("RABBITMQ_NODENAME", "load@localhost").env("RABBITMQ_DIST_PORT", "19673");
@@ -113,6 +123,7 @@ impl fmt::Display for System {
         f.write_str(match self {
             System::Tidelog => "Tidelog",
             System::TidelogRelaxed => "Tidelog, relaxed",
+            System::TidelogAmqp => "Tidelog, AMQP",
             System::Kafka => "Apache Kafka 4.4.0",
             System::Nats => "NATS JetStream, file store",
             System::RabbitmqQuorum => "RabbitMQ, quorum queue",
