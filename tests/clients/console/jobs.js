@@ -141,7 +141,10 @@ async function answersPrograms(page) {
   const [{ partition, offset }] = (await (await page.request.get(`/topics/${ORDERS}`, json)).json()).records;
   const registered = await page.request.post("/subjects/s/versions", { data: { schema: '"int"' } });
   assert.equal(registered.status(), 200, await registered.text());
-  const names = { subject: "s", topic: ORDERS, partition, offset, group: GROUP, queue: QUEUE, broker: 1 };
+  const declared = await page.request.put(`/api/queues/shop/${QUEUE}`, { data: { durable: true } });
+  assert.equal(declared.status(), 204, await declared.text());
+  const amqp = { list: "bindings", vhost: "shop" };
+  const names = { ...amqp, subject: "s", topic: ORDERS, partition, offset, group: GROUP, queue: QUEUE, broker: 1 };
   for (const path of Object.keys(document.paths)) {
     const address = path.replace(/{(\w+)}/g, (_, name) => names[name] ?? "");
     if (address.endsWith("/") && address !== "/") continue; // this cluster has no queue
