@@ -27,6 +27,8 @@ impl Kafka {
                                  CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT";
         const SCRAM: &str = "listener.name.sasl_plaintext.scram-sha-512.sasl.jaas.config=\
                              org.apache.kafka.common.security.scram.ScramLoginModule required;";
+        // The scenarios' records are from 1970, so Kafka's first retention check would delete those of a running one.
+        const NO_RETENTION_CHECK: &str = "log.initial.task.delay.ms=3600000";
         let mut with_login = String::new();
         let process = ::support::Kafka::start(|port| {
             let (controller, login) = (port + 1, port + 2);
@@ -36,7 +38,10 @@ impl Kafka {
                  SASL_PLAINTEXT://{with_login}"
             );
             let own = SETTINGS.iter().map(|setting| setting.to_string());
-            [listeners, PROTOCOLS.to_owned(), SCRAM.to_owned()].into_iter().chain(own).collect()
+            [listeners, PROTOCOLS.to_owned(), SCRAM.to_owned(), NO_RETENTION_CHECK.to_owned()]
+                .into_iter()
+                .chain(own)
+                .collect()
         });
         Kafka { address: process.address(), with_login, _process: Some(process) }
     }
