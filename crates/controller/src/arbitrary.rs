@@ -2,7 +2,7 @@
 
 use model::{BrokerId, PartitionId, RaftGroupId, TopicId, TopicName};
 use proptest::prelude::*;
-use queue::{Options, QueueId};
+use queue::QueueId;
 use security::{
     Acl, Credential, DelegationToken, Named, Operation, Pattern, Permission, QuotaEntity, ResourceType, Scram,
 };
@@ -71,28 +71,16 @@ fn change_topology() -> impl Strategy<Value = ChangeTopology> {
             let exchange = Exchange { is_auto_delete, ..Exchange::plain(ExchangeKind::Topic) };
             Change::Declare(Definition::Exchange(name, exchange.into()))
         }),
-        (name(), topic_id()).prop_map(|(name, id)| Change::Declare(Definition::Queue(queue(name, id).into()))),
+        (name(), topic_id()).prop_map(|(name, id)| {
+            let queue = QueueDefinition::plain(name, Storage::Topic { id, is_owned: false });
+            Change::Declare(Definition::Queue(queue.into()))
+        }),
         binding().prop_map(|binding| Change::Declare(Definition::Binding(binding))),
         binding().prop_map(Change::Unbind),
         (name(), any::<bool>()).prop_map(|(name, if_unused)| Change::DeleteExchange { name, if_unused }),
         prop::collection::vec(queue_id(), 0..30).prop_map(Change::DeleteQueues),
     ];
     (change, prop::option::of(new_topic())).prop_map(|(change, topic)| ChangeTopology { change, topic })
-}
-
-/// Returns a durable queue without options, on an existing topic.
-pub(crate) fn queue(name: Name, topic: TopicId) -> QueueDefinition {
-    QueueDefinition {
-        id: QueueId(0),
-        name,
-        storage: Storage::Topic { id: topic, is_owned: false },
-        is_durable: true,
-        exclusive_to: None,
-        options: Options::default(),
-        dead_letter_exchange: None,
-        dead_letter_key: None,
-        arguments: Table::EMPTY,
-    }
 }
 
 fn user_change() -> impl Strategy<Value = UserChange> {

@@ -106,6 +106,21 @@ pub struct QueueDefinition {
 }
 
 impl QueueDefinition {
+    /// Returns a durable queue without options. The controller assigns its id.
+    pub fn plain(name: Name, storage: Storage) -> Self {
+        QueueDefinition {
+            id: QueueId(0),
+            name,
+            storage,
+            is_durable: true,
+            exclusive_to: None,
+            options: Options::default(),
+            dead_letter_exchange: None,
+            dead_letter_key: None,
+            arguments: Table::EMPTY,
+        }
+    }
+
     /// Returns the partition with the queue's messages, or `None` if they are in memory.
     pub fn partition(&self) -> Option<PartitionId> {
         match self.storage {

@@ -1,7 +1,7 @@
 use std::sync::Arc;
 
 use model::BrokerId;
-use queue::{Options, QueueId};
+use queue::QueueId;
 
 use crate::routing::topic_matches;
 use crate::*;
@@ -13,14 +13,8 @@ fn name(name: &str) -> Name {
 fn queue(id: u64) -> Change {
     Change::Declare(Definition::Queue(Arc::new(QueueDefinition {
         id: QueueId(id),
-        name: name(&format!("q{id}")),
-        storage: Storage::Memory { broker: BrokerId(1), process: 1 },
         is_durable: false,
-        exclusive_to: None,
-        options: Options::default(),
-        dead_letter_exchange: None,
-        dead_letter_key: None,
-        arguments: Table::EMPTY,
+        ..QueueDefinition::plain(name(&format!("q{id}")), Storage::Memory { broker: BrokerId(1), process: 1 })
     })))
 }
 

@@ -13,7 +13,7 @@ use libfuzzer_sys::fuzz_target;
 use model::{BrokerId, Mutex};
 use queue::{Client, Command, ConsumerId, Envelope, Options, Queue, QueueError, QueueId, Transport};
 use tokio::sync::mpsc;
-use topology::{Change, Definition, Name, QueueDefinition, Storage, Table, Topology};
+use topology::{Change, Definition, Name, QueueDefinition, Storage, Topology};
 
 const OPENING: &[u8] = b"AMQP\0\0\x09\x01\
     \x01\0\0\0\0\0\x17\0\x0a\0\x0b\0\0\0\0\x05PLAIN\0\0\0\x04\0a\0b\0\xce\
@@ -40,17 +40,11 @@ fuzz_target!(|input: &[u8]| {
 });
 
 fn queue(id: u64, name: &str) -> QueueDefinition {
-    QueueDefinition {
-        id: QueueId(id),
-        name: Name { vhost: "/".into(), name: name.into() },
-        storage: Storage::Memory { broker: ID, process: 0 },
-        is_durable: false,
-        exclusive_to: None,
-        options: Options::default(),
-        dead_letter_exchange: None,
-        dead_letter_key: None,
-        arguments: Table::EMPTY,
-    }
+    let plain = QueueDefinition::plain(
+        Name { vhost: "/".into(), name: name.into() },
+        Storage::Memory { broker: ID, process: 0 },
+    );
+    QueueDefinition { id: QueueId(id), is_durable: false, ..plain }
 }
 
 async fn run_queues(broker: Weak<Broker>, mut commands: mpsc::UnboundedReceiver<(QueueId, u64, Command)>) {

@@ -1,8 +1,8 @@
 //! Declares, purges and deletes queues.
 
 use model::TopicId;
-use queue::{Options, Order, Overflow, QueueError, QueueId, Request};
-use topology::{Name, QueueDefinition, Storage, Table, Value};
+use queue::{Options, Order, Overflow, QueueError, Request};
+use topology::{Name, QueueDefinition, Storage, Value};
 
 use super::arguments::Arguments;
 use super::{Defined, check_not_reserved};
@@ -82,17 +82,7 @@ pub(super) async fn declare(context: &Context, declare: DeclareQueue) -> Result<
 
 /// Returns a durable queue without options. The backend sets its id and its storage.
 pub(super) fn template(name: Name) -> QueueDefinition {
-    QueueDefinition {
-        id: QueueId(0),
-        name,
-        storage: Storage::Topic { id: TopicId::NIL, is_owned: true },
-        is_durable: true,
-        exclusive_to: None,
-        options: Options::default(),
-        dead_letter_exchange: None,
-        dead_letter_key: None,
-        arguments: Table::EMPTY,
-    }
+    QueueDefinition::plain(name, Storage::Topic { id: TopicId::NIL, is_owned: true })
 }
 
 /// Checks a declaration, and returns the queue that it asks for.

@@ -265,9 +265,9 @@ fn a_delegation_token_stands_under_its_id_until_it_is_removed() {
 
 #[test]
 fn amqp_definitions_are_stored_as_these_bytes() {
-    use topology::{Binding, Definition, Destination, Exchange, ExchangeKind, Name, Table};
+    use topology::{Binding, Definition, Destination, Exchange, ExchangeKind, Name, QueueDefinition, Storage, Table};
     let name = |name: &str| Name { vhost: "/".into(), name: name.into() };
-    let mut queue = crate::arbitrary::queue(name("q"), TopicId::NIL);
+    let mut queue = QueueDefinition::plain(name("q"), Storage::Topic { id: TopicId::NIL, is_owned: false });
     queue.options.order = queue::Order::Priority(9);
     let destination = Destination::Queue(queue.id);
     let mut draft = Draft::default();
