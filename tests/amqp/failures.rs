@@ -2,19 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use support::Program;
 use support::amqp::{Client, connect, publish_confirmed};
-use support::{LIMIT, Program};
 use testkit::amqp::{Argument, Event};
 use testkit::process::{Cluster, binary};
-use tokio::time::timeout;
 
-use crate::launch;
-
-/// Runs a test that would otherwise wait forever for a missing message.
-fn with_timeout(test: impl Future<Output = ()>) {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    runtime.block_on(async { timeout(LIMIT, test).await }).unwrap();
-}
+use crate::{launch, with_timeout};
 
 async fn next_number(client: &mut Client) -> (u64, u64) {
     let delivery = client.delivery().await.unwrap();
@@ -121,5 +114,41 @@ fn a_consumer_that_stops_reading_holds_few_messages_and_blocks_nobody() {
         while received.len() < COUNT {
             assert!(received.insert(next_number(&mut publisher).await.1));
         }
+    });
+}
+
+#[test]
+fn consumers_of_a_queue_for_kafka_clients_get_every_record_although_a_broker_is_killed() {
+    with_timeout(async {
+        const COUNT: u64 = 300;
+        let mut cluster = Cluster::start_as(&vec![launch(); 3]).unwrap();
+        let bootstrap = cluster.addresses();
+        let tidelog = |command: &str| Program::new(binary()).args(command.split(' ')).args(["--bootstrap", &bootstrap]);
+        tidelog("topic create orders --partitions 6").run();
+        tidelog("queue create work --topic orders --lock 15s --backoff 1ms").run();
+        tidelog("produce orders").input((0..COUNT).map(|number| format!("{number}\n")).collect::<String>()).run();
+
+        let (mut doomed, mut survivor) = (connect(cluster.broker(1)).await, connect(cluster.broker(2)).await);
+        let mut received = BTreeSet::new();
+        for consumer in [&mut doomed, &mut survivor] {
+            consumer.consume("work", 5, false).await.unwrap();
+            for _ in 0..5 {
+                assert!(received.insert(next_number(consumer).await.1), "two consumers hold one record");
+            }
+        }
+        cluster.broker(1).kill().unwrap();
+
+        // Requeued records, and those of the killed broker, arrive again.
+        for tag in 1..=5 {
+            survivor.reject(tag, true).await.unwrap();
+        }
+        received.clear();
+        while received.len() < COUNT as usize {
+            let (tag, number) = next_number(&mut survivor).await;
+            received.insert(number);
+            survivor.ack(tag).await.unwrap();
+        }
+        survivor.close().await.unwrap();
+        assert_eq!(connect(cluster.broker(3)).await.count("work").await.unwrap(), 0);
     });
 }

@@ -1,6 +1,6 @@
 //! Programs with real clients. Each checks its results itself, and prints `done`.
 
-use support::{Program, TestBroker, java_program, node};
+use support::{LIMIT, Program, TestBroker, java_program, node};
 use testkit::process::{Broker, binary};
 
 use crate::{launch, python};
@@ -66,4 +66,13 @@ fn with_security_clients_need_tls_a_password_and_acls() {
         &mut broker,
         &[("CA", &ca), ("TIDELOG_PASSWORD", "long-enough"), ("XDG_CONFIG_HOME", &config)],
     );
+    for parts in [
+        ["audit: connection rejected", r#"listener="AMQP""#, "Login was refused"],
+        ["audit: changed", r#"principal="User:shop""#, "declared queue 'shop.orders'"],
+        ["audit: denied", r#"principal="User:shop""#, r#"operation="delete" resource="topic" name="payroll""#],
+    ] {
+        let has_all = |line: &str| parts.iter().all(|part| line.contains(part)).then_some(());
+        broker.process().wait_for_line(&format!("log {parts:?}"), LIMIT, has_all).unwrap();
+    }
+    assert!(!broker.printed().contains("tea-and-biscuits"));
 }

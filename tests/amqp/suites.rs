@@ -25,8 +25,8 @@ fn the_tests_of_amqp091_go_pass() {
 #[test]
 fn the_tests_of_kombu_pass() {
     let (python, mut broker) = (require::tool("python"), launch().start().unwrap());
-    let url = broker.url("amqp").unwrap();
-    let (host, port) = url.trim_start_matches("amqp://").split_once(':').unwrap();
+    let address = broker.amqp_address().unwrap();
+    let (host, port) = address.split_once(':').unwrap();
     let suite = Program::new(python.join("bin/python"))
         .args(["-m", "pytest", "-q", "-p", "no:cacheprovider"])
         .arg(python.join("kombu/t/integration/test_py_amqp.py"))

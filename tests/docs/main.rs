@@ -30,7 +30,7 @@ use testkit::process::Broker;
 fn run(page: &str, least: usize) {
     let text = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(page)).unwrap();
     let mut broker = Broker::launch().set("amqp", "127.0.0.1:0").start().unwrap();
-    let amqp = broker.url("amqp").unwrap().replace("amqp://", "");
+    let amqp = broker.amqp_address().unwrap();
     let broker = TestBroker::Own(Box::new(broker));
     let commands = Commands::new(&broker);
     let (mut printed, mut run) = (None, 0);

@@ -77,7 +77,7 @@ fn the_directory_of_a_killed_broker_of_format_1_opens() {
 #[tokio::test]
 async fn amqp_waits_for_an_upgrade_of_the_cluster() {
     let mut broker = assert_opens("1-stopped");
-    let stream = TcpStream::connect(broker.url("amqp").unwrap().trim_start_matches("amqp://")).await.unwrap();
+    let stream = TcpStream::connect(broker.amqp_address().unwrap()).await.unwrap();
     let refusal = AmqpClient::open(stream).await.unwrap_err().to_string();
     assert!(refusal.contains("tidelog cluster upgrade"), "{refusal}");
     run_tidelog(&broker, &["cluster", "upgrade"]);

@@ -74,6 +74,7 @@ fn accepts_all_additions(kubernetes: &Kubernetes) {
     let manifests = kubernetes.file("all.yaml", &kubernetes.run(&format!("helm template all helm/tidelog {files}")));
     let created = kubernetes.run(&format!("kubectl create --validate=strict -f {manifests}"));
     assert!(created.contains("ingress.") && created.contains("servicemonitor."), "{created}");
+    assert_eq!(kubernetes.run("kubectl get service all -o jsonpath={.spec.ports[2].port}"), "5671");
     // The API server checks a pod more strictly than a StatefulSet's template.
     kubernetes.run("kubectl wait --for=create pod/all-0 --timeout=60s");
 }

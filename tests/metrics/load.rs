@@ -8,7 +8,9 @@ use std::time::Duration;
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::producer::BaseRecord;
 use rdkafka::{Offset, TopicPartitionList};
+use support::amqp::{Client, connect, publish_confirmed};
 use support::librdkafka::{acknowledged, config, create_topic, flush, producer};
+use testkit::process::Broker;
 
 /// The group with known offsets. Its name would break the format of the metrics if it were not escaped.
 const GROUP: &str = r#"bill"ing\"#;
@@ -35,6 +37,25 @@ pub(crate) fn write_known_records(address: &str) {
     create_topic(address, "strict", 1, &[("cleanup.policy", "compact")]);
     producer.send(BaseRecord::<(), _>::to("strict").payload("without a key")).unwrap();
     assert!(flush(&producer).iter().all(Result::is_err));
+}
+
+/// Publishes 6 messages to the exclusive queue `replies` and to two queues that the server names. Consumes 3 of
+/// `replies`, and acknowledges one. The queues last as long as the returned connection.
+pub(crate) async fn fill_amqp_queues(broker: &mut Broker) -> Client {
+    let mut client = connect(broker).await;
+    for queue in ["replies", "", ""] {
+        client.declare_exclusive(queue).await.unwrap();
+        client.bind_to_fanout(queue).await.unwrap();
+    }
+    for _ in 0..6 {
+        assert!(publish_confirmed(&mut client, "amq.fanout", "", &VALUE).await);
+    }
+    client.consume("replies", 2, false).await.unwrap();
+    client.delivery().await.unwrap();
+    client.ack(1).await.unwrap();
+    client.delivery().await.unwrap();
+    client.delivery().await.unwrap();
+    client
 }
 
 /// A producer and a consumer of the topic `busy`, until this is dropped.

@@ -18,7 +18,7 @@ use testkit::process::{Broker, Cluster, Launch, binary};
 
 use figures::{METRICS, PANELS};
 use http::{get, get_as};
-use load::{BusyTopic, write_known_records};
+use load::{BusyTopic, fill_amqp_queues, write_known_records};
 use prometheus::{Prometheus, Sample};
 
 fn repository() -> PathBuf {
@@ -53,7 +53,8 @@ fn assert_within(query: &str, samples: &[Sample], least: f64, most: f64) {
 
 #[test]
 fn prometheus_has_the_right_figure_of_each_metric_and_panel() {
-    let mut broker = launch().set("share.coordinator.state.topic.num.partitions", 1).start().unwrap();
+    let launch = launch().set("share.coordinator.state.topic.num.partitions", 1).set("amqp", "127.0.0.1:0");
+    let mut broker = launch.start().unwrap();
     let address = broker.address();
     create_topic(&address, "orders", 2, &[]);
     write_known_records(&address);
@@ -64,6 +65,8 @@ fn prometheus_has_the_right_figure_of_each_metric_and_panel() {
     tidelog(&[&["config", "set", "group", "tasters"][..], &settings].concat());
     tidelog(&["consume", "orders", "--share", "tasters", "--count", "3"]);
     let _busy = BusyTopic::start(&address);
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let _amqp = runtime.block_on(fill_amqp_queues(&mut broker));
     let prometheus = Prometheus::start(&beside(&broker), &[http_address(&mut broker)]);
     // Rates need some scrapes, and the consumer's first commit.
     let rate = "rate(kafka_server_brokertopicmetrics_bytesout_total{topic='busy'}[5s])";

@@ -9,8 +9,8 @@ pub type Client = AmqpClient<TcpStream>;
 
 /// Connects to a broker, and enables confirms.
 pub async fn connect(broker: &mut Broker) -> Client {
-    let url = broker.url("amqp").expect("the broker serves AMQP");
-    let stream = TcpStream::connect(url.trim_start_matches("amqp://")).await.expect("the port is open");
+    let address = broker.amqp_address().expect("the broker serves AMQP");
+    let stream = TcpStream::connect(address).await.expect("the port is open");
     stream.set_nodelay(true).expect("the socket is open");
     let mut client = AmqpClient::open(stream).await.expect("the handshake succeeds");
     client.enable_confirms().await.expect("the channel is open");

@@ -61,7 +61,7 @@ impl AmqpScale {
     async fn start(&self) -> Result<(Broker, AmqpClient<TcpStream>), Failure> {
         let binary = self.binary.clone().unwrap_or(std::env::current_exe()?.with_file_name("tidelog"));
         let mut broker = Broker::launch().binary(&binary).http(None).set("amqp", "127.0.0.1:0").start()?;
-        let stream = TcpStream::connect(broker.url("amqp")?.trim_start_matches("amqp://")).await?;
+        let stream = TcpStream::connect(broker.amqp_address()?).await?;
         stream.set_nodelay(true)?;
         let mut client = AmqpClient::open(stream).await?;
         client.enable_confirms().await?;

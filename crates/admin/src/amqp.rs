@@ -3,7 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use client::{Client, ClientError, ManagementRequest, ManagementResponse, OffsetAt};
+use client::{Client, ClientError, ManagementRequest, ManagementResponse, NO_AMQP, OffsetAt};
+use config::AMQP_GROUP_PREFIX;
 use model::ErrorCode;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
@@ -166,7 +167,7 @@ impl AmqpQueue {
                 "{name} has no message at or after that position; choose an earlier one"
             )));
         }
-        client.move_share_group(&format!("queue:{topic}"), &[(partition, offset)].into()).await?;
+        client.move_share_group(&format!("{AMQP_GROUP_PREFIX}{topic}"), &[(partition, offset)].into()).await?;
         Ok(offset)
     }
 
@@ -188,7 +189,7 @@ pub async fn import_definitions(client: &Client, vhost: Option<&str>, file: Vec<
 }
 
 fn no_amqp() -> ClientError {
-    ClientError::Invalid("this broker has no AMQP: it is Apache Kafka, or an older Tidelog".to_owned())
+    ClientError::Invalid(NO_AMQP.to_owned())
 }
 
 /// Returns the JSON of a response, or `None` if the broker has no management API.

@@ -31,8 +31,8 @@ pub trait Backend: Send + Sync {
     /// Returns the milliseconds since 1970.
     fn now_ms(&self) -> i64;
 
-    /// Returns bytes that a client can't guess.
-    fn random_bytes(&self) -> [u8; 16];
+    /// Returns a number that a client can't guess.
+    fn random_number(&self) -> u64;
 
     /// Returns the user in the client's certificate, if the client may authenticate with it.
     fn certificate_user(&self) -> Option<String>;

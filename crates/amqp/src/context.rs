@@ -9,7 +9,7 @@ use crate::backend::{Backend, Permission};
 use crate::exception::{Code, Exception};
 
 /// The prefix of the queue names that the server generates.
-pub(crate) const GENERATED_PREFIX: &str = "amq.gen-";
+pub const GENERATED_PREFIX: &str = "amq.gen-";
 
 /// The state that a connection shares with its jobs.
 pub(crate) struct Context {
@@ -26,7 +26,7 @@ impl Context {
 
     /// Returns a name that no client can guess.
     pub(crate) fn generate_name(&self, prefix: &str) -> String {
-        format!("{prefix}{:032x}", u128::from_le_bytes(self.backend.random_bytes()))
+        format!("{prefix}{:016x}{:016x}", self.backend.random_number(), self.backend.random_number())
     }
 
     /// Checks a permission on a queue. A generated name is a secret, so knowing it is enough.

@@ -32,6 +32,7 @@ mod session;
 pub use backend::{Backend, ClientInfo, ConsumerInfo, Permission, Traffic};
 pub use codec::{Bind, DeclareExchange, DeclareQueue, DefinitionMethod};
 pub use connection::{Stream, serve};
+pub use context::GENERATED_PREFIX;
 pub use dead_letter::route_dead_letter;
 pub use definitions::{define, is_hint};
 pub use exception::{Code, Exception};

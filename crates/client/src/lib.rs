@@ -95,7 +95,7 @@ pub use features::FeatureUpgrade;
 pub use groups::{Committed, Group, GroupListing, GroupMember, TopicPartition};
 pub use log_dirs::LogDir;
 pub use login::Login;
-pub use management::{ManagementRequest, ManagementResponse};
+pub use management::{ManagementRequest, ManagementResponse, NO_AMQP};
 pub use member::{Member, MemberOptions};
 pub use offsets::OffsetAt;
 pub use options::Options;

@@ -4,6 +4,9 @@ pub use wire::messages::management::{ManagementRequest, ManagementResponse};
 
 use crate::{Client, ClientError};
 
+/// The error message for a broker that does not answer such requests.
+pub const NO_AMQP: &str = "this broker has no AMQP: it is Apache Kafka, or an older Tidelog";
+
 impl Client {
     /// Sends a request to any broker. Returns `None` if the broker does not support it.
     ///

@@ -91,7 +91,7 @@ pub use jaas::parse_jaas;
 pub use listeners::{DEFAULT_PORT, HostPort, Listener};
 pub use load::{Flags, Property, Sources, environment_name, is_reserved, parse_properties};
 pub use origin::Origin;
-pub use queue::{ALLOWS_DEAD_LETTERS, DEAD_LETTER_TOPIC, redrive_group};
+pub use queue::{ALLOWS_DEAD_LETTERS, AMQP_GROUP_PREFIX, DEAD_LETTER_TOPIC, redrive_group};
 pub use reference::reference_page;
 pub use rule::Rule;
 pub use setting::{Inherit, Kind, Setting, Support, UpdateMode};

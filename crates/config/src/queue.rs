@@ -13,6 +13,10 @@ pub const DEAD_LETTER_TOPIC: [(&str, &str); 5] = [
     ("retention.bytes", "-1"),
 ];
 
+/// The share group that stores the progress of an AMQP queue has this prefix, and then the name of the queue's topic.
+/// No topic has a colon in its name, so this is never the group of a queue for Kafka clients.
+pub const AMQP_GROUP_PREFIX: &str = "queue:";
+
 /// Returns the consumer group whose offsets say how far a queue's dead letters were written again.
 pub fn redrive_group(queue: &str) -> String {
     format!("{queue}-redrive")

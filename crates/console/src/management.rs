@@ -5,7 +5,7 @@ use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::IntoResponse;
 use bytes::Bytes;
-use client::{ManagementRequest, ManagementResponse};
+use client::{ManagementRequest, ManagementResponse, NO_AMQP};
 
 use crate::shared::context::{HttpResult, RequestContext};
 use crate::shared::failure::Failure;
@@ -28,7 +28,7 @@ pub(crate) async fn forward(context: RequestContext, request: Request) -> HttpRe
         target: context.address.strip_prefix(PREFIX).unwrap_or_default().to_owned(),
         body: Bytes::copy_from_slice(body.text()),
     };
-    let no_amqp = || Failure::Missing("this broker has no AMQP: it is Apache Kafka, or an older Tidelog".to_owned());
+    let no_amqp = || Failure::Missing(NO_AMQP.to_owned());
     let ManagementResponse { status, body } = context.client.management(request).await?.ok_or_else(no_amqp)?;
     let status = StatusCode::from_u16(status).unwrap_or(StatusCode::BAD_GATEWAY);
     Ok((status, [(CONTENT_TYPE, "application/json")], body).into_response())

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use queue::QueueId;
 use serde_json::{Value, json};
-use topology::{Binding, Destination, Name, QueueDefinition, Topology};
+use topology::{BUILT_IN_EXCHANGES, Binding, Destination, Name, QueueDefinition, Topology};
 
 use crate::cluster::{Cluster, ConnectionReport, QueueReport, Wanted};
 use crate::objects;
@@ -14,9 +14,6 @@ use crate::request::{Error, Query, Response, Target, name};
 /// The default and the maximum size of a page, as in RabbitMQ.
 const PAGE_SIZE: usize = 100;
 const MAX_PAGE_SIZE: usize = 500;
-
-/// The exchanges that exist in every virtual host.
-const BUILT_IN: [&str; 6] = ["", "amq.direct", "amq.fanout", "amq.headers", "amq.match", "amq.topic"];
 
 /// The data for one response.
 struct View {
@@ -147,8 +144,9 @@ impl View {
 
     fn exchanges(&self, vhost: Option<&str>) -> Vec<Name> {
         let vhosts = vhost.map_or_else(|| self.vhosts(), |vhost| [vhost.into()].into());
-        let built_in =
-            vhosts.iter().flat_map(|vhost| BUILT_IN.map(|it| Name { vhost: vhost.clone(), name: it.into() }));
+        let built_in = vhosts.iter().flat_map(|vhost| {
+            BUILT_IN_EXCHANGES.iter().map(|(it, _)| Name { vhost: vhost.clone(), name: (*it).into() })
+        });
         let mut names: Vec<Name> = built_in.chain(self.topology.exchanges().map(|(name, _)| name.clone())).collect();
         names.retain(|name| self.is_listed(name, vhost));
         names.sort();

@@ -39,6 +39,12 @@ impl Clock for SystemClock {
 pub trait Random: Send + Sync + 'static {
     /// Returns 16 new random bytes.
     fn bytes(&self) -> [u8; 16];
+
+    /// Returns a new random number.
+    fn number(&self) -> u64 {
+        let random = u128::from_le_bytes(self.bytes());
+        (random ^ (random >> 64)) as u64 // either half alone has fixed bits
+    }
 }
 
 /// The operating system's randomness.

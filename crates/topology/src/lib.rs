@@ -21,4 +21,4 @@ mod topology;
 pub use definitions::{Binding, Definition, Destination, Exchange, ExchangeKind, Key, Name, QueueDefinition, Storage};
 pub use routing::{DELAY_HEADER, Target};
 pub use table::{Field, Fields, MalformedTable, Table, TableBuilder, Value, Values};
-pub use topology::{Change, ChangeError, Effects, Topology};
+pub use topology::{BUILT_IN_EXCHANGES, Change, ChangeError, Effects, Topology};

@@ -18,10 +18,15 @@ const MAX_QUEUES: usize = 100_000;
 const MAX_EXCHANGES: usize = 100_000;
 const MAX_BINDINGS: usize = 250_000;
 
-static DIRECT: Exchange = Exchange::plain(ExchangeKind::Direct);
-static FANOUT: Exchange = Exchange::plain(ExchangeKind::Fanout);
-static TOPIC: Exchange = Exchange::plain(ExchangeKind::Topic);
-static HEADERS: Exchange = Exchange::plain(ExchangeKind::Headers);
+/// The exchanges that exist in every virtual host. The first is the default exchange.
+pub static BUILT_IN_EXCHANGES: [(&str, Exchange); 6] = [
+    ("", Exchange::plain(ExchangeKind::Direct)),
+    ("amq.direct", Exchange::plain(ExchangeKind::Direct)),
+    ("amq.fanout", Exchange::plain(ExchangeKind::Fanout)),
+    ("amq.headers", Exchange::plain(ExchangeKind::Headers)),
+    ("amq.match", Exchange::plain(ExchangeKind::Headers)),
+    ("amq.topic", Exchange::plain(ExchangeKind::Topic)),
+];
 
 /// A group of bindings: their source, whether their key has a wildcard, and the key.
 pub(crate) type RouteKey = (Name, bool, Arc<str>);
@@ -34,6 +39,7 @@ pub struct Topology {
     exchanges: OrdMap<Name, Arc<Exchange>>,
     queues: OrdMap<QueueId, Arc<QueueDefinition>>,
     queue_ids: OrdMap<Name, QueueId>,
+    by_topic: OrdMap<TopicId, QueueId>,
     pub(crate) routes: OrdMap<RouteKey, Bindings>,
     by_destination: OrdMap<Destination, Bindings>,
     binding_count: usize,
@@ -86,15 +92,10 @@ pub struct Effects {
 }
 
 impl Topology {
-    /// Returns an exchange. The default exchange `""` and the `amq.` ones exist in every virtual host.
+    /// Returns an exchange, which may be one of [`BUILT_IN_EXCHANGES`].
     pub fn exchange(&self, name: &Name) -> Option<&Exchange> {
-        match &*name.name {
-            "" | "amq.direct" => Some(&DIRECT),
-            "amq.fanout" => Some(&FANOUT),
-            "amq.topic" => Some(&TOPIC),
-            "amq.headers" | "amq.match" => Some(&HEADERS),
-            _ => self.exchanges.get(name).map(Arc::as_ref),
-        }
+        let built_in = BUILT_IN_EXCHANGES.iter().find(|(built_in, _)| *built_in == &*name.name);
+        built_in.map(|(_, exchange)| exchange).or_else(|| self.exchanges.get(name).map(Arc::as_ref))
     }
 
     /// Returns the exchanges that clients have declared.
@@ -116,9 +117,9 @@ impl Topology {
         self.queues.get(&id)
     }
 
-    /// Returns the queue whose messages are in a topic. It searches all queues.
+    /// Returns the queue whose messages are in a topic.
     pub fn queue_of_topic(&self, topic: TopicId) -> Option<&Arc<QueueDefinition>> {
-        self.queues().find(|queue| queue.partition().is_some_and(|partition| partition.topic == topic))
+        self.queue_by_id(*self.by_topic.get(&topic)?)
     }
 
     /// Returns all queues, the oldest first.
@@ -172,6 +173,7 @@ impl Topology {
             Definition::Queue(queue) => {
                 let id = queue.id;
                 self.queue_ids.insert(queue.name.clone(), id);
+                self.by_topic.extend(queue.partition().map(|partition| (partition.topic, id)));
                 self.queues.insert(id, queue);
                 Key::Queue(id)
             }
@@ -244,6 +246,9 @@ impl Topology {
                 Key::Queue(id) => {
                     let Some(queue) = self.queues.remove(id) else { continue };
                     self.queue_ids.remove(&queue.name);
+                    if let Some(partition) = queue.partition() {
+                        self.by_topic.remove(&partition.topic);
+                    }
                     keys.extend(self.exchange_delayed_by(&queue).map(Key::Exchange));
                     effects.deleted_queues.push(queue);
                     Some(Destination::Queue(*id))

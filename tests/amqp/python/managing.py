@@ -62,6 +62,7 @@ assert 'group="queue:orders"' in http("/metrics", accept="text/plain")[1]
 assert [(it["ready"], it["in_work"]) for it in listed("list") if it["vhost"] == "/"] == [(2, 1)]
 assert listed("describe", "orders")["bindings"][0]["key"] == "order.#"
 assert [(it["queue"], it["prefetch"]) for it in listed("consumers")] == [("orders", 1)]
+assert "tidelog queue consumers" in tidelog("queue", "workers", "orders", fails=True)
 assert "shop" in [it["exchange"] for it in listed("exchanges")]
 assert "no AMQP queue 'orders'" in tidelog("queue", "describe", "orders", "--vhost", "north", fails=True)
 

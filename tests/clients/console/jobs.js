@@ -142,7 +142,7 @@ async function answersPrograms(page) {
   const registered = await page.request.post("/subjects/s/versions", { data: { schema: '"int"' } });
   assert.equal(registered.status(), 200, await registered.text());
   const declared = await page.request.put(`/api/queues/shop/${QUEUE}`, { data: { durable: true } });
-  assert.equal(declared.status(), 204, await declared.text());
+  assert.equal(declared.status(), QUEUE ? 204 : 404, await declared.text());
   const amqp = { list: "bindings", vhost: "shop" };
   const names = { ...amqp, subject: "s", topic: ORDERS, partition, offset, group: GROUP, queue: QUEUE, broker: 1 };
   for (const path of Object.keys(document.paths)) {

@@ -115,8 +115,8 @@ impl Backend for Broker {
         0
     }
 
-    fn random_bytes(&self) -> [u8; 16] {
-        u128::from(self.client.unique_number()).to_le_bytes()
+    fn random_number(&self) -> u64 {
+        self.client.unique_number()
     }
 
     fn certificate_user(&self) -> Option<String> {

@@ -62,7 +62,7 @@ impl System {
             System::Kafka => Contender::Kafka(Durability::Relaxed),
             System::TidelogAmqp => {
                 let mut broker = Broker::launch().binary(tidelog).http(None).set("amqp", "127.0.0.1:0").start()?;
-                let address = broker.url("amqp")?.replace("amqp://", "");
+                let address = broker.amqp_address()?;
                 return Ok(Some(Running::Kafka(Started::Tidelog(broker).into(), address)));
             }
             _ => return self.start_other(),

@@ -41,8 +41,7 @@ impl Channel {
             return Err(Code::PreconditionFailed.because("reply consumer cannot acknowledge"));
         }
         let backend = &shared.context.backend;
-        let random = u128::from_le_bytes(backend.random_bytes());
-        let address = (random ^ (random >> 64)) as u64;
+        let address = backend.random_number();
         let name = format!("{REPLY_QUEUE}.{}.{address:016x}", backend.broker_id()).into();
         shared.queues().listen(address, Some(&shared.context.inbox));
         shared.receivers.insert(address, self.number);

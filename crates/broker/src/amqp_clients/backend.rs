@@ -124,8 +124,8 @@ impl Backend for Connection {
         self.broker().shares.now().wall_ms
     }
 
-    fn random_bytes(&self) -> [u8; 16] {
-        self.broker().env.random.bytes()
+    fn random_number(&self) -> u64 {
+        self.broker().env.random.number()
     }
 
     fn certificate_user(&self) -> Option<String> {

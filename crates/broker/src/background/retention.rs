@@ -33,7 +33,7 @@ async fn enforce(broker: &Broker, here: &ShardReplica) {
     // which deletes less.
     let now_ms = stable_ms.min(broker.env.clock.now_ms());
     let image = broker.image();
-    let (mut partitions, limits) = (Vec::new(), broker.retention_limits());
+    let mut partitions = Vec::new();
     for partition in here.shard.view().all() {
         let Some(topic) = image.topic_by_id(partition.id.topic) else { continue };
         if !partition.is_open() {
@@ -49,7 +49,7 @@ async fn enforce(broker: &Broker, here: &ShardReplica) {
             TimestampType::LogAppendTime => log.retention_start_by_append_time(now_ms, ms, bytes),
         };
         // A queue keeps its unfinished messages, however old they are.
-        let limit = limits.get(&topic.id).copied().unwrap_or(i64::MAX);
+        let limit = broker.retention_limit(topic.id).unwrap_or(i64::MAX);
         let start = start.map(|start| start.min(limit)).filter(|start| *start > log.log_start());
         partitions.extend(start.map(|offset| LogStart { id: partition.id, offset }));
     }

@@ -32,7 +32,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use controller::{SubmitError, TopicImage};
-use model::{CollectTree, Mutex, RwLock, TopicId};
+use model::{Mutex, RwLock, TopicId};
 use node::Env;
 use queue::{Client, Command, Envelope, Event, QueueId};
 use tokio::sync::{Notify, mpsc, watch};
@@ -98,8 +98,7 @@ enum Job {
 
 impl Messaging {
     pub(crate) fn new(broker: Weak<Broker>, env: &Env) -> Self {
-        let random = u128::from_le_bytes(env.random.bytes());
-        let process = (random ^ (random >> 64)) as u64;
+        let process = env.random.number();
         Messaging {
             client: Client::new(Box::new(BrokerTransport::new(broker)), process),
             process,
@@ -134,6 +133,11 @@ impl Messaging {
         let owned = self.owned.read();
         let chosen = owned.range(only.unwrap_or(QueueId(0))..=only.unwrap_or(QueueId(u64::MAX)));
         chosen.filter_map(|(id, owned)| Some((*id, (*owned.meter.lock())?))).collect()
+    }
+
+    /// Returns the size of the messages of all queues in memory.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.memory_bytes.load(Ordering::Relaxed)
     }
 
     pub(crate) fn object_counts(&self) -> [(&'static str, usize); 2] {
@@ -232,10 +236,9 @@ impl Broker {
         Ok(result)
     }
 
-    /// Returns, for the topic of each durable queue, the offset up to which retention may delete records.
-    pub(crate) fn retention_limits(&self) -> BTreeMap<TopicId, i64> {
-        let (image, owned) = (self.image(), self.messaging.owned.read());
-        let start = |id| owned.get(&id).map_or(0, |owned| owned.stored_start.load(Ordering::Relaxed));
-        image.topology().queues().filter_map(|queue| Some((queue.partition()?.topic, start(queue.id)))).collect_tree()
+    /// Returns the offset up to which retention may delete a topic's records, if the topic belongs to a queue.
+    pub(crate) fn retention_limit(&self, topic: TopicId) -> Option<i64> {
+        let id = self.image().topology().queue_of_topic(topic)?.id;
+        Some(self.messaging.owned.read().get(&id).map_or(0, |owned| owned.stored_start.load(Ordering::Relaxed)))
     }
 }

@@ -5,16 +5,13 @@
 
 use std::sync::Arc;
 
+use config::AMQP_GROUP_PREFIX;
 use model::ErrorCode;
 use queue::{Progress, Snapshot};
 use share::{Delivery, ShareKey, ShareState, StateBatch};
 
 use crate::broker::Broker;
 use crate::cluster::led_partition::LedPartition;
-
-/// The prefix that makes the name of a queue's topic the name of its share group. No topic has a colon in its name, so
-/// this is not the group of a queue for Kafka's clients.
-pub(super) const GROUP_PREFIX: &str = "queue:";
 
 /// The stored progress of a queue.
 #[derive(Clone)]
@@ -26,7 +23,7 @@ pub(super) struct StoredProgress {
 impl StoredProgress {
     /// Fences earlier leaders, and reads the progress and its horizon.
     pub(super) async fn claim(broker: &Arc<Broker>, led: &LedPartition) -> Result<(Self, Progress, i64), ErrorCode> {
-        let key = ShareKey { group: format!("{GROUP_PREFIX}{}", led.topic).into(), partition: led.id };
+        let key = ShareKey { group: format!("{AMQP_GROUP_PREFIX}{}", led.topic).into(), partition: led.id };
         let (mut state, blocks) = broker.claim_share_blocks(&key, led.leader_epoch).await?;
         if state.start_offset < 0 {
             state.created_ms = broker.env.clock.now_ms();

@@ -3,6 +3,7 @@
 
 use std::sync::atomic::Ordering;
 
+use config::AMQP_GROUP_PREFIX;
 use controller::ClusterImage;
 use model::{ErrorCode, PartitionId};
 use queue::{QueueError, QueueId, Request, Stats};
@@ -10,7 +11,6 @@ use tokio::sync::mpsc;
 use topology::QueueDefinition;
 
 use super::meter::Meter;
-use super::progress::GROUP_PREFIX;
 use crate::broker::Broker;
 
 /// A durable queue that this broker owns.
@@ -25,7 +25,7 @@ pub(crate) struct OwnedShare {
 impl Broker {
     /// Returns the queue whose progress is stored under this group's name, with its partition.
     pub(crate) fn queue_of_group(&self, group: &str) -> Option<(QueueId, PartitionId)> {
-        let (topic, image) = (group.strip_prefix(GROUP_PREFIX)?, self.image());
+        let (topic, image) = (group.strip_prefix(AMQP_GROUP_PREFIX)?, self.image());
         let queue = image.topology().queue_of_topic(image.topic(topic)?.id)?;
         Some((queue.id, queue.partition()?))
     }
@@ -58,5 +58,5 @@ impl Broker {
 
 fn group_of(image: &ClusterImage, queue: &QueueDefinition) -> Option<(String, PartitionId)> {
     let partition = queue.partition()?;
-    Some((format!("{GROUP_PREFIX}{}", image.topic_by_id(partition.topic)?.name), partition))
+    Some((format!("{AMQP_GROUP_PREFIX}{}", image.topic_by_id(partition.topic)?.name), partition))
 }

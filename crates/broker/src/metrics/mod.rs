@@ -9,6 +9,7 @@
 //! | `cluster`, `led` | topics and groups of the whole cluster; the part that each broker knows |
 //! | `offsets` | the offsets of partitions, as their leaders report them |
 //! | `shares` | share groups, and their records by state |
+//! | `amqp` | the AMQP queues and connections of this broker |
 //! | `leads` | the leaders of many partitions at once |
 //! | `replicas`, `members` | the partitions and the Raft groups on this broker |
 //! | `answered`, `requests`, `traffic`, `striped` | counters of requests and records, for each thread |
@@ -17,6 +18,7 @@
 //! | `pushed` | metrics that clients have pushed |
 //! | `pulse` | the few numbers that the console plots |
 
+mod amqp;
 mod answered;
 mod cluster;
 mod forecast;
@@ -36,6 +38,7 @@ mod storage;
 mod striped;
 mod traffic;
 
+pub use amqp::{Amqp, AmqpQueue};
 pub use cluster::{Cluster, ClusterBroker, ClusterPartition, ClusterTopic, Group, GroupPartition, GroupTopic};
 pub use forecast::DiskRoom;
 pub(crate) use forecast::Forecast;

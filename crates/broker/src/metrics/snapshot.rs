@@ -8,7 +8,7 @@ use std::time::Duration;
 pub use journal::Stats as JournalStats;
 use model::{Times, TopicName};
 
-use super::{ClientNumber, Cluster, DiskRoom, Phase, Process, RaftMember, Replica, Traffic};
+use super::{Amqp, ClientNumber, Cluster, DiskRoom, Phase, Process, RaftMember, Replica, Traffic};
 use crate::broker::Broker;
 
 /// The state of a broker at one moment. Counters count from the start of the process.
@@ -28,6 +28,8 @@ pub struct Snapshot {
     pub requests: Vec<(&'static str, Phase, Times)>,
     /// The connected clients, by listener.
     pub connections: Vec<(String, usize)>,
+    /// The AMQP queues and connections.
+    pub amqp: Amqp,
     /// The fraction of time for which the threads that serve clients were idle recently, from 0 to 1.
     pub idle: f64,
     /// The Raft groups with a member here. The first is the controller.
@@ -109,6 +111,7 @@ impl Broker {
             all_traffic,
             requests: self.metrics.requests.times(),
             connections: connections.collect(),
+            amqp: self.amqp_metrics(),
             idle: self.metrics.idle.share(),
             raft: self.raft_members(),
             journal: self.journal.stats(),

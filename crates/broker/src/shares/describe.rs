@@ -15,6 +15,7 @@ use node::kinds;
 use peer::BoxFuture;
 use record::{BatchHead, HEADER_BYTES};
 use serde::{Deserialize, Serialize};
+use shard::Partition;
 use share::{Lock, MAX_LATER, ShareLimits};
 use tokio::time::{Instant, timeout};
 use wire::StrBytes;
@@ -140,11 +141,7 @@ impl Broker {
     fn describe_queue(&self, OwnedShare { group, partition, start, stats }: OwnedShare) -> Option<(String, Described)> {
         let led = self.led_at(partition).ok()?;
         let count = [stats.ready, stats.held, 0, stats.dead].map(u64::cast_signed);
-        let first =
-            (count != [0; 4]).then(|| led.log.fetch(&first_batch(start.max(led.log.log_start()))).ok()).flatten();
-        let head = first
-            .and_then(|first| BatchHead::copy_of(ChunkReader::new(first.chunks.first()?).get(0, HEADER_BYTES).ok()?));
-        let oldest_ms = head.map_or(-1, |head| head.base_timestamp());
+        let oldest_ms = if count != [0; 4] { timestamp_at(&led, start).unwrap_or(-1) } else { -1 };
         Some((
             group,
             Described { partition, end: led.log.log_end(), count, oldest_ms, problem: None, locks: Vec::new() },
@@ -209,8 +206,11 @@ impl Broker {
     }
 }
 
-fn first_batch(from: i64) -> ReadRange {
-    ReadRange { from, to: i64::MAX, max_bytes: 1, min_one_batch: true, may_wait: true }
+/// Returns the timestamp of the first batch that ends at or after an offset. May wait for the disk.
+fn timestamp_at(Partition { log, .. }: &Partition, offset: i64) -> Option<i64> {
+    let from = offset.max(log.log_start());
+    let first = log.fetch(&ReadRange { from, to: i64::MAX, max_bytes: 1, min_one_batch: true, may_wait: true }).ok()?;
+    Some(BatchHead::copy_of(ChunkReader::new(first.chunks.first()?).get(0, HEADER_BYTES).ok()?)?.base_timestamp())
 }
 
 impl SharePartition {
@@ -225,8 +225,7 @@ impl SharePartition {
             (records.count(), records.start(), records.end(), records.is_later_full(), is_stalled)
         };
         count[0] += (end - next).max(0); // records that nobody has asked for yet are available
-        let oldest = if start < end { self.batch_at(start.max(log.log_start())).ok().flatten() } else { None };
-        let oldest_ms = oldest.and_then(|batch| Some(BatchHead::copy_of(&batch)?.base_timestamp())).unwrap_or(-1);
+        let oldest_ms = if start < end { timestamp_at(&self.partition, start).unwrap_or(-1) } else { -1 };
         let problem = self.dead_letter_problem.lock().clone();
         let problem = problem.map(|why| format!("dead letters can't be written: {why}"));
         let too_many_wait =

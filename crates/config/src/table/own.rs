@@ -81,7 +81,7 @@ pub(super) const SETTINGS: &[Setting] = &[
     long("memory.limit.bytes").default("0").at_least(-1)
         .works("Memory that the broker sizes its buffers, caches and threads for. 0 means the limit of its cgroup, such as a container's, and -1 means no limit. The broker does not enforce the limit."),
     boolean("metrics.partitions.enable").default("true")
-        .works("`false` omits per-partition series from the metrics. Series of topics, groups and the broker stay."),
+        .works("`false` omits the series of partitions and AMQP queues from the metrics. Series of topics, groups and the broker stay."),
     long("remote.check.interval.ms").default("3600000").at_least(-1).cluster_wide()
         .works("Time between two checks of this broker's backup and tiered segments in the bucket of remote.storage.url. The broker uploads missing objects again. -1 disables the checks."),
     long("remote.history.ms").default("3600000").at_least(0).cluster_wide()

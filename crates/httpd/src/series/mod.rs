@@ -4,6 +4,7 @@
 //! `docs/reference/metrics.md` is generated from the tables. After a change, regenerate it; "Add a metric" in
 //! `docs/contributing.md` explains how.
 
+mod amqp;
 mod definition;
 mod exporter;
 mod kafka;
@@ -18,6 +19,7 @@ pub use reference::reference_page;
 pub(crate) const TABLES: &[(&str, &[Series])] = &[
     ("Topics and groups, named as by kafka_exporter", exporter::SERIES),
     ("Share groups and queues", shares::SERIES),
+    ("AMQP, named as by RabbitMQ", amqp::SERIES),
     ("The broker, named as by Kafka's JMX exporter", kafka::SERIES),
     ("Tidelog's own", own::SERIES),
 ];

@@ -8,7 +8,7 @@ Each broker serves `GET /metrics` on its [HTTP port](configuration.md), by defau
 the text formats of Prometheus and OpenMetrics, or as Prometheus's protocol buffers, which have native histograms.
 [Monitoring](../monitoring.md) explains how to use them.
 
-Metrics with a `*` have a value for each partition, and are omitted with `metrics.partitions.enable=false`.
+Metrics with a `*` have a value for each partition or AMQP queue, and are omitted with `metrics.partitions.enable=false`.
 ";
 
 /// Returns the page as Markdown.

@@ -77,6 +77,14 @@ impl Broker {
         self.child.wait_for_line(&format!("print a URL for {scheme}"), READY_LIMIT, url)
     }
 
+    /// The host and the port of the AMQP listener.
+    ///
+    /// # Errors
+    /// The errors of [`Child::wait_for_line`].
+    pub fn amqp_address(&mut self) -> Result<String, ProcessError> {
+        Ok(self.url("amqp")?.rsplit('/').next().unwrap_or_default().to_owned())
+    }
+
     /// The broker's data directory.
     pub fn data_dir(&self) -> PathBuf {
         self.directory.path().join("data")

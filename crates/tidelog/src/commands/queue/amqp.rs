@@ -106,7 +106,7 @@ impl Import {
         let declared = [("exchanges", "exchange"), ("queues", "queue"), ("bindings", "binding")];
         let mut line = format!("declared {}", declared.map(|(key, noun)| counted(key, noun)).join(", "));
         if counts["skipped_users"] != 0 {
-            line += &format!("; skipped {}: see `tidelog user create`", counted("skipped_users", "user"));
+            line += &format!("; skipped {}: see `tidelog user add`", counted("skipped_users", "user"));
         }
         let mut report = self.output.step_report();
         report.step(&line, counts)?;

@@ -1,6 +1,6 @@
 //! `tidelog queue workers`: the records in flight, and who has them.
 
-use admin::print_moment;
+use admin::{AmqpQueue, print_moment};
 use clap::Args;
 use client::Client;
 use serde_json::Value;
@@ -24,7 +24,13 @@ impl Workers {
     pub(super) async fn print(&self, client: Client) -> Result<(), Failure> {
         let headings = ["client", "host", "topic", "partition", "offset", "records", "attempt", "until", "member"];
         let mut table = Table::new("workers", &headings).columns_in_text(8);
-        for partition in client.share_group(&self.queue).await? {
+        let partitions = match client.share_group(&self.queue).await {
+            Err(_) if AmqpQueue::find(&client, "/", &self.queue).await?.is_some() => {
+                return Err(format!("{} is an AMQP queue: see `tidelog queue consumers`", self.queue).into());
+            }
+            partitions => partitions?,
+        };
+        for partition in partitions {
             for lock in &partition.locks {
                 let known = |text: &str| Some(text).filter(|text| !text.is_empty()).map_or(Value::Null, Value::from);
                 table.row([
