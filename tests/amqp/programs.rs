@@ -42,6 +42,12 @@ fn a_queue_is_a_topic_for_kafka_clients() {
 }
 
 #[test]
+fn a_queue_for_kafka_clients_keeps_its_rules_for_amqp_consumers() {
+    let launch = launch().set("group.share.min.record.lock.duration.ms", 1000);
+    run_python("kafka_queues.py", &mut launch.start().unwrap(), &[]);
+}
+
+#[test]
 fn the_management_api_the_console_and_the_command_line_manage_queues() {
     run_python("managing.py", &mut launch().start().unwrap(), &[]);
 }

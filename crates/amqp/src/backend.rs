@@ -50,6 +50,9 @@ pub trait Backend: Send + Sync {
     /// Returns true if the client has a permission on a queue or an exchange. Logs a denial.
     fn allows(&self, permission: Permission, resource: &Name) -> bool;
 
+    /// Returns true if the client may read a topic. Logs a denial.
+    fn may_read_topic(&self, topic: &str) -> bool;
+
     /// Creates a queue, unless its name is taken. The backend sets its id and its storage.
     fn create_queue(&self, queue: QueueDefinition, is_in_memory: bool) -> BoxFuture<'_, Result<(), Exception>>;
 

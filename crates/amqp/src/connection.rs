@@ -74,24 +74,34 @@ async fn run(mut stream: Box<dyn Stream>, backend: Arc<dyn Backend>) -> Option<E
             let Connection { session, mut notices, input, mut stream, .. } = connection;
             notices.close();
             let (output, exception) = session.finish(std::iter::from_fn(|| notices.try_recv().ok()));
-            linger(&mut stream, input, output, exception.is_some()).await;
+            let last = if exception.is_some() { LastOutput::Close } else { LastOutput::CloseOk };
+            linger(&mut stream, input, output, last).await;
             return exception;
         }
         Ok(Err(Failure::Gone)) => return None,
         Ok(Err(Failure::OtherProtocol)) => {
-            linger(&mut stream, input, output, false).await;
+            linger(&mut stream, input, output, LastOutput::ProtocolHeader).await;
             return Some(Code::FrameError.because("the client does not speak AMQP 0-9-1"));
         }
         Ok(Err(Failure::Rejected(exception, id))) => (exception, id),
         Err(_) => (Code::ConnectionForced.because("the handshake has timed out"), MethodId::default()),
     };
     output.method(0, Response::Close(&exception, id));
-    linger(&mut stream, input, output, true).await;
+    linger(&mut stream, input, output, LastOutput::Close).await;
     Some(exception)
 }
 
+/// The last output of a connection.
+#[derive(PartialEq)]
+enum LastOutput {
+    ProtocolHeader,
+    Close,
+    CloseOk,
+}
+
 /// Sends the last output, and discards input until the client disconnects.
-async fn linger(stream: &mut Box<dyn Stream>, mut input: BytesMut, mut output: Output, mut awaits_close_ok: bool) {
+async fn linger(stream: &mut Box<dyn Stream>, mut input: BytesMut, mut output: Output, last: LastOutput) {
+    let mut awaits_close_ok = last == LastOutput::Close;
     let work = async {
         stream.write_all_buf(&mut output.bytes).await?;
         stream.flush().await?;
@@ -104,6 +114,10 @@ async fn linger(stream: &mut Box<dyn Stream>, mut input: BytesMut, mut output: O
                 input.reserve(MIN_READ_BYTES);
                 awaits_close_ok = stream.read_buf(&mut input).await? > 0;
             }
+        }
+        // The client closes the socket first, as with RabbitMQ. Otherwise lapin reports a failed close.
+        if last == LastOutput::CloseOk {
+            tokio::io::copy(stream, &mut tokio::io::sink()).await?;
         }
         stream.shutdown().await?;
         tokio::io::copy(stream, &mut tokio::io::sink()).await

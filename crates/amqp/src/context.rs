@@ -43,10 +43,14 @@ impl Context {
         if self.backend.allows(permission, name) {
             return Ok(());
         }
-        let (user, topic) = (&self.user, name.topic_name());
-        Err(Code::AccessRefused.because(format!(
+        Err(self.refusal(permission, kind, name, name.topic_name().as_str()))
+    }
+
+    pub(crate) fn refusal(&self, permission: Permission, kind: &str, name: &Name, topic: &str) -> Exception {
+        let user = &self.user;
+        Code::AccessRefused.because(format!(
             "access to {kind} {name} refused for user '{user}': it needs an ACL for {permission:?} on the topic {topic}"
-        )))
+        ))
     }
 
     /// Returns a queue that this connection may use with a permission.
@@ -63,10 +67,9 @@ impl Context {
         }
     }
 
-    /// Returns the queue for Kafka clients with this name, if the connection may use it and no AMQP queue hides it.
-    pub(crate) fn kafka_queue(&self, name: &Name, permission: Permission) -> Result<Option<QueueId>, Exception> {
-        let queue = self.backend.kafka_queue(name).filter(|_| self.backend.topology().queue(name).is_none());
-        queue.map(|(id, _)| self.check(permission, "queue", name).map(|()| id)).transpose()
+    /// Returns the id and the source topic of the queue for Kafka clients with this name, unless an AMQP queue hides it.
+    pub(crate) fn kafka_queue(&self, name: &Name) -> Option<(QueueId, String)> {
+        self.backend.kafka_queue(name).filter(|_| self.backend.topology().queue(name).is_none())
     }
 
     pub(crate) fn check_not_kafka_queue(&self, name: &Name) -> Result<(), Exception> {

@@ -16,7 +16,7 @@ const TYPE: &str = "x-queue-type";
 /// A method, with the queue or exchange that it is about.
 type Step = (Name, DefinitionMethod);
 
-/// A definitions file. `vhosts` is ignored, because every virtual host exists.
+/// A definitions file.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct File {
@@ -26,6 +26,8 @@ pub(crate) struct File {
     policies: Vec<Policy>,
     parameters: Vec<Parameter>,
     users: Vec<IgnoredAny>,
+    /// Every virtual host exists, and has no settings.
+    vhosts: Vec<Json>,
 }
 
 /// A queue or an exchange.
@@ -84,10 +86,12 @@ impl File {
     /// Declares everything in the file. With `vhost`, the virtual hosts in the file are ignored.
     pub(crate) async fn import(self, cluster: Arc<dyn Cluster>, vhost: Option<&str>) -> Result<Response, Error> {
         self.check()?;
-        let [exchanges, mut queues] = [self.exchanges, self.queues].map(Option::unwrap_or_default);
+        let [mut exchanges, mut queues] = [self.exchanges, self.queues].map(Option::unwrap_or_default);
         let mut bindings = self.bindings.unwrap_or_default();
-        // RabbitMQ's import skips the queues that the server has named, too. Its own event exchanges don't exist here.
-        queues.retain(|queue| !queue.name.starts_with("amq."));
+        // RabbitMQ's import skips what the server has named, too. Its exchanges for logs and events don't exist here.
+        for declarations in [&mut exchanges, &mut queues] {
+            declarations.retain(|it| !it.name.starts_with("amq."));
+        }
         let to_skipped =
             |it: &Binding| it.destination_type == DestinationType::Queue && it.destination.starts_with("amq.");
         bindings.retain(|it| !to_skipped(it) && !it.source.starts_with("amq.rabbitmq."));
@@ -106,10 +110,17 @@ impl File {
             })?;
         }
         let [exchanges, queues, bindings] = [exchanges.len(), queues.len(), bindings.len()];
-        let skipped = self.users.len();
-        Ok(Response::ok(
-            &json!({ "exchanges": exchanges, "queues": queues, "bindings": bindings, "skipped_users": skipped }),
-        ))
+        let has_other_default = |vhost: &&Json| {
+            let kind = vhost.get("metadata").unwrap_or(vhost)["default_queue_type"].as_str();
+            matches!(kind, Some("quorum" | "stream"))
+        };
+        Ok(Response::ok(&json!({
+            "exchanges": exchanges,
+            "queues": queues,
+            "bindings": bindings,
+            "skipped_users": self.users.len(),
+            "skipped_queue_types": self.vhosts.iter().filter(has_other_default).count(),
+        })))
     }
 
     /// Rejects a file whose queues would behave differently here.

@@ -128,7 +128,7 @@ impl Consumer {
     }
 
     /// Returns the number of messages that the consumer may still get, unless their size stops them earlier.
-    pub(crate) fn spare_messages(&self) -> u64 {
+    pub fn spare_messages(&self) -> u64 {
         match self.delivered.bytes < self.limit.bytes {
             true => self.limit.messages.saturating_sub(self.delivered.messages),
             false => 0,

@@ -72,6 +72,8 @@ fn a_cycle_of_exchanges_gives_each_queue_one_copy_and_auto_delete_cascades() {
     let targets = topology.route(&name("a"), &["any".into()], Fields::default());
     assert_eq!(targets, [Target { queue: QueueId(7), delay_ms: None }]);
 
+    assert!(topology.sources_of(Destination::Queue(QueueId(7))).eq(&[name("a"), name("b")]));
+
     topology.apply(Change::DeleteQueues(vec![QueueId(7)])).unwrap();
     let effects = topology.apply(Change::DeleteExchange { name: name("b"), if_unused: false }).unwrap();
     assert_eq!(effects.changed.len(), 5, "two exchanges and three bindings");

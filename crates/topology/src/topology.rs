@@ -12,6 +12,7 @@ use queue::QueueId;
 use serde::{Deserialize, Serialize};
 
 use crate::definitions::{Binding, Definition, Destination, Exchange, ExchangeKind, Key, Name, QueueDefinition};
+use crate::table::Table;
 
 /// The limits of a cluster. Each broker keeps all definitions in memory, at a few hundred bytes each.
 const MAX_QUEUES: usize = 100_000;
@@ -130,6 +131,18 @@ impl Topology {
     /// Returns all bindings.
     pub fn bindings(&self) -> impl Iterator<Item = &Binding> {
         self.routes.values().flat_map(|bindings| bindings.iter().map(Arc::as_ref))
+    }
+
+    /// Returns the exchanges that have bindings to a destination, without visiting each binding.
+    pub fn sources_of(&self, destination: Destination) -> impl Iterator<Item = &Name> {
+        let bindings = self.by_destination.get(&destination);
+        std::iter::successors(bindings.and_then(|all| all.first()), move |last| {
+            let source = last.source.sibling(format!("{}\0", last.source.name));
+            let after =
+                Binding { source, key: Arc::default(), destination: destination.clone(), arguments: Table::EMPTY };
+            bindings?.range(Arc::new(after)..).next()
+        })
+        .map(|binding| &binding.source)
     }
 
     /// Returns true if a binding exists.

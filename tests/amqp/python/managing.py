@@ -9,7 +9,11 @@ from checks import connect, drain, error_of, eventually, http, tidelog
 DEFINITIONS = {
     "users": [{"name": "shop", "password_hash": "x"}],
     "policies": [{"name": "mirror", "pattern": "", "definition": {"ha-mode": "all"}}],
-    "exchanges": [{"name": "shop", "vhost": "/", "type": "topic", "durable": True, "arguments": {}}],
+    "vhosts": [{"name": "north", "metadata": {"default_queue_type": "quorum"}}],
+    "exchanges": [
+        {"name": "amq.rabbitmq.log", "vhost": "/", "type": "topic", "durable": True, "arguments": {}},
+        {"name": "shop", "vhost": "/", "type": "topic", "durable": True, "arguments": {}},
+    ],
     "queues": [
         {"name": "orders", "vhost": "/", "durable": True, "arguments": {"x-max-length": 9, "tags": [{"a": 1.5}]}},
         {"name": "<b>/ü", "vhost": "north", "durable": True, "arguments": []},
@@ -37,7 +41,9 @@ with tempfile.NamedTemporaryFile("w") as file:
     json.dump(DEFINITIONS, file)
     file.flush()
     for _ in range(2):
-        assert tidelog("queue", "import", file.name).startswith("declared 1 exchange, 2 queues, 1 binding; skipped 1 user")
+        printed = tidelog("queue", "import", file.name)
+        assert printed.startswith("declared 1 exchange, 2 queues, 1 binding; skipped 1 user"), printed
+        assert "skipped the default queue type of 1 virtual host" in printed
 exported = http("/api/definitions")[1]
 assert exported["queues"][0]["arguments"] == DEFINITIONS["queues"][0]["arguments"]
 assert http("/api/definitions/copy", "POST", exported)[0] == 200

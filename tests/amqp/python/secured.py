@@ -4,6 +4,7 @@ import base64
 import json
 import os
 import ssl
+import sys
 import urllib.error
 import urllib.request
 
@@ -65,9 +66,23 @@ assert [api("queues/%2F/payroll", login), api("queues/%2F/payroll", login, "DELE
 assert api("queues", "guest:guest") == 401
 assert drain(admin, "payroll") == ["secret"]
 
-shop.basic_consume("shop.orders", lambda *delivery: print("a removed user got", delivery))
+# A queue for Kafka clients needs Read on its source topic too.
+tidelog("queue", "create", "shop.spy", "--topic", "payroll", "--from-beginning", "--user", "admin")
+for action in [lambda channel: channel.basic_get("shop.spy"), lambda channel: channel.basic_consume("shop.spy", print)]:
+    code, text = error_of(lambda: action(connect("shop", "tea-and-biscuits")))
+    assert code == 403 and text.endswith("Read on the topic payroll"), text
+
+subscriber = connect("shop", "tea-and-biscuits")
+subscriber.exchange_declare("shop.news", "fanout")
+private = subscriber.queue_declare("", exclusive=True).method.queue
+subscriber.queue_bind(private, "shop.news")
+admin.basic_publish("shop.news", "", "open")
+assert drain(subscriber, private) == ["open"]
+for channel, queue in [(shop, "shop.orders"), (subscriber, private)]:
+    channel.basic_consume(queue, lambda *delivery: sys.exit(f"a removed user got {delivery}"))
 tidelog("user", "remove", "shop", "--yes", "--user", "admin")
 admin.basic_publish("", "shop.orders", "coffee")
-assert error_of(shop.start_consuming)[0] == 403
+admin.basic_publish("shop.news", "", "closed")
+assert [error_of(channel.start_consuming)[0] for channel in [shop, subscriber]] == [403, 403]
 assert drain(admin, "shop.orders") == ["coffee"]
 print("done")

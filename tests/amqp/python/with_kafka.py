@@ -46,6 +46,22 @@ for queue, arguments in [("limited", {"x-max-length": 3}), ("counted", {})]:
     channel.basic_publish("", queue, "last")
     eventually(lambda: channel.queue_declare(queue, passive=True).method.message_count == 3)
     assert drain(channel, queue) == ["first", "record", "last"]
+
+# Messages that wait behind an open transaction count towards the limit.
+channel.queue_declare("strict", durable=True, arguments={"x-max-length": 2, "x-overflow": "reject-publish"})
+producer.begin_transaction()
+producer.produce("strict", "aborted")
+producer.flush()
+for body in "ab":
+    channel.basic_publish("", "strict", body)
+try:
+    channel.basic_publish("", "strict", "c")
+    raise AssertionError("a message beyond the limit was confirmed")
+except pika.exceptions.NackError:
+    producer.abort_transaction()
+assert eventually(lambda: drain(channel, "strict")) == ["a", "b"]
+for body in "de":
+    channel.basic_publish("", "strict", body)
 assert "can't be compacted" in tidelog("topic", "alter", "limited", "--set", "cleanup.policy=compact", fails=True)
 
 # Properties must fit into one frame.
@@ -68,31 +84,6 @@ assert {"events", "orders"} & set(plain.list_topics().topics) == {"events"}
 tidelog("topic", "create", "wide", "--partitions", "3")
 code, text = error_of(lambda: connect().queue_declare("wide", durable=True))
 assert code == 406 and "has 3 partitions" in text, text
-
-# A queue for Kafka clients can be consumed, by its own rules.
-tidelog("queue", "create", "work", "--topic", "wide", "--backoff", "1ms")
-assert "write to the topic wide" in error_of(lambda: connect().basic_publish("", "work", "lost"))[1]
-for value in ["got", "accepted", "requeued", "rejected"]:
-    plain.produce("wide", value, partition=1)
-plain.flush()
-assert channel.queue_declare("work", durable=True).method.message_count == 4
-assert channel.basic_get("work", auto_ack=True)[2] == b"got"
-worker, seen = connect(), []
-worker.basic_qos(prefetch_count=1)
-for method, _, body in worker.consume("work"):  # ends when the queue is deleted
-    seen.append((body.decode(), method.redelivered))
-    if body == b"accepted" or method.redelivered:
-        worker.basic_ack(method.delivery_tag)
-    else:
-        worker.basic_reject(method.delivery_tag, requeue=body == b"requeued")
-    if len(seen) == 4:
-        assert tidelog("consume", "work-dead", "--from-beginning", "--count", "1") == "rejected\n"
-        eventually(lambda: tidelog("queue", "list").split("work\twide\t10\t")[1].startswith("0\t0\t0\t0"))
-        plain.produce("wide", "late", partition=2)
-        plain.flush()
-    if len(seen) == 5:
-        tidelog("queue", "delete", "work", "--yes")
-assert sorted(seen) == [("accepted", False), ("late", False), ("rejected", False), ("requeued", False), ("requeued", True)]
 
 # Retention stops at the oldest unacknowledged message.
 channel.queue_declare("short", durable=True)

@@ -137,6 +137,10 @@ impl Backend for Broker {
         true
     }
 
+    fn may_read_topic(&self, _: &str) -> bool {
+        true
+    }
+
     fn create_queue(&self, _: QueueDefinition, _: bool) -> BoxFuture<'_, Result<(), Exception>> {
         ready(Ok(())).boxed()
     }

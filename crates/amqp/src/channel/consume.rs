@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use queue::{ConsumerId, Credit, QueueId, Reply, Request, Verdict};
+use topology::Destination;
 
 use super::direct_reply::REPLY_QUEUE;
 use super::{Channel, Done, Shared};
 use crate::backend::{ConsumerInfo, Permission};
 use crate::codec::{Consume, MethodId, Response};
-use crate::context::queue_error;
+use crate::context::{Context, GENERATED_PREFIX, queue_error};
 use crate::definitions::Arguments;
 use crate::exception::{Code, Exception};
 use crate::limits::{MAX_CONSUMERS, MAX_UNACKNOWLEDGED};
@@ -17,6 +18,8 @@ use crate::limits::{MAX_CONSUMERS, MAX_UNACKNOWLEDGED};
 pub(crate) struct Source {
     pub(super) id: QueueId,
     pub(super) name: Arc<str>,
+    /// The topic whose records it delivers, if it is a queue for Kafka clients.
+    topic: Option<String>,
     /// True if a redelivery gets the header `x-delivery-count`.
     pub(super) counts_deliveries: bool,
     pub(super) no_ack: bool,
@@ -43,12 +46,33 @@ pub(super) struct Consumer {
 impl Shared {
     fn source(&self, queue: Arc<str>, no_ack: bool) -> Result<Source, Exception> {
         let name = self.context.name(queue);
-        if let Some(id) = self.context.kafka_queue(&name, Permission::Read)? {
-            return Ok(Source { id, name: name.name, counts_deliveries: false, no_ack });
+        let (id, topic, counts_deliveries) = match self.context.kafka_queue(&name) {
+            Some((id, topic)) => (id, Some(topic), false),
+            None => {
+                let queue = self.context.queue(&name, Permission::Read)?;
+                (queue.id, None, queue.options.max_releases.is_some())
+            }
+        };
+        let source = Source { id, name: name.name, topic, counts_deliveries, no_ack };
+        source.check_access(&self.context).map(|()| source)
+    }
+}
+
+impl Source {
+    /// Checks that the client may get messages from the queue.
+    pub(super) fn check_access(&self, context: &Context) -> Result<(), Exception> {
+        let name = context.name(self.name.clone());
+        if let Some(source) = &self.topic {
+            let denied = [&*self.name, source].into_iter().find(|topic| !context.backend.may_read_topic(topic));
+            return denied.map_or(Ok(()), |topic| Err(context.refusal(Permission::Read, "queue", &name, topic)));
         }
-        let queue = self.context.queue(&name, Permission::Read)?;
-        let counts_deliveries = queue.options.max_releases.is_some();
-        Ok(Source { id: queue.id, name: queue.name.name.clone(), counts_deliveries, no_ack })
+        if !self.name.starts_with(GENERATED_PREFIX) {
+            return context.check_queue(Permission::Read, &name);
+        }
+        // Such a queue has no ACL that could be revoked, but the exchanges from which it gets messages do.
+        let topology = context.backend.topology();
+        let mut exchanges = topology.sources_of(Destination::Queue(self.id));
+        exchanges.try_for_each(|exchange| context.check_exchange(Permission::Read, exchange))
     }
 }
 
@@ -70,6 +94,10 @@ impl Channel {
         }
         let source = shared.source(self.queue_name(queue)?, no_ack)?;
         let (queue, name) = (source.id, shared.context.name(source.name.clone()));
+        if is_exclusive && source.topic.is_some() {
+            let reason = format!("queue {name} is a queue for Kafka clients, which can't have an exclusive consumer");
+            return Err(Code::PreconditionFailed.because(reason));
+        }
         let arguments = Arguments::new(&arguments, "queue", &name)?;
         arguments.check_supported(&["x-priority"])?;
         let priority = arguments.integer("x-priority", i32::MIN.into()..=i32::MAX.into())?.unwrap_or(0) as i32;

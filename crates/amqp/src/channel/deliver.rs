@@ -9,7 +9,7 @@ use topology::Value;
 use super::close::Phase;
 use super::consume::Source;
 use super::{Channel, Shared};
-use crate::backend::{Permission, Traffic};
+use crate::backend::Traffic;
 use crate::codec::{MethodId, Response};
 use crate::limits::{CONNECTION_WINDOW_BYTES, MAX_UNACKNOWLEDGED, WINDOW_BYTES, WINDOW_MESSAGES};
 use crate::record::Stored;
@@ -56,11 +56,10 @@ impl Channel {
             let next = self.waiting.iter().position(may_send);
             let Some((position, id)) = next.map(|position| (position, self.waiting[position].0)) else { break };
             // The consumer's permission may have been revoked since it has started.
-            if permitted.replace(id) != Some(id) {
-                let queue = shared.context.name(self.consumers[&id].source.name.clone());
-                if let Err(exception) = shared.context.check_queue(Permission::Read, &queue) {
-                    return self.fail(shared, exception, MethodId::default());
-                }
+            if permitted.replace(id) != Some(id)
+                && let Err(exception) = self.consumers[&id].source.check_access(&shared.context)
+            {
+                return self.fail(shared, exception, MethodId::default());
             }
             let Some((_, delivery)) = self.waiting.remove(position) else { break };
             let Source { id: queue, no_ack, .. } = self.consumers[&id].source;

@@ -54,7 +54,8 @@ pub(super) async fn declare(context: &Context, declare: DeclareQueue) -> Result<
     let name =
         context.name(if is_generated { context.generate_name(GENERATED_PREFIX).into() } else { declare.name.clone() });
     let wanted = if declare.is_passive { None } else { Some(define(context, &name, &declare)?) };
-    if let Some(id) = context.kafka_queue(&name, Permission::Describe)? {
+    if let Some((id, _)) = context.kafka_queue(&name) {
+        context.check(Permission::Describe, "queue", &name)?;
         let reply =
             context.request(id, Request::Count { is_use: true }).await.map_err(|why| queue_error(&name, why))?;
         return Ok(Defined::Queue { name: name.name, ready: reply.ready, consumers: reply.consumers });

@@ -206,6 +206,10 @@ impl Backend for Connection {
         context.has_right(&image, operation, ResourceType::Topic, resource.topic_name().as_str())
     }
 
+    fn may_read_topic(&self, topic: &str) -> bool {
+        self.context().has_right(&self.broker().image(), Operation::Read, ResourceType::Topic, topic)
+    }
+
     fn create_queue(&self, queue: QueueDefinition, is_in_memory: bool) -> BoxFuture<'_, Result<(), Exception>> {
         Box::pin(async move {
             let name = queue.name.clone();

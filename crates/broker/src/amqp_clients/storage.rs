@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use amqp::{Backend, Code, Exception, MAX_RECORD_BYTES, Permission};
+use amqp::{Backend, Code, Exception, MAX_RECORD_BYTES};
 use controller::{Layout, SubmitError, TopicImage, TopicSpec};
 use model::{ErrorCode, TopicName};
 use tokio::time::sleep;
@@ -65,7 +65,7 @@ impl Connection {
     /// Checks that a queue can deliver the records of an existing topic.
     fn check_existing(&self, queue: &Name, topic: &Arc<TopicImage>) -> Result<(), Exception> {
         let (name, partitions) = (&topic.name, topic.partitions.len());
-        if !self.allows(Permission::Read, &Name { vhost: "/".into(), name: name.as_str().into() }) {
+        if !self.may_read_topic(name.as_str()) {
             let reason =
                 format!("access to queue {queue} refused: it needs an ACL for Read on the existing topic {name}");
             return Err(Code::AccessRefused.because(reason));

@@ -1,15 +1,18 @@
 //! Lets this broker's AMQP clients consume a queue for Kafka clients (the module `queues`).
 //!
-//! Each broker is a member of the queue's share group, as a lane is. It takes only as many records as its consumers have
-//! credit for, and passes them through a queue in memory. Nothing else is stored, and the share group's rules apply.
+//! Each consumer is a member of the queue's share group, as a lane is, and so is each `basic.get`. A member locks only as
+//! many records as it has credit for, and gets them immediately. Nothing else is stored, and the group's rules apply.
 
-use std::collections::BTreeMap;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use controller::{ClusterImage, TopicImage};
-use model::{BrokerId, TopicId};
-use queue::{Command, Delivery, Envelope, Event, Options, Queue, QueueError, QueueId, Reply, Request, Verdict};
+use futures::future::join_all;
+use model::{CollectTree, TopicId};
+use queue::{Command, Consumer, ConsumerId, Delivery, Envelope, Event, QueueError, QueueId, Reply, Request};
+use share::Verdict;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{Instant, sleep};
 
@@ -42,138 +45,195 @@ pub(super) fn relayed(image: &ClusterImage, id: QueueId) -> Option<&Arc<TopicIma
     image.topics().find(|topic| relay_id(topic.id) == id && source_of(topic).is_some())
 }
 
+/// The owner of a queue for its only gateway, which is this broker.
 struct Relay {
     broker: Arc<Broker>,
     id: QueueId,
     group: Arc<str>,
-    member: Arc<str>,
     source: String,
-    queue: Queue,
-    /// The locked records, by their offsets in `queue`.
-    records: BTreeMap<i64, Locked>,
+    session: u64,
+    members: BTreeMap<ConsumerId, Member>,
+    /// The delivered records and their members, by the offsets that the gateway knows. These count deliveries.
+    held: BTreeMap<i64, (ConsumerId, Reference)>,
+    next_offset: i64,
+    /// The verdicts that are not stored yet, and the id of their last command.
+    verdicts: BTreeMap<(ConsumerId, Verdict), Vec<Reference>>,
+    last_settlement: Option<u64>,
+    /// True if the last attempt to store verdicts has failed.
+    has_lost_verdicts: bool,
 }
 
-struct Locked {
-    reference: Reference,
-    is_redelivered: bool,
-    is_sent: bool,
+struct Member {
+    consumer: Consumer,
+    /// The offset after its last delivery. The member with the lowest one is next.
+    turn: i64,
+    /// The times at which its locks expire, by offset.
+    locks: BTreeMap<i64, Instant>,
 }
 
 /// Runs until the queue is deleted, or the broker stops.
 pub(super) async fn run(broker: Arc<Broker>, topic: Arc<TopicImage>, inputs: &mut UnboundedReceiver<Input>) {
     let mut relay = Relay {
+        broker,
         id: relay_id(topic.id),
         group: topic.name.as_str().into(),
-        member: format!("amqp-{}", broker.id()).into(),
         source: source_of(&topic).unwrap_or_default().to_owned(),
-        queue: Queue::in_memory(Options::default(), 0),
-        records: BTreeMap::new(),
-        broker,
+        session: 0,
+        members: BTreeMap::new(),
+        held: BTreeMap::new(),
+        next_offset: 0,
+        verdicts: BTreeMap::new(),
+        last_settlement: None,
+        has_lost_verdicts: false,
     };
     let mut received = Vec::new();
     loop {
         for input in received.drain(..) {
             match input {
-                Input::Command(gateway, session, command) => relay.handle(gateway, session, command).await,
-                Input::Check if relayed(&relay.broker.image(), relay.id).is_none() => return relay.end(true),
-                Input::Stop => return relay.end(false),
+                Input::Command(_, session, command) => relay.handle(session, command).await,
+                Input::Check if relayed(&relay.broker.image(), relay.id).is_none() => {
+                    return relay.send(Event::Deleted);
+                }
+                Input::Stop => return relay.store_verdicts().await,
                 Input::Check | Input::Lose(_) => {}
             }
         }
-        relay.step(0);
-        relay.return_unsent().await;
-        let has_taken = relay.demand() > 0 && relay.take(relay.demand()).await == Ok(true);
-        relay.step(0);
+        relay.store_verdicts().await;
+        let mut has_delivered = true;
+        for _ in 0..relay.members.len() {
+            has_delivered = has_delivered && relay.deliver().await;
+        }
         let wait = async {
-            if !has_taken {
+            if !has_delivered {
                 relay.broker.wait_for_source(&relay.group, &relay.source, Instant::now() + MAX_WAIT).await;
             }
         };
         tokio::select! {
             biased;
             _ = inputs.recv_many(&mut received, MAX_BATCH) => {}
-            () = wait, if relay.demand() > 0 => {}
+            () = wait, if relay.next_consumer().is_some() => {}
         }
     }
 }
 
 impl Relay {
-    /// Applies a command. A settlement is durable when this returns, so a later flush needs no wait.
-    async fn handle(&mut self, gateway: BrokerId, session: u64, mut command: Command) {
-        let mut ready = Ok(0);
-        match &mut command {
-            Command::Settle { offsets, verdict, .. } => {
-                self.settle(offsets, std::mem::replace(verdict, Verdict::Accept)).await;
+    async fn handle(&mut self, session: u64, command: Command) {
+        match command {
+            Command::Attach { consumers, held } => self.attach(session, consumers, held.into_iter().collect_tree()),
+            _ if session != self.session => {}
+            Command::Settle { id, offsets, verdict } => {
+                let verdict = match verdict {
+                    queue::Verdict::Accept => Verdict::Accept,
+                    queue::Verdict::Reject => Verdict::Reject,
+                    queue::Verdict::Release => Verdict::Release,
+                    queue::Verdict::Undelivered => Verdict::Undelivered,
+                };
+                offsets.into_iter().for_each(|offset| self.settle(offset, verdict));
+                self.last_settlement = Some(id);
             }
-            Command::Request { request: Request::Count { is_use: true }, .. } => ready = self.count().await,
-            Command::Request { request: Request::Take, .. } => {
-                let taken = if self.queue.stats().ready == 0 { self.take(1).await } else { Ok(true) };
-                ready = taken.and(self.count().await);
+            Command::Grant { consumer, limit } => {
+                self.members.entry(consumer).and_modify(|member| member.consumer.limit = limit);
             }
-            _ => {}
-        }
-        match (ready, command) {
-            (Err(error), Command::Request { id, .. }) => {
-                self.send(gateway, session, Event::Reply { id, result: Err(error) })
+            Command::Request { id, request } => {
+                self.store_verdicts().await;
+                let result = self.answer(request).await;
+                self.send(Event::Reply { id, result });
             }
-            (ready, command) => {
-                self.queue.handle(gateway, session, command, 0);
-                self.step(ready.unwrap_or_default());
-            }
-        }
-    }
-
-    /// Delivers messages and answers requests. `ready` is the number of records that the share group has available.
-    fn step(&mut self, ready: u64) {
-        self.queue.step(0);
-        for (gateway, session, mut event) in self.queue.take_events() {
-            match &mut event {
-                Event::Deliver { delivery, .. } => self.note_sent(delivery),
-                Event::Reply { result: Ok(Reply { ready: counted, delivery, .. }), .. } => {
-                    *counted += ready;
-                    delivery.iter_mut().for_each(|delivery| self.note_sent(delivery));
-                }
-                _ => {}
-            }
-            self.send(gateway, session, event);
+            Command::Publish { id, .. } => self.send(Event::Published { id, result: Err(only_consumed()) }),
+            Command::Absent => {}
         }
     }
 
-    fn note_sent(&mut self, delivery: &mut Delivery) {
-        if let Some(record) = self.records.get_mut(&delivery.offset) {
-            record.is_sent = true;
-            delivery.is_redelivered |= record.is_redelivered;
+    /// Begins a session. A gateway attaches again after a request has timed out.
+    fn attach(&mut self, session: u64, consumers: Vec<Consumer>, held: BTreeSet<i64>) {
+        let released: Vec<i64> = self.held.keys().copied().filter(|offset| !held.contains(offset)).collect();
+        released.into_iter().for_each(|offset| self.settle(offset, Verdict::Release));
+        let mut before = std::mem::take(&mut self.members);
+        for consumer in consumers {
+            let locks = before.remove(&consumer.id).map(|member| member.locks).unwrap_or_default();
+            self.members.insert(consumer.id, Member { consumer, turn: 0, locks });
         }
+        self.session = session;
+        self.send(Event::Attached { lost: Vec::new() });
     }
 
-    fn send(&self, gateway: BrokerId, session: u64, event: Event) {
-        self.broker.send_envelope(gateway, Envelope::Event(self.id, session, event));
+    async fn answer(&mut self, request: Request) -> Result<Reply, QueueError> {
+        let mut reply = Reply { consumers: self.members.len() as u64, ..Reply::default() };
+        match request {
+            Request::Subscribe(consumer) => {
+                self.members.insert(consumer.id, Member { consumer, turn: 0, locks: BTreeMap::new() });
+            }
+            Request::Unsubscribe(consumer) => drop(self.members.remove(&consumer)),
+            Request::Take => {
+                reply.ready = self.count().await?;
+                let member = ConsumerId(self.broker.messaging.client.unique_number());
+                reply.delivery = self.take(member, 1, &Worker::default()).await?.pop();
+                reply.ready = reply.ready.saturating_sub(reply.delivery.is_some().into());
+            }
+            Request::Count { is_use: true } => reply.ready = self.count().await?,
+            Request::Flush if self.has_lost_verdicts => return Err(QueueError::Unavailable),
+            Request::Count { .. } | Request::Flush => {}
+            Request::Purge | Request::Seek(_) | Request::Delete { .. } => return Err(only_consumed()),
+        }
+        Ok(reply)
     }
 
-    /// Returns the number of records that could be delivered immediately.
-    fn demand(&self) -> usize {
-        if self.queue.stats().ready > 0 { 0 } else { MAX_BATCH.min(self.queue.spare_credit() as usize) }
+    fn send(&self, event: Event) {
+        self.broker.send_envelope(self.broker.id(), Envelope::Event(self.id, self.session, event));
     }
 
-    /// Locks records, and makes them ready. Returns false if there were none.
-    async fn take(&mut self, most: usize) -> Result<bool, QueueError> {
+    /// Returns the consumer for the next records. One that holds a record beyond its lock gets none: it may hang, and
+    /// would then use up the attempts of every record.
+    fn next_consumer(&self) -> Option<&Consumer> {
+        let now = Instant::now();
+        let is_ready = |member: &&Member| {
+            member.consumer.spare_messages() > 0 && member.locks.values().next().is_none_or(|until| *until > now)
+        };
+        let next = self.members.values().filter(is_ready).min_by_key(|it| (Reverse(it.consumer.priority), it.turn));
+        next.map(|member| &member.consumer)
+    }
+
+    /// Sends records to the next consumer. Returns false if there were none, or if no consumer can take any.
+    async fn deliver(&mut self) -> bool {
+        let Some((id, spare)) = self.next_consumer().map(|it| (it.id, it.spare_messages())) else { return false };
         let worker = Worker { client_id: "AMQP".to_owned(), host: format!("broker {}", self.broker.id()) };
-        let Ok(taken) = self.broker.take_records(&self.group, &self.member, &self.source, 0, most, &worker).await
-        else {
+        let lock_ms = self.broker.shares.settings_of(&self.broker, &self.group).limits.lock_ms;
+        let until = Instant::now() + Duration::from_millis(lock_ms.unsigned_abs());
+        let deliveries = self.take(id, MAX_BATCH.min(spare as usize), &worker).await.unwrap_or_default();
+        let has_any = !deliveries.is_empty();
+        for delivery in deliveries {
+            self.members.entry(id).and_modify(|member| {
+                member.consumer.delivered.add(&delivery.message);
+                member.locks.insert(delivery.offset, until);
+                member.turn = delivery.offset + 1;
+            });
+            self.send(Event::Deliver { consumer: id, delivery });
+        }
+        has_any
+    }
+
+    /// Locks records for a member.
+    async fn take(&mut self, member: ConsumerId, most: usize, worker: &Worker) -> Result<Vec<Delivery>, QueueError> {
+        let name = self.name_of(member).into();
+        let Ok(records) = self.broker.take_records(&self.group, &name, &self.source, 0, most, worker).await else {
             sleep(RETRY_PAUSE).await;
             return Err(QueueError::Unavailable);
         };
-        let (first, mut messages) = (self.queue.log_end(), Vec::new());
-        for (offset, record) in (first..).zip(&taken) {
-            let locked =
-                Locked { reference: record.reference(), is_redelivered: record.deliveries > 1, is_sent: false };
-            self.records.insert(offset, locked);
-            messages.push((offset, record.to_queue_message()));
+        let mut deliveries = Vec::with_capacity(records.len());
+        for record in records {
+            let (offset, is_redelivered) = (self.next_offset, record.deliveries > 1);
+            self.next_offset += 1;
+            self.held.insert(offset, (member, record.reference()));
+            deliveries.push(Delivery { offset, is_redelivered, releases: 0, message: record.to_queue_message() });
         }
-        self.queue.load(first..first + taken.len() as i64, messages, 0);
-        Ok(!taken.is_empty())
+        Ok(deliveries)
     }
 
+    fn name_of(&self, member: ConsumerId) -> String {
+        format!("amqp-{}-{}", self.broker.id(), member.0)
+    }
+
+    /// Returns the number of records that the share group has available.
     async fn count(&self) -> Result<u64, QueueError> {
         let partitions: Vec<_> = self.broker.image().topic(&self.source).into_iter().flat_map(|it| it.ids()).collect();
         let described = self.broker.describe_shares(&self.group, partitions.iter().copied()).await;
@@ -181,36 +241,38 @@ impl Relay {
         if described.len() == partitions.len() { Ok(ready) } else { Err(QueueError::Unavailable) }
     }
 
-    async fn settle(&mut self, offsets: &[i64], verdict: Verdict) {
-        let records: Vec<Reference> =
-            offsets.iter().filter_map(|it| Some(self.records.remove(it)?.reference)).collect();
-        let verdict = match verdict {
-            Verdict::Accept => share::Verdict::Accept,
-            Verdict::Reject => share::Verdict::Reject,
-            Verdict::Release => share::Verdict::Release,
-            Verdict::Undelivered => share::Verdict::Undelivered,
-        };
-        let deadline = Instant::now() + SETTLE_TIMEOUT;
-        while self.broker.settle(&self.group, &self.member, &records, verdict).await.is_err()
-            && Instant::now() < deadline
-        {
-            sleep(RETRY_PAUSE).await;
+    fn settle(&mut self, offset: i64, verdict: Verdict) {
+        let Some((id, record)) = self.held.remove(&offset) else { return };
+        if let Some(member) = self.members.get_mut(&id) {
+            member.locks.remove(&offset);
         }
+        self.verdicts.entry((id, verdict)).or_default().push(record);
     }
 
-    /// Unlocks the ready records if their consumers have left.
-    async fn return_unsent(&mut self) {
-        let stats = self.queue.stats();
-        if stats.consumers == 0 && stats.ready > 0 {
-            let unsent = self.records.iter().filter(|(_, record)| !record.is_sent);
-            let offsets: Vec<i64> = unsent.map(|(offset, _)| *offset).collect();
-            self.queue.purge();
-            self.settle(&offsets, Verdict::Undelivered).await;
+    /// Sends the verdicts to the leaders of their records, and waits until they are durable.
+    async fn store_verdicts(&mut self) {
+        let (verdicts, deadline) = (std::mem::take(&mut self.verdicts), Instant::now() + SETTLE_TIMEOUT);
+        let stored = verdicts.iter().map(|((member, verdict), records)| {
+            let (broker, group, name) = (&self.broker, &self.group, self.name_of(*member));
+            async move {
+                while broker.settle(group, &name, records, *verdict).await.is_err() {
+                    if Instant::now() >= deadline {
+                        return false;
+                    }
+                    sleep(RETRY_PAUSE).await;
+                }
+                true
+            }
+        });
+        if !verdicts.is_empty() {
+            self.has_lost_verdicts = join_all(stored).await.contains(&false);
+        }
+        if let Some(through) = self.last_settlement.take() {
+            self.send(Event::Saved { through });
         }
     }
+}
 
-    fn end(mut self, is_deleted: bool) {
-        self.queue.close(is_deleted);
-        self.step(0);
-    }
+fn only_consumed() -> QueueError {
+    QueueError::NotStored("a queue for Kafka clients can only be consumed".to_owned())
 }

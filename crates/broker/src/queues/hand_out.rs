@@ -17,12 +17,9 @@ use super::lane::Lane;
 use super::prefetch::PrefetchLimit;
 use super::reference::Reference;
 use super::source::RETRY_PAUSE;
-use super::take::Message;
+use super::take::{ATTEMPT, Message};
 use crate::broker::Broker;
 use crate::cluster::led_partition::PartitionBatch;
-
-/// The header with a record's delivery count, including the current delivery.
-const ATTEMPT: &str = "queue.attempt";
 
 /// Acknowledged references are removed from a lane's log when there are this many, or when the log has a closed
 /// segment. Until then they stay, and a new leader acknowledges them again, which changes nothing.

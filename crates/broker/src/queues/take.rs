@@ -19,6 +19,9 @@ use crate::shares::{Member, ShareFetch, Taken, Worker};
 /// The maximum number of bytes that a lane takes at once.
 const TAKE_BYTES: usize = 1 << 20;
 
+/// The header with a record's delivery count, including the current delivery.
+pub(super) const ATTEMPT: &str = "queue.attempt";
+
 /// A record that a lane has taken. Sent between brokers: see [`Order`](super::source::Order).
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Message {
@@ -36,6 +39,8 @@ pub(crate) struct Message {
 impl Message {
     pub(crate) fn to_queue_message(&self) -> queue::Message {
         let headers = self.headers.iter().map(|(key, value)| (&key[..], value.as_ref().map_or(&[][..], |it| it)));
+        let attempt = self.deliveries.to_string();
+        let headers = headers.chain([(ATTEMPT.as_bytes(), attempt.as_bytes())]);
         let [key, value] = [&self.key, &self.value].map(|it| it.as_deref().unwrap_or_default());
         queue::Message::new(self.timestamp, key, value, headers)
     }

@@ -39,7 +39,7 @@ pub(super) struct Workers(Mutex<BTreeMap<Member, Worker>>);
 impl Workers {
     pub(super) fn note(&self, member: &Member, worker: &Worker) {
         let mut known = self.0.lock();
-        if known.get(member) == Some(worker) {
+        if known.get(member).unwrap_or(&Worker::default()) == worker {
             return;
         }
         if known.len() >= MAX_KNOWN && !known.contains_key(member) {

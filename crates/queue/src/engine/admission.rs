@@ -75,8 +75,13 @@ impl Queue {
     /// Takes the result of appending a batch: the offset of its first message, or the reason why it was not stored.
     pub fn appended(&mut self, batch: Batch, result: Result<i64, QueueError>, now_ms: i64) {
         let Batch { origins, messages } = batch;
-        let body_bytes: usize = messages.iter().map(|message| message.body().len()).sum();
-        self.appending = (self.appending.0 - messages.len() as u64, self.appending.1 - body_bytes as u64);
+        let (count, body_bytes) = (messages.len() as u64, messages.iter().map(|it| it.body().len() as u64).sum());
+        match result {
+            Ok(first) if self.options.overflow != Overflow::DiscardNext => {
+                self.unreadable.push_back((first + count as i64, count, body_bytes));
+            }
+            _ => self.appending = (self.appending.0 - count, self.appending.1 - body_bytes),
+        }
         for origin in origins {
             self.send(origin, Event::Published { id: origin.id, result: result.clone().map(drop) });
         }
@@ -91,12 +96,21 @@ impl Queue {
         if !self.is_stored {
             self.log_end = end;
         }
+        self.forget_readable();
+    }
+
+    /// Stops counting the batches that the queue's length includes now.
+    fn forget_readable(&mut self) {
+        while let Some((_, count, body_bytes)) = self.unreadable.pop_front_if(|(end, ..)| *end <= self.log_end) {
+            self.appending = (self.appending.0 - count, self.appending.1 - body_bytes);
+        }
     }
 
     /// Sets the offset after the last message that can be read.
     pub fn set_log_end(&mut self, log_end: i64) {
         self.has_other_writers |= log_end > self.log_end.max(self.appended_to);
         self.log_end = self.log_end.max(log_end);
+        self.forget_readable();
     }
 
     /// Returns the offset after the last message that can be read.

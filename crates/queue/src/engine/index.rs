@@ -135,7 +135,7 @@ impl Queue {
     }
 
     /// Finishes all ready and unread messages.
-    pub fn purge(&mut self) {
+    pub(super) fn purge(&mut self) {
         for Reverse(entry) in std::mem::take(&mut self.ready) {
             self.finish(entry.offset);
         }

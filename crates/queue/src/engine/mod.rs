@@ -81,8 +81,11 @@ pub struct Queue {
     cache: Cache,
     /// The publishes that wait to be appended.
     incoming: VecDeque<(Origin, Message)>,
-    /// The number and the body bytes of the messages that are being appended.
+    /// The number and the body bytes of the messages that are being appended, or are in `unreadable`.
     appending: (u64, u64),
+    /// The batches that wait behind an open transaction in a queue that rejects on overflow: the offset after each
+    /// one, its number of messages, and their body bytes.
+    unreadable: VecDeque<(i64, u64, u64)>,
     is_blocked: bool,
     consumers: Consumers,
     had_consumer: bool,
@@ -189,6 +192,7 @@ impl Queue {
             cache: Cache::default(),
             incoming: VecDeque::new(),
             appending: (0, 0),
+            unreadable: VecDeque::new(),
             is_blocked: false,
             consumers: Consumers::default(),
             had_consumer: false,
@@ -214,7 +218,7 @@ impl Queue {
     }
 
     /// Returns the number of messages that the consumers could get immediately.
-    pub fn spare_credit(&self) -> u64 {
+    fn spare_credit(&self) -> u64 {
         self.consumers.spare_messages(self.options.has_single_active_consumer)
     }
 

@@ -32,7 +32,7 @@ impl Acknowledgement {
 }
 
 /// The outcome for a record that a queue has acquired for a consumer. Brokers serialize it by variant name.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Verdict {
     /// The consumer has processed the record.
     Accept,

@@ -108,6 +108,10 @@ impl Import {
         if counts["skipped_users"] != 0 {
             line += &format!("; skipped {}: see `tidelog user add`", counted("skipped_users", "user"));
         }
+        if counts["skipped_queue_types"] != 0 {
+            let vhosts = counted("skipped_queue_types", "virtual host");
+            line += &format!("; skipped the default queue type of {vhosts}: declare new queues with x-queue-type");
+        }
         let mut report = self.output.step_report();
         report.step(&line, counts)?;
         report.end(Ok(()))

@@ -36,7 +36,7 @@ pub(crate) struct Create {
     /// Backoff before the second delivery attempt. It doubles with each attempt
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = parse_duration, visible_alias = "pause")]
     backoff: Duration,
-    /// Time for which a record is locked for its worker, before another worker gets it [default: 30s]
+    /// Time for which a record is locked for its worker, before another worker gets it; at least 15s [default: 30s]
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     lock: Option<Duration>,
     /// Has no effect, and is accepted for older scripts. Every new queue honours the header queue.delay.ms

@@ -1,0 +1,86 @@
+"""AMQP consumers of the queues that `tidelog queue create` creates."""
+
+import json
+import os
+
+from checks import connect, error_of, eventually, tidelog
+from confluent_kafka import Producer
+
+plain = Producer({"bootstrap.servers": os.environ["BOOTSTRAP"]})
+channel = connect()
+
+
+def create(queue, *options):
+    tidelog("topic", "create", f"{queue}-source", "--partitions", "1")
+    tidelog("queue", "create", queue, "--topic", f"{queue}-source", "--backoff", "1ms", *options)
+
+
+def produce(queue, *values):
+    for value in values:
+        plain.produce(f"{queue}-source", value, key=value[0])
+    plain.flush()
+
+
+class Worker:
+    def __init__(self, queue, prefetch):
+        self.channel, self.received = connect(), []
+        self.channel.basic_qos(prefetch_count=prefetch)
+        self.channel.basic_consume(queue, lambda _, __, properties, body: self.received.append((body.decode(), properties)))
+
+    def bodies(self):
+        self.channel.connection.process_data_events()
+        return [body for body, _ in self.received]
+
+
+tidelog("topic", "create", "wide", "--partitions", "3")
+tidelog("queue", "create", "work", "--topic", "wide", "--backoff", "1ms")
+assert "write to the topic wide" in error_of(lambda: connect().basic_publish("", "work", "lost"))[1]
+for value in ["got", "accepted", "requeued", "rejected"]:
+    plain.produce("wide", value, partition=1)
+plain.flush()
+assert channel.queue_declare("work", durable=True).method.message_count == 4
+assert channel.basic_get("work", auto_ack=True)[2] == b"got"
+worker, seen = connect(), []
+worker.basic_qos(prefetch_count=1)
+for method, _, body in worker.consume("work"):  # ends when the queue is deleted
+    seen.append((body.decode(), method.redelivered))
+    if body == b"accepted" or method.redelivered:
+        worker.basic_ack(method.delivery_tag)
+    else:
+        worker.basic_reject(method.delivery_tag, requeue=body == b"requeued")
+    if len(seen) == 4:
+        assert tidelog("consume", "work-dead", "--from-beginning", "--count", "1") == "rejected\n"
+        eventually(lambda: tidelog("queue", "list").split("work\twide\t10\t")[1].startswith("0\t0\t0\t0"))
+        plain.produce("wide", "late", partition=2)
+        plain.flush()
+    if len(seen) == 5:
+        tidelog("queue", "delete", "work", "--yes")
+assert sorted(seen) == [("accepted", False), ("late", False), ("rejected", False), ("requeued", False), ("requeued", True)]
+
+# The records of a key go to one consumer at a time.
+create("keyed", "--order", "key")
+assert error_of(lambda: connect().basic_consume("keyed", print, exclusive=True))[0] == 406
+workers = [Worker("keyed", 1) for _ in range(3)]
+produce("keyed", "a1", "a2", "a3", "b1")
+eventually(lambda: ["b1"] in [worker.bodies() for worker in workers])
+assert sorted(worker.bodies() for worker in workers) == [[], ["a1"], ["b1"]]
+
+# After its lock has expired, a record goes to another consumer. The first one's verdict no longer counts.
+create("slow", "--lock", "2s")
+stuck = Worker("slow", 10)
+produce("slow", "job")
+eventually(stuck.bodies)
+tidelog("config", "set", "group", "slow", "share.record.lock.duration.ms=600000")  # only the first lock expires
+healthy = Worker("slow", 10)
+eventually(healthy.bodies)
+assert [(body, properties.headers["queue.attempt"]) for body, properties in healthy.received] == [("job", "2")]
+produce("slow", "next", "last")
+eventually(lambda: len(healthy.bodies()) == 3)
+assert stuck.bodies() == ["job"]
+stuck.channel.basic_reject(1, requeue=False)
+stuck.channel.close()
+healthy.channel.basic_ack(0, multiple=True)
+healthy.channel.close()
+[slow] = [queue for queue in json.loads(tidelog("queue", "list", "--output", "json")) if queue["queue"] == "slow"]
+assert [slow[state] for state in ["ready", "in_work", "failed", "dead"]] == [0] * 4, slow
+print("done")
