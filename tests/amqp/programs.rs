@@ -70,7 +70,7 @@ fn with_security_clients_need_tls_a_password_and_acls() {
     run_python(
         "secured.py",
         &mut broker,
-        &[("CA", &ca), ("TIDELOG_PASSWORD", "long-enough"), ("XDG_CONFIG_HOME", &config)],
+        &[("CA", &ca), ("PASSWORD_FILE", &password), ("TIDELOG_PASSWORD", "long-enough"), ("XDG_CONFIG_HOME", &config)],
     );
     for parts in [
         ["audit: connection rejected", r#"listener="AMQP""#, "Login was refused"],

@@ -53,6 +53,9 @@ pub trait Backend: Send + Sync {
     /// Returns true if the client may read a topic. Logs a denial.
     fn may_read_topic(&self, topic: &str) -> bool;
 
+    /// Returns true if the client may read or write at least one topic, which a removed user may not.
+    fn may_use_any_topic(&self) -> bool;
+
     /// Creates a queue, unless its name is taken. The backend sets its id and its storage.
     fn create_queue(&self, queue: QueueDefinition, is_in_memory: bool) -> BoxFuture<'_, Result<(), Exception>>;
 

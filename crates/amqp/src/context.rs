@@ -29,9 +29,16 @@ impl Context {
         format!("{prefix}{:016x}{:016x}", self.backend.random_number(), self.backend.random_number())
     }
 
-    /// Checks a permission on a queue. A generated name is a secret, so knowing it is enough.
+    /// Checks a permission on a queue. A generated name is a secret, so it needs no ACL of its own.
     pub(crate) fn check_queue(&self, permission: Permission, name: &Name) -> Result<(), Exception> {
-        if name.name.starts_with(GENERATED_PREFIX) { Ok(()) } else { self.check(permission, "queue", name) }
+        match name.name.starts_with(GENERATED_PREFIX) {
+            false => self.check(permission, "queue", name),
+            true if self.backend.may_use_any_topic() => Ok(()),
+            true => Err(Code::AccessRefused.because(format!(
+                "access to server-named queues refused for user '{}': it needs an ACL for Read or Write on some topic",
+                self.user
+            ))),
+        }
     }
 
     /// Checks a permission on an exchange.
@@ -75,8 +82,8 @@ impl Context {
     pub(crate) fn check_not_kafka_queue(&self, name: &Name) -> Result<(), Exception> {
         let Some((_, source)) = self.backend.kafka_queue(name) else { return Ok(()) };
         Err(Code::PreconditionFailed.because(format!(
-            "queue {name} is a queue for Kafka clients, which AMQP can only consume; write to the topic {source}, and \
-             manage it with `tidelog queue`"
+            "queue {name} is a queue for Kafka clients, which AMQP can only consume; write to the topic {source} with a \
+             Kafka client, and manage it with `tidelog queue`"
         )))
     }
 

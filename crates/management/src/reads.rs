@@ -96,7 +96,11 @@ impl View {
             }
             ["consumers"] | ["consumers", _] => {
                 let connections = self.connections.iter().filter(|it| vhost.is_none_or(|of| *of == *it.client.vhost));
-                let consumers = connections.flat_map(|of| of.consumers.iter().map(move |it| (of, it))).collect();
+                let mut consumers: Vec<_> =
+                    connections.flat_map(|of| of.consumers.iter().map(move |it| (of, it))).collect();
+                consumers.retain(|(of, it)| {
+                    self.cluster.may_see(&Name { vhost: of.client.vhost.clone(), name: it.queue.clone() })
+                });
                 list(query, consumers, |(_, it)| &it.queue, |(of, it)| Ok(objects::consumer(of, it)))
             }
             _ => Err(Error::unsupported()),

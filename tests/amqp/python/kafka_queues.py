@@ -21,6 +21,10 @@ def produce(queue, *values):
     plain.flush()
 
 
+def counts(name):
+    return next(queue for queue in json.loads(tidelog("queue", "list", "--output", "json")) if queue["queue"] == name)
+
+
 class Worker:
     def __init__(self, queue, prefetch):
         self.channel, self.received = connect(), []
@@ -70,6 +74,7 @@ create("slow", "--lock", "2s")
 stuck = Worker("slow", 10)
 produce("slow", "job")
 eventually(stuck.bodies)
+eventually(lambda: counts("slow")["ready"] == 1)  # although no consumer asks for it
 tidelog("config", "set", "group", "slow", "share.record.lock.duration.ms=600000")  # only the first lock expires
 healthy = Worker("slow", 10)
 eventually(healthy.bodies)
@@ -81,6 +86,5 @@ stuck.channel.basic_reject(1, requeue=False)
 stuck.channel.close()
 healthy.channel.basic_ack(0, multiple=True)
 healthy.channel.close()
-[slow] = [queue for queue in json.loads(tidelog("queue", "list", "--output", "json")) if queue["queue"] == "slow"]
-assert [slow[state] for state in ["ready", "in_work", "failed", "dead"]] == [0] * 4, slow
+assert [counts("slow")[state] for state in ["ready", "in_work", "failed", "dead"]] == [0] * 4
 print("done")

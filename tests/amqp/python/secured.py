@@ -14,8 +14,8 @@ from checks import drain, error_of, tidelog
 TLS = ssl.create_default_context(cafile=os.environ["CA"])
 
 
-def connect(user, password):
-    parameters = pika.URLParameters(os.environ["AMQP_URL"].replace("//", f"//{user}:{password}@"))
+def connect(user, password, vhost="%2F"):
+    parameters = pika.URLParameters(os.environ["AMQP_URL"].replace("//", f"//{user}:{password}@") + f"/{vhost}")
     parameters.ssl_options = pika.SSLOptions(TLS, parameters.host)
     channel = pika.BlockingConnection(parameters).channel()
     channel.confirm_delivery()
@@ -66,6 +66,8 @@ assert [api("queues/%2F/payroll", login), api("queues/%2F/payroll", login, "DELE
 assert api("queues", "guest:guest") == 401
 assert drain(admin, "payroll") == ["secret"]
 
+connect("shop", "tea-and-biscuits", vhost="shop").queue_declare("any@name", auto_delete=True)
+
 # A queue for Kafka clients needs Read on its source topic too.
 tidelog("queue", "create", "shop.spy", "--topic", "payroll", "--from-beginning", "--user", "admin")
 for action in [lambda channel: channel.basic_get("shop.spy"), lambda channel: channel.basic_consume("shop.spy", print)]:
@@ -78,11 +80,29 @@ private = subscriber.queue_declare("", exclusive=True).method.queue
 subscriber.queue_bind(private, "shop.news")
 admin.basic_publish("shop.news", "", "open")
 assert drain(subscriber, private) == ["open"]
+
+# A user for monitoring does not learn the secret name, and a user without ACLs can't create such a queue.
+tidelog("user", "add", "monitor", "--new-password-file", os.environ["PASSWORD_FILE"], "--user", "admin")
+assert error_of(lambda: connect("monitor", "tea-and-biscuits").queue_declare("", exclusive=True))[0] == 403
+tidelog("acl", "add", "monitor", "--allow", "describe", "--topic", "*", "--user", "admin")
+tidelog("acl", "add", "monitor", "--allow", "describe", "--cluster", "--user", "admin")
 for channel, queue in [(shop, "shop.orders"), (subscriber, private)]:
-    channel.basic_consume(queue, lambda *delivery: sys.exit(f"a removed user got {delivery}"))
-tidelog("user", "remove", "shop", "--yes", "--user", "admin")
-admin.basic_publish("", "shop.orders", "coffee")
+    channel.basic_consume(queue, lambda *delivery: sys.exit(f"a user without access got {delivery}"))
+for path in ["queues", "bindings", "consumers"]:
+    assert private in str(api(path, f"admin:{os.environ['TIDELOG_PASSWORD']}"))
+    listed = api(path, "monitor:tea-and-biscuits")
+    assert isinstance(listed, list) and private not in str(listed), listed
+
+# Consumers lose their access immediately.
+tidelog("acl", "add", "shop", "--deny", "read", "--topic", "shop.news", "--user", "admin")
 admin.basic_publish("shop.news", "", "closed")
-assert [error_of(channel.start_consuming)[0] for channel in [shop, subscriber]] == [403, 403]
+assert error_of(subscriber.start_consuming)[0] == 403
+caller = connect("shop", "tea-and-biscuits")
+replies = caller.queue_declare("", exclusive=True).method.queue
+caller.basic_consume(replies, lambda *delivery: sys.exit(f"a user without access got {delivery}"))
+tidelog("user", "remove", "shop", "--yes", "--user", "admin")
+for channel, queue in [(shop, "shop.orders"), (caller, replies)]:
+    admin.basic_publish("", queue, "coffee")
+    assert error_of(channel.start_consuming)[0] == 403
 assert drain(admin, "shop.orders") == ["coffee"]
 print("done")

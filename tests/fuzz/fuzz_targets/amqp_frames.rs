@@ -141,6 +141,10 @@ impl Backend for Broker {
         true
     }
 
+    fn may_use_any_topic(&self) -> bool {
+        true
+    }
+
     fn create_queue(&self, _: QueueDefinition, _: bool) -> BoxFuture<'_, Result<(), Exception>> {
         ready(Ok(())).boxed()
     }

@@ -66,8 +66,9 @@ impl Source {
             let denied = [&*self.name, source].into_iter().find(|topic| !context.backend.may_read_topic(topic));
             return denied.map_or(Ok(()), |topic| Err(context.refusal(Permission::Read, "queue", &name, topic)));
         }
+        context.check_queue(Permission::Read, &name)?;
         if !self.name.starts_with(GENERATED_PREFIX) {
-            return context.check_queue(Permission::Read, &name);
+            return Ok(());
         }
         // Such a queue has no ACL that could be revoked, but the exchanges from which it gets messages do.
         let topology = context.backend.topology();

@@ -84,6 +84,14 @@ impl Broker {
                 Verdict::NoRules => authorizer.allows_without_rules,
             }
     }
+
+    /// Returns true if there is at least one topic name with which a client may do this. It may visit all ACLs.
+    pub(crate) fn allows_any_topic(&self, who: &Requester<'_>, image: &ClusterImage, operation: Operation) -> bool {
+        // The topic name in the first check is arbitrary. That check is for clients that need no ACL, such as super
+        // users.
+        self.allows(who, image, operation, ResourceType::Topic, "hardcode")
+            || image.acls().allows_any(who, operation, ResourceType::Topic)
+    }
 }
 
 impl Context {
@@ -214,13 +222,9 @@ impl Access {
 
     /// Returns true if there is at least one topic name with which the client may do this.
     pub(crate) fn any_topic(&self, operation: Operation) -> bool {
-        // The topic name in the first check is arbitrary. That check is for clients that need no ACL, such as super
-        // users.
-        let (who, resource) = (self.caller.who(), ResourceType::Topic);
-        let may = self.broker.allows(&who, &self.image, operation, resource, "hardcode")
-            || self.image.acls().allows_any(&who, operation, resource);
+        let may = self.broker.allows_any_topic(&self.caller.who(), &self.image, operation);
         if !may {
-            self.denied.replace(Some((operation, resource, "*".to_owned())));
+            self.denied.replace(Some((operation, ResourceType::Topic, "*".to_owned())));
         }
         may
     }

@@ -1,6 +1,6 @@
 //! The broker, as one AMQP connection sees it: authentication, ACLs, quotas and the audit log.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -33,6 +33,8 @@ pub(super) struct Connection {
     number: Option<u64>,
     /// True if the connection may own exclusive queues.
     pub(super) has_exclusive_queues: AtomicBool,
+    /// The last version of the cluster image in which [`Backend::may_use_any_topic`] was true.
+    permitted_version: AtomicU64,
 }
 
 impl Connection {
@@ -46,7 +48,8 @@ impl Connection {
 
     pub(super) fn for_request(context: Context) -> Self {
         let (authenticated, number, has_exclusive_queues) = Default::default();
-        Connection { anonymous: context, authenticated, number, has_exclusive_queues }
+        let permitted_version = AtomicU64::new(u64::MAX);
+        Connection { anonymous: context, authenticated, number, has_exclusive_queues, permitted_version }
     }
 
     pub(super) fn check_enabled(&self) -> Result<(), Exception> {
@@ -208,6 +211,18 @@ impl Backend for Connection {
 
     fn may_read_topic(&self, topic: &str) -> bool {
         self.context().has_right(&self.broker().image(), Operation::Read, ResourceType::Topic, topic)
+    }
+
+    fn may_use_any_topic(&self) -> bool {
+        let (image, caller) = (self.broker().image(), || self.context().peer.caller());
+        let allows = |operation| self.broker().allows_any_topic(&caller().who(), &image, operation);
+        let may = self.permitted_version.load(Ordering::Relaxed) == image.version()
+            || allows(Operation::Read)
+            || allows(Operation::Write);
+        if may {
+            self.permitted_version.store(image.version(), Ordering::Relaxed);
+        }
+        may
     }
 
     fn create_queue(&self, queue: QueueDefinition, is_in_memory: bool) -> BoxFuture<'_, Result<(), Exception>> {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use amqp::{Backend, Exception};
+use amqp::{Backend, Exception, GENERATED_PREFIX};
 use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
 use management::{Cluster, Report, Request, Response, Wanted};
@@ -42,9 +42,16 @@ impl Cluster for Connection {
     }
 
     fn may_see(&self, name: &Name) -> bool {
-        let may =
-            |topic: &str| self.context().may(&self.broker().image(), Operation::Describe, ResourceType::Topic, topic);
-        self.broker().authorizer.is_none() || may(name.topic_name().as_str())
+        if self.broker().authorizer.is_none() {
+            return true;
+        }
+        // Whoever knows a generated name can use its queue.
+        let needed: &[Operation] = match name.name.starts_with(GENERATED_PREFIX) {
+            true => &[Operation::Read, Operation::Write, Operation::Delete],
+            false => &[Operation::Describe],
+        };
+        let (image, topic) = (self.broker().image(), name.topic_name());
+        needed.iter().all(|operation| self.context().may(&image, *operation, ResourceType::Topic, topic.as_str()))
     }
 
     fn may_see_connections(&self) -> bool {

@@ -150,12 +150,13 @@ impl SharePartition {
         }
     }
 
-    /// Reads ahead as far as one fetch request would. Returns false if nothing was read.
+    /// Expires locks and delays, and reads ahead, as one fetch request would. Returns false if nothing was read.
     pub(super) fn look_ahead_once(&self, now: Now, settings: &ShareSettings) -> bool {
+        let records = &mut self.flight().records;
+        records.next(now, &settings.limits);
         if !settings.may_delay {
             return false;
         }
-        let records = &mut self.flight().records;
         records.forget_before(self.partition.log.log_start());
         let before = records.known();
         // A read error is ignored here. The next member that fetches will get it.
