@@ -64,7 +64,7 @@ pub use forward::{Alone, Forward, ForwardError, Forwarding};
 pub use fsm::Machine;
 pub use image::{
     BrokerImage, ClusterImage, Credentials, Draft, Endpoint, Key, Move, PartitionImage, QuotaRates, Quotas, Resource,
-    Settings, ShardImage, TopicImage,
+    Settings, ShardImage, TopicChanges, TopicImage,
 };
 pub use placement::{Defaults, Growth, Layout, TopicSpec};
 pub use shard_health::ShardHealth;

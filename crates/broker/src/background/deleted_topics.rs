@@ -32,7 +32,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         let image = images.borrow_and_update().clone();
         let is_interval_over = Arc::ptr_eq(&before, &image); // only the interval ends the wait without a new image
         let mut deleted = Topics::new();
-        for topic in before.topics().filter(|topic| image.topic_by_id(topic.id).is_none()) {
+        for topic in image.topic_changes_since(&before).deleted {
             // NIL stands for offsets without a topic id.
             deleted.entry(topic.name.to_string()).or_default().extend([topic.id, TopicId::NIL]);
         }

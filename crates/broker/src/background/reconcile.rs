@@ -11,8 +11,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use controller::{ClusterImage, TopicImage};
-use model::{PartitionId, RaftGroupId, TopicId};
+use controller::{ClusterImage, TopicChanges, TopicImage};
+use model::{PartitionId, RaftGroupId};
 use node::ShardReplica;
 use shard::entry::{self, ClosePartitions, Configure, OpenPartition, OpenPartitions, Stay};
 use shard::{MoveState, Outcome};
@@ -27,14 +27,13 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// proposals.
 const PARTITIONS_PER_ENTRY: usize = 1000;
 
-/// The topics that are already reconciled, for each shard that this broker leads. A topic needs no work as long as the
-/// cluster image still holds the same `Arc` for it.
-type Reconciled = BTreeMap<RaftGroupId, BTreeMap<TopicId, Arc<TopicImage>>>;
+/// The cluster image with which each shard that this broker leads is in line. Only later changes need work.
+type Reconciled = BTreeMap<RaftGroupId, Arc<ClusterImage>>;
 
 /// Keeps the shards that this broker leads in line with the cluster image, until the broker stops.
 pub(crate) async fn run(broker: Arc<Broker>) {
     let mut image = broker.controller.watch();
-    let (mut done, mut settings) = (Reconciled::new(), broker.config());
+    let (mut done, mut settings, mut before) = (Reconciled::new(), broker.config(), broker.image());
     loop {
         let current = image.borrow_and_update().clone();
         broker.take_settings();
@@ -44,6 +43,12 @@ pub(crate) async fn run(broker: Arc<Broker>) {
             done.clear(); // the defaults of all topics may have changed
         }
         reconcile(&broker, &current, &mut done).await;
+        // A request that began before a deletion may add its topic again, so a round without a new image looks too.
+        if Arc::ptr_eq(&before, &current) || !current.topic_changes_since(&before).deleted.is_empty() {
+            broker.topics.retain(|id| current.topic_by_id(id).is_some());
+            broker.metrics.topics.retain(&current);
+        }
+        before = current;
         tokio::select! {
             biased;
             () = broker.stop.requested() => return,
@@ -58,50 +63,32 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     }
 }
 
-async fn reconcile(broker: &Broker, image: &ClusterImage, done: &mut Reconciled) {
+async fn reconcile(broker: &Broker, image: &Arc<ClusterImage>, done: &mut Reconciled) {
     let shards = broker.shards.load_full();
-    done.retain(|group, _| shards.contains_key(group));
+    // A shard that does not get back into `done` has all its partitions checked in its next round. Another leader may
+    // change them meanwhile, and a failed round may have applied some of its changes.
+    let before = std::mem::take(done);
     for (group, here) in shards.iter() {
         // An earlier leader may have used a newer image. The shard rejects changes until this broker's image is at
         // least as new.
         let is_new_enough = image.version() >= here.shard.view().image_version();
         if here.leading_term(broker.id()).is_none() || !is_new_enough {
-            done.remove(group); // another leader may change partitions, so check all of them later
             continue;
         }
-        let changed = changed_topics(image, done.get(group));
+        let (changed, may_have_deleted) = match before.get(group).map(|before| image.topic_changes_since(before)) {
+            Some(TopicChanges { changed, deleted }) => (changed, !deleted.is_empty()),
+            None => (image.topics().cloned().collect(), true),
+        };
         let mut todo = new_and_changed_partitions(broker, here, *group, &changed);
-        todo.closes = partitions_of_deleted_topics(image, here, done.get(group));
+        if may_have_deleted {
+            let ids = here.shard.view().all().into_iter().map(|partition| partition.id);
+            todo.closes = ids.filter(|id| image.topic_by_id(id.topic).is_none()).collect();
+        }
         close_or_keep_moved_partitions(image, here, *group, &mut todo);
         if propose(broker, here, image.version(), todo).await {
-            let of_shard = done.entry(*group).or_default();
-            of_shard.retain(|id, _| image.topic_by_id(*id).is_some());
-            of_shard.extend(changed.into_iter().map(|topic| (topic.id, topic)));
+            done.insert(*group, image.clone());
         }
     }
-    broker.topics.retain(|id| image.topic_by_id(id).is_some());
-    broker.metrics.topics.retain(image);
-}
-
-fn changed_topics(image: &ClusterImage, done: Option<&BTreeMap<TopicId, Arc<TopicImage>>>) -> Vec<Arc<TopicImage>> {
-    let is_done =
-        |topic: &Arc<TopicImage>| done.and_then(|done| done.get(&topic.id)).is_some_and(|d| Arc::ptr_eq(d, topic));
-    image.topics().filter(|topic| !is_done(topic)).cloned().collect()
-}
-
-/// Returns the shard's partitions that belong to deleted topics. Scans the partitions only in a leader's first round,
-/// and after a topic was deleted.
-fn partitions_of_deleted_topics(
-    image: &ClusterImage,
-    here: &ShardReplica,
-    done: Option<&BTreeMap<TopicId, Arc<TopicImage>>>,
-) -> Vec<PartitionId> {
-    let is_deleted = |id: TopicId| image.topic_by_id(id).is_none();
-    let nothing_deleted = done.is_some_and(|done| !done.keys().copied().any(is_deleted));
-    if nothing_deleted {
-        return Vec::new();
-    }
-    here.shard.view().all().iter().map(|partition| partition.id).filter(|id| is_deleted(id.topic)).collect()
 }
 
 /// The changes that the cluster image asks of a shard.

@@ -3,6 +3,7 @@
 //! The maps are persistent data structures, which share all unchanged parts. So a clone only copies a few pointers, and
 //! a command on an image with 10,000 topics copies a path in a tree and not the whole tree.
 
+mod changes;
 mod draft;
 mod parts;
 mod resource;
@@ -18,6 +19,7 @@ use topology::Topology;
 
 use crate::features::FinalizedFeatures;
 
+pub use changes::TopicChanges;
 pub use draft::{Draft, Key};
 pub use parts::{BrokerImage, Endpoint, Move, PartitionImage, ShardImage, TopicImage};
 pub use resource::Resource;
