@@ -249,7 +249,21 @@ download_kafka() { mvn --batch-mode --quiet --file tests/kafka package; }
 build_go() {
   CGO_ENABLED=0 go build -C tests/clients/go -buildvcs=false -o "$1/" ./... &&
     CGO_ENABLED=0 go test -C tests/clients/go -c -o "$1/watermill" github.com/ThreeDotsLabs/watermill-kafka/v3/pkg/kafka &&
-    CGO_ENABLED=0 go test -C tests/clients/go -c -o "$1/amqp091" -tags integration github.com/rabbitmq/amqp091-go
+    build_amqp091_tests "$1"
+}
+
+# amqp091-go 1.17 has a race that makes its recovery tests hang now and then. `Channel.call` looks up the Go channel for its
+# reply only after it has sent the request. If the server closes the channel before that, the call takes the `open-ok` for which
+# the recovery waits. So this moves the lookup before the request. The tests are unchanged.
+build_amqp091_tests() {
+  local module=github.com/rabbitmq/amqp091-go source=$1/amqp091-source
+  go mod download -C tests/clients/go $module &&
+    cp -r --no-preserve=mode "$(go list -C tests/clients/go -m -f '{{.Dir}}' $module)" "$source" &&
+    sed -i '/^func (ch \*Channel) call(/,/^}/ {
+      /^func/a var errors chan *Error; var rpc chan message; if req.wait() { ch.m.Lock(); errors, rpc = ch.errors, ch.rpc; ch.m.Unlock() }
+      /errors := ch.errors\|rpc := ch.rpc/d
+    }' "$source/channel.go" &&
+    CGO_ENABLED=0 go test -C "$source" -c -o "$1/amqp091" -tags integration .
 }
 
 install_python() {

@@ -172,8 +172,13 @@ fn a_running_broker_uploads_again_whatever_is_deleted_of_its_backup_and_its_loca
     produce(&broker, "kept", 0..200);
     let kept = nas.path().join("topics/kept");
     wait_until("the uploads", || holding(&kept, ".segment").len() >= 3);
-    fs::rename(&kept, nas.path().join("lost segments")).unwrap();
+    let lost = nas.path().join("lost segments");
+    fs::rename(&kept, &lost).unwrap();
     fs::rename(nas.path().join("brokers"), nas.path().join("lost backup")).unwrap();
+    // A backup from before these uploads is whole without them, so its verification does not wait for them.
+    for segment in holding(&lost, ".segment").iter().filter(|path| path.extension().unwrap() == "segment") {
+        wait_until("the repair of a segment", || kept.join(segment.strip_prefix(&lost).unwrap()).exists());
+    }
     wait_until("the repair", || {
         matches!(nas.remote("verify", &[]), (true, printed) if printed.starts_with("all is well: "))
             && status(&broker).0
