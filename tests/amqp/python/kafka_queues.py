@@ -66,7 +66,8 @@ create("keyed", "--order", "key")
 assert error_of(lambda: connect().basic_consume("keyed", print, exclusive=True))[0] == 406
 workers = [Worker("keyed", 1) for _ in range(3)]
 produce("keyed", "a1", "a2", "a3", "b1")
-eventually(lambda: ["b1"] in [worker.bodies() for worker in workers])
+for first in ["a1", "b1"]:
+    eventually(lambda: [first] in [worker.bodies() for worker in workers])
 assert sorted(worker.bodies() for worker in workers) == [[], ["a1"], ["b1"]]
 
 # After its lock has expired, a record goes to another consumer. The first one's verdict no longer counts.
