@@ -133,3 +133,23 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The oldest record of the queue {{ $labels.sharegroup }} has waited for {{ $value | humanizeDuration }}"
+
+      - alert: TidelogMirrorStopped
+        expr: sum by (mirror, topic) (tidelog_mirror_stopped_partitions) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "The mirror {{ $labels.mirror }} has stopped copying {{ $value }} partitions of {{ $labels.topic }}"
+
+      - alert: TidelogMirrorFails
+        expr: max by (mirror) (tidelog_mirror_problems) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The mirror {{ $labels.mirror }} has problems: see tidelog mirror status {{ $labels.mirror }}"
+
+      - alert: TidelogMirrorLags
+        expr: max by (mirror, topic) (tidelog_mirror_lag_seconds) > 300
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The copy of {{ $labels.topic }} in the mirror {{ $labels.mirror }} is {{ $value | humanizeDuration }} behind"

@@ -1,4 +1,4 @@
-//! The commands of `README.md`, `docs/start.md` and the pages about queues, run unchanged against a broker for each
+//! The commands of `README.md`, `docs/start.md` and the pages about queues and migration, run unchanged against a broker for each
 //! page.
 //!
 //! The blocks of a page are handled from top to bottom:
@@ -11,7 +11,8 @@
 //! | `console` | only shown, because it never ends or needs another machine |
 //! | `js before`, `py before` | only shown: a program for another broker, beside the one that replaces it |
 //!
-//! `localhost:9092` and `localhost:5672` are replaced by the addresses of the test's broker.
+//! `localhost:9092` and `localhost:5672` are replaced by the addresses of the test's broker, and `kafka-1:9092` by
+//! that of Apache Kafka.
 #![expect(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
 
 mod commands;
@@ -22,12 +23,18 @@ use std::path::Path;
 
 use commands::Commands;
 use page::{Block, blocks};
-use support::TestBroker;
+use support::{Kafka, TestBroker};
 use testkit::process::Broker;
 
 /// Runs a page. Fewer than `least` commands mean that the page has lost its marks.
 #[track_caller]
 fn run(page: &str, least: usize) {
+    run_beside(page, least, None);
+}
+
+/// Runs a page whose commands may also use Apache Kafka.
+#[track_caller]
+fn run_beside(page: &str, least: usize, kafka: Option<&Kafka>) {
     let text = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(page)).unwrap();
     let mut broker = Broker::launch().set("amqp", "127.0.0.1:0").start().unwrap();
     let amqp = broker.amqp_address().unwrap();
@@ -36,6 +43,7 @@ fn run(page: &str, least: usize) {
     let (mut printed, mut run) = (None, 0);
     for Block { language, line, text } in blocks(&text) {
         let text = text.replace("localhost:9092", &broker.address()).replace("localhost:5672", &amqp);
+        let text = kafka.map_or(text.clone(), |kafka| text.replace("kafka-1:9092", &kafka.address()));
         match language {
             "js" | "py" => commands.write(&text),
             "sh" => {
@@ -73,4 +81,11 @@ fn the_programs_for_those_who_come_from_other_brokers_do_what_they_say() {
     for page in ["rabbitmq", "redis", "sqs"] {
         run(&format!("docs/coming-from/{page}.md"), 2);
     }
+}
+
+#[test]
+fn the_migration_from_kafka_does_what_its_guide_says() {
+    let kafka =
+        Kafka::start(|_| vec!["group.initial.rebalance.delay.ms=0".into(), "offsets.topic.num.partitions=1".into()]);
+    run_beside("docs/coming-from/kafka.md", 10, Some(&kafka));
 }

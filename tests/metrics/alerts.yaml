@@ -65,6 +65,9 @@ tests:
       - { series: 'tidelog_sharegroup_failed_records{sharegroup="q"}', values: 0x9 2x50 }
       - { series: 'tidelog_sharegroup_ready_records{sharegroup="q"}', values: 5x60 }
       - { series: 'tidelog_sharegroup_oldest_timestamp_seconds{sharegroup="q"}', values: -7200x60 }
+      - { series: 'tidelog_mirror_stopped_partitions{mirror="m",topic="t"}', values: 0x9 1x50 }
+      - { series: 'tidelog_mirror_problems{mirror="m"}', values: 0x9 1x50 }
+      - { series: 'tidelog_mirror_lag_seconds{mirror="m",topic="t"}', values: 0x9 60+60x50 }
     promql_expr_test:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 40m
@@ -88,3 +91,6 @@ tests:
           - { labels: '{alertname="TidelogQueueDeadLetters"}', value: 1 }
           - { labels: '{alertname="TidelogQueueDeadLettersWait"}', value: 1 }
           - { labels: '{alertname="TidelogQueueWaits"}', value: 1 }
+          - { labels: '{alertname="TidelogMirrorStopped"}', value: 1 }
+          - { labels: '{alertname="TidelogMirrorFails"}', value: 1 }
+          - { labels: '{alertname="TidelogMirrorLags"}', value: 1 }

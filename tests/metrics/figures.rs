@@ -36,9 +36,14 @@ pub(crate) const METRICS: &[(&str, f64, f64)] = &[
     ("rabbitmq_connections", 1.0, 1.0),
     ("tidelog_amqp_memory_bytes", 1700.0, 17_000.0),
     ("tidelog_amqp_memory_limit_bytes / 2^20", 1.0, 256.0),
-    // orders, strict, busy, leftovers, 50 of __consumer_offsets, and one of __share_group_state
-    ("kafka_server_replicamanager_partitioncount", 56.0, 56.0),
-    ("kafka_server_replicamanager_leadercount", 56.0, 56.0),
+    ("tidelog_mirror_lag_records{mirror='old',topic='copied'}", 0.0, 0.0),
+    ("tidelog_mirror_lag_seconds{mirror='old',topic='copied'}", 0.0, 0.0),
+    ("tidelog_mirror_stopped_partitions{mirror='old',topic='copied'}", 0.0, 0.0),
+    ("tidelog_mirror_problems{mirror='old'}", 0.0, 0.0),
+    ("tidelog_mirror_copied_bytes_total{mirror='old'}", 71.0, 71.0),
+    // orders, strict, busy, leftovers, copied, 50 of __consumer_offsets, and one of __share_group_state
+    ("kafka_server_replicamanager_partitioncount", 57.0, 57.0),
+    ("kafka_server_replicamanager_leadercount", 57.0, 57.0),
     ("kafka_server_replicamanager_underreplicatedpartitions", 0.0, 0.0),
     ("kafka_server_replicamanager_underminisrpartitioncount", 0.0, 0.0),
     ("kafka_controller_kafkacontroller_activecontrollercount", 1.0, 1.0),
@@ -111,8 +116,8 @@ pub(crate) const METRICS: &[(&str, f64, f64)] = &[
 /// For each panel of the dashboard, the bounds of all its values.
 pub(crate) const PANELS: &[(&str, f64, f64)] = &[
     ("Brokers", 1.0, 1.0),
-    ("Topics", 6.0, 6.0),
-    ("Partitions", 56.0, 56.0),
+    ("Topics", 7.0, 7.0),
+    ("Partitions", 57.0, 57.0),
     ("Partitions without a leader", 0.0, 0.0),
     ("Partitions below min.insync.replicas", 0.0, 0.0),
     ("Under-replicated partitions", 0.0, 0.0),
@@ -137,7 +142,7 @@ pub(crate) const PANELS: &[(&str, f64, f64)] = &[
     ("Memory", 1e6, 1e9),
     ("Free disk space", 1e6, 1e15),
     ("Journal to replay after a crash", 1e4, 1e9),
-    ("Partitions led", 56.0, 56.0),
+    ("Partitions led", 57.0, 57.0),
     ("Elections", 0.0, 0.0),
     ("Replication lag (entries)", 0.0, 0.0),
 ];

@@ -67,6 +67,10 @@ fn prometheus_has_the_right_figure_of_each_metric_and_panel() {
     let _busy = BusyTopic::start(&address);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let _amqp = runtime.block_on(fill_amqp_queues(&mut broker));
+    let source = Broker::start().unwrap();
+    Program::new(binary()).args(["produce", "copied", "--bootstrap", &source.address()]).input("one\n").run();
+    tidelog(&["mirror", "create", "old", "--source", &source.address(), "--topics", "copied"]);
+    tidelog(&["mirror", "status", "old", "--wait"]);
     let prometheus = Prometheus::start(&beside(&broker), &[http_address(&mut broker)]);
     // Rates need some scrapes, and the consumer's first commit.
     let rate = "rate(kafka_server_brokertopicmetrics_bytesout_total{topic='busy'}[5s])";

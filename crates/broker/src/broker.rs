@@ -5,6 +5,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 
 use config::Authorizer;
+use mirror::Mirrors;
 use model::{ErrorCode, PartitionId};
 use node::Node;
 
@@ -48,6 +49,7 @@ pub struct Broker {
     pub(crate) shares: Shares,
     pub(crate) queues: Queues,
     pub(crate) messaging: Messaging,
+    pub(crate) mirrors: Mirrors,
     /// The URL for AMQP clients, if the port is open.
     pub(crate) amqp_url: OnceLock<String>,
     pub(crate) amqp_connections: AmqpConnections,

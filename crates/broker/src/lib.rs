@@ -18,6 +18,7 @@
 //! | `groups`, `transactions` | the tasks of their coordinators |
 //! | `shares` | share groups at the leaders of their partitions |
 //! | `queues` | share groups for clients that do not support them |
+//! | `mirrors` | connects mirrors to the broker |
 //! | `messaging`, `amqp_clients` | runs the queues of AMQP; serves their clients |
 //! | `cluster` | requests to other brokers, and records that the broker itself writes |
 //! | `download` | fetches documents over HTTP |
@@ -41,6 +42,7 @@ mod groups;
 mod login;
 mod messaging;
 pub mod metrics;
+mod mirrors;
 mod object_counts;
 mod problems;
 mod produce;

@@ -202,6 +202,7 @@ pub(crate) async fn open(
         transactions: Transactions::default(),
         shares: Shares::new(&node.env),
         queues: Queues::default(),
+        mirrors: Default::default(),
         quotas: Quotas::new(&config),
         sessions: Sessions::new(node.env.random.clone(), config.max_incremental_fetch_session_cache_slots()),
         backpressure: Backpressure::default(),

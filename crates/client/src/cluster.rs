@@ -73,6 +73,16 @@ impl Client {
             features: features.map(|(name, level)| FinalizedFeature { name: name.clone(), level: *level }).collect(),
         })
     }
+
+    /// Returns the live brokers, and stores their addresses. Kafka has DescribeCluster only since 2.8.
+    pub(crate) async fn live_brokers(&self) -> Result<Vec<BrokerId>, ClientError> {
+        Ok(match self.describe_cluster().await {
+            Err(ClientError::Unsupported { .. }) => {
+                self.metadata(Some(&[]), false).await?.brokers.iter().map(|it| BrokerId(it.node_id.0)).collect()
+            }
+            cluster => cluster?.brokers.iter().map(|broker| broker.id).collect(),
+        })
+    }
 }
 
 fn broker(described: &DescribeClusterBroker) -> ClusterBroker {

@@ -7,9 +7,9 @@ use model::{BrokerId, CollectTree};
 use wire::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use wire::messages::{FindCoordinatorRequest, OffsetFetchRequest, TopicName};
 
-use crate::groups::{GROUP, committed_offsets, group_id};
+use crate::groups::{GROUP, committed_in, group_id};
 use crate::topics::text;
-use crate::{Client, ClientError, Topic, TopicPartition};
+use crate::{Client, ClientError, Committed, Topic, TopicPartition};
 
 /// The maximum number of groups in one request.
 const MAX_GROUPS: usize = 500;
@@ -29,11 +29,23 @@ impl Client {
         groups: &[String],
         topic: Option<&Topic>,
     ) -> Result<BTreeMap<String, BTreeMap<TopicPartition, i64>>, ClientError> {
+        let offsets = |all: BTreeMap<_, Committed>| all.into_iter().map(|(key, it)| (key, it.offset)).collect_tree();
+        Ok(self.commits_of(groups, topic).await?.into_iter().map(|(group, all)| (group, offsets(all))).collect_tree())
+    }
+
+    /// Like [`committed_by`](Self::committed_by), with the metadata of each offset.
+    ///
+    /// # Errors
+    /// Fails if no broker can be reached.
+    pub async fn commits_of(
+        &self,
+        groups: &[String],
+        topic: Option<&Topic>,
+    ) -> Result<BTreeMap<String, BTreeMap<TopicPartition, Committed>>, ClientError> {
         let best = self.any_broker().await?.served().best(wire::ApiKey::OffsetFetch);
         if best < Some(MANY_GROUPS_SINCE) {
-            let each =
-                join_all(groups.iter().map(|group| async { Some((group.clone(), self.committed(group).await.ok()?)) }));
-            return Ok(each.await.into_iter().flatten().collect_tree());
+            let each = groups.iter().map(async |id| Some((id.clone(), self.committed_with_metadata(id).await.ok()?)));
+            return Ok(join_all(each).await.into_iter().flatten().collect_tree());
         }
         let mut found = BTreeMap::new();
         for some in groups.chunks(MAX_GROUPS) {
@@ -55,7 +67,7 @@ impl Client {
                 Ok::<_, ClientError>(self.known_broker(coordinator).await?.call(&request).await?.groups)
             });
             for group in join_all(answers).await.into_iter().flatten().flatten().filter(|group| group.error_code == 0) {
-                found.insert(group.group_id.to_string(), committed_offsets(&group));
+                found.insert(group.group_id.to_string(), committed_in(&group).collect_tree());
             }
         }
         Ok(found)

@@ -15,15 +15,19 @@ use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout};
 use wire::messages::{ApiVersionsRequest, Request};
+use wire::messages::{FetchRequest, FetchResponse};
 use wire::{Frame, FrameReader, Malformed, StrBytes};
 
 use crate::tls::objection;
 use crate::versions::Served;
-use crate::{Address, ClientError, NoConnection, Options};
+use crate::{Address, ClientError, NoConnection, Options, Stream};
 
 /// The limit for requests in flight on one connection. The HTTP requests of one user share a connection, and only the
 /// writes that are in flight together can share an fsync.
 const MAX_IN_FLIGHT: usize = 128;
+
+/// The last version of Fetch that names topics.
+const LAST_FETCH_BY_NAME: i16 = 12;
 
 /// The version of ApiVersions that every broker since Kafka 2.4 reads. Older brokers answer in version 0.
 const API_VERSIONS: i16 = 3;
@@ -93,29 +97,11 @@ impl Connection {
     /// Connects, and asks for the served API versions.
     async fn open_without_login(address: &Address, options: &Arc<Options>) -> Result<Self, NotOpened> {
         let limit = options.connect_timeout.min(options.timeout);
-        let stream = match timeout(limit, connect(address)).await {
-            Ok(connected) => connected.map_err(NotOpened::Unreachable)?,
-            Err(_) => return Err(NotOpened::Unreachable(NoConnection::Silent { waited_ms: limit.as_millis() })),
-        };
+        let stream = open_stream(address, options, limit).await?;
         let (requests, outgoing) = mpsc::channel(MAX_IN_FLIGHT);
         let broken = Arc::new(OnceLock::new());
         let given_up = Arc::new(Notify::new());
-        match &options.tls {
-            None => {
-                let (reading, writing) = stream.into_split();
-                tokio::spawn(run(reading, writing, outgoing, broken.clone(), given_up.clone()));
-            }
-            Some(tls) => {
-                let silent = || {
-                    let (api, waited_ms) = ("the TLS handshake", limit.as_millis());
-                    NotOpened::Wrong(ClientError::Silent { address: address.clone(), api, waited_ms })
-                };
-                let handshake = timeout(limit, tls.connect(address, stream)).await;
-                let stream = handshake.unwrap_or_else(|_| Err(silent()))?;
-                let (reading, writing) = split(stream);
-                tokio::spawn(run(reading, writing, outgoing, broken.clone(), given_up.clone()));
-            }
-        }
+        model::spawn(run(stream, outgoing, broken.clone(), given_up.clone()));
         let mut connection = Connection {
             address: address.clone(),
             options: options.clone(),
@@ -151,7 +137,27 @@ impl Connection {
         request: &R,
         limit: Duration,
     ) -> Result<R::Response, ClientError> {
-        let version = self.version::<R>()?;
+        self.call_in(self.version::<R>()?, request, limit).await
+    }
+
+    /// Fetches in a version that the topics allow. A cluster with an old `inter.broker.protocol.version` offers the
+    /// versions with topic ids, but has no ids.
+    pub(crate) async fn fetch(
+        &self,
+        request: &FetchRequest,
+        has_ids: bool,
+        limit: Duration,
+    ) -> Result<FetchResponse, ClientError> {
+        let version = self.version::<FetchRequest>()?;
+        self.call_in(if has_ids { version } else { version.min(LAST_FETCH_BY_NAME) }, request, limit).await
+    }
+
+    async fn call_in<R: Request>(
+        &self,
+        version: i16,
+        request: &R,
+        limit: Duration,
+    ) -> Result<R::Response, ClientError> {
         let result = self.exchange_within(R::API.name(), self.frame(request, version)?, limit).await;
         let response = match result {
             Err(ClientError::Lost { .. }) if self.lacks_login().await => {
@@ -192,6 +198,7 @@ impl Connection {
         Box::pin(async move {
             let begun = Instant::now();
             tokio::select! {
+                biased;
                 result = self.exchange(frame) => result,
                 // Gives up when the timeout expires or the broker is frozen.
                 _ = timeout(limit, self.until_frozen()) => Err(self.give_up(api, begun.elapsed())),
@@ -302,6 +309,21 @@ impl Connection {
     }
 }
 
+/// Connects, with TLS if the options have it.
+async fn open_stream(address: &Address, options: &Options, limit: Duration) -> Result<Box<dyn Stream>, NotOpened> {
+    let waited_ms = limit.as_millis();
+    let silent = |_| NotOpened::Unreachable(NoConnection::Silent { waited_ms });
+    if let Some(network) = &options.network {
+        let stream = timeout(limit, network.dial(address)).await.map_err(silent)?;
+        return stream.ok_or(NotOpened::Unreachable(NoConnection::Refused));
+    }
+    let stream = timeout(limit, connect(address)).await.map_err(silent)?.map_err(NotOpened::Unreachable)?;
+    let Some(tls) = &options.tls else { return Ok(Box::new(stream)) };
+    let silent =
+        |_| NotOpened::Wrong(ClientError::Silent { address: address.clone(), api: "the TLS handshake", waited_ms });
+    Ok(Box::new(timeout(limit, tls.connect(address, stream)).await.map_err(silent)??))
+}
+
 async fn connect(address: &Address) -> Result<TcpStream, NoConnection> {
     let found = lookup_host((address.host.as_str(), address.port)).await;
     let unknown = || NoConnection::UnknownName(address.host.clone());
@@ -321,23 +343,25 @@ async fn connect(address: &Address) -> Result<TcpStream, NoConnection> {
 
 /// Sends and receives frames until the connection breaks, or its last clone is dropped.
 async fn run(
-    reading: impl AsyncRead + Unpin,
-    writing: impl AsyncWrite + Unpin,
+    stream: Box<dyn Stream>,
     mut outgoing: mpsc::Receiver<Outgoing>,
     broken: Arc<OnceLock<Broken>>,
     given_up: Arc<Notify>,
 ) {
+    let (reading, writing) = split(stream);
     let (pending_tx, waiting) = mpsc::channel(MAX_IN_FLIGHT);
     let io_loop = async {
         let sending = pin!(send(writing, &mut outgoing, pending_tx));
         let mut receiving = pin!(receive(reading, waiting));
         tokio::select! {
+            biased;
             received = &mut receiving => received,
             // After a failed write, the other half can still read why the broker closed the connection.
             sent = sending => receiving.await.and(sent),
         }
     };
     let done = tokio::select! {
+        biased;
         done = io_loop => done,
         () = given_up.notified() => Err(Broken::Lost("it stopped responding".to_owned())),
     };

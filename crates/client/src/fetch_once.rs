@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::future::try_join_all;
-use model::{BrokerId, ErrorCode};
+use model::{BrokerId, ErrorCode, TopicId};
 use tokio::time::sleep;
 use wire::messages::fetch_request::FetchPartition;
 use wire::messages::fetch_response::PartitionData;
@@ -31,7 +31,10 @@ impl Client {
     }
 
     /// Like [`fetch_now`](Self::fetch_now). With `read_committed`, partitions end at their last stable offset.
-    pub(crate) async fn fetch_once(
+    ///
+    /// # Errors
+    /// Fails if a partition can't be read, or has no leader in time.
+    pub async fn fetch_once(
         &self,
         topic: &Topic,
         positions: &BTreeMap<i32, i64>,
@@ -66,13 +69,13 @@ impl Client {
             let request = request.with_isolation_level(i8::from(read_committed));
             let connection = self.broker(leader).await?;
             loop {
-                let response = connection.call(&request).await?;
+                let response = connection.fetch(&request, topic.id != TopicId::NIL, self.options().timeout).await?;
                 // A throttled client gets no records, although there are some.
                 let pause = u64::try_from(response.throttle_time_ms).unwrap_or(0);
                 if pause == 0 || !response.responses.is_empty() {
                     return Ok::<_, ClientError>(response);
                 }
-                sleep(Duration::from_millis(pause)).await;
+                sleep(Duration::from_millis(pause).min(self.options().timeout)).await;
             }
         });
         let mut all = Vec::new();

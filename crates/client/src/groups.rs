@@ -93,10 +93,10 @@ impl Client {
 
     async fn try_groups(&self) -> Result<Vec<GroupListing>, ClientError> {
         let mut groups = Vec::new();
-        for broker in self.describe_cluster().await?.brokers {
-            let connection = self.broker(broker.id).await?;
+        for broker in self.live_brokers().await? {
+            let connection = self.broker(broker).await?;
             let response = connection.call(&ListGroupsRequest::default()).await?;
-            check(response.error_code, || format!("listing the groups of broker {}", broker.id), None)?;
+            check(response.error_code, || format!("listing the groups of broker {broker}"), None)?;
             groups.extend(response.groups.iter().map(listing));
         }
         groups.sort_by(|one, other| one.id.cmp(&other.id));
@@ -279,7 +279,7 @@ impl Client {
         if let Ok(connection) = self.broker(id).await {
             return Ok(connection);
         }
-        self.describe_cluster().await?; // stores the brokers' addresses
+        self.live_brokers().await?; // stores the brokers' addresses
         self.broker(id).await
     }
 }
@@ -310,11 +310,7 @@ pub(crate) fn commit_request<'a>(
 }
 
 /// Returns the offsets that a group has committed.
-pub(crate) fn committed_offsets(group: &OffsetFetchResponseGroup) -> BTreeMap<TopicPartition, i64> {
-    committed_in(group).map(|(partition, committed)| (partition, committed.offset)).collect_tree()
-}
-
-fn committed_in(group: &OffsetFetchResponseGroup) -> impl Iterator<Item = (TopicPartition, Committed)> {
+pub(crate) fn committed_in(group: &OffsetFetchResponseGroup) -> impl Iterator<Item = (TopicPartition, Committed)> {
     let partitions = group.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it)));
     partitions.filter(|(_, partition)| partition.committed_offset >= 0).map(|(topic, partition)| {
         let metadata = partition.metadata.as_ref().map(|metadata| metadata.to_string()).unwrap_or_default();

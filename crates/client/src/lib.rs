@@ -1,4 +1,4 @@
-//! A small native Kafka client for the command line, the console and tests.
+//! A small native Kafka client for the command line, the console, mirrors and tests.
 //!
 //! It is not a library for applications: they can use any Kafka client. Everything is bounded: the number of
 //! connections, requests in flight, buffered bytes, fetched bytes, and the time of each operation. Transient errors,
@@ -46,6 +46,8 @@
 //! | `partitioner`, `producer` | choosing partitions, and sending records in batches |
 //! | `append` | writing one batch, and its offset |
 //! | `reader`, `readers` | fetching records from one topic, or from several |
+//! | `session` | fetching raw batches of many partitions, for mirrors |
+//! | `mirrors`, `management` | Tidelog's requests about mirrors and AMQP |
 //! | `member` | membership in a consumer group |
 //! | `queues`, `share` | share groups, and membership in one |
 
@@ -66,6 +68,7 @@ mod login;
 mod losses;
 mod management;
 mod member;
+mod mirrors;
 mod offsets;
 mod options;
 mod outcomes;
@@ -78,6 +81,7 @@ mod quorums;
 mod reader;
 mod readers;
 mod retry;
+mod session;
 mod settings;
 mod share;
 mod tls;
@@ -98,7 +102,7 @@ pub use login::Login;
 pub use management::{ManagementRequest, ManagementResponse, NO_AMQP};
 pub use member::{Member, MemberOptions};
 pub use offsets::OffsetAt;
-pub use options::Options;
+pub use options::{Dial, Options, Stream};
 pub use outcomes::Outcome;
 pub use partitioner::{murmur2, partition_for_key};
 pub use problems::BrokerProblem;
@@ -107,9 +111,10 @@ pub use queues::{ShareFigures, ShareLock, SharePartition};
 pub use quorums::{Quorum, QuorumMember};
 pub use reader::{Fetched, Reader, ReaderOptions};
 pub use readers::Readers;
+pub use session::{FetchSession, Position, RawFetched, SessionKey};
 pub use settings::{Resource, Setting, SettingChange, SettingSource};
 pub use share::ShareMember;
 pub use tls::Tls;
-pub use topics::{NewTopic, Partition, Topic, nearest};
+pub use topics::{Catalog, NewTopic, Partition, Topic, nearest};
 pub use transactions::Transaction;
 pub use users::User;

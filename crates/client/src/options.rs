@@ -1,8 +1,12 @@
 //! Options of a client.
 
+use std::fmt::Debug;
+use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use model::BrokerId;
+use tokio::io::{AsyncRead, AsyncWrite};
 
 use crate::{Address, Login, Tls};
 
@@ -23,7 +27,20 @@ pub struct Options {
     /// A broker on this machine, and the address to use for it in place of the advertised one. The advertised address
     /// may work only from elsewhere, for example if it is a container's mapped port.
     pub own_broker: Option<(BrokerId, Address)>,
+    /// A simulated network, in place of TCP and TLS.
+    pub network: Option<Arc<dyn Dial>>,
 }
+
+/// Opens connections in a simulated network.
+pub trait Dial: Debug + Send + Sync {
+    /// Connects to a broker. Returns `None` if the connection is refused.
+    fn dial(&self, to: &Address) -> BoxFuture<'static, Option<Box<dyn Stream>>>;
+}
+
+/// The bytes of a simulated connection.
+pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
 
 impl Default for Options {
     fn default() -> Self {
@@ -34,6 +51,7 @@ impl Default for Options {
             tls: None,
             login: None,
             own_broker: None,
+            network: None,
         }
     }
 }

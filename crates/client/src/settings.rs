@@ -190,6 +190,20 @@ impl Client {
         topics: &[String],
         names: &[&str],
     ) -> Result<BTreeMap<String, BTreeMap<String, String>>, ClientError> {
+        let values = |all: Vec<Setting>| all.into_iter().filter_map(|it| Some((it.name, it.value?))).collect_tree();
+        let described = self.describe_topic_settings(topics, names).await?.into_iter();
+        Ok(described.filter_map(|(topic, settings)| Some((topic, values(settings.ok()?)))).collect_tree())
+    }
+
+    /// Returns the given settings of each topic, or the topic's error.
+    ///
+    /// # Errors
+    /// Fails if no broker can be reached.
+    pub async fn describe_topic_settings(
+        &self,
+        topics: &[String],
+        names: &[&str],
+    ) -> Result<BTreeMap<String, Result<Vec<Setting>, ErrorCode>>, ClientError> {
         let names: Vec<StrBytes> = names.iter().map(|name| text(name)).collect();
         let described = topics.iter().map(|topic| {
             DescribeConfigsResource::default()
@@ -198,12 +212,14 @@ impl Client {
                 .with_configuration_keys(Some(names.clone()))
         });
         let request = DescribeConfigsRequest::default().with_resources(described.collect());
-        let results = self.call_any(&request).await?.results.into_iter().filter(|result| result.error_code == 0);
-        let values = |configs: &[DescribeConfigsResourceResult]| {
-            let named = configs.iter().filter_map(|it| Some((it.name.to_string(), it.value.as_ref()?.to_string())));
-            named.collect_tree()
-        };
-        Ok(results.map(|result| (result.resource_name.to_string(), values(&result.configs))).collect_tree())
+        let results = self.call_any(&request).await?.results.into_iter().map(|result| {
+            let settings = match ErrorCode::from_code(result.error_code) {
+                ErrorCode::None => Ok(result.configs.iter().map(setting).collect()),
+                error => Err(error),
+            };
+            (result.resource_name.to_string(), settings)
+        });
+        Ok(results.collect_tree())
     }
 
     async fn find_settings(

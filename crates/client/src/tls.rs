@@ -73,7 +73,8 @@ fn trusted(authorities: &[u8]) -> Option<Trusted> {
 pub(crate) fn objection(why: &io::Error) -> Option<String> {
     Some(match why.get_ref()?.downcast_ref::<Error>()? {
         Error::AlertReceived(alert) => refusal(*alert),
-        Error::InvalidCertificate(CertificateError::UnknownIssuer) => {
+        // The signature is wrong if another CA has the same name, as all those of `--secure` have.
+        Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature) => {
             "its certificate is from a CA that this client does not trust; specify the CA certificate with --ca \
              (`tidelog serve --secure` keeps it on the broker's machine, in ~/.config/tidelog/authority.pem)"
                 .to_owned()

@@ -1,8 +1,9 @@
 //! Describing, creating and deleting topics.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use model::{BrokerId, ErrorCode, TopicId};
+use model::{BrokerId, CollectTree, ErrorCode, TopicId};
 use wire::StrBytes;
 use wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use wire::messages::delete_topics_request::DeleteTopicState;
@@ -47,6 +48,15 @@ pub struct Partition {
     pub replicas: Vec<BrokerId>,
     /// The brokers whose replicas are in sync.
     pub in_sync: Vec<BrokerId>,
+}
+
+/// The cluster's id and some of its topics, from one Metadata response.
+#[derive(Clone, Debug, Default)]
+pub struct Catalog {
+    /// The cluster's id.
+    pub cluster_id: String,
+    /// The topics that exist and that the user may describe, by name.
+    pub topics: BTreeMap<String, Topic>,
 }
 
 /// A topic to create.
@@ -105,11 +115,20 @@ impl Client {
     /// # Errors
     /// Fails if no broker can be reached.
     pub async fn topics(&self) -> Result<Vec<Topic>, ClientError> {
-        let response = self.metadata(None, false).await?;
-        let topics = response.topics.into_iter().filter(|topic| topic.error_code == 0);
-        let mut topics: Vec<Topic> = topics.map(topic).collect();
-        topics.sort_by(|one, other| one.name.cmp(&other.name));
-        Ok(topics)
+        Ok(self.catalog(None).await?.topics.into_values().collect())
+    }
+
+    /// Returns the cluster's id with the named topics, or with all. No topic is created.
+    ///
+    /// # Errors
+    /// Fails if no broker can be reached.
+    pub async fn catalog(&self, names: Option<&[&str]>) -> Result<Catalog, ClientError> {
+        let response = self.metadata(names, false).await?;
+        let topics = response.topics.into_iter().filter(|topic| topic.error_code == 0).map(topic);
+        Ok(Catalog {
+            cluster_id: response.cluster_id.map(|id| id.to_string()).unwrap_or_default(),
+            topics: topics.map(|topic| (topic.name.clone(), topic)).collect_tree(),
+        })
     }
 
     /// Returns all topics by name, as one broker knows them. Unlike [`topics`](Self::topics), this works even if the
@@ -242,18 +261,23 @@ impl Client {
     }
 
     async fn describe(&self, name: &str, create: bool) -> Result<Topic, ClientError> {
-        let response = self.metadata(Some(name), create).await?;
+        let response = self.metadata(Some(&[name]), create).await?;
         let found = response.topics.into_iter().next();
         let found = found.ok_or_else(|| ClientError::Invalid("an empty response to Metadata".to_owned()))?;
         ClientError::check(found.error_code, || format!("looking up {name}"), None)?;
         Ok(topic(found))
     }
 
-    /// Requests Metadata for one topic, or for all. Also stores the brokers' addresses, which other requests need.
-    async fn metadata(&self, topic: Option<&str>, create: bool) -> Result<MetadataResponse, ClientError> {
-        let by_name = |name| MetadataRequestTopic::default().with_name(Some(wire::messages::TopicName(text(name))));
+    /// Requests Metadata for some topics, or for all. Also stores the brokers' addresses, which other requests need.
+    pub(crate) async fn metadata(
+        &self,
+        topics: Option<&[&str]>,
+        create: bool,
+    ) -> Result<MetadataResponse, ClientError> {
+        let by_name =
+            |name: &&str| MetadataRequestTopic::default().with_name(Some(wire::messages::TopicName(text(name))));
         let request = MetadataRequest::default()
-            .with_topics(topic.map(|name| vec![by_name(name)]))
+            .with_topics(topics.map(|names| names.iter().map(by_name).collect()))
             .with_allow_auto_topic_creation(create);
         let response = self.call_any(&request).await?;
         self.store_addresses(&response.brokers).await;

@@ -13,9 +13,9 @@ use crate::web::History;
 use crate::web::broker_history::BrokerHistory;
 use crate::web::layout::{SCRIPT, STYLES};
 use crate::web::pages::{
-    access, amqp, amqp_queue, api, clients, cluster, dead_letters, download, group, groups, login, move_offsets,
-    new_user, overview, queue, queues, record, records, send, settings, subject, subjects, topic, topics, transactions,
-    users,
+    access, amqp, amqp_queue, api, clients, cluster, dead_letters, download, group, groups, login, mirrors,
+    move_offsets, new_user, overview, queue, queues, record, records, send, settings, subject, subjects, topic, topics,
+    transactions, users,
 };
 use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use axum::middleware::from_fn_with_state;
@@ -100,6 +100,7 @@ impl Console {
             .route("/registry", get(subjects::show).post(subjects::set_default_compatibility))
             .route("/registry/{subject}", get(subject::show).post(subject::set_compatibility))
             .route("/clients", get(clients::show))
+            .route("/mirrors", get(mirrors::show))
             .route("/transactions", get(transactions::show))
             .route("/transactions/abort", post(transactions::abort))
             .route("/users", get(users::show).post(new_user::create))

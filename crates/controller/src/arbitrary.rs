@@ -49,9 +49,27 @@ pub(crate) fn command() -> impl Strategy<Value = Command> {
         2 => (several(token()), several("[st]"))
             .prop_map(|(put, remove)| Command::ChangeTokens(ChangeTokens { put, remove })),
         6 => change_topology().prop_map(Command::ChangeTopology),
+        8 => change_mirror().prop_map(Command::ChangeMirror),
         1 => Just(Command::AllocateBrokerId(AllocateBrokerId {})),
         1 => levels().prop_map(|levels| Command::SetFeatures(SetFeatures { levels })),
     ]
+}
+
+fn change_mirror() -> impl Strategy<Value = ChangeMirror> {
+    let stop = any::<bool>().prop_map(|is_loss| mirror_api::Stop { reason: "why".to_owned(), is_loss });
+    let create = |reversed| MirrorChange::Create { source: Default::default(), options: Default::default(), reversed };
+    let change = prop_oneof![
+        prop::collection::vec((topic_id(), topic_id()), 0..2).prop_map(create),
+        any::<bool>().prop_map(|delete_topics| MirrorChange::Delete { delete_topics }),
+        several((new_topic(), topic_id())).prop_map(MirrorChange::AddTopics),
+        several(topic_id()).prop_map(MirrorChange::Pause),
+        several(topic_id())
+            .prop_map(|ids| MirrorChange::Promote(ids.into_iter().map(|id| (id, [(0, 1)].into())).collect())),
+        several((partition(), stop)).prop_map(MirrorChange::Stop),
+        several((partition(), 0..9_i32)).prop_map(MirrorChange::RaiseEpochs),
+        (several(acl()), several(acl())).prop_map(|(add, remove)| MirrorChange::CopyAcls { add, remove }),
+    ];
+    ("[mn]", change).prop_map(|(name, change)| ChangeMirror { name, cluster_id: "source".to_owned(), change })
 }
 
 fn change_topology() -> impl Strategy<Value = ChangeTopology> {
@@ -219,7 +237,7 @@ fn settings() -> impl Strategy<Value = Settings> {
 }
 
 fn levels() -> impl Strategy<Value = std::collections::BTreeMap<String, i16>> {
-    let name = prop_oneof![Just("metadata.version".to_owned()), Just("group.version".to_owned())];
+    let name = prop_oneof![Just("metadata.version".to_owned()), Just("mirror.version".to_owned())];
     prop::collection::btree_map(name, -1..3_i16, 0..2)
 }
 

@@ -26,6 +26,7 @@ pub const FEATURES: &[Feature] = &[
     Feature { name: "eligible.leader.replicas.version", min: 0, max: 0, kafka: 1 },
     Feature { name: GROUP_VERSION, min: 0, max: 1, kafka: 1 },
     Feature { name: METADATA_VERSION, min: 7, max: 33, kafka: 33 },
+    Feature { name: MIRROR_VERSION, min: 0, max: 1, kafka: 0 },
     Feature { name: SHARE_VERSION, min: 0, max: 2, kafka: 2 },
     Feature { name: STREAMS_VERSION, min: 0, max: 1, kafka: 1 },
     Feature { name: TRANSACTION_VERSION, min: 0, max: 2, kafka: 2 },
@@ -33,6 +34,9 @@ pub const FEATURES: &[Feature] = &[
 
 /// The feature for AMQP, which level 1 enables. Kafka does not have it.
 pub const AMQP_VERSION: &str = "amqp.version";
+
+/// The feature for mirrors, which level 1 enables. Kafka does not have it.
+pub const MIRROR_VERSION: &str = "mirror.version";
 
 /// The feature for groups. Level 1 enables consumer groups (KIP-848).
 pub const GROUP_VERSION: &str = "group.version";
@@ -87,7 +91,7 @@ mod tests {
 
     #[test]
     fn no_level_is_promised_that_kafka_does_not_know() {
-        for feature in FEATURES.iter().filter(|feature| feature.name != AMQP_VERSION) {
+        for feature in FEATURES.iter().filter(|feature| ![AMQP_VERSION, MIRROR_VERSION].contains(&feature.name)) {
             assert!(feature.min <= feature.max && feature.max <= feature.kafka, "{feature:?}");
         }
         assert!(FEATURES.is_sorted_by_key(|feature| feature.name));

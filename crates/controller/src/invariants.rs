@@ -17,7 +17,16 @@ impl ClusterImage {
         partitions_move_between_shards_that_exist(self, &mut found);
         both_topic_indexes_agree(self, &mut found);
         no_two_names_share_a_metric(self, &mut found);
+        mirrored_topics_have_their_mirror(self, &mut found);
         found
+    }
+}
+
+fn mirrored_topics_have_their_mirror(image: &ClusterImage, found: &mut Vec<String>) {
+    for topic in
+        image.topics().filter(|topic| topic.mirror.as_ref().is_some_and(|it| image.mirror(&it.mirror).is_none()))
+    {
+        found.push(format!("topic {} belongs to a mirror that does not exist", topic.name));
     }
 }
 

@@ -46,25 +46,25 @@ mod store;
 
 pub use apply::{DRAINED, MAX_CONTROLLERS, Outcome, Refusal, apply, check_name};
 pub use command::{
-    AllocateBrokerId, AllocateProducerIds, Arrival, Bootstrap, COMMAND_VERSION, ChangeAcls, ChangeQuotas,
+    AllocateBrokerId, AllocateProducerIds, Arrival, Bootstrap, COMMAND_VERSION, ChangeAcls, ChangeMirror, ChangeQuotas,
     ChangeShardMembers, ChangeTokens, ChangeTopology, ChangeUsers, Command, CreatePartitions, CreateShards,
-    CreateTopics, DeleteTopics, DrainBroker, FenceBroker, FinishMoves, MAX_COMMAND_BYTES, MembersChange,
+    CreateTopics, DeleteTopics, DrainBroker, FenceBroker, FinishMoves, MAX_COMMAND_BYTES, MembersChange, MirrorChange,
     MovePartitions, NewPartitions, NewTopic, PartitionMove, Precondition, QuotaChange, Registration, RemoveShards,
     SetControllers, SetFeatures, SetSettings, SettingChange, SettingsChange, ShardRequest, UnregisterBroker,
     UserChange,
 };
-pub use controller::{Config, Controller, Environment, LostPartition, Reassignment, TopicResult};
+pub use controller::{Config, Controller, Environment, LostPartition, MirroredSpec, Reassignment, TopicResult};
 pub use error::{ControllerError, SubmitError};
 pub use features::{
-    AMQP_VERSION, FEATURES, Feature, FinalizedFeatures, GROUP_VERSION, METADATA_VERSION, SHARE_VERSION,
+    AMQP_VERSION, FEATURES, Feature, FinalizedFeatures, GROUP_VERSION, METADATA_VERSION, MIRROR_VERSION, SHARE_VERSION,
     STREAMS_VERSION, feature, initial_levels, supported,
 };
 pub use format::FormatError;
 pub use forward::{Alone, Forward, ForwardError, Forwarding};
 pub use fsm::Machine;
 pub use image::{
-    BrokerImage, ClusterImage, Credentials, Draft, Endpoint, Key, Move, PartitionImage, QuotaRates, Quotas, Resource,
-    Settings, ShardImage, TopicChanges, TopicImage,
+    BrokerImage, ClusterImage, Credentials, Draft, Endpoint, Key, MirrorImage, Move, PartitionImage, QuotaRates,
+    Quotas, Resource, Settings, ShardImage, TopicChanges, TopicImage,
 };
 pub use placement::{Defaults, Growth, Layout, TopicSpec};
 pub use shard_health::ShardHealth;

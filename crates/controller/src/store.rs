@@ -35,6 +35,7 @@ const APPLIED: &str = "applied";
 const CLUSTER: &str = "cluster";
 const FEATURES: &str = "features";
 const BROKER: &str = "broker";
+const MIRROR: &str = "mirror";
 const MOVE: &str = "move";
 const QUOTA: &str = "quota";
 const SETTINGS: &str = "settings";
@@ -134,6 +135,7 @@ pub(crate) fn load(content: &BTreeMap<Bytes, Bytes>) -> Result<(Draft, Option<Ap
             BROKER => draft.put_broker(read::<BrokerImage>("broker", value)?),
             CLUSTER => load_cluster(&mut draft, read("cluster", value)?),
             FEATURES => draft.set_features(read("set of features", value)?),
+            MIRROR => draft.put_mirror(read("mirror", value)?),
             MOVE => {
                 let StoredMove { partition, to, id } = read("move of a partition", value)?;
                 draft.put_move(partition, Move { to, id });
@@ -224,6 +226,7 @@ pub(crate) fn keys(image: &ClusterImage) -> BTreeSet<Key> {
         .chain(quotas)
         .chain(tokens)
         .chain(image.topology().keys().into_iter().map(Key::Definition))
+        .chain(image.mirrors().map(|mirror| Key::Mirror(mirror.definition.name.clone())))
         .collect()
 }
 
@@ -239,6 +242,7 @@ fn key_bytes(key: &Key) -> Bytes {
         Key::User(name) => format!("{USER}:{name}").into(),
         Key::Acls(resource, pattern, name) => format!("{ACL}:{}:{}:{name}", resource.code(), pattern.code()).into(),
         Key::Quotas(entity) => quota_key(entity).into(),
+        Key::Mirror(name) => format!("{MIRROR}:{name}").into(),
         Key::Token(id) => format!("{TOKEN}:{id}").into(),
         Key::Definition(key) => {
             let mut bytes = format!("{AMQP}:").into_bytes();
@@ -298,6 +302,7 @@ fn value(image: &ClusterImage, key: &Key) -> Option<Bytes> {
             let acls: Vec<Acl> = image.acls().of(*resource, *pattern, name).collect();
             (!acls.is_empty()).then(|| write(&StoredAcls { acls }))
         }
+        Key::Mirror(name) => image.mirror(name).map(|mirror| write(mirror.as_ref())),
         Key::Token(id) => image.token(id).map(|token| write(token.as_ref())),
         Key::Definition(key) => image.topology().definition(key).map(|definition| write(&definition)),
         Key::Quotas(entity) => {

@@ -12,7 +12,7 @@ use std::sync::{Arc, MutexGuard};
 use std::task::{Context, Poll, Waker};
 
 use tokio::runtime::Handle;
-use tokio::task::{JoinHandle, JoinSet};
+use tokio::task::{AbortHandle, JoinHandle, JoinSet};
 
 thread_local! {
     /// The process whose task runs on this thread now.
@@ -41,12 +41,12 @@ where
 }
 
 /// Does the same as [`spawn`], and adds the task to a set.
-pub fn spawn_on<F>(set: &mut JoinSet<F::Output>, work: F)
+pub fn spawn_on<F>(set: &mut JoinSet<F::Output>, work: F) -> AbortHandle
 where
     F: Future + Send + 'static,
     F::Output: Send + 'static,
 {
-    set.spawn(own(Box::pin(work)));
+    set.spawn(own(Box::pin(work)))
 }
 
 /// Makes the work part of the caller's process, if there is one.

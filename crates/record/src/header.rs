@@ -240,6 +240,15 @@ impl<'a> BatchView<'a> {
         Ok((BatchView { head, bytes }, rest))
     }
 
+    /// Returns the whole batches at the start of `bytes`. Checks only lengths and magic.
+    pub fn all(mut bytes: &'a [u8]) -> impl Iterator<Item = Self> {
+        std::iter::from_fn(move || {
+            let batch;
+            (batch, bytes) = Self::split_first(bytes).ok()?;
+            Some(batch)
+        })
+    }
+
     /// Parses `bytes` as exactly one batch. Checks only length and magic.
     pub fn new(bytes: &'a [u8]) -> Result<Self, BatchError> {
         match Self::split_first(bytes)? {

@@ -30,6 +30,7 @@
 //! |---|---|
 //! | `header` | the 61-byte header: reading fields, and setting those that the broker assigns |
 //! | `check` | the checks before a batch is replicated |
+//! | `copied` | the checks of batches from another cluster's log |
 //! | `walk` | iterating over the lengths in records, for the checks |
 //! | `refused` | the records that a topic refuses, with the reasons |
 //! | `records` | reading keys, values and headers |
@@ -45,6 +46,7 @@
 mod builder;
 mod check;
 mod compression;
+mod copied;
 mod error;
 mod header;
 mod keyed;
@@ -62,6 +64,7 @@ mod tests;
 pub use builder::{BatchBuilder, BuildError};
 pub use check::{BatchInfo, Limits, MAX_DECOMPRESSED_BATCH_BYTES, Timestamps, check};
 pub use compression::{Codec, Compression, UnknownCompressionName, decompress};
+pub use copied::{CopiedBatches, MAX_COPIED_OFFSET, check_copied};
 pub use error::BatchError;
 pub use header::{Attributes, BatchHead, BatchView, HEADER_BYTES, NONE, TimestampType, restamp};
 pub use keyed::{KeyedRecord, walk_keys};

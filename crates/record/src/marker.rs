@@ -2,12 +2,15 @@
 
 use bytes::Bytes;
 
-use crate::BatchBuilder;
+use crate::{BatchBuilder, BatchView, Records};
 
 /// The versions of key and value, and the types of markers, as in Kafka's `ControlRecordType`.
 const VERSION: i16 = 0;
 const ABORT: i16 = 0;
 const COMMIT: i16 = 1;
+
+/// The maximum decompressed size of a control batch. A marker has a few bytes.
+const MAX_CONTROL_BYTES: u64 = 64 * 1024;
 
 /// A marker that ends a transaction.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -31,6 +34,17 @@ impl Marker {
             Some(COMMIT) => Some(true),
             _ => None,
         }
+    }
+
+    /// Like [`commits`](Self::commits), for a batch. Returns `None` if the batch is no marker.
+    pub fn commits_of(batch: &BatchView<'_>) -> Option<bool> {
+        batch.attributes().is_control().then(|| Marker::commits(&Marker::key_of(batch)?))?
+    }
+
+    /// Returns the version and the type in the key of a control batch.
+    pub(crate) fn key_of(batch: &BatchView<'_>) -> Option<[u8; 4]> {
+        let records = Records::of(batch, MAX_CONTROL_BYTES).ok()?;
+        records.iter().next()?.ok()?.key?.first_chunk().copied()
     }
 
     /// Returns the marker as a control batch of one record.

@@ -38,7 +38,8 @@ impl Machine {
         let Some(state) = self.partitions.get_mut(&id) else {
             return Ok(Err(ErrorCode::UnknownTopicOrPartition));
         };
-        if !state.partition.is_open() {
+        let placement = *state.partition.placement();
+        if !placement.is_open() {
             return Ok(Err(ErrorCode::NotLeaderOrFollower));
         }
         let Some(head) = BatchHead::copy_of(batch) else {
@@ -55,6 +56,10 @@ impl Machine {
                     return Ok(Ok(Appended { base_offset, log_append_time_ms: timestamp, log_start }));
                 }
             }
+        }
+        // This comes after the check for duplicates: the batch may have been written before the role changed.
+        if placement.mirror.is_some() {
+            return Ok(Err(ErrorCode::PolicyViolation));
         }
         if let Err(refused) = state.enter_transaction(&head, now_ms) {
             return Ok(Err(refused));

@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use crate::entry::PartitionSettings;
 use crate::fsm::{Machine, PartitionState};
 use crate::manifest_keys::{META_KEY, PARTITION_PREFIX, coordinator_record_key, partition_key};
-use crate::partition::{Arrival, EpochBase, KnownProducers, MoveState, Placement};
+use crate::partition::{Arrival, EpochBase, KnownProducers, MirrorState, MoveState, Placement};
 use crate::producers::Producers;
 use crate::transactions::Transactions;
 
@@ -63,13 +63,15 @@ pub(crate) struct PartitionRecord {
     pub(crate) producers: Producers,
     #[serde(default)]
     pub(crate) transactions: Transactions,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) mirror: Option<MirrorState>,
 }
 
 impl PartitionRecord {
     /// Returns the manifest's value for a partition with this log.
     pub(crate) fn of(state: &PartitionState, log: LogDescription) -> Self {
         let partition = &state.partition;
-        let Placement { epoch_base, move_state: stage } = *partition.placement();
+        let Placement { epoch_base, move_state: stage, mirror } = *partition.placement();
         PartitionRecord {
             topic: partition.topic.clone(),
             epoch_base,
@@ -79,11 +81,12 @@ impl PartitionRecord {
             log,
             producers: state.producers.clone(),
             transactions: partition.transactions().clone(),
+            mirror,
         }
     }
 
     pub(crate) fn placement(&self) -> Placement {
-        Placement { epoch_base: self.epoch_base, move_state: self.stage }
+        Placement { epoch_base: self.epoch_base, move_state: self.stage, mirror: self.mirror }
     }
 }
 

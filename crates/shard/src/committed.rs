@@ -1,5 +1,7 @@
 //! Reads partitions for consumers with `read_committed`.
 
+use std::collections::BTreeMap;
+
 use log::{AbortedTransaction, Fetched, LogError, ReadRange};
 
 use crate::partition::Partition;
@@ -29,6 +31,11 @@ impl Partition {
     pub fn open_transaction(&self, producer_id: i64) -> Option<OpenTransaction> {
         // Without open transactions, as in most partitions, no lock is taken.
         if self.first_unstable_offset() == i64::MAX { None } else { self.transactions().of(producer_id) }
+    }
+
+    /// Returns the open transactions by producer id.
+    pub fn open_transactions(&self) -> BTreeMap<i64, OpenTransaction> {
+        self.transactions().open().clone()
     }
 
     /// Reads batches like [`PartitionLog::fetch`](log::PartitionLog::fetch), for a consumer with `read_committed`: only

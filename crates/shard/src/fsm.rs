@@ -25,6 +25,9 @@ use crate::producer_queries::ProducerQueries;
 use crate::producers::Producers;
 use crate::view::View;
 
+/// The result of an entry that was based on an outdated cluster image.
+const STALE_IMAGE: Outcome = Outcome::Refused(ErrorCode::StaleControllerEpoch);
+
 /// A partition together with the state that only the state machine uses.
 pub(crate) struct PartitionState {
     pub(crate) partition: Arc<Partition>,
@@ -146,6 +149,11 @@ impl Machine {
             Command::Adopt(adopt) => self.adopt(id.term, adopt),
             Command::Depart(depart) => self.as_of(depart.as_of, |machine| machine.depart(id.term, depart)),
             Command::Stay(stay) => self.as_of(stay.as_of, |machine| machine.stay(stay)),
+            Command::Copy(copies) => self.copy(copies, done)?,
+            Command::SetRoles(roles) if !self.accept_image(roles.as_of) => STALE_IMAGE,
+            Command::SetRoles(roles) => {
+                self.set_roles(id.term, &roles.partitions).map_err(|error| Interrupted { error, batches_done: 0 })?
+            }
             Command::Configure(changes) => self.configure(changes),
             Command::AdvanceStart(moves) => self.advance_start(moves),
             Command::Objects(change) => self.change_objects(change),
@@ -160,11 +168,14 @@ impl Machine {
     /// entry was based on a newer image: a new leader may have an older image than its predecessor, and would close the
     /// partitions that its image does not contain yet.
     fn as_of(&mut self, version: u64, act: impl FnOnce(&mut Self) -> Outcome) -> Outcome {
-        if version < self.view.image_version() {
-            return Outcome::Refused(ErrorCode::StaleControllerEpoch);
-        }
-        self.view.set_image_version(version);
-        act(self)
+        if self.accept_image(version) { act(self) } else { STALE_IMAGE }
+    }
+
+    /// Records the version of an entry's cluster image. Returns false if an earlier entry had a newer one.
+    fn accept_image(&mut self, version: u64) -> bool {
+        let newest = version.max(self.view.image_version());
+        self.view.set_image_version(newest);
+        version == newest
     }
 
     pub(crate) fn set_clock(&mut self, clock_ms: i64) {

@@ -9,7 +9,7 @@
 //! |---|---|
 //! | `shard`, `error` | the handle of a shard on this broker, and its start; the errors of the start |
 //! | [`entry`] | the binary format of the Raft log's entries |
-//! | `fsm`, `append`, `lifecycle`, `moves` | the state machine: the effect of each entry |
+//! | `fsm`, `append`, `lifecycle`, `moves`, `mirror` | the state machine: the effect of each entry |
 //! | `outcome`, `feed` | the results of entries; applying the records of internal topics to the coordinators' state |
 //! | `producers` | idempotent producers: duplicates, gaps, fencing |
 //! | `transactions`, `transaction_steps`, `committed` | open and aborted transactions; their begin and end; `read_committed` reads |
@@ -39,6 +39,7 @@ mod leave;
 mod lifecycle;
 mod limits;
 mod manifest_keys;
+mod mirror;
 mod moves;
 mod objects;
 mod outcome;
@@ -64,7 +65,7 @@ pub use health::Health;
 pub use leave::{distrust, distrusted, forget, is_left, mark_left, remove_left, trust};
 pub use log::PIECE_BYTES;
 pub use outcome::{AppendResult, Appended, Outcome};
-pub use partition::{EpochBase, KnownProducers, MoveState, Partition};
+pub use partition::{EpochBase, KnownProducers, MirrorState, MoveState, Partition};
 pub use producer_queries::ActiveProducer;
 pub use repair::{Loss, LostRecords, accept, examine, newest_state};
 pub use shard::{Options, Shard};

@@ -10,7 +10,7 @@ use model::{ErrorCode, PartitionId, TopicName};
 use crate::entry::{AdvanceStart, Configure, OpenPartition};
 use crate::fsm::{Machine, PartitionState};
 use crate::outcome::Outcome;
-use crate::partition::{Arrival, EpochBase, MoveState, Partition, Placement};
+use crate::partition::{Arrival, EpochBase, MirrorState, MoveState, Partition, Placement};
 use crate::producers::Producers;
 
 /// Returns the directory of a partition's files: `topics/<name>/<partition>-<topic id>`. The topic id distinguishes a
@@ -37,10 +37,11 @@ impl Machine {
 
     /// Creates a partition without records.
     pub(crate) fn create_partition(&mut self, open: OpenPartition, arrival: Option<Arrival>, move_state: MoveState) {
-        let OpenPartition { id, topic, settings, epoch_base, start_offset } = open;
+        let OpenPartition { id, topic, settings, epoch_base, start_offset, is_mirror } = open;
         let dir = partition_dir(&self.topics, &topic, id, arrival);
         let log = PartitionLog::create(self.files.clone(), dir, settings.log.clone(), start_offset);
-        let placement = Placement { epoch_base: EpochBase { epoch: epoch_base }, move_state };
+        let mirror = is_mirror.then(MirrorState::default);
+        let placement = Placement { epoch_base: EpochBase { epoch: epoch_base }, move_state, mirror };
         let partition = Partition::new(id, topic, log, settings.clone(), arrival, placement);
         self.add_partition(PartitionState {
             partition: Arc::new(partition),
@@ -105,14 +106,20 @@ impl Machine {
             let log = &state.partition.log;
             if start.offset > log.log_start() && start.offset <= log.log_end() {
                 log.advance_start(start.offset);
-                let delay_ms = state.settings.file_delete_delay_ms;
-                let (dropped, objects) = (log.take_dropped(), log.take_dropped_objects());
                 state.partition.changed();
-                self.unsaved().dropped(dropped, delay_ms);
-                self.discard_objects(objects, delay_ms);
+                self.release_dropped(start.id);
                 self.dirty.insert(start.id);
             }
         }
         outcome
+    }
+
+    /// Schedules the removal of the files and objects below a partition's new log start offset.
+    pub(crate) fn release_dropped(&mut self, id: PartitionId) {
+        let Some(state) = self.partitions.get(&id) else { return };
+        let (log, delay_ms) = (&state.partition.log, state.settings.file_delete_delay_ms);
+        let (dropped, objects) = (log.take_dropped(), log.take_dropped_objects());
+        self.unsaved().dropped(dropped, delay_ms);
+        self.discard_objects(objects, delay_ms);
     }
 }

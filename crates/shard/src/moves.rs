@@ -92,6 +92,7 @@ impl Machine {
             epoch: here.epoch_base().in_term(term).saturating_add(EPOCHS_BETWEEN),
             producers: state.producers.clone(),
             transactions: here.transactions().clone(),
+            mirror: here.mirror(),
         }))
     }
 
@@ -133,7 +134,8 @@ impl Machine {
         }
         here.log.advance_start(departure.log_start);
         let base = EpochBase::after(departure.epoch, term);
-        *here.placement() = Placement { epoch_base: base, move_state: MoveState::Arrived(id) };
+        *here.placement() =
+            Placement { epoch_base: base, move_state: MoveState::Arrived(id), mirror: departure.mirror };
         state.producers = departure.producers;
         here.change_transactions(|transactions| *transactions = departure.transactions);
         let delay_ms = state.settings.file_delete_delay_ms;

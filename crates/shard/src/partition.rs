@@ -61,11 +61,26 @@ pub(crate) struct Arrival {
     pub(crate) entry: u64,
 }
 
-/// The part of a partition's state that a move between shards changes.
+/// The state of a partition that gets its records from another cluster. Manifests and Raft entries store the field
+/// names.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MirrorState {
+    /// The shard's clock when the copy last reached the source's end, or else when it got its first batch.
+    pub synced_ms: Option<i64>,
+}
+
+/// The part of a partition's state that decides who may write to it, and in which leader epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Placement {
     pub(crate) epoch_base: EpochBase,
     pub(crate) move_state: MoveState,
+    pub(crate) mirror: Option<MirrorState>,
+}
+
+impl Placement {
+    pub(crate) fn is_open(&self) -> bool {
+        matches!(self.move_state, MoveState::Serving | MoveState::Arrived(_))
+    }
 }
 
 /// The last batches of idempotent producers, as of a checkpoint. Compaction reads this copy, so that the state machine
@@ -168,7 +183,12 @@ impl Partition {
 
     /// Returns true if the partition accepts records and answers clients.
     pub fn is_open(&self) -> bool {
-        matches!(self.move_state(), MoveState::Serving | MoveState::Arrived(_))
+        self.placement().is_open()
+    }
+
+    /// Returns the state of a mirrored partition, or `None` if clients may write to the partition.
+    pub fn mirror(&self) -> Option<MirrorState> {
+        self.placement().mirror
     }
 
     /// Returns the replicated view of the consumer groups in this partition, or `None` outside `__consumer_offsets`.

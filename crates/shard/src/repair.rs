@@ -183,10 +183,13 @@ fn count(entry: &Entry, records: &mut BTreeMap<PartitionId, u64>) {
     if entry.kind != Entry::NORMAL {
         return;
     }
-    if let Ok((_, Command::Append(appends))) = entry::decode(&entry.payload) {
-        for (partition, batch) in appends {
-            let count = BatchView::new(&batch).map_or(0, |batch| batch.count());
-            *records.entry(partition).or_default() += u64::try_from(count).unwrap_or(0);
-        }
+    let mut add = |partition: PartitionId, batches: &[u8]| {
+        let counts = BatchView::all(batches).map(|batch| u64::try_from(batch.count()).unwrap_or(0));
+        *records.entry(partition).or_default() += counts.sum::<u64>();
+    };
+    match entry::decode(&entry.payload) {
+        Ok((_, Command::Append(appends))) => appends.for_each(|(partition, batch)| add(partition, &batch)),
+        Ok((_, Command::Copy(copies))) => copies.for_each(|(partition, _, batches)| add(partition, &batches)),
+        _ => {}
     }
 }

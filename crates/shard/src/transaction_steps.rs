@@ -6,7 +6,7 @@ use record::{BatchHead, Marker};
 
 use crate::entry::EndTransaction;
 use crate::fsm::{Machine, PartitionState};
-use crate::transactions::OpenTransaction;
+use crate::transactions::{COPIED, OpenTransaction};
 
 impl PartitionState {
     /// Checks that a batch belongs to its producer's open transaction, or begins a transaction. The batch's base offset
@@ -49,6 +49,11 @@ impl PartitionState {
         let partition = self.partition.clone();
         if !partition.is_open() {
             return Ok(Err(ErrorCode::NotLeaderOrFollower));
+        }
+        // A mirror's offsets are the source's. Only a transaction from before the role changed still gets its marker.
+        if partition.mirror().is_some() && partition.open_transaction(producer_id).is_none_or(|it| it.number == COPIED)
+        {
+            return Ok(Ok(()));
         }
         if number <= self.ended_transaction(producer_id, now_ms) {
             return Ok(Ok(())); // the marker was written before

@@ -19,6 +19,9 @@ use std::collections::BTreeMap;
 use log::AbortedTransaction;
 use serde::{Deserialize, Serialize};
 
+/// The number of all transactions that a mirror has copied. No coordinator of this cluster knows them.
+pub(crate) const COPIED: i64 = i64::MIN;
+
 /// An open transaction in one partition. Manifests and Raft entries hold the field names of this type and the next.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct OpenTransaction {
@@ -48,6 +51,15 @@ impl Transactions {
 
     pub(crate) fn of(&self, producer_id: i64) -> Option<OpenTransaction> {
         self.open.get(&producer_id).copied()
+    }
+
+    pub(crate) fn open(&self) -> &BTreeMap<i64, OpenTransaction> {
+        &self.open
+    }
+
+    /// Ends the open transactions that a mirror has copied, as if they were committed.
+    pub(crate) fn forget_copied(&mut self) {
+        self.open.retain(|_, open| open.number != COPIED);
     }
 
     pub(crate) fn begin(&mut self, producer_id: i64, begun: OpenTransaction) {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use clap::{Parser, Subcommand};
 use rustix::time::{ClockId, clock_gettime};
-use testkit::sim::{Summary, run_cluster, run_with_all_clients, run_with_amqp, run_with_bucket};
+use testkit::sim::{Summary, run_cluster, run_with_all_clients, run_with_amqp, run_with_bucket, run_with_mirror};
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::FormatTime;
@@ -47,6 +47,9 @@ enum Command {
         /// Add AMQP publishers and consumers.
         #[arg(long, conflicts_with_all = ["all_clients", "bucket"])]
         amqp: bool,
+        /// Add a second cluster that mirrors the first.
+        #[arg(long, conflicts_with_all = ["all_clients", "bucket", "amqp"])]
+        mirror: bool,
         /// Print the log of each run too.
         #[arg(long)]
         verbose: bool,
@@ -87,7 +90,7 @@ fn watch() -> Sender<u64> {
 }
 
 fn main() -> ExitCode {
-    let Command::Simulate { seeds, from, seed, brokers, all_clients, bucket, amqp, verbose } =
+    let Command::Simulate { seeds, from, seed, brokers, all_clients, bucket, amqp, mirror, verbose } =
         Arguments::parse().command;
     if verbose {
         let usual = || Targets::new().with_default(LevelFilter::INFO).with_target("openraft", LevelFilter::WARN);
@@ -103,6 +106,7 @@ fn main() -> ExitCode {
             (true, _) => run_with_all_clients,
             (false, true) => run_with_bucket,
             (false, false) if amqp => run_with_amqp,
+            (false, false) if mirror => run_with_mirror,
             (false, false) => run_cluster,
         };
         let report = run(seed, brokers);

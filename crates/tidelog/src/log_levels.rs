@@ -30,6 +30,7 @@ const LOGGERS: &[&str] = &[
     "httpd",
     "journal",
     "log",
+    "mirror",
     "node",
     "openraft",
     "peer",

@@ -83,6 +83,9 @@ enum Command {
     /// Show and change the cluster, or run one on this machine
     #[command(subcommand)]
     Cluster(commands::Cluster),
+    /// Copy topics from Kafka or another Tidelog cluster with their offsets, and switch over
+    #[command(subcommand, alias = "mirrors")]
+    Mirror(commands::Mirror),
     /// Open the console of a cluster in the browser: its topics, messages, groups, queues and users
     Console(commands::Console),
     /// Measure throughput and latency
@@ -129,6 +132,7 @@ fn main() -> ExitCode {
         Command::Schema(schema) => schema.run(),
         Command::Config(config) => config.run(),
         Command::Cluster(cluster) => cluster.run(),
+        Command::Mirror(mirror) => mirror.run(),
         Command::Console(console) => console.run(),
         Command::Bench(bench) => bench.run(),
         Command::Remote(remote) => remote.run(),

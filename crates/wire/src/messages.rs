@@ -31,6 +31,7 @@ mod delete_groups;
 mod describe_log_dirs;
 mod fetch;
 pub mod management;
+pub mod mirror;
 mod offsets;
 mod request_forms;
 mod response_forms;

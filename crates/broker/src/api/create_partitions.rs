@@ -8,7 +8,7 @@
 use std::sync::Arc;
 
 use controller::placement::Planner;
-use controller::{Growth, Refusal, TopicImage};
+use controller::{ClusterImage, Growth, Refusal, TopicImage};
 use model::{BrokerId, ErrorCode, TopicName};
 use security::Operation::Alter;
 use wire::messages::create_partitions_request::CreatePartitionsTopic;
@@ -16,6 +16,7 @@ use wire::messages::create_partitions_response::CreatePartitionsTopicResult;
 use wire::messages::{CreatePartitionsRequest, CreatePartitionsResponse};
 
 use crate::access::{Access, Guard};
+use crate::mirrors::read_only_reason;
 use crate::quotas::charges::over_quota;
 use crate::request::context::Context;
 use crate::request::distinct::grouped;
@@ -41,7 +42,7 @@ pub(crate) async fn handle(context: Context, request: CreatePartitionsRequest) -
     for (name, requested) in topics {
         let growth = match &requested[..] {
             _ if request.timeout_ms <= 0 => Err(Refusal::new(ErrorCode::RequestTimedOut, "")),
-            [once] => growth(once),
+            [once] => growth(&image, once),
             _ => Err(Refusal::invalid_request("Duplicate topic name.")),
         };
         let mut is_allowed = |growth: &Growth| {
@@ -65,12 +66,15 @@ pub(crate) async fn handle(context: Context, request: CreatePartitionsRequest) -
     CreatePartitionsResponse::default().with_results(results).with_throttle_time_ms(mutations.wait_ms)
 }
 
-fn growth(requested: &CreatePartitionsTopic) -> Result<Growth, Refusal> {
+fn growth(image: &ClusterImage, requested: &CreatePartitionsTopic) -> Result<Growth, Refusal> {
     let topic = TopicName::parse(&requested.name).map_err(|_| Refusal::new(ErrorCode::UnknownTopicOrPartition, ""))?;
     if topic.is_internal() {
         // The number of partitions decides which partition has a group's state, so it must not change.
         let message = "The number of partitions of an internal topic can't be changed.";
         return Err(Refusal::new(ErrorCode::InvalidTopicException, message));
+    }
+    if let Some(why) = image.topic(topic.as_str()).and_then(|topic| read_only_reason(topic)) {
+        return Err(Refusal::new(ErrorCode::PolicyViolation, why));
     }
     let brokers = |ids: &[wire::messages::BrokerId]| ids.iter().map(|id| BrokerId(id.0)).collect();
     let assignments = requested.assignments.as_ref();

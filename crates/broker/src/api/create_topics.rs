@@ -150,7 +150,7 @@ fn validate(context: &Context, specs: Vec<TopicSpec>) -> Vec<CreatableTopicResul
         match planned {
             Err(refusal) => refused(name, refusal),
             Ok(NewTopic { id, name, partitions, configs }) => {
-                described(context, &TopicImage { id, name, partitions, configs })
+                described(context, &TopicImage { id, name, partitions, configs, mirror: None })
             }
         }
     });

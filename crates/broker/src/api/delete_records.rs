@@ -3,7 +3,7 @@
 //!
 //! The versions differ only in their encoding.
 //!
-//! Topics with only `cleanup.policy=compact`, and internal topics, are rejected.
+//! Topics with only `cleanup.policy=compact`, the read-only topics of mirrors, and internal topics, are rejected.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -88,7 +88,7 @@ fn check(context: &Context, topic: &str, index: i32, offset: i64) -> Result<Want
         return Err(ErrorCode::InvalidTopicException);
     }
     let policy = broker.topics.settings(topic).config.cleanup_policy;
-    if policy.compact && !policy.delete {
+    if (policy.compact && !policy.delete) || topic.mirrored().is_some() {
         return Err(ErrorCode::PolicyViolation);
     }
     let Replica { partition, shard, .. } = broker.led(&image, topic, index)?;

@@ -19,7 +19,7 @@
 //!
 //! The topics `__connections` and `__storage` describe only the broker that receives the request
 //! ([`wire::messages::broker_status`]). The topic `__amqp` carries a request of RabbitMQ's management API
-//! ([`wire::messages::management`]).
+//! ([`wire::messages::management`]), and the topic `__mirror` a request about mirrors ([`wire::messages::mirror`]).
 
 use std::collections::BTreeSet;
 
@@ -32,10 +32,12 @@ use wire::messages::broker_status::{BrokerStatus, Connections, StorageStatus};
 use wire::messages::describe_quorum_request;
 use wire::messages::describe_quorum_response::{Listener, Node, PartitionData, ReplicaState, TopicData};
 use wire::messages::management::ManagementRequest;
+use wire::messages::mirror::{request_body, wrap_response};
 use wire::messages::{BrokerId, DescribeQuorumRequest, DescribeQuorumResponse, TopicName};
 
 use crate::access::{Access, Guard};
 use crate::amqp_clients::management_api;
+use crate::mirrors;
 use crate::problems::{Effect, Problem};
 use crate::request::context::Context;
 use crate::request::text::text;
@@ -63,6 +65,10 @@ pub(crate) fn guard(request: &mut DescribeQuorumRequest, access: &Access) -> Gua
 pub(crate) async fn handle(context: Context, request: DescribeQuorumRequest) -> DescribeQuorumResponse {
     if let Some(request) = ManagementRequest::of(&request) {
         return management_api::answer(context, request).await.wrap();
+    }
+    if let Some(body) = request_body(&request) {
+        let denied = |error: ErrorCode| DescribeQuorumResponse::default().with_error_code(error.code());
+        return mirrors::answer(&context, body).await.map_or_else(denied, wrap_response);
     }
     if let Some(response) = local_status(&context, &request.topics).await {
         return response;

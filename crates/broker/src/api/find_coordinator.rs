@@ -59,6 +59,13 @@ pub(crate) async fn handle(
         TRANSACTION => context.broker.ensure_internal(TopicName::TRANSACTION_STATE).await,
         _ => {}
     }
+    // Every consumer sends this request before it reads its offsets. Tools and other mirrors need no fresh ones.
+    if let (GROUP, [group]) = (request.key_type, &request.coordinator_keys[..])
+        && context.broker.image().mirrors().next().is_some()
+        && context.client_id.as_deref() != Some(mirror_api::CLIENT_ID)
+    {
+        mirror::refresh_group(context.broker.mirror_host(), group).await;
+    }
     let keys = request.coordinator_keys.into_iter();
     let coordinators = keys.map(|key| find(&context, request.key_type, key)).collect::<Result<_, Close>>()?;
     Ok(FindCoordinatorResponse::default().with_coordinators(coordinators))

@@ -40,6 +40,7 @@ use wire::messages::{GroupId, OffsetFetchRequest, OffsetFetchResponse};
 use crate::access::{Access, Guard};
 use crate::broker::Broker;
 use crate::groups::topics::Committed;
+use crate::mirrors::COPIED_COMMIT;
 use crate::queues::is_queue;
 use crate::request::context::Context;
 use crate::request::text::text;
@@ -255,7 +256,11 @@ fn partition_response(index: i32, committed: Option<&CommittedOffset>) -> Offset
     match committed {
         Some(committed) => partition
             .with_committed_offset(committed.offset)
-            .with_committed_leader_epoch(committed.leader_epoch)
+            .with_committed_leader_epoch(if committed.leader_epoch == COPIED_COMMIT {
+                -1
+            } else {
+                committed.leader_epoch
+            })
             .with_metadata(Some(text(&*committed.metadata))),
         None => partition.with_committed_offset(-1).with_committed_leader_epoch(-1).with_metadata(Some(text(""))),
     }

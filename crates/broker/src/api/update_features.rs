@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use controller::{ClusterImage, Command, FinalizedFeatures, METADATA_VERSION, SetFeatures, feature};
+use controller::{ClusterImage, Command, FinalizedFeatures, METADATA_VERSION, MIRROR_VERSION, SetFeatures, feature};
 use model::{BrokerId, CollectTree, ErrorCode};
 use security::Operation::Alter;
 use wire::messages::update_features_request::FeatureUpdateKey;
@@ -37,6 +37,10 @@ pub(crate) async fn handle(context: Context, request: UpdateFeaturesRequest) -> 
         if let Err(why) = check(image.features(), name, update, context.broker.id()) {
             return failed(ErrorCode::InvalidUpdateVersion, &why);
         }
+    }
+    let disables_mirrors = updates.iter().any(|(name, update)| name == MIRROR_VERSION && update.max_version_level < 1);
+    if disables_mirrors && image.mirrors().next().is_some() {
+        return failed(ErrorCode::InvalidUpdateVersion, "The cluster has mirrors: delete them first.");
     }
     if let Err(why) = check_others(&context, &image, &updates).await {
         return failed(ErrorCode::InvalidUpdateVersion, &why);

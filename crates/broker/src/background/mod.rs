@@ -73,5 +73,6 @@ pub(crate) fn start(broker: &Arc<Broker>) {
     }
     spawn("group coordinator", groups::follow_leadership(broker.clone()).boxed());
     spawn("message queues", messaging::supervisor::run(broker.clone()).boxed());
+    spawn("mirrors", mirror::run(broker.mirror_host()).boxed());
     broker.node.start_background();
 }

@@ -1,7 +1,7 @@
 //! The reconciler: makes the partitions in the shards match the cluster image, the controller's metadata.
 //!
 //! A shard is a Raft group that carries many partitions. Its leader compares these partitions with the image, and
-//! proposes entries that open, close or configure partitions. A shard's state machine never reads the image itself,
+//! proposes entries that open, close or configure partitions, or make them mirrors. A shard's state machine never reads the image itself,
 //! because its replicas may have different versions of the image.
 //!
 //! The same loop applies changed settings and quotas to this broker, and forgets deleted topics.
@@ -11,10 +11,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use controller::{ClusterImage, TopicChanges, TopicImage};
+use controller::{ClusterImage, MIRROR_VERSION, TopicChanges, TopicImage};
 use model::{PartitionId, RaftGroupId};
 use node::ShardReplica;
-use shard::entry::{self, ClosePartitions, Configure, OpenPartition, OpenPartitions, Stay};
+use shard::entry::{self, ClosePartitions, Configure, OpenPartition, OpenPartitions, Role, SetRoles, Stay};
 use shard::{MoveState, Outcome};
 use tokio::time::timeout;
 
@@ -99,21 +99,28 @@ struct Todo {
     closes: Vec<PartitionId>,
     /// The partitions that stay open after a move has ended or was cancelled, with the move's id.
     stays: Vec<(PartitionId, u64)>,
+    roles: Vec<Role>,
 }
 
-/// Returns the partitions to open, and those with new settings.
+/// Returns the partitions to open, and those with new settings or a new role.
 fn new_and_changed_partitions(
     broker: &Broker,
     here: &ShardReplica,
     group: RaftGroupId,
     topics: &[Arc<TopicImage>],
 ) -> Todo {
-    let mut todo = Todo::default();
+    let (mut todo, has_mirrors) = (Todo::default(), broker.image().features().level(MIRROR_VERSION) > 0);
     for topic in topics {
         let settings = &broker.topics.settings(topic).partition;
         for (index, place) in topic.numbered().filter(|(_, place)| place.shard == group) {
             let id = PartitionId { topic: topic.id, index };
-            match here.shard.view().get(id) {
+            let (open, is_mirror) = (here.shard.view().get(id), topic.mirrored().is_some());
+            if let Some(open) = &open
+                && (open.mirror().is_some() != is_mirror || (has_mirrors && open.epoch_base().epoch < place.base_epoch))
+            {
+                todo.roles.push(Role { id, is_mirror, epoch_base: place.base_epoch });
+            }
+            match open {
                 Some(open) if open.settings() == *settings => {}
                 Some(_) => todo.changes.push(Configure { id, settings: settings.clone() }),
                 // This is always a new, empty partition. A partition that moves here is assigned to this shard in the
@@ -124,6 +131,7 @@ fn new_and_changed_partitions(
                     settings: settings.clone(),
                     epoch_base: place.base_epoch,
                     start_offset: 0,
+                    is_mirror,
                 }),
             }
         }
@@ -166,7 +174,11 @@ async fn propose(broker: &Broker, here: &ShardReplica, as_of: u64, todo: Todo) -
     let opens = todo.opens.chunks(PARTITIONS_PER_ENTRY).map(open);
     let changes = todo.changes.chunks(PARTITIONS_PER_ENTRY).map(|some| entry::configure(now_ms, some));
     let closes = todo.closes.chunks(PARTITIONS_PER_ENTRY).map(close);
-    let entries: Vec<Bytes> = opens.chain(changes).chain(closes).chain(todo.stays.iter().map(stay)).collect();
+    // Roles come last, because a partition rejects one until its move has ended.
+    let role = |some: &[Role]| entry::set_roles(now_ms, &SetRoles { as_of, partitions: some.to_vec() });
+    let roles = todo.roles.chunks(PARTITIONS_PER_ENTRY).map(role);
+    let entries: Vec<Bytes> =
+        opens.chain(changes).chain(closes).chain(todo.stays.iter().map(stay)).chain(roles).collect();
     for entry in entries {
         match here.shard.submit(entry).await {
             Ok(Outcome::Refused(_)) => return false, // an earlier leader had a newer image

@@ -36,7 +36,8 @@ async fn enforce(broker: &Broker, here: &ShardReplica) {
     let mut partitions = Vec::new();
     for partition in here.shard.view().all() {
         let Some(topic) = image.topic_by_id(partition.id.topic) else { continue };
-        if !partition.is_open() {
+        // A mirror's log start follows the source, so that the copy survives if the source is gone.
+        if !partition.is_open() || partition.mirror().is_some() {
             continue;
         }
         let config = &broker.topics.settings(topic).config;

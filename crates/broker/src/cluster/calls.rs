@@ -92,6 +92,7 @@ pub(crate) fn answer(broker: Option<Arc<Broker>>, kind: u8, body: Bytes) -> BoxF
             kinds::KNOWN_OBJECTS => answer_to::<ListKnownObjects>(broker, body).await,
             kinds::ENVELOPES => answer_to::<messaging::Envelopes>(broker, body).await,
             kinds::AMQP_REPORT => answer_to::<management::Wanted>(broker, body).await,
+            kinds::MIRROR => mirror::answer_call(broker.mirror_host(), &body).await.map(|it| Bytes::from(it).into()),
             kinds::LED => metrics::serve(broker).await,
             other => Err(format!("calls of kind {other} are not known to this version")),
         }

@@ -45,6 +45,7 @@ pub(crate) use forecast::Forecast;
 pub(crate) use idle::Idle;
 pub(crate) use led::serve;
 pub use members::RaftMember;
+pub use mirror::TopicMetrics;
 pub use process::Process;
 pub(crate) use process::machine_idle_seconds;
 pub use pulse::{GroupBehind, Pulse};

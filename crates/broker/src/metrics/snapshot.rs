@@ -30,6 +30,8 @@ pub struct Snapshot {
     pub connections: Vec<(String, usize)>,
     /// The AMQP queues and connections.
     pub amqp: Amqp,
+    /// The mirrors, as far as this broker copies them.
+    pub mirrors: Vec<mirror::MirrorMetrics>,
     /// The fraction of time for which the threads that serve clients were idle recently, from 0 to 1.
     pub idle: f64,
     /// The Raft groups with a member here. The first is the controller.
@@ -112,6 +114,7 @@ impl Broker {
             requests: self.metrics.requests.times(),
             connections: connections.collect(),
             amqp: self.amqp_metrics(),
+            mirrors: self.mirrors.metrics(self),
             idle: self.metrics.idle.share(),
             raft: self.raft_members(),
             journal: self.journal.stats(),

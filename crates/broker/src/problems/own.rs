@@ -38,8 +38,21 @@ impl Broker {
         found.extend(self.failed_reads.problem(&self.image()));
         found.extend(self.damage());
         found.extend(self.problems_of_bucket());
+        found.extend(self.problems_of_mirrors());
         found.extend(self.crashes.problem());
         found
+    }
+
+    /// Returns a notice for each mirror with problems. They do not keep clients from using this broker.
+    fn problems_of_mirrors(&self) -> impl Iterator<Item = Problem> {
+        self.mirrors.metrics(self).into_iter().filter_map(|mirror| {
+            let (name, stopped) = (&mirror.name, mirror.topics.iter().find(|topic| topic.stopped > 0));
+            let what = match stopped {
+                Some(topic) => format!("the mirror {name} has stopped copying partitions of {}", topic.name),
+                None => format!("the mirror {name} has a problem: {}", mirror.problems.first()?.split(';').next()?),
+            };
+            Some(Problem::new(Effect::Notice, what, format!("`tidelog mirror status {name}` shows the fix")))
+        })
     }
 
     fn problems_with_others(&self) -> Vec<Problem> {

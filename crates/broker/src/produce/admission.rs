@@ -20,6 +20,7 @@ use wire::messages::ProduceRequest;
 use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 
 use crate::broker::Broker;
+use crate::mirrors::read_only_reason;
 use crate::produce::produced::Refused;
 use crate::produce::recompression;
 use crate::produce::schemas::NeedsSchema;
@@ -86,7 +87,13 @@ pub(crate) fn admit(
         let why = format!("{} is a queue that delivers the records of {source}: write to that topic", topic.name);
         return Err(Refused::because(ErrorCode::InvalidTopicException, why));
     }
+    if let Some(why) = read_only_reason(topic) {
+        return Err(Refused::because(ErrorCode::PolicyViolation, why));
+    }
     let replica = broker.led(image, topic, data.index)?;
+    if topic.mirror.is_some() && replica.partition.mirror().is_some() {
+        return Err(ErrorCode::NotLeaderOrFollower.into()); // the shard is about to apply the promotion
+    }
     let settings = broker.topics.settings(topic);
     let min_replicas = match request.acks {
         -1 => required_replicas(broker, image, &replica, settings.config.min_insync_replicas)?,

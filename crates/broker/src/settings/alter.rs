@@ -12,6 +12,7 @@ use model::ErrorCode;
 use super::resource_type::BROKER_LOGGER;
 use super::{bounds, resource};
 use crate::broker::Broker;
+use crate::mirrors::read_only_reason;
 use crate::queues::source_of;
 use crate::shares::DeadLetters;
 use crate::shares::dead_letters::check_topic;
@@ -144,6 +145,7 @@ impl Broker {
             topic(&after).check_change_from(&topic(&before)).map_err(refuse)?;
         }
         check_internal(&resource, &after)?;
+        check_mirrored(image, &resource, &before, &after)?;
         check_drained(&resource, &after)?;
         if request.settings.iter().any(|(name, _)| name.starts_with("errors.deadletterqueue.")) {
             self.check_dead_letters(image, &resource, &after)?;
@@ -191,6 +193,23 @@ fn check_internal(resource: &Resource, after: &Settings) -> Result<(), Refusal> 
             Err(Refusal::new(ErrorCode::InvalidConfig, message))
         }
         _ => Ok(()),
+    }
+}
+
+/// Rejects changes to the settings that a mirror copies. The mirror would undo them.
+fn check_mirrored(
+    image: &ClusterImage,
+    resource: &Resource,
+    before: &Settings,
+    after: &Settings,
+) -> Result<(), Refusal> {
+    let Resource::Topic(name) = resource else { return Ok(()) };
+    let changed = mirror::COPIED_SETTINGS.iter().find(|setting| before.get(**setting) != after.get(**setting));
+    match changed.zip(image.topic(name.as_str()).and_then(|topic| read_only_reason(topic))) {
+        Some((setting, why)) => {
+            Err(Refusal::new(ErrorCode::PolicyViolation, format!("{setting} can't be changed: {why}")))
+        }
+        None => Ok(()),
     }
 }
 

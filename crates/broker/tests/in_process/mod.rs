@@ -34,6 +34,7 @@ pub(crate) async fn start_on(disk: Arc<dyn Disk>, clock: Arc<dyn Clock>, setting
         descriptors: 1024,
         memory_limit: None,
         store: None,
+        source_dialer: None,
     };
     Running::start_detached(Arc::new(config), env, None).await.unwrap()
 }

@@ -121,9 +121,7 @@ impl Fetched {
         &self,
         mut each: impl FnMut(RecordView<'_>) -> Result<(), E>,
     ) -> Result<(), E> {
-        let mut aborted = AbortedBatches::new(&self.aborted);
-        let mut batches = self.batches().filter(|batch| !aborted.contains(batch) && !batch.attributes().is_control());
-        batches.try_for_each(|batch| self.for_each_in(&batch, &mut each))
+        self.visible_batches().try_for_each(|batch| self.for_each_in(&batch, &mut each))
     }
 
     /// Calls `each` for every record, including aborted ones, with the outcome of its transaction if it has one. The
@@ -153,10 +151,15 @@ impl Fetched {
         Ok(())
     }
 
-    pub(crate) fn batches(&self) -> impl Iterator<Item = BatchView<'_>> {
-        let first = BatchView::split_first(&self.batches).ok();
-        let all = std::iter::successors(first, |(_, rest)| BatchView::split_first(rest).ok());
-        all.map(|(batch, _)| batch).take_while(|batch| batch.base_offset() < self.end)
+    /// Returns all batches, including markers and aborted ones. Their checksums are not verified.
+    pub fn batches(&self) -> impl Iterator<Item = BatchView<'_>> {
+        BatchView::all(&self.batches).take_while(|batch| batch.base_offset() < self.end)
+    }
+
+    /// Returns the batches without markers and without those of aborted transactions.
+    pub fn visible_batches(&self) -> impl Iterator<Item = BatchView<'_>> {
+        let mut aborted = AbortedBatches::new(&self.aborted);
+        self.batches().filter(move |batch| !aborted.contains(batch) && !batch.attributes().is_control())
     }
 
     /// Verifies one batch, and calls `each` for its records.

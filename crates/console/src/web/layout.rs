@@ -22,7 +22,7 @@ pub(crate) const SCRIPT: &str = concat!(
 static ASSET_VERSION: LazyLock<u32> = LazyLock::new(|| murmur2([STYLES, SCRIPT].concat().as_bytes()));
 
 /// The entries of the navigation: the first path segment of a page, and its label.
-const NAVIGATION: [(&str, &str); 11] = [
+const NAVIGATION: [(&str, &str); 12] = [
     ("", "Overview"),
     ("topics", "Topics"),
     ("groups", "Groups"),
@@ -30,6 +30,7 @@ const NAVIGATION: [(&str, &str); 11] = [
     ("amqp", "AMQP"),
     ("registry", "Schemas"),
     ("transactions", "Transactions"),
+    ("mirrors", "Mirrors"),
     ("clients", "Clients"),
     ("users", "Users"),
     ("cluster", "Cluster"),

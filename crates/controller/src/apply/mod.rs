@@ -10,6 +10,7 @@ mod bootstrap;
 mod brokers;
 mod controllers;
 mod features;
+mod mirrors;
 mod moves;
 #[cfg(test)]
 mod properties;
@@ -92,6 +93,8 @@ pub enum Outcome {
     TokensChanged,
     /// The result of a change to exchanges, queues or bindings.
     TopologyChanged(Result<(), ::topology::ChangeError>),
+    /// A mirror was changed.
+    MirrorChanged,
 }
 
 /// Applies a command. `index` is its position in the controller's log.
@@ -124,6 +127,7 @@ pub fn apply(draft: &mut Draft, command: Command, index: u64) -> Result<Outcome,
         Command::ChangeQuotas(command) => users::change_quotas(draft, command),
         Command::ChangeTokens(command) => users::change_tokens(draft, command),
         Command::ChangeTopology(command) => topology::change(draft, command, index),
+        Command::ChangeMirror(command) => mirrors::change(draft, command),
     }
 }
 

@@ -1,6 +1,7 @@
 //! Tests of `apply`: commands, their results, and the image after them.
 
 mod brokers;
+mod mirrors;
 mod moves;
 mod shards;
 

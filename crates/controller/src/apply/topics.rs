@@ -29,7 +29,7 @@ pub(super) fn create_one(draft: &mut Draft, topic: NewTopic) -> Result<Arc<Topic
     }
     check_places(image, &topic.partitions)?;
     let NewTopic { id, name, partitions, configs } = topic;
-    Ok(draft.put_topic(TopicImage { id, name, partitions, configs }))
+    Ok(draft.put_topic(TopicImage { id, name, partitions, configs, mirror: None }))
 }
 
 /// Checks that a topic with this name could be created. Returns TOPIC_ALREADY_EXISTS 36 if the topic exists, and

@@ -34,7 +34,7 @@ fn declare_queue(
     if let Some(topic) = new_topic {
         queue.storage = Storage::Topic { id: topics::create_one(draft, topic)?.id, is_owned: true };
     } else if let Storage::Topic { id, .. } = queue.storage {
-        let fits = image.topic_by_id(id).is_some_and(|topic| topic.partitions.len() == 1);
+        let fits = image.topic_by_id(id).is_some_and(|topic| topic.partitions.len() == 1 && topic.mirrored().is_none());
         if !fits || image.topology().queue_of_topic(id).is_some() {
             return Err(Refusal::stale(format!("The topic for queue {} was changed meanwhile.", queue.name)));
         }

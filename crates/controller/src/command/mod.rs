@@ -7,6 +7,7 @@
 //! raises the format version or gets a new kind. Older versions then reject the command with a typed error.
 
 mod bodies;
+mod mirrors;
 #[cfg(test)]
 mod tests;
 
@@ -23,6 +24,7 @@ pub use bodies::{
     QuotaChange, Registration, RemoveShards, SetControllers, SetFeatures, SetSettings, SettingChange, SettingsChange,
     ShardRequest, UnregisterBroker, UserChange,
 };
+pub use mirrors::{ChangeMirror, MirrorChange};
 
 /// The format version of the entries that this build writes, and the newest that it reads.
 pub const COMMAND_VERSION: u8 = 1;
@@ -114,6 +116,8 @@ commands! {
     ChangeTokens(ChangeTokens) = 22;
     /// Changes exchanges, queues or bindings. It needs level 1 of `amqp.version`.
     ChangeTopology(ChangeTopology) = 23;
+    /// Changes a mirror or its topics. It needs level 1 of `mirror.version`.
+    ChangeMirror(ChangeMirror) = 24;
 }
 
 impl Command {

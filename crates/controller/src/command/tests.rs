@@ -1,5 +1,6 @@
 //! The bytes of the commands in the controller's log, which must stay as they are.
 
+use mirror_api::{MirrorOptions, Secret, Source, SourceLogin, SourceTls};
 use model::{BrokerId, PartitionId, RaftGroupId, TopicId, TopicName};
 use queue::QueueId;
 use security::{
@@ -115,7 +116,18 @@ fn golden() -> Vec<(Command, &'static [u8])> {
             Command::ChangeTopology(ChangeTopology { change: Change::DeleteQueues(vec![QueueId(7)]), topic: None }),
             DELETE_QUEUES,
         ),
+        (create_mirror(), CREATE_MIRROR),
     ]
+}
+
+fn create_mirror() -> Command {
+    let (user, password) = (Secret("u".into()), Secret("p".into()));
+    let login = Some(SourceLogin { mechanism: "PLAIN".into(), user, password, is_token: false });
+    let tls = Some(SourceTls { ca: "c".into(), checks_names: true, identity: None });
+    let options = MirrorOptions { topics: vec!["t".into()], ..MirrorOptions::default() };
+    let change =
+        MirrorChange::Create { source: Source { bootstrap: "k:1".into(), login, tls }, options, reversed: vec![] };
+    Command::ChangeMirror(ChangeMirror { name: "old".into(), cluster_id: "kraken".into(), change })
 }
 
 const CREATE_PINNED_SHARDS: &[u8] =
@@ -173,6 +185,10 @@ const CHANGE_QUOTAS: &[u8] = b"\x01\x15\x81\xa7changes\x92\x83\xa6entity\x82\xa4
 const CHANGE_TOKENS: &[u8] = b"\x01\x16\x82\xa3put\x91\x87\xa2id\xa3new\xa5owner\xa9User:shop\xa9requester\xa8User:ops\
     \xa8renewers\x91\xa8User:job\xa9issued_ms\x01\xaaexpires_ms\x02\xa7ends_ms\x03\xa6remove\x91\xa3old";
 const DELETE_QUEUES: &[u8] = b"\x01\x17\x81\xa6change\x81\xaddelete_queues\x91\x07";
+const CREATE_MIRROR: &[u8] = b"\x01\x18\x83\xa4name\xa3old\xaacluster_id\xa6kraken\xa6change\x81\xa6create\x83\xa6s\
+    ource\x83\xa9bootstrap\xa3k:1\xa5login\x84\xa9mechanism\xa5PLAIN\xa4user\xa1u\xa8password\xa1p\xa8is_token\xc2\
+    \xa3tls\x83\xa2ca\xa1c\xacchecks_names\xc3\xa8identity\xc0\xa7options\x86\xa6topics\x91\xa1t\xa7exclude\x90\xa6g\
+    roups\x90\xa4acls\xc2\xaarate_limit\xc0\xb2replication_factor\xc0\xa8reversed\x90";
 
 #[test]
 fn entries_hold_these_bytes() {
@@ -187,8 +203,8 @@ fn entries_hold_these_bytes() {
 fn every_kind_has_golden_bytes() {
     let mut kinds: Vec<u8> = golden().iter().map(|(command, _)| command.kind()).collect();
     kinds.dedup();
-    assert_eq!(kinds, (1..=23).collect::<Vec<u8>>());
-    assert_eq!(Command::decode(&[COMMAND_VERSION, 24, 0x80]), Err(FormatError::UnknownKind { kind: 24 }));
+    assert_eq!(kinds, (1..=24).collect::<Vec<u8>>());
+    assert_eq!(Command::decode(&[COMMAND_VERSION, 25, 0x80]), Err(FormatError::UnknownKind { kind: 25 }));
 }
 
 #[test]

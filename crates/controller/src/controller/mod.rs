@@ -2,6 +2,7 @@
 //! cluster's metadata), and submits commands to the group's leader, which may be another broker.
 
 mod losses;
+mod mirrors;
 mod moves;
 mod plans;
 mod replica;
@@ -40,6 +41,7 @@ use crate::shard_health::ShardHealth;
 use replica::Replica;
 
 pub use losses::LostPartition;
+pub use mirrors::MirroredSpec;
 pub use moves::Reassignment;
 pub use topics::TopicResult;
 

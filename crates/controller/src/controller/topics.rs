@@ -75,7 +75,7 @@ impl Controller {
     }
 }
 
-fn topics_changed(outcome: Outcome) -> Result<Vec<TopicResult>, SubmitError> {
+pub(super) fn topics_changed(outcome: Outcome) -> Result<Vec<TopicResult>, SubmitError> {
     match outcome {
         Outcome::TopicsCreated(results) | Outcome::PartitionsCreated(results) => Ok(results),
         other => Err(unexpected(&other)),

@@ -46,7 +46,9 @@ mod tests {
         let name = TopicName::parse(&format!("topic-{name}")).unwrap();
         let id = TopicId(uuid::Uuid::from_u128(id.into()));
         let configs = [("retention.ms".to_owned(), setting.to_string())].into();
-        image.topics.insert(name.clone(), Arc::new(TopicImage { id, name, configs, partitions: Vec::new() }));
+        image
+            .topics
+            .insert(name.clone(), Arc::new(TopicImage { id, name, configs, partitions: Vec::new(), mirror: None }));
     }
 
     proptest! {

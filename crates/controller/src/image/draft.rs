@@ -9,8 +9,8 @@ use topology::{Change, ChangeError, Definition, QueueDefinition};
 use uuid::Uuid;
 
 use super::{
-    BrokerImage, ClusterImage, Credentials, Move, PartitionImage, QuotaRates, Resource, Settings, ShardImage,
-    TopicImage, metric_name,
+    BrokerImage, ClusterImage, Credentials, MirrorImage, Move, PartitionImage, QuotaRates, Resource, Settings,
+    ShardImage, TopicImage, metric_name,
 };
 use crate::features::FinalizedFeatures;
 
@@ -41,6 +41,8 @@ pub enum Key {
     Token(String),
     /// An exchange, a queue or a binding.
     Definition(topology::Key),
+    /// A mirror.
+    Mirror(String),
 }
 
 /// The only way to change an image. Every change records the key of the part.
@@ -228,6 +230,17 @@ impl Draft {
     pub(crate) fn remove_token(&mut self, id: &str) {
         self.changed.insert(Key::Token(id.to_owned()));
         self.image.tokens.remove(id);
+    }
+
+    pub(crate) fn put_mirror(&mut self, mirror: MirrorImage) {
+        let name = mirror.definition.name.clone();
+        self.changed.insert(Key::Mirror(name.clone()));
+        Arc::make_mut(&mut self.image.mirrors).insert(name, Arc::new(mirror));
+    }
+
+    pub(crate) fn remove_mirror(&mut self, name: &str) {
+        self.changed.insert(Key::Mirror(name.to_owned()));
+        Arc::make_mut(&mut self.image.mirrors).remove(name);
     }
 
     /// Adds a definition that was stored.

@@ -13,6 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use imbl::OrdMap;
+use mirror_api::MirroredTopic;
 use model::{BrokerId, PartitionId, RaftGroupId, TopicId, TopicName};
 use security::{Credential, DelegationToken, QuotaEntity, Rules, Scram};
 use topology::Topology;
@@ -21,7 +22,7 @@ use crate::features::FinalizedFeatures;
 
 pub use changes::TopicChanges;
 pub use draft::{Draft, Key};
-pub use parts::{BrokerImage, Endpoint, Move, PartitionImage, ShardImage, TopicImage};
+pub use parts::{BrokerImage, Endpoint, MirrorImage, Move, PartitionImage, ShardImage, TopicImage};
 pub use resource::Resource;
 
 /// The settings of one resource, by Kafka's names.
@@ -68,6 +69,7 @@ pub struct ClusterImage {
     quotas: Quotas,
     tokens: OrdMap<String, Arc<DelegationToken>>,
     topology: Arc<Topology>,
+    mirrors: Arc<BTreeMap<String, Arc<MirrorImage>>>,
 }
 
 impl ClusterImage {
@@ -254,6 +256,21 @@ impl ClusterImage {
     #[inline]
     pub fn topology(&self) -> &Arc<Topology> {
         &self.topology
+    }
+
+    /// Returns the mirror with this name.
+    pub fn mirror(&self, name: &str) -> Option<&Arc<MirrorImage>> {
+        self.mirrors.get(name)
+    }
+
+    /// Returns all mirrors, sorted by name.
+    pub fn mirrors(&self) -> impl Iterator<Item = &Arc<MirrorImage>> {
+        self.mirrors.values()
+    }
+
+    /// Returns the topics of a mirror, sorted by name, including the promoted ones.
+    pub fn mirrored_topics<'a>(&'a self, name: &str) -> impl Iterator<Item = (&'a Arc<TopicImage>, &'a MirroredTopic)> {
+        self.topics().filter_map(move |topic| Some((topic, topic.mirror.as_ref().filter(|it| it.mirror == name)?)))
     }
 
     /// Returns the quotas.

@@ -1,12 +1,14 @@
-//! The parts of the cluster image: brokers, shards, topics, partitions.
+//! The parts of the cluster image: brokers, shards, topics, partitions, mirrors.
 //!
 //! The types that derive `Serialize` are stored, and sent to other brokers, with their field names. Never rename a
 //! field, and give each new field a default.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use mirror_api::{Definition, MirroredTopic, TopicState};
 use model::{BrokerId, PartitionId, RaftGroupId, TopicId, TopicName};
 use raft::MemberId;
+use security::Acl;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -110,9 +112,28 @@ pub struct TopicImage {
     /// The topic's own settings, by Kafka's names. They were checked before they were proposed.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub configs: Settings,
+    /// The mirror that copies the topic from another cluster, or has promoted it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mirror: Option<MirroredTopic>,
+}
+
+/// A mirror.
+#[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct MirrorImage {
+    /// The mirror's source and options.
+    pub definition: Definition,
+    /// The ACLs that the mirror has added.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub copied_acls: BTreeSet<Acl>,
 }
 
 impl TopicImage {
+    /// Returns the topic's tie to its mirror, as long as the topic is read-only.
+    #[inline]
+    pub fn mirrored(&self) -> Option<&MirroredTopic> {
+        self.mirror.as_ref().filter(|mirrored| mirrored.state != TopicState::Promoted)
+    }
+
     /// Returns true if only the broker writes to this topic.
     #[inline]
     pub fn is_internal(&self) -> bool {

@@ -8,6 +8,7 @@ mod amqp;
 mod definition;
 mod exporter;
 mod kafka;
+mod mirrors;
 mod own;
 mod reference;
 mod shares;
@@ -20,6 +21,7 @@ pub(crate) const TABLES: &[(&str, &[Series])] = &[
     ("Topics and groups, named as by kafka_exporter", exporter::SERIES),
     ("Share groups and queues", shares::SERIES),
     ("AMQP, named as by RabbitMQ", amqp::SERIES),
+    ("Mirrors", mirrors::SERIES),
     ("The broker, named as by Kafka's JMX exporter", kafka::SERIES),
     ("Tidelog's own", own::SERIES),
 ];

@@ -70,3 +70,5 @@ pub const KNOWN_OBJECTS: u8 = 30;
 pub const ENVELOPES: u8 = 31;
 /// Asks for the receiver's AMQP queues or connections, or closes a connection.
 pub const AMQP_REPORT: u8 = 32;
+/// A call about a mirror.
+pub const MIRROR: u8 = 33;

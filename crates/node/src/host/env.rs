@@ -36,6 +36,8 @@ pub struct Env {
     pub memory_limit: Option<u64>,
     /// A simulated object store, in place of the one that `remote.storage.url` names.
     pub store: Option<Arc<dyn Store>>,
+    /// A simulated network to the sources of mirrors.
+    pub source_dialer: Option<Arc<dyn Dialer>>,
 }
 
 /// The file in which Linux gives the id of the machine's boot.
@@ -65,6 +67,7 @@ impl Env {
             descriptors: descriptors::limit(),
             memory_limit: cgroup::memory_limit(&RealDisk),
             store: None,
+            source_dialer: None,
         }
     }
 }

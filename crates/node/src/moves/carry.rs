@@ -128,8 +128,10 @@ impl<'a> Carrier<'a> {
             id: self.partition,
             topic: place.topic.name.clone(),
             settings: self.node.topics.settings(&place.topic).partition.clone(),
-            epoch_base: 0, // the Adopt entry sets it
             start_offset: extent.log_start,
+            // The Adopt entry sets these two.
+            epoch_base: 0,
+            is_mirror: false,
         };
         let expect = Expect { as_of: self.as_of()?, id: self.the_move.id, partition };
         match self.submit(entry::expect(self.now_ms(), &expect)).await? {

@@ -63,6 +63,7 @@ impl Machine {
                 settings: record.settings.clone(),
                 epoch_base: placement.epoch_base.epoch,
                 start_offset: record.log.log_start,
+                is_mirror: placement.mirror.is_some(),
             };
             self.create_partition(open, record.arrival, placement.move_state);
         }

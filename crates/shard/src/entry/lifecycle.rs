@@ -51,6 +51,9 @@ pub struct OpenPartition {
     pub epoch_base: i32,
     /// The offset of the first record: 0, unless the partition comes from another shard.
     pub start_offset: i64,
+    /// True if the partition gets its records from another cluster.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_mirror: bool,
 }
 
 /// New settings for a partition.

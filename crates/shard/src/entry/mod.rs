@@ -2,14 +2,15 @@
 //!
 //! Every entry starts with the same ten-byte header, little-endian: format version (1), kind (1), and the proposing
 //! leader's clock (8, milliseconds since the Unix epoch). The body depends on the kind. Appends carry every record and
-//! have a hand-written layout ([`append`]). Imports have the same layout after a short extra header. All other kinds
-//! are rare, and are MessagePack with named fields, so that fields can be added.
+//! have a hand-written layout ([`append`]). Imports and copies have the same layout after an extra header. All
+//! other kinds are rare, and are MessagePack with named fields, so that fields can be added.
 //!
 //! Journals hold these bytes, and brokers of different versions send them to each other. So the layout of a kind can't
 //! change, and its number is never used for another kind. `tests.rs` holds the stored bytes.
 
 pub(crate) mod append;
 mod lifecycle;
+mod mirror;
 mod moves;
 mod objects;
 
@@ -19,6 +20,7 @@ pub use lifecycle::{
     AdvanceStart, ClosePartitions, Configure, EndTransaction, FeatureLevel, LogStart, OpenPartition, OpenPartitions,
     PartitionSettings,
 };
+pub use mirror::{Copies, CopyRange, Role, SetRoles};
 pub use moves::{Adopt, Depart, Departure, Expect, Import, Stay};
 pub use objects::{Objects, StoredSegments};
 use serde::Serialize;
@@ -63,6 +65,10 @@ pub enum Kind {
     Stay = 13,
     /// Records which segments are in the bucket (object storage), and which objects are unused.
     Objects = 14,
+    /// Appends batches from another cluster to mirrored partitions.
+    Copy = 15,
+    /// Turns partitions into mirrors, or opens them for writes.
+    SetRoles = 16,
 }
 
 impl Kind {
@@ -82,6 +88,8 @@ impl Kind {
             12 => Kind::Depart,
             13 => Kind::Stay,
             14 => Kind::Objects,
+            15 => Kind::Copy,
+            16 => Kind::SetRoles,
             _ => return None,
         })
     }
@@ -118,6 +126,10 @@ pub enum Command {
     Stay(Stay),
     /// See [`Kind::Objects`].
     Objects(Objects),
+    /// See [`Kind::Copy`].
+    Copy(Copies),
+    /// See [`Kind::SetRoles`].
+    SetRoles(SetRoles),
 }
 
 /// An error in decoding an entry. The journal's checksum was correct, so the entry is from a newer version, or the
@@ -175,6 +187,8 @@ pub fn decode(entry: &Bytes) -> Result<(i64, Command), EntryError> {
         Kind::Depart => Command::Depart(unpack(kind, &body)?),
         Kind::Stay => Command::Stay(unpack(kind, &body)?),
         Kind::Objects => Command::Objects(unpack(kind, &body)?),
+        Kind::Copy => Command::Copy(Copies::decode(body).map_err(|why| EntryError::malformed(kind, why))?),
+        Kind::SetRoles => Command::SetRoles(unpack(kind, &body)?),
     };
     Ok((clock_ms, command))
 }
@@ -227,6 +241,11 @@ pub fn stay(clock_ms: i64, stay: &Stay) -> Bytes {
 /// Encodes an entry about objects in the bucket.
 pub fn objects(clock_ms: i64, objects: &Objects) -> Bytes {
     pack(clock_ms, Kind::Objects, objects)
+}
+
+/// Encodes an entry that turns partitions into mirrors, or opens them for writes.
+pub fn set_roles(clock_ms: i64, roles: &SetRoles) -> Bytes {
+    pack(clock_ms, Kind::SetRoles, roles)
 }
 
 fn head(clock_ms: i64, kind: Kind, capacity: usize) -> BytesMut {

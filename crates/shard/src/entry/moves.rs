@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::append::{AppendEntry, Appends};
 use super::{Kind, OpenPartition, head};
+use crate::partition::MirrorState;
 use crate::producers::Producers;
 use crate::transactions::Transactions;
 
@@ -100,4 +101,6 @@ pub struct Departure {
     pub(crate) producers: Producers,
     #[serde(default)]
     pub(crate) transactions: Transactions,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) mirror: Option<MirrorState>,
 }

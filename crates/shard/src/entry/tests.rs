@@ -35,6 +35,20 @@ fn an_append_gives_back_its_batches_in_order() {
 }
 
 #[test]
+fn a_copy_is_laid_out_as_its_page_says() {
+    let range = CopyRange { from: 7, log_start: 3, is_caught_up: true };
+    let entry = Copies::encode(5, &[(partition(1), range, Bytes::from("ab"))]);
+    let mut expected = vec![1, 15, 5, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0];
+    expected.extend([7, 0, 0, 0, 0, 0, 0, 0, 3, 0, 0, 0, 0, 0, 0, 0, 1, 1, 0, 0, 0]);
+    expected.extend([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 1, 0, 0, 0, 2, 0, 0, 0]);
+    expected.extend(b"ab");
+    assert_eq!(entry, expected);
+    let (_, Command::Copy(copies)) = decode(&entry).unwrap() else { panic!() };
+    assert_eq!(copies.collect::<Vec<_>>(), [(partition(1), range, Bytes::from("ab"))]);
+    assert!((0..entry.len()).all(|length| decode(&entry.slice(..length)).is_err()));
+}
+
+#[test]
 fn open_partition_entries_can_be_read_back() {
     let settings =
         PartitionSettings { log: LogSettings::default(), producer_expiration_ms: 1, file_delete_delay_ms: 2 };
@@ -44,6 +58,7 @@ fn open_partition_entries_can_be_read_back() {
         settings,
         epoch_base: 4,
         start_offset: 5,
+        is_mirror: false,
     };
     let open = OpenPartitions { as_of: 6, partitions: vec![open] };
     let (_, Command::Open(read)) = decode(&super::open(0, &open)).unwrap() else { panic!() };

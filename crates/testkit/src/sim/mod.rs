@@ -29,6 +29,7 @@
 //! | `fleet`, `node`, `network` | the brokers and their connections |
 //! | `client`, `topics` | producers, readers, group members, administrators |
 //! | `amqp` | AMQP publishers and consumers, with their checks |
+//! | `mirror` | a second cluster that mirrors the first, with its checks |
 //! | `chores` | topics created and deleted, records deleted, partitions moved, brokers drained |
 //! | `backups` | the failures of an object store; the restore of all brokers at the end |
 //! | `fault`, `nemesis` | the kinds of faults, and who causes them |
@@ -48,6 +49,7 @@ mod fault;
 mod fleet;
 mod handled;
 mod heal;
+mod mirror;
 mod nemesis;
 mod network;
 mod node;
@@ -66,4 +68,4 @@ mod world;
 
 pub use promises::{Finding, Rule};
 pub use report::{Report, Summary};
-pub use run::{elapsed, run, run_cluster, run_with_all_clients, run_with_amqp, run_with_bucket};
+pub use run::{elapsed, run, run_cluster, run_with_all_clients, run_with_amqp, run_with_bucket, run_with_mirror};

@@ -267,6 +267,7 @@ impl Node {
             descriptors: 1024, // the usual limit of a process
             memory_limit: None,
             store: self.tampering.bucket.as_ref().map(|bucket| StoreOfMachine::connect(bucket, &state.disk)),
+            source_dialer: self.tampering.source_dialer.clone(),
         };
         (state.life, process, env)
     }

@@ -20,6 +20,7 @@ use super::fault::Down;
 use super::fleet::Fleet;
 use super::handled;
 use super::heal;
+use super::mirror::MirrorWorkload;
 use super::nemesis::Nemesis;
 use super::node::{self, Node, Started};
 use super::promises::{Finding, MAX_DELIVERIES, Rule};
@@ -58,6 +59,11 @@ pub fn run_with_amqp(seed: u64, brokers: u8) -> Report {
     run_with(seed, brokers, &Tampering { has_amqp: true, ..Tampering::default() })
 }
 
+/// Runs a seed in which a second cluster of the same size mirrors the first.
+pub fn run_with_mirror(seed: u64, brokers: u8) -> Report {
+    run_with(seed, brokers, &Tampering { is_mirrored: true, ..Tampering::default() })
+}
+
 /// Runs a seed whose brokers have tiered storage and backups, in a store that fails now and then.
 pub fn run_with_bucket(seed: u64, brokers: u8) -> Report {
     run_with(
@@ -89,6 +95,7 @@ pub(crate) fn run_with(seed: u64, brokers: u8, tampering: &Tampering) -> Report 
         (true, _) => " --all-clients",
         (false, Some(_)) => " --bucket",
         (false, None) if tampering.has_amqp => " --amqp",
+        (false, None) if tampering.is_mirrored => " --mirror",
         (false, None) => "",
     };
     report
@@ -177,6 +184,7 @@ async fn simulate(world: &Arc<World>, fleet: &Arc<Fleet>, scenario: &Scenario, t
     if scenario.drains {
         until_calm.spawn(chores::drain_brokers(context.clone()));
     }
+    let mirror = if tampering.is_mirrored { MirrorWorkload::start(&context, scenario).await } else { None };
 
     Nemesis::new(&context, scenario, tampering).run(scenario.fault_time).await;
     world.enter(Phase::Calm);
@@ -220,6 +228,9 @@ async fn simulate(world: &Arc<World>, fleet: &Arc<Fleet>, scenario: &Scenario, t
         heal::read_all_records(&context, "committed-auditor-1", true).await;
     }
     replicas::expect_equal(&context).await;
+    if let Some(mirror) = mirror {
+        mirror.check().await;
+    }
     if !context.fleet.is_alone() {
         heal::expect_left_shards_removed(&context).await;
     }

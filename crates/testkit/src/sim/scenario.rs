@@ -124,16 +124,14 @@ impl Scenario {
             let partitions = format!("share.coordinator.state.topic.num.partitions={}", 1 + rng.index(2));
             scenario.settings.extend(["amqp=localhost".to_owned(), partitions]);
         }
+        if tampering.is_mirrored && rng.one_in(2) {
+            scenario.draw_transactors(rng);
+        }
         if !tampering.has_all_clients {
             return scenario;
         }
         if rng.one_in(3) {
-            scenario.transactors = 1 + rng.index(2);
-            scenario.settings.extend([
-                format!("transaction.state.log.num.partitions={}", 1 + rng.index(2)),
-                format!("transaction.max.timeout.ms={LONG_TIMEOUT_MS}"),
-                "transaction.abort.timed.out.transaction.cleanup.interval.ms=1000".to_owned(),
-            ]);
+            scenario.draw_transactors(rng);
         }
         if rng.one_in(4) {
             scenario.consumers = 2 + rng.index(2);
@@ -150,6 +148,15 @@ impl Scenario {
             scenario.settings.extend(AUTHORIZER_SETTINGS.map(str::to_owned));
         }
         scenario
+    }
+
+    fn draw_transactors(&mut self, rng: &mut Rng) {
+        self.transactors = 1 + rng.index(2);
+        self.settings.extend([
+            format!("transaction.state.log.num.partitions={}", 1 + rng.index(2)),
+            format!("transaction.max.timeout.ms={LONG_TIMEOUT_MS}"),
+            "transaction.abort.timed.out.transaction.cleanup.interval.ms=1000".to_owned(),
+        ]);
     }
 
     fn draw_bucket(&mut self, rng: &mut Rng) {

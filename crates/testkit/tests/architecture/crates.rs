@@ -88,6 +88,7 @@ fn libraries_are_used_only_by_the_crates_that_may() {
                 "admin",
                 "console",
                 "httpd",
+                "mirror",
                 "client",
                 "cli-records",
                 "tidelog",

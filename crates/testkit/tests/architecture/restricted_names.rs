@@ -101,6 +101,8 @@ fn apply_uses_no_clock_and_no_randomness() {
             "crates/console/",
             "crates/admin/",
             "crates/client/",
+            // Lag, backoffs and the rate limit. Apply does not use them.
+            "crates/mirror/",
             // Heartbeats, timeouts and nonces. Apply does not use them.
             "crates/peer/",
             // Heartbeats, timeouts, and the timestamps of messages. Apply does not use them.

@@ -1,6 +1,7 @@
 //! The connection to a cluster, for every command that needs one.
 
 use std::error::Error;
+use std::fmt;
 use std::future::Future;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
@@ -10,6 +11,7 @@ use std::time::Duration;
 use clap::Args;
 use client::{Address, Client, InvalidAddress, Options};
 use config::{DEFAULT_PORT, Property, parse_properties};
+use mirror_api::Source;
 
 use crate::commands::Failure;
 use crate::commands::login::{LoginAndTls, LoginArgs, LoginProperties, environment};
@@ -43,6 +45,12 @@ impl FromStr for Bootstrap {
 
     fn from_str(text: &str) -> Result<Self, InvalidAddress> {
         Address::parse_list(text).map(Bootstrap)
+    }
+}
+
+impl fmt::Display for Bootstrap {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0.iter().map(Address::to_string).collect::<Vec<_>>().join(","))
     }
 }
 
@@ -82,7 +90,7 @@ impl Connect {
     /// Creates a client. The order of precedence is arguments, properties file, environment, defaults.
     fn client(&self) -> Result<(Client, ConnectionSettings), String> {
         let file = self.command_config.as_deref().map(ClientProperties::read).transpose()?.unwrap_or_default();
-        let Bootstrap(addresses) = match self.bootstrap.clone().or(file.bootstrap) {
+        let addresses = match self.bootstrap.clone().or(file.bootstrap) {
             Some(given) => given,
             None => bootstrap_of_environment()?,
         };
@@ -95,12 +103,21 @@ impl Connect {
             tls,
             ..defaults
         };
-        let bootstrap = addresses.iter().map(Address::to_string).collect::<Vec<_>>().join(",");
+        let bootstrap = addresses.to_string();
         Ok((
-            Client::new(addresses, options),
+            Client::new(addresses.0, options),
             ConnectionSettings { bootstrap, authority, reads_committed: file.reads_committed },
         ))
     }
+}
+
+/// Returns the connection to a mirror's source. The environment is ignored, because it describes the cluster itself.
+pub(crate) fn read_source(bootstrap: Option<&str>, file: Option<&Path>) -> Result<Source, String> {
+    let file = file.map(ClientProperties::read).transpose()?.unwrap_or_default();
+    let given = bootstrap.map(str::parse).transpose().map_err(|why: InvalidAddress| why.to_string())?;
+    let bootstrap = given.or(file.bootstrap).ok_or("the source has no address; add --source HOST:PORT")?;
+    let (login, tls) = (file.login.source_login()?, file.login.source_tls()?);
+    Ok(Source { bootstrap: bootstrap.to_string(), login, tls })
 }
 
 /// Returns the addresses in the environment, or the default.

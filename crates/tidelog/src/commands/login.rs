@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use client::{Login, Tls};
 use config::parse_jaas;
+use mirror_api::{Secret, SourceLogin, SourceTls};
 use security::{StorePasswords, read_key_store, read_trust_store};
 
 use crate::{ca, password};
@@ -98,6 +99,37 @@ impl LoginProperties {
         }
         Ok(())
     }
+
+    /// Returns the credentials for a mirror's source.
+    pub(crate) fn source_login(&self) -> Result<Option<SourceLogin>, String> {
+        match &self.protocol {
+            None if self.jaas.is_some() => {
+                return Err("--source-config has credentials, but no security.protocol".into());
+            }
+            Some(protocol) if protocol.contains("SASL") => {}
+            _ => return Ok(None),
+        }
+        let mut jaas = parse_jaas(self.jaas.as_deref().unwrap_or_default());
+        let missing = "--source-config needs sasl.jaas.config with a username and a password, as Java clients do";
+        let (user, password) = jaas.remove("username").zip(jaas.remove("password")).ok_or(missing)?;
+        Ok(Some(SourceLogin {
+            mechanism: self.mechanism.clone().unwrap_or_else(|| DEFAULT_MECHANISM.to_owned()),
+            user: Secret(user),
+            password: Secret(password),
+            is_token: jaas.get("tokenauth").is_some_and(|value| value.eq_ignore_ascii_case("true")),
+        }))
+    }
+
+    /// Returns the certificates for a mirror's source. The brokers store them, so they need no files.
+    pub(crate) fn source_tls(&self) -> Result<Option<SourceTls>, String> {
+        if !self.protocol.as_ref().is_some_and(|protocol| protocol.contains("SSL")) {
+            return Ok(None);
+        }
+        let text = |pem: Vec<u8>| String::from_utf8_lossy(&pem).into_owned();
+        let identity = self.certificate.as_deref().map(|path| read_identity(path, self)).transpose()?;
+        let ca = text(read_trusted(self.ca.as_deref(), self)?.0);
+        Ok(Some(SourceTls { ca, checks_names: !self.allows_any_name, identity: identity.map(text).map(Secret) }))
+    }
 }
 
 /// The login and the TLS settings that arguments, files and the environment give.
@@ -181,29 +213,38 @@ impl LoginArgs {
 pub(crate) fn known_authorities() -> Result<Vec<u8>, String> {
     let public = PUBLIC_AUTHORITIES.iter().map(PathBuf::from).find(|path| path.exists());
     let all = ca::certificate_path().into_iter().chain(public);
-    let all = all.map(|path| std::fs::read(&path).map_err(|why| format!("cannot read {}: {why}", path.display())));
-    Ok(all.collect::<Result<Vec<_>, _>>()?.join(&b'\n'))
+    Ok(all.map(|path| read(&path)).collect::<Result<Vec<_>, _>>()?.join(&b'\n'))
 }
 
-/// Reads the trusted CAs from `ca`, or from the certificates inlined in the properties file. Without either, the client
-/// trusts this user's local CA and the public CAs.
 fn tls_settings(ca: Option<&Path>, certificate: Option<&Path>, file: &LoginProperties) -> Result<Tls, String> {
-    let read = |path: &Path| std::fs::read(path).map_err(|why| format!("cannot read {}: {why}", path.display()));
+    let ((text, from), checks_names) = (read_trusted(ca, file)?, !file.allows_any_name);
+    let remedy = "use --ca to specify a PEM file with the CA certificate of the brokers";
+    let tls = Tls::trusting(&text, checks_names);
+    let tls = tls.ok_or_else(|| format!("there is no CA certificate in {from}; {remedy}"))?;
+    let Some(path) = certificate else { return Ok(tls) };
+    Tls::trusting_and_showing(&text, checks_names, &read_identity(path, file)?).ok_or_else(|| {
+        let remedy = "specify a file with a certificate and its private key";
+        format!("{} can't be used as a client certificate; {remedy}", path.display())
+    })
+}
+
+/// Returns the trusted CAs in PEM format, and their origin: `ca`, or the certificates inlined in the properties file.
+/// Without either, the client trusts this user's local CA and the public CAs.
+fn read_trusted(ca: Option<&Path>, file: &LoginProperties) -> Result<(Vec<u8>, String), String> {
     let (text, from) = match (ca, &file.ca_text) {
         (Some(path), _) => (read(path)?, path.display().to_string()),
         (None, Some(text)) => (text.clone().into_bytes(), "ssl.truststore.certificates".to_owned()),
         (None, None) => (known_authorities()?, "this machine".to_owned()),
     };
-    let checks_names = !file.allows_any_name;
-    let remedy = "use --ca to specify a PEM file with the CA certificate of the brokers";
     let text = read_trust_store(&text, &file.ca_passwords).map_err(|why| format!("cannot open {from}: {why}"))?;
-    let tls = Tls::trusting(&text, checks_names);
-    let tls = tls.ok_or_else(|| format!("there is no CA certificate in {from}; {remedy}"))?;
-    let Some(path) = certificate else { return Ok(tls) };
-    let own = read_key_store(&read(path)?, &file.passwords);
-    let own = own.map_err(|why| format!("cannot open {}: {why}", path.display()))?;
-    Tls::trusting_and_showing(&text, checks_names, &own).ok_or_else(|| {
-        let remedy = "specify a file with a certificate and its private key";
-        format!("{} can't be used as a client certificate; {remedy}", path.display())
-    })
+    Ok((text, from))
+}
+
+/// Returns a client certificate and its private key in PEM format.
+fn read_identity(path: &Path, file: &LoginProperties) -> Result<Vec<u8>, String> {
+    read_key_store(&read(path)?, &file.passwords).map_err(|why| format!("cannot open {}: {why}", path.display()))
+}
+
+fn read(path: &Path) -> Result<Vec<u8>, String> {
+    std::fs::read(path).map_err(|why| format!("cannot read {}: {why}", path.display()))
 }

@@ -8,6 +8,7 @@
 //! | `produce`, `consume`, `bench` | writing and printing records, and a load test; their inner loops are in [`cli_records`] |
 //! | `topic`, `group`, `queue`, `schema`, `config`, `cluster` | administration |
 //! | `user`, `acl` | users, and what they may do |
+//! | `mirror` | copies of another cluster's topics |
 //! | `console` | the console of any Kafka cluster |
 //! | `remote` | what is in a bucket |
 //! | `repair`, `shell` | repair of a data directory, shell completion and manual pages |
@@ -25,6 +26,7 @@ mod console;
 mod consume;
 mod group;
 pub(crate) mod login;
+mod mirror;
 mod output;
 mod produce;
 mod queue;
@@ -43,6 +45,7 @@ pub(crate) use config::Config;
 pub(crate) use console::Console;
 pub(crate) use consume::Consume;
 pub(crate) use group::Group;
+pub(crate) use mirror::Mirror;
 pub(crate) use output::count;
 pub(crate) use produce::Produce;
 pub(crate) use queue::Queue;

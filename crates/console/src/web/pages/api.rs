@@ -86,6 +86,7 @@ const ADDRESSES: &[Address] = &[
     },
     Address { path: "/clients", what: "Connected clients, with their user, library and traffic", fields: LISTED },
     Address { path: "/transactions", what: "Open transactions", fields: &[] },
+    Address { path: "/mirrors", what: "Mirrors, with their lag", fields: &[] },
     Address { path: "/users", what: "Users and their ACLs", fields: LISTED },
     Address {
         path: "/cluster",

@@ -12,6 +12,7 @@ pub(crate) mod download;
 pub(crate) mod group;
 pub(crate) mod groups;
 pub(crate) mod login;
+pub(crate) mod mirrors;
 pub(crate) mod move_offsets;
 pub(crate) mod new_user;
 pub(crate) mod overview;

@@ -175,6 +175,7 @@ fn a_partition_that_departs_again_is_not_held_back_by_its_arrival() {
         epoch: 0,
         producers: Default::default(),
         transactions: Default::default(),
+        mirror: None,
     };
     assert!(matches!(adopt(&mut bench, &departure), Outcome::Adopted(_)));
     let next = Depart { as_of: AS_OF + 1, id: MOVE + 1, partition: partition(5) };

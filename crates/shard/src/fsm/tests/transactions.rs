@@ -43,7 +43,7 @@ impl Bench {
     }
 
     /// Returns the last stable offset, the offsets of the batches before it, and the aborted transactions.
-    fn committed(&self, index: i32) -> (i64, Vec<i64>, Vec<(i64, i64, i64)>) {
+    pub(super) fn committed(&self, index: i32) -> (i64, Vec<i64>, Vec<(i64, i64, i64)>) {
         let committed = self
             .partition(index)
             .fetch_committed(&ReadRange {

@@ -69,6 +69,8 @@ pub enum Rule {
     UnexpectedAnswer,
     /// The replicas of a partition differ after the end of the faults.
     ReplicasDiffer,
+    /// A mirror's copy differs from its source, or has stopped without cause.
+    MirrorDiffers,
     /// A broker had committed entries of the controller that its leader lacks.
     ControllerForked,
     /// A broker did not start or stop in time, or others did not take over.

@@ -20,7 +20,7 @@ use super::fault::{Down, Fault};
 use super::promises::Rule;
 use super::run::{run_with, run_with_all_clients};
 use super::tampering::{DiskWrapper, Meddler, Tampering};
-use super::{Summary, run, run_cluster, run_with_amqp, run_with_bucket};
+use super::{Summary, run, run_cluster, run_with_amqp, run_with_bucket, run_with_mirror};
 use crate::history::Check;
 
 /// The number of runs within which a broken promise must be found. Not every run has the right fault at the right time.
@@ -131,6 +131,15 @@ fn amqp_clients_lose_no_confirmed_message_under_all_faults() {
     (0..16).for_each(|seed| summary.add(run_with_amqp(seed, 1)));
     (0..8).for_each(|seed| summary.add(run_with_amqp(seed, 3)));
     assert!(summary.failed.is_empty() && summary.counts["AMQP messages confirmed"] > 1000, "{summary}");
+}
+
+#[test]
+fn a_mirror_equals_its_source_under_all_faults_of_both_with_a_promotion_at_any_moment() {
+    let mut summary = Summary::default();
+    (0..16).for_each(|seed| summary.add(run_with_mirror(seed, 1)));
+    (0..4).for_each(|seed| summary.add(run_with_mirror(seed, 3)));
+    let counts = ["mirrored batches", "mirrored commits", "forced promotions"].map(|what| summary.counts[what]);
+    assert!(summary.failed.is_empty() && counts[0] > 1000 && counts[1] > 0 && counts[2] > 0, "{summary}");
 }
 
 #[test]

@@ -1,0 +1,39 @@
+//! The data types of mirrors, which the controller, the brokers and the tools share. The crate `mirror` does the work.
+//!
+//! All types are stored or sent with their field names. Never rename a field, and give each new field a default.
+//!
+//! | module | job |
+//! |---|---|
+//! | `definition` | a mirror and its topics, as the cluster image stores them |
+//! | `requests` | the requests of tools, and their responses |
+//! | `status` | the progress of a mirror |
+
+mod definition;
+mod requests;
+mod status;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+pub use definition::{
+    Definition, MirrorOptions, MirroredTopic, Secret, Source, SourceLogin, SourceTls, Stop, TopicState,
+};
+pub use requests::{Comparison, Plan, PlannedTopic, Promotion, Request, Response};
+pub use status::{PartitionStatus, Progress, Status, TopicStatus};
+
+/// The client id with which mirrors connect to their sources.
+pub const CLIENT_ID: &str = "tidelog-mirror";
+
+/// Encodes a message as MessagePack.
+pub fn encode(message: &impl Serialize) -> Vec<u8> {
+    rmp_serde::to_vec_named(message).expect("writing to memory cannot fail")
+}
+
+/// Decodes a message.
+///
+/// # Errors
+/// The message is malformed, or from a newer version. The error does not quote it, since it may contain a password.
+pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
+    let malformed = "a message about mirrors can't be read; use the same version for all brokers and tools";
+    msgpack::from_slice(bytes).map_err(|_| malformed.to_owned())
+}

@@ -1,0 +1,113 @@
+//! The requests of tools, and their responses. No response contains credentials.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{MirrorOptions, Source, Status};
+
+/// A request about mirrors. Any broker answers it, and repeating it is safe. An empty list of topics means all topics
+/// of the mirror.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[expect(missing_docs, reason = "the variants describe their fields")]
+pub enum Request {
+    /// Checks the source, and creates a mirror unless `dry_run` is set. With `reverse`, the local topics that the
+    /// source mirrors from this cluster become its copies. The response is [`Response::Plan`].
+    Create { name: String, source: Source, options: MirrorOptions, reverse: bool, dry_run: bool },
+    /// Replaces the options, and the whole connection if `source` is set. The response is [`Response::Plan`].
+    Alter { name: String, source: Option<Source>, options: MirrorOptions },
+    /// Describes one mirror, or all. The response is [`Response::Status`].
+    Status { name: Option<String> },
+    /// Pauses topics, or the whole mirror.
+    Pause { name: String, topics: Vec<String> },
+    /// Resumes topics or the whole mirror, and retries stopped partitions.
+    Resume { name: String, topics: Vec<String>, accept_loss: bool },
+    /// Opens topics for writes if the source has had no writes for `quiet_ms`. The response is
+    /// [`Response::Promoted`], or [`Response::Lagging`] if the request must be repeated.
+    Promote { name: String, topics: Vec<String>, quiet_ms: u64, force: bool },
+    /// Compares a bounded range of a partition with the source. The response is [`Response::Compared`].
+    Verify { name: String, topic: String, partition: i32, from: i64 },
+    /// Deletes a mirror. With `delete_topics`, its topics that are not promoted are deleted too.
+    Delete { name: String, delete_topics: bool },
+}
+
+impl Request {
+    /// Describes the change for the audit log. Returns `None` if the request changes nothing.
+    pub fn change(&self) -> Option<String> {
+        let (verb, name, topics): (&str, &str, &[String]) = match self {
+            Request::Status { .. } | Request::Verify { .. } | Request::Create { dry_run: true, .. } => return None,
+            Request::Create { name, options, .. } => ("created", name, &options.topics),
+            Request::Alter { name, options, .. } => ("altered", name, &options.topics),
+            Request::Pause { name, topics } => ("paused", name, topics),
+            Request::Resume { name, topics, .. } => ("resumed", name, topics),
+            Request::Promote { name, topics, .. } => ("promoted", name, topics),
+            Request::Delete { name, .. } => ("deleted", name, &[]),
+        };
+        Some(format!("{verb} mirror {name} {}", topics.join(",")).trim_end().to_owned())
+    }
+}
+
+/// The response to a [`Request`].
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Response {
+    /// The request has failed. The message has the cause and the fix.
+    Failed(String),
+    /// The change is made.
+    Done,
+    /// The topics that the mirror copies.
+    Plan(Plan),
+    /// The mirrors, by name.
+    Status(Vec<Status>),
+    /// The topics are open for writes.
+    Promoted(Promotion),
+    /// The source is quiet, but this many offsets are not copied yet.
+    Lagging(i64),
+    /// The result of a comparison.
+    Compared(Comparison),
+}
+
+/// The result of checking a source.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Plan {
+    /// The matching topics.
+    pub topics: Vec<PlannedTopic>,
+    /// The number of matching groups that the source's user may see.
+    pub groups: usize,
+    /// Things that will not be copied as the user may expect.
+    pub warnings: Vec<String>,
+}
+
+/// A topic that a mirror copies.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct PlannedTopic {
+    /// The topic's name.
+    pub name: String,
+    /// The number of partitions.
+    pub partitions: usize,
+    /// The number of offsets that the source retains.
+    pub records: i64,
+}
+
+/// The result of a promotion.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Promotion {
+    /// The topics that accept writes now.
+    pub topics: Vec<String>,
+    /// Aborted transactions, and data that may be missing.
+    pub warnings: Vec<String>,
+}
+
+/// The result of comparing a range of a partition.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Comparison {
+    /// The offset at which the comparison continues, or `None` at the end.
+    pub next: Option<i64>,
+    /// The number of records that are equal on both sides.
+    pub equal: i64,
+    /// The number of records that compaction has removed on one side.
+    pub compacted: i64,
+    /// The number of offsets that the source has beyond the end of the copy.
+    pub lag: i64,
+    /// The first difference.
+    pub difference: Option<String>,
+}

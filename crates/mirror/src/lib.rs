@@ -1,0 +1,44 @@
+//! Mirrors: copies of topics from another Kafka-compatible cluster, batch for batch and with the same offsets.
+//!
+//! The leader of each partition fetches from the source as a consumer, and proposes the batches to its shard. The log end
+//! offset is the only progress, so a failover needs no other state. The controller's leader copies the metadata. Nothing
+//! is ever written to the source. `docs/architecture/decisions/0031-mirrors-keep-offsets.md` has the reasons.
+//!
+//! | module | job |
+//! |---|---|
+//! | `host`, `calls` | the interface to this broker, and the calls between brokers |
+//! | `supervisor`, `link` | starts the tasks of each mirror; their shared state |
+//! | `source`, `selection` | the client of the source, and the names that a mirror copies |
+//! | `copy` | copies records |
+//! | `sync` | copies topics, settings, committed offsets and ACLs |
+//! | `report` | the progress of this broker's partitions |
+//! | `requests` | answers the requests of tools |
+
+mod calls;
+mod copy;
+mod host;
+mod link;
+mod report;
+mod requests;
+mod selection;
+mod source;
+mod supervisor;
+mod sync;
+
+pub use calls::answer_call;
+pub use client::Committed;
+pub use host::{Host, LocalCommit, LocalCommits};
+pub use link::Mirrors;
+pub use report::{MirrorMetrics, TopicMetrics};
+pub use requests::answer;
+pub use supervisor::run;
+pub use sync::{COPIED_SETTINGS, refresh_group};
+
+/// Keeps the first `max` lines, and replaces the others with their number.
+fn shortened(mut lines: Vec<String>, max: usize) -> Vec<String> {
+    if lines.len() > max + 1 {
+        let more = lines.split_off(max).len();
+        lines.push(format!("and {more} more"));
+    }
+    lines
+}

@@ -1,0 +1,139 @@
+//! `tidelog mirror`: copies topics from another cluster, with their offsets.
+
+mod create;
+mod promote;
+mod status;
+mod verify;
+
+use std::error::Error;
+
+use clap::{Args, Subcommand};
+use client::Client;
+use mirror_api::{Request, Response};
+use serde_json::json;
+
+use super::Failure;
+use super::confirm::Confirm;
+use super::connect::Connect;
+use super::output::Output;
+
+/// The subcommands of `tidelog mirror`.
+#[derive(Subcommand)]
+pub(crate) enum Mirror {
+    /// Check a source cluster, and start copying its topics
+    Create(create::Create),
+    /// Change what a mirror copies, its rate limit, or its connection
+    Alter(create::Alter),
+    /// Show the lag and the problems of one mirror, or of all; the exit code is 1 if there are problems
+    #[command(alias = "list", alias = "describe")]
+    Status(status::Status),
+    /// Compare the copies with the source, batch by batch
+    Verify(verify::Verify),
+    /// Stop copying for now
+    Pause(Selected),
+    /// Continue copying, and retry stopped partitions
+    Resume(Resume),
+    /// Wait until the source is quiet and copied, and open topics for writes
+    Promote(promote::Promote),
+    /// Delete a mirror and its credentials; promoted topics stay
+    Delete(Delete),
+}
+
+/// A mirror, and some of its topics.
+#[derive(Args)]
+pub(crate) struct Selected {
+    /// Name of the mirror
+    name: String,
+    /// Only these topics, separated by commas
+    #[arg(long = "topic", value_name = "TOPIC", value_delimiter = ',')]
+    topics: Vec<String>,
+    #[command(flatten)]
+    output: Output,
+    #[command(flatten)]
+    connect: Connect,
+}
+
+/// Arguments of `tidelog mirror resume`.
+#[derive(Args)]
+pub(crate) struct Resume {
+    /// Let stopped partitions skip what the source has deleted, until they have caught up
+    #[arg(long)]
+    accept_loss: bool,
+    #[command(flatten)]
+    selected: Selected,
+}
+
+/// Arguments of `tidelog mirror delete`.
+#[derive(Args)]
+pub(crate) struct Delete {
+    /// Name of the mirror
+    name: String,
+    /// Also delete this cluster's copies of the topics that are not promoted
+    #[arg(long)]
+    delete_topics: bool,
+    #[command(flatten)]
+    confirm: Confirm,
+    #[command(flatten)]
+    output: Output,
+    #[command(flatten)]
+    connect: Connect,
+}
+
+impl Mirror {
+    pub(crate) fn run(self) -> Result<(), Box<dyn Error>> {
+        match self {
+            Mirror::Create(create) => create.connect.run(|client| create.run(client)),
+            Mirror::Alter(alter) => alter.connect.run(|client| alter.run(client)),
+            Mirror::Status(status) => status.connect.run(|client| status.run(client)),
+            Mirror::Verify(verify) => verify.selected.connect.run(|client| verify.run(client)),
+            Mirror::Promote(promote) => promote.selected.connect.run(|client| promote.run(client)),
+            Mirror::Pause(selected) => {
+                let request = Request::Pause { name: selected.name.clone(), topics: selected.topics.clone() };
+                selected.connect.run(|client| selected.change(client, request, "paused"))
+            }
+            Mirror::Resume(Resume { accept_loss, selected }) => {
+                let request =
+                    Request::Resume { name: selected.name.clone(), topics: selected.topics.clone(), accept_loss };
+                selected.connect.run(|client| selected.change(client, request, "resumed"))
+            }
+            Mirror::Delete(delete) => delete.connect.run(|client| delete.run(client)),
+        }
+    }
+}
+
+impl Selected {
+    async fn change(&self, client: Client, request: Request, verb: &str) -> Result<(), Failure> {
+        client.mirror(&request).await?;
+        let what = if self.topics.is_empty() { self.name.clone() } else { self.topics.join(", ") };
+        let mut report = self.output.step_report();
+        report.step(&format!("{verb} {what}"), json!({ "mirror": self.name, "topics": self.topics, verb: true }))?;
+        report.end(Ok(()))
+    }
+}
+
+impl Delete {
+    async fn run(&self, client: Client) -> Result<(), Failure> {
+        let name = &self.name;
+        if self.delete_topics {
+            self.confirm.ask(&format!("This deletes the mirror {name}, and its topics that are not promoted"))?;
+        }
+        client.mirror(&Request::Delete { name: name.clone(), delete_topics: self.delete_topics }).await?;
+        let mut report = self.output.step_report();
+        report.step(&format!("deleted {name}"), json!({ "mirror": name, "deleted": true }))?;
+        report.end(Ok(()))
+    }
+}
+
+/// Returns the status of one mirror.
+async fn describe(client: &Client, name: &str) -> Result<mirror_api::Status, Failure> {
+    client.mirrors(Some(name)).await?.pop().ok_or_else(|| unexpected(&Response::Done))
+}
+
+fn unexpected(response: &Response) -> Failure {
+    format!("the broker's response does not fit the request: {response:?}").into()
+}
+
+/// Prints lines on standard error. They may quote the source, which must not control the terminal.
+fn warn(lines: &[String]) {
+    lines.iter().for_each(|line| eprintln!("tidelog: {}", line.replace(char::is_control, "\u{fffd}")));
+}
