@@ -2,9 +2,13 @@
 
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::Duration;
 
+use tempfile::TempDir;
 use testkit::process::{Child, require};
+
+use crate::Program;
 
 /// The timeout for Kafka's start.
 const START_LIMIT: Duration = Duration::from_secs(120);
@@ -17,6 +21,8 @@ const STOP_LIMIT: Duration = Duration::from_secs(60);
 pub struct Kafka {
     port: u16,
     process: Child,
+    command: Command,
+    _data: TempDir,
 }
 
 impl Kafka {
@@ -26,12 +32,20 @@ impl Kafka {
         require::tool("kafka");
         let port = free_port();
         let mut command = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("kafka/run.sh"));
-        command.args([&port.to_string(), ""]).args(settings(port)).env("KAFKA_HEAP", "512m").stdin(Stdio::null());
+        let data = tempfile::tempdir().unwrap_or_else(|why| panic!("{why}"));
+        command.arg(port.to_string()).arg(data.path()).args(settings(port));
+        command.env("KAFKA_HEAP", "512m").stdin(Stdio::null());
         command.env("JDK_JAVA_OPTIONS", "-XX:TieredStopAtLevel=1"); // no test runs long enough to gain from more
-        let mut process = Child::spawn(&mut command).unwrap_or_else(|why| panic!("{why}"));
-        let started = |line: &str| line.contains("Kafka Server started").then_some(());
-        process.wait_for_line("start Kafka", START_LIMIT, started).unwrap_or_else(|why| panic!("{why}"));
-        Kafka { port, process }
+        Kafka { port, process: spawn(&mut command), command, _data: data }
+    }
+
+    /// Kills Kafka with SIGKILL, and starts it again with its data.
+    pub fn kill_and_restart(&mut self) {
+        let launcher = self.process.id();
+        let java = std::fs::read_to_string(format!("/proc/{launcher}/task/{launcher}/children"));
+        Program::new("bash").args(["-c", &format!("kill -9 {}", java.unwrap_or_else(|why| panic!("{why}")))]).run();
+        self.process.wait(STOP_LIMIT).unwrap_or_else(|why| panic!("{why}"));
+        self.process = spawn(&mut self.command);
     }
 
     /// Returns the `host:port` for clients.
@@ -40,8 +54,15 @@ impl Kafka {
     }
 }
 
+fn spawn(command: &mut Command) -> Child {
+    let mut process = Child::spawn(command).unwrap_or_else(|why| panic!("{why}"));
+    let started = |line: &str| line.contains("Kafka Server started").then_some(());
+    process.wait_for_line("start Kafka", START_LIMIT, started).unwrap_or_else(|why| panic!("{why}"));
+    process
+}
+
 impl Drop for Kafka {
-    /// The launcher stops Kafka and removes its directory when it gets SIGTERM.
+    /// The launcher stops Kafka when it gets SIGTERM.
     fn drop(&mut self) {
         if let Err(why) = self.process.terminate(STOP_LIMIT) {
             eprintln!("{why}");
@@ -51,7 +72,10 @@ impl Drop for Kafka {
 
 /// Returns a free port. The next two ports are also free.
 pub fn free_port() -> u16 {
+    // Another test may not have bound its ports yet.
+    static TRIED: AtomicU16 = AtomicU16::new(0);
     let is_free = |port: u16| std::net::TcpListener::bind(("127.0.0.1", port)).is_ok();
     let first = 20_000 + u16::try_from(std::process::id() % 10_000).unwrap_or_default();
-    (first..).find(|port| (0..3).all(|more| is_free(port + more))).expect("three free ports")
+    let mut candidates = std::iter::repeat_with(|| first + TRIED.fetch_add(3, Ordering::Relaxed));
+    candidates.find(|port| (0..3).all(|more| is_free(port + more))).expect("three free ports")
 }

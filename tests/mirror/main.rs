@@ -1,0 +1,10 @@
+//! Mirrors of Apache Kafka and of other Tidelog clusters, with real clients and killed processes.
+#![expect(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
+
+mod common;
+mod compaction;
+mod from_kafka;
+mod metadata;
+mod recovery;
+mod security;
+mod stops;
