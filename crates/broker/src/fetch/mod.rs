@@ -15,7 +15,6 @@ mod sessions;
 mod wait;
 
 pub(crate) use nearby::{DEBUGGING_CONSUMER, Nearness};
-pub(crate) use part::batches;
 pub(crate) use part::{Read, Wanted};
 pub(crate) use read::{READ_COMMITTED, Reader, check_epoch};
 pub(crate) use remote::{RemoteReads, RemoteRequest};

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use disk::Chunk;
 use log::AbortedTransaction;
 use model::{BrokerId, ErrorCode};
@@ -10,7 +9,6 @@ use shard::Partition;
 
 use super::Key;
 use log::{LogError, ReadRange};
-use record::BatchView;
 use shard::Committed;
 
 /// The request parameters for one partition.
@@ -67,14 +65,4 @@ pub(super) fn fetch(partition: &Partition, range: &ReadRange, only_committed: bo
         true => partition.fetch_committed(range),
         false => partition.log.fetch(range).map(|fetched| Committed { fetched, last_stable: -1, aborted: Vec::new() }),
     }
-}
-
-/// Returns the batches in a copy of a part of the log.
-pub(crate) fn batches(bytes: &Bytes) -> impl Iterator<Item = BatchView<'_>> {
-    let mut rest: &[u8] = bytes;
-    std::iter::from_fn(move || {
-        let (batch, behind) = BatchView::split_first(rest).ok()?;
-        rest = behind;
-        Some(batch)
-    })
 }

@@ -7,7 +7,7 @@ use std::sync::{Arc, MutexGuard};
 use controller::TopicImage;
 use log::{LogError, ReadRange};
 use model::ErrorCode;
-use record::{MAX_DECOMPRESSED_BATCH_BYTES, Records};
+use record::{BatchView, MAX_DECOMPRESSED_BATCH_BYTES, Records};
 use tokio::sync::{Mutex, Notify};
 use tokio::time::Instant;
 
@@ -15,7 +15,6 @@ use super::reference::Reference;
 use super::settings::source_of;
 use crate::broker::Broker;
 use crate::cluster::led_partition::LedPartition;
-use crate::fetch::batches;
 
 /// The maximum number of bytes of references that are read at once.
 const READ_BYTES: usize = 1 << 20;
@@ -96,7 +95,7 @@ impl Lane {
             };
             broker.failed_reads.remove(self.partition.id, next);
             let before = next;
-            for batch in read.iter().flat_map(batches) {
+            for batch in read.iter().flat_map(|bytes| BatchView::all(bytes)) {
                 next = batch.head().last_offset() + 1;
                 for record in &Records::of(&batch, MAX_DECOMPRESSED_BATCH_BYTES).map_err(|why| why.code())? {
                     let record = record.map_err(|why| why.code())?;

@@ -13,7 +13,6 @@ use tokio::time::Instant;
 
 use super::reference::Reference;
 use crate::broker::Broker;
-use crate::fetch::batches;
 use crate::shares::{Member, ShareFetch, Taken, Worker};
 
 /// The maximum number of bytes that a lane takes at once.
@@ -133,7 +132,7 @@ fn decode(partition: PartitionId, taken: &Taken) -> Decoded {
             }
         }
     }
-    for batch in copies.iter().flat_map(batches) {
+    for batch in copies.iter().flat_map(|bytes| BatchView::all(bytes)) {
         let after_batch = acquired.split_off(&(batch.head().last_offset() + 1));
         let mut in_batch = std::mem::replace(&mut acquired, after_batch);
         match decode_batch(partition, &batch, &mut in_batch) {
