@@ -26,6 +26,7 @@ pub(super) async fn status(host: &dyn Host, link: &Link) -> Status {
             partitions: topic.ids().map(partition).collect(),
         });
     }
+    let has_lag = topics.iter().any(|topic| topic.lag() > Some(0));
     Status {
         name: mirror.name.clone(),
         source: mirror.source.bootstrap.clone(),
@@ -34,7 +35,7 @@ pub(super) async fn status(host: &dyn Host, link: &Link) -> Status {
         is_paused: link.is_paused(host.node()),
         topics,
         bytes_per_second: report.bytes_per_second,
-        remaining_ms: report.remaining_ms.filter(|remaining_ms| *remaining_ms > 0),
+        remaining_ms: report.remaining_ms.filter(|remaining_ms| has_lag && *remaining_ms > 0),
         problems: [shortened(stops, MAX_LISTED), report.problems].concat(),
     }
 }
