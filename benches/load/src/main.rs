@@ -14,6 +14,7 @@
 //! | `stolen` | the time that other machines took |
 //! | `scale` | many partitions, connections and groups |
 //! | `http` | the HTTP port |
+//! | `mirror` | a mirror of a Kafka topic, beside MirrorMaker 2 |
 //! | `perf_test` | Kafka's own benchmarks |
 //! | `memory` | brokers under a memory limit |
 //! | `messages` | single messages, written and worked on, beside message brokers that are not Kafka |
@@ -29,6 +30,7 @@ mod kafka;
 mod memory;
 mod messages;
 mod meter;
+mod mirror;
 mod perf_test;
 mod requests;
 mod rows;
@@ -47,6 +49,7 @@ use contender::{Selection, StartedContenders};
 use http::Http;
 use memory::Memory;
 use messages::Messages;
+use mirror::Mirror;
 use perf_test::PerfTest;
 use rows::{Lengths, Row};
 use scale::Scale;
@@ -91,6 +94,8 @@ enum Command {
     Http(Http),
     /// Measures the peak memory of overloaded brokers in cgroups with a memory limit
     Memory(Memory),
+    /// Measures a mirror of a Kafka topic beside MirrorMaker 2: CPU time and lag
+    Mirror(Mirror),
     /// Runs kafka-producer-perf-test and kafka-consumer-perf-test against each broker
     PerfTest(PerfTest),
 }
@@ -104,6 +109,7 @@ fn main() -> Result<(), Failure> {
         Some(Command::AmqpScale(scale)) => return runtime.block_on(scale.measure()),
         Some(Command::Http(http)) => return http.measure(&runtime),
         Some(Command::Memory(memory)) => return memory.measure(&runtime),
+        Some(Command::Mirror(mirror)) => return runtime.block_on(mirror.measure()),
         Some(Command::PerfTest(perf_test)) => return perf_test.measure(&runtime),
         None => {}
     }

@@ -13,7 +13,7 @@ use crate::rows::{JAVA_WARM_UP, PARTITIONS, client, make_topic};
 use crate::{Failure, table};
 
 /// The jars of Kafka's tools, which `./test.sh` installs.
-const JARS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../target/tools/java/tools/lib");
+pub(crate) const JARS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../target/tools/java/tools/lib");
 
 /// The arguments of `load perf-test`.
 #[derive(Args)]
