@@ -1,4 +1,4 @@
-//! What follows the source besides records, and what a copy rejects.
+//! The metadata that a mirror copies, and the requests that a read-only copy rejects.
 
 use support::librdkafka::create_topic;
 use support::{Program, TestBroker, Tools};

@@ -121,7 +121,7 @@ async fn reversible(node: &Node, link: &Link, survey: &Survey) -> Result<Reverse
         reversed.push((local.id, source_id));
     }
     if reversed.is_empty() {
-        let advice = "without that mirror, delete the topics here, and copy them anew without --reverse";
+        let advice = "without that mirror, delete the topics here, and copy them again without --reverse";
         return Err(format!("the source mirrors none of these topics from this cluster; {advice}"));
     }
     Ok(reversed)

@@ -59,8 +59,9 @@ pub(super) async fn promote(
     }
     // Partitions and settings are copied once more.
     let mut problems = Vec::new();
-    if !force && !Switch::of(host, link, names)?.read_only().topics.is_empty() {
-        Switch::of(host, link, names)?.read_only().check_states()?;
+    let before = Switch::of(host, link, names)?.read_only();
+    if !force && !before.topics.is_empty() {
+        before.check_states()?;
         problems =
             sync::copy_topics(host, link).await.map_err(|why| format!("{why}; if the source is gone, add --force"))?;
     }
