@@ -2,6 +2,7 @@
 //!
 //! | module | job |
 //! |---|---|
+//! | `arguments` | the command line in the order in which users type it |
 //! | `serve`, `cluster_secret`, `log_levels`, `watchdog` | the broker as a process |
 //! | `container` | `--container`: the image's defaults, and the variables of Kafka's images |
 //! | `restore`, `transfer_progress` | `--restore`; the progress of a long download |
@@ -13,6 +14,7 @@
 //! | `commands` | all other commands |
 //! | `reference` | the page `docs/reference/command-line.md` |
 
+mod arguments;
 mod ca;
 mod cluster_secret;
 mod commands;
@@ -31,7 +33,6 @@ mod transfer_progress;
 mod user_file;
 mod watchdog;
 
-use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
@@ -102,24 +103,8 @@ enum Command {
     Man(commands::Man),
 }
 
-/// Parses the command line. If that fails, tries again after [normalizing it](as_meant).
-fn parse(line: &[OsString]) -> Result<Cli, clap::Error> {
-    Cli::try_parse_from(line).or_else(|why| Cli::try_parse_from(as_meant(line)).map_err(|_| why))
-}
-
-/// Moves arguments that precede the subcommand to the end, as in `tidelog --bootstrap HOST:PORT topic list`, and
-/// rewrites `--json` to `--output=json`.
-fn as_meant(line: &[OsString]) -> Vec<OsString> {
-    let known = Cli::command();
-    let command = line.iter().position(|word| known.find_subcommand(word).is_some()).unwrap_or(1);
-    let (before, rest) = line.split_at(command.min(line.len()));
-    let (program, early) = before.split_at(before.len().min(1));
-    let words = program.iter().chain(rest).chain(early);
-    words.map(|word| if word == "--json" { "--output=json".into() } else { word.clone() }).collect()
-}
-
 fn main() -> ExitCode {
-    let cli = parse(&std::env::args_os().collect::<Vec<_>>()).unwrap_or_else(|why| why.exit());
+    let cli = arguments::parse(&std::env::args_os().collect::<Vec<_>>()).unwrap_or_else(|why| why.exit());
     let done = match cli.command.unwrap_or(Command::Serve(cli.serve)) {
         Command::Serve(serve) => serve.run(),
         Command::Produce(produce) => produce.run(),
@@ -152,16 +137,6 @@ fn main() -> ExitCode {
 #[cfg(test)]
 mod tests {
     use clap::CommandFactory;
-
-    #[test]
-    fn arguments_are_understood_as_people_write_them() {
-        let parse = |line: &str| super::parse(&line.split(' ').map(Into::into).collect::<Vec<_>>());
-        assert!(parse("tidelog --bootstrap a:1 topic list").is_ok_and(|cli| cli.command.is_some()));
-        assert!(parse("tidelog topic list --json").is_ok_and(|cli| cli.command.is_some()));
-        assert!(parse("tidelog --data-dir topic").is_ok_and(|cli| cli.command.is_none()));
-        let why = parse("tidelog --bootstap a:1 topic list").err().unwrap().to_string();
-        assert!(why.contains("--bootstap"), "{why}");
-    }
 
     #[test]
     fn no_two_arguments_are_in_each_others_way() {
