@@ -52,6 +52,12 @@ impl BrokerConfig {
             };
             by_reason.entry(reason).or_default().push(name);
         }
+        let has_tls = self.listeners().iter().any(|listener| listener.security.protocol.has_tls());
+        if !has_tls
+            && let Some((name, _)) = self.at_start.get_key_value("ssl.client.auth").filter(|(_, it)| it.value != "none")
+        {
+            by_reason.entry("no listener uses TLS: see `listeners` and --listen".to_owned()).or_default().push(name);
+        }
         for (name, meant) in &self.unknown {
             let reason = match name.starts_with(LISTENER_PREFIX) {
                 true => OF_ONE_LISTENER.to_owned(),

@@ -9,7 +9,7 @@ use std::fmt;
 use crate::error::ConfigError;
 use crate::layers::{LISTENER_PREFIX, Layers};
 use crate::security::{ListenerSecurity, Protocol};
-use crate::setting::Setting;
+use crate::setting::{Kind, Setting};
 use crate::table;
 
 /// The port of an address that names none.
@@ -101,10 +101,29 @@ fn expected() -> String {
 
 /// Builds `listeners` from flags. The first listener is named after its protocol, such as PLAINTEXT, the next one
 /// PLAINTEXT-2, and so on.
-pub(crate) fn from_flags(addresses: &[String], protocol: &str) -> Result<String, String> {
+///
+/// If the weaker sources in `layers` have a listener with TLS or SASL, the flags only replace the addresses. The names stay,
+/// because protocols and their settings belong to the names.
+pub(crate) fn from_flags(addresses: &[String], default: &str, layers: &Layers<'_>) -> Result<String, String> {
+    // An error in a value that the flags replace does not matter.
+    let configured = endpoints(layers, "listeners").unwrap_or_default().into_iter().map(|(name, _)| name);
+    let configured: Vec<String> = configured.filter(|name| !is_for_controllers(layers, name)).collect();
+    let is_protected = |name: &&String| protocol(layers, name).is_ok_and(|protocol| protocol != Protocol::Plaintext);
+    let names = match configured.iter().filter(is_protected).find(|name| *name != default) {
+        Some(_) if configured.len() == addresses.len() => configured,
+        Some(protected) => {
+            return Err(format!(
+                "would replace the listener {protected}, and drop its TLS or SASL; give --listen once for each of {}, in \
+                 this order, or change `listeners`",
+                configured.join(", ")
+            ));
+        }
+        None => (1..=addresses.len())
+            .map(|at| if at == 1 { default.to_owned() } else { format!("{default}-{at}") })
+            .collect(),
+    };
     let mut elements = Vec::new();
-    for (at, address) in addresses.iter().enumerate() {
-        let name = if at == 0 { protocol.to_owned() } else { format!("{protocol}-{}", at + 1) };
+    for (name, address) in names.iter().zip(addresses) {
         elements.push(format!("{name}://{}", HostPort::parse(address)?));
     }
     Ok(elements.join(","))
@@ -236,13 +255,14 @@ fn protocol(layers: &Layers<'_>, listener: &str) -> Result<Protocol, ConfigError
             return Ok(protocol);
         }
     }
-    // `from_flags` names a second listener PLAINTEXT-2.
-    let from_a_flag =
-        |(protocol, number): (&str, &str)| Protocol::from_name(protocol).filter(|_| number.parse::<u16>().is_ok());
-    let found = listener.rsplit_once('-').and_then(from_a_flag);
-    found.ok_or_else(|| {
-        layers.bad_value("listeners", format!("{listener} has no protocol; add {listener}:PLAINTEXT to {MAP}"))
-    })
+    // `from_flags` names a second listener PLAINTEXT-2. It has the protocol of the first, which the map may have changed.
+    let numbered = listener.rsplit_once('-').filter(|(_, number)| number.parse::<u16>().is_ok());
+    match numbered.and_then(|(first, _)| Some((first, Protocol::from_name(first)?))) {
+        Some((first, by_name)) => Ok(protocol(layers, first).unwrap_or(by_name)),
+        None => {
+            Err(layers.bad_value("listeners", format!("{listener} has no protocol; add {listener}:PLAINTEXT to {MAP}")))
+        }
+    }
 }
 
 /// The limits that a listener may have besides those for all listeners together.
@@ -261,6 +281,11 @@ pub(crate) fn listener_setting(name: &str) -> Option<&'static Setting> {
 /// Returns the broker setting behind a name, which may have the prefix of a listener.
 pub(crate) fn find_setting(name: &str) -> Option<&'static Setting> {
     table::find_broker(name).or_else(|| listener_setting(name))
+}
+
+/// Returns true if a broker's setting is a password or a key.
+pub fn is_secret(name: &str) -> bool {
+    find_setting(name).is_some_and(|setting| setting.kind == Kind::Password)
 }
 
 /// Returns true if a listener's own setting can change while the broker runs, as in Kafka: its limits, and the files with

@@ -17,7 +17,14 @@ pub const DEAD_LETTER_TOPIC: [(&str, &str); 5] = [
 /// No topic has a colon in its name, so this is never the group of a queue for Kafka clients.
 pub const AMQP_GROUP_PREFIX: &str = "queue:";
 
+const REDRIVE_SUFFIX: &str = "-redrive";
+
 /// Returns the consumer group whose offsets say how far a queue's dead letters were written again.
 pub fn redrive_group(queue: &str) -> String {
-    format!("{queue}-redrive")
+    format!("{queue}{REDRIVE_SUFFIX}")
+}
+
+/// Returns the queue that would have this [`redrive_group`].
+pub fn queue_of_redrive_group(group: &str) -> Option<&str> {
+    group.strip_suffix(REDRIVE_SUFFIX)
 }

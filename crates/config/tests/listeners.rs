@@ -129,3 +129,30 @@ fn listeners_that_cannot_be_are_refused_with_the_reason() {
     }
     assert!(listeners(&["nope:x"], &[], &[]).starts_with("--listen = nope:x (command line): must be HOST:PORT"));
 }
+
+#[test]
+fn listen_changes_the_address_of_a_listener_and_never_its_security() {
+    let tls = ["listeners=SSL://localhost:1", "ssl.keystore.location=/a.pem"];
+    assert_eq!(listeners(&["localhost:2"], &[], &tls), "SSL localhost:2 > localhost:2");
+    let error = listeners(&["localhost:2", "localhost:3"], &[], &tls);
+    assert!(
+        error.contains("would replace the listener SSL") && error.contains("give --listen once for each"),
+        "{error}"
+    );
+
+    let named = [
+        "listeners=INSIDE://localhost:1,OUTSIDE://localhost:2",
+        "listener.security.protocol.map=INSIDE:PLAINTEXT,OUTSIDE:SSL",
+        tls[1],
+    ];
+    let error = listeners(&["localhost:3"], &[], &named);
+    assert!(error.contains("would replace the listener OUTSIDE"), "{error}");
+    assert_eq!(
+        listeners(&["localhost:3", "localhost:4"], &[], &named),
+        "INSIDE localhost:3 > localhost:3, OUTSIDE localhost:4 > localhost:4"
+    );
+
+    let mapped = ["listener.security.protocol.map=PLAINTEXT:SSL", tls[1]];
+    let config = BrokerConfig::load(&sources(&["localhost:2", "localhost:3"], &[], &mapped)).unwrap();
+    assert!(config.listeners().iter().all(|listener| listener.security.protocol.has_tls()));
+}
