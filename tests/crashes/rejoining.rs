@@ -3,11 +3,12 @@
 use std::fs;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use rdkafka::Offset;
 use rdkafka::producer::BaseRecord;
-use support::librdkafka::{acknowledged, create_replicated_topic, producer, reader};
+use support::librdkafka::{acknowledged, create_replicated_topic, producer, read_messages, reader, text};
 use support::{LIMIT, alone, unique};
 use testkit::process::{Broker, Cluster, Launch};
 
@@ -122,11 +123,13 @@ fn a_relaxed_broker_that_lost_power_comes_back_as_a_new_one_and_after_a_power_cu
     let _alone = alone();
     let (mut cluster, load, other) = start_under_load(&vec![launch().set("durability", "relaxed"); 3]);
 
-    // A killed process loses no data.
+    // A killed process loses no data. The broker knows that if the kernel can identify a mount.
     cluster.broker(3).kill().unwrap();
     cluster.broker(3).restart().unwrap();
     wait_for_progress(&cluster, &load, "with broker 3 killed");
-    assert!(!cluster.broker(3).printed().contains("started anew"), "{}", broker_output(&cluster));
+    let can_tell = fs::metadata(cluster.broker(3).data_dir().join("tidelog.boot")).unwrap().len() > 0;
+    let is_trusted = !cluster.broker(3).printed().contains("did not stop cleanly");
+    assert_eq!(is_trusted, can_tell, "{}", broker_output(&cluster));
 
     cluster.broker(3).kill().unwrap();
     pretend_power_cut(&cluster.broker(3).data_dir());
@@ -153,6 +156,54 @@ fn a_relaxed_broker_that_lost_power_comes_back_as_a_new_one_and_after_a_power_cu
     // After a clean stop, the broker can trust its data.
     cluster.broker(2).stop().unwrap();
     assert!(!cluster.broker(2).data_dir().join("tidelog.boot").exists());
+}
+
+/// Broker 2 gets an older copy of its directory, as if its volume had lost the page cache without a reboot. With broker 3,
+/// which was down, it is a majority. Only broker 1 has the acknowledged records.
+fn records_survive_a_lost_page_cache(is_broker_1_in_doubt: bool) {
+    let _alone = alone();
+    let mut cluster = Cluster::start_as(&vec![launch().set("durability", "relaxed"); 3]).unwrap();
+    let topic = unique("cached");
+    create_replicated_topic(&cluster.addresses(), &topic, 1, 3);
+    write_marker(&cluster.addresses(), &topic);
+    wait_until_alike(&cluster, &topic, [1, 2]);
+    wait_until_alike(&cluster, &topic, [1, 3]);
+    cluster.broker(3).stop().unwrap();
+
+    let dir = cluster.broker(2).data_dir();
+    let copy = dir.with_extension("copy");
+    cluster.broker(2).kill().unwrap();
+    assert!(Command::new("cp").arg("-a").args([&dir, &copy]).status().unwrap().success());
+    cluster.broker(2).restart().unwrap();
+    write_marker(&cluster.addresses(), &topic);
+    cluster.broker(1).kill().unwrap();
+    cluster.broker(2).kill().unwrap();
+    fs::remove_dir_all(&dir).unwrap();
+    fs::rename(&copy, &dir).unwrap();
+    if is_broker_1_in_doubt {
+        pretend_power_cut(&cluster.broker(1).data_dir());
+    }
+
+    std::thread::scope(|scope| {
+        for broker in &mut cluster.brokers_mut()[1..] {
+            scope.spawn(|| broker.restart().unwrap());
+        }
+    });
+    wait_for_log_line(&mut cluster, 2, "waits for the replica of broker 1");
+    cluster.broker(1).restart().unwrap();
+    write_marker(&cluster.addresses(), &topic);
+    let records = read_messages(&reader(&cluster.addresses(), &topic, 0, Offset::Beginning, &[]), 9);
+    assert_eq!(records.iter().filter(|record| text(record) == MARKER).count(), 3);
+}
+
+#[test]
+fn a_relaxed_broker_that_lost_its_page_cache_without_a_reboot_does_not_vote() {
+    records_survive_a_lost_page_cache(false);
+}
+
+#[test]
+fn the_newest_log_wins_if_two_relaxed_brokers_may_have_lost_records() {
+    records_survive_a_lost_page_cache(true);
 }
 
 #[test]

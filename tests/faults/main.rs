@@ -12,5 +12,7 @@ mod full_disk;
 mod journal_dir;
 mod kills;
 mod kit;
+mod lost_directory;
+mod permissions;
 mod refusals;
 mod slow_disk;

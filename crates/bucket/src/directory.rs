@@ -3,6 +3,7 @@
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind, Read, Seek, SeekFrom, Write};
 use std::ops::Range;
+use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -189,7 +190,10 @@ fn is_incomplete(name: &str) -> bool {
 fn create_dir_durably(dir: &Path) -> io::Result<()> {
     let Some(parent) = dir.parent().filter(|_| !dir.is_dir()) else { return Ok(()) };
     create_dir_durably(parent)?;
-    match fs::create_dir(dir) {
+    // A backup has the same secrets as a data directory, so it is private. But brokers of several users can share a directory
+    // that their group may write to, unless it is sticky like /tmp.
+    let is_shared = fs::metadata(parent.join(".")).is_ok_and(|parent| parent.mode() & 0o1020 == 0o020);
+    match fs::DirBuilder::new().mode(if is_shared { 0o777 } else { 0o700 }).create(dir) {
         Err(error) if error.kind() == ErrorKind::AlreadyExists && dir.is_dir() => Ok(()),
         Err(error) if error.kind() == ErrorKind::AlreadyExists => Err(ErrorKind::NotADirectory.into()),
         created => created.and_then(|()| sync_dir(parent)),

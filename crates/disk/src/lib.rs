@@ -30,12 +30,14 @@
 //! |---|---|
 //! | `real`, `raw` | the file system of the machine; its system calls that need `unsafe` code |
 //! | `sim` | the simulated disk, its faults and its crashes |
+//! | `guarded` | stops using a directory that was removed, replaced or unmounted |
 //! | `mapped` | a mapped file, and the positions at which it could not be read |
 //! | `chunk`, `send` | bytes in memory or in a mapped file; sending them to a socket |
 //! | `small` | reading and replacing small files as a whole |
 //! | `write_back` | starting the write-back of a growing file in steps |
 
 mod chunk;
+mod guarded;
 mod mapped;
 mod raw;
 mod real;
@@ -53,6 +55,7 @@ use std::time::Duration;
 use rustix::io::Errno;
 
 pub use chunk::{Chunk, ChunkReader};
+pub use guarded::GuardedDisk;
 pub use mapped::Unreadable;
 pub use real::RealDisk;
 pub use send::send;
@@ -74,7 +77,7 @@ pub trait Disk: Send + Sync + 'static {
         self.open(path, Open::Read)
     }
 
-    /// Creates a directory with all missing parents. Sync the parents to make the new entries durable.
+    /// Creates a directory with all missing parents. Like new files, they are private to the process's user. Sync the parents to make the new entries durable.
     fn create_dir_all(&self, path: &Path) -> io::Result<()>;
 
     /// Renames a file or a directory within its parent directory, atomically. Replaces a file that has the new name.
@@ -99,6 +102,11 @@ pub trait Disk: Send + Sync + 'static {
 
     /// Returns true if a file or a directory has this name.
     fn exists(&self, path: &Path) -> io::Result<bool>;
+
+    /// Returns the identity and permissions of a file or directory, or `None` if this file system has neither.
+    fn status(&self, _path: &Path) -> io::Result<Option<Status>> {
+        Ok(None)
+    }
 
     /// Returns true if the permissions of a file or directory keep this process from reading or writing it.
     fn is_denied(&self, _path: &Path) -> bool {
@@ -155,7 +163,7 @@ pub trait File: Send + Sync {
     }
 
     /// Writes all parts consecutively, with as few system calls as possible: one for up to 1,024 parts. After an error,
-    /// any subset of the bytes may have been written.
+    /// any subset of the bytes may have been written. Writes fail from at most a second after the file was deleted.
     fn write_all_at(&self, parts: &[IoSlice<'_>], offset: u64) -> io::Result<()>;
 
     /// Makes the bytes durable, and the file length that is needed to read them. After an error, all writes since the
@@ -227,6 +235,19 @@ pub struct Entry {
     pub is_dir: bool,
     /// The length of a file in bytes; 0 for a directory.
     pub len: u64,
+}
+
+/// The identity and permissions of a file or directory.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Status {
+    /// The device and the inode number. No other file has both while this one is open.
+    pub inode: (u64, u64),
+    /// The time of the last change of the content or the metadata, in seconds and nanoseconds. No copy can preserve it.
+    pub changed: (i64, i64),
+    /// The id of the mount, which is not reused before a reboot. `None` before Linux 6.8.
+    pub mount: Option<u64>,
+    /// The permission bits.
+    pub mode: u32,
 }
 
 /// Returns true if an open failed because the process or the machine ran out of file descriptors. The call had no

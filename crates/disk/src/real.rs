@@ -4,24 +4,34 @@ use std::fs;
 use std::io::{self, ErrorKind, IoSlice, IoSliceMut};
 use std::num::NonZeroU64;
 use std::ops::Range;
-use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt};
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use rustix::fs::{
-    Access, Advice, AtFlags, CWD, FlockOperation, OFlags, accessat, fadvise, fdatasync, flock, statvfs, syncfs,
+    Access, Advice, AtFlags, CWD, FlockOperation, OFlags, StatxFlags, accessat, fadvise, fdatasync, flock, statvfs,
+    statx, syncfs,
 };
 use rustix::io::{Errno, ReadWriteFlags, preadv2, pwritev};
 
 use crate::mapped::{MappedFile, ReachedLength};
-use crate::{Disk, Entry, File, Map, Open, check_same_parent, raw, shortened_under_map};
+use crate::{Disk, Entry, File, Map, Open, Status, check_same_parent, raw, shortened_under_map};
+use deleted::DeletionCheck;
 use in_flight::track;
 
+mod deleted;
 mod in_flight;
 
 /// The maximum number of buffers that one `pwritev` accepts on Linux (`UIO_MAXIOV`).
 const MAX_PARTS_PER_WRITE: usize = 1024;
+
+/// The modes of new files and directories. A data directory has users' records, and secrets such as the passwords of mirrors.
+const FILE_MODE: u32 = 0o600;
+const DIRECTORY_MODE: u32 = 0o700;
+
+/// `STATX_MNT_ID_UNIQUE`, which rustix does not name.
+const UNIQUE_MOUNT_ID: StatxFlags = StatxFlags::from_bits_retain(0x4000);
 
 /// The file system of the machine. Relative paths start at the working directory.
 #[derive(Clone, Copy, Default, Debug)]
@@ -31,18 +41,14 @@ impl Disk for RealDisk {
     fn open(&self, path: &Path, how: Open) -> io::Result<Arc<dyn File>> {
         let mut options = fs::OpenOptions::new();
         options.read(true).write(how != Open::Read).create(how == Open::Create).create_new(how == Open::CreateNew);
-        let file = track(|| options.open(path))?;
-        Ok(Arc::new(RealFile { file: Arc::new(file), reached: Arc::default(), uncached: None }))
+        let file = track(|| options.mode(FILE_MODE).open(path))?;
+        Ok(Arc::new(RealFile::new(file)))
     }
 
     fn open_uncached(&self, path: &Path) -> io::Result<Arc<dyn File>> {
         let direct = fs::OpenOptions::new().read(true).custom_flags(OFlags::DIRECT.bits().cast_signed()).open(path);
         match direct {
-            Ok(file) => Ok(Arc::new(RealFile {
-                file: Arc::new(file),
-                reached: Arc::default(),
-                uncached: Some(Mutex::default()),
-            })),
+            Ok(file) => Ok(Arc::new(RealFile { uncached: Some(Mutex::default()), ..RealFile::new(file) })),
             // Some file systems don't support `O_DIRECT`.
             Err(error) if error.kind() == ErrorKind::InvalidInput => self.open(path, Open::Read),
             Err(error) => Err(error),
@@ -50,7 +56,7 @@ impl Disk for RealDisk {
     }
 
     fn create_dir_all(&self, path: &Path) -> io::Result<()> {
-        track(|| fs::create_dir_all(path))
+        track(|| fs::DirBuilder::new().recursive(true).mode(DIRECTORY_MODE).create(path))
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
@@ -87,6 +93,17 @@ impl Disk for RealDisk {
         or_here(path).try_exists()
     }
 
+    fn status(&self, path: &Path) -> io::Result<Option<Status>> {
+        let metadata = track(|| fs::metadata(or_here(path)))?;
+        let extended = statx(CWD, or_here(path), AtFlags::empty(), UNIQUE_MOUNT_ID).ok();
+        Ok(Some(Status {
+            inode: (metadata.dev(), metadata.ino()),
+            changed: (metadata.ctime(), metadata.ctime_nsec()),
+            mount: extended.filter(|it| it.stx_mask & UNIQUE_MOUNT_ID.bits() != 0).map(|it| it.stx_mnt_id),
+            mode: metadata.mode() & 0o7777,
+        }))
+    }
+
     fn is_denied(&self, path: &Path) -> bool {
         accessat(CWD, path, Access::READ_OK | Access::WRITE_OK, AtFlags::EACCESS) == Err(Errno::ACCESS)
     }
@@ -113,7 +130,8 @@ impl Disk for RealDisk {
     }
 
     fn lock(&self, path: &Path) -> io::Result<Box<dyn Send + Sync>> {
-        let file = fs::OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)?;
+        let file =
+            fs::OpenOptions::new().read(true).write(true).create(true).truncate(false).mode(FILE_MODE).open(path)?;
         retry(|| flock(&file, FlockOperation::NonBlockingLockExclusive))?;
         Ok(Box::new(file)) // the lock belongs to the open file, and ends with it
     }
@@ -144,6 +162,13 @@ struct RealFile {
     reached: Arc<ReachedLength>,
     /// The read buffer, if the file was opened with `O_DIRECT`.
     uncached: Option<Mutex<Chunk>>,
+    deletion: DeletionCheck,
+}
+
+impl RealFile {
+    fn new(file: fs::File) -> Self {
+        RealFile { file: Arc::new(file), reached: Arc::default(), uncached: None, deletion: DeletionCheck::default() }
+    }
 }
 
 impl File for RealFile {
@@ -161,6 +186,7 @@ impl File for RealFile {
     }
 
     fn write_all_at(&self, parts: &[IoSlice<'_>], offset: u64) -> io::Result<()> {
+        self.deletion.check(&self.file)?;
         let end = write_parts(parts, offset, |parts, offset| track(|| retry(|| pwritev(&self.file, parts, offset))))?;
         self.reached.grow_to(end);
         Ok(())

@@ -87,6 +87,11 @@ impl Journal {
         self.handle.shared.queue.renew();
     }
 
+    /// Ends the journal as a failed write would, because its files are no longer where a restart would look for them.
+    pub fn abort(&self, error: std::io::Error) {
+        self.handle.shared.queue.abort(error);
+    }
+
     /// Stops the journal cleanly: queued requests are written and synced, and later requests fail. The directory may be
     /// opened again afterwards.
     pub async fn shutdown(&self) {

@@ -53,6 +53,8 @@ struct QueueContent {
     renews: bool,
     /// Notified when the writer has stopped. Set if somebody has asked it to stop.
     shutdown: Option<oneshot::Sender<()>>,
+    /// The error with which the writer must fail.
+    abort: Option<io::Error>,
     /// The reason for rejecting requests, once the queue is closed.
     closed: Option<String>,
 }
@@ -78,6 +80,7 @@ pub(crate) struct WriterSignals {
     pub(crate) prepared: Option<io::Result<OpenFile>>,
     pub(crate) synced: Option<io::Result<Synced>>,
     pub(crate) renews: bool,
+    pub(crate) abort: Option<io::Error>,
     pub(crate) shutdown: Option<oneshot::Sender<()>>,
 }
 
@@ -114,6 +117,12 @@ impl Queue {
     /// Hands over the result of a sync.
     pub(crate) fn synced(&self, result: io::Result<Synced>) {
         self.waiting.lock().synced = Some(result);
+        self.notify.notify_one();
+    }
+
+    /// Makes the writer fail.
+    pub(crate) fn abort(&self, error: io::Error) {
+        self.waiting.lock().abort = Some(error);
         self.notify.notify_one();
     }
 
@@ -203,6 +212,7 @@ impl QueueContent {
             synced: self.synced.take(),
             renews: std::mem::take(&mut self.renews),
             shutdown: self.shutdown.take(),
+            abort: self.abort.take(),
         }
     }
 }

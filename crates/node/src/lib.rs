@@ -45,6 +45,7 @@ pub use directory::permissions::{first_denied, remedy as remedy_for_denied};
 pub use directory::repair::{Finding, repair};
 pub use directory::restore::{RestoreEvent, RestoreOptions, Restored, restore};
 pub use directory::sizes::Sizes;
+pub use directory::watch::LOST_DIRECTORY_FIX;
 pub use error::StartError;
 pub use host::authorities::public_authorities;
 pub use host::bucket::open_bucket;

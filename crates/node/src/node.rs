@@ -28,6 +28,8 @@ use crate::topics::Topics;
 pub struct Node {
     /// The interfaces to the host machine.
     pub env: Env,
+    /// The disk of `env`, if it can notice a lost data directory.
+    pub(crate) guarded_disk: Option<Arc<disk::GuardedDisk>>,
     /// The threads of the Raft groups and of the journal.
     pub workers: Arc<Workers>,
     /// The current settings.

@@ -28,7 +28,7 @@ use crate::directory::bucket_record::BucketRecord;
 use crate::directory::meta::Meta;
 use crate::directory::restore::ownership::{check_no_backup_exists, is_taken_over};
 use crate::directory::sizes::{Sizes, journal_options, shards_per_broker};
-use crate::directory::{self, Lock, group_dir};
+use crate::directory::{self, Lock, group_dir, watch};
 use crate::error::StartError;
 use crate::host::bucket;
 use crate::host::descriptors::Descriptors;
@@ -89,6 +89,11 @@ impl Node {
         let node_id = (config.has_node_id() || !joins).then(|| config.node_id().0);
         let (lock, meta) = directory::open(&env, &config, node_id)?;
         let unusable = |why| StartError::DataDirectory { path: dir.clone(), why };
+        let guarded_disk = watch::guard(&env.disk, &config).map_err(unusable)?;
+        let env = match &guarded_disk {
+            Some(disk) => Env { disk: disk.clone(), ..env },
+            None => env,
+        };
         // Check the bucket first: another broker may own this directory's backup.
         let (bucket, bucket_record) =
             (bucket::open(&config, &env)?, BucketRecord::read(&*env.disk, &dir).map_err(unusable)?);
@@ -145,6 +150,7 @@ impl Node {
             untrusted: UntrustedReplicas::default(),
             repair_requests: RepairRequests::default(),
             env,
+            guarded_disk,
             workers,
             settings,
             meta,
@@ -198,6 +204,9 @@ impl Node {
         } else {
             model::spawn(restarts::run(self.clone()));
         }
+        if self.guarded_disk.is_some() {
+            model::spawn(watch::run(self.clone()));
+        }
         model::spawn(batch_repair::run(self.clone()));
         self.start_sweep();
     }
@@ -223,9 +232,12 @@ impl Node {
             peers.shutdown().await;
         }
         self.journal.shutdown().await;
-        if !self.journal.failed()
-            && let Err(why) = boot::end(&*self.env.disk, &self.config().data_dir())
-        {
+        if self.lost_directory().is_some() {
+            return;
+        }
+        if self.journal.failed() {
+            self.record_failed_journal();
+        } else if let Err(why) = boot::end(&*self.env.disk, &self.config().data_dir()) {
             tracing::warn!(%why, "the clean stop could not be recorded");
         }
     }

@@ -41,7 +41,8 @@ pub(super) fn oldest_age() -> Duration {
     Duration::from_millis(now_ms().saturating_sub(oldest.unwrap_or(IDLE)))
 }
 
-fn now_ms() -> u64 {
+/// Returns the time of a cheap monotonic clock.
+pub(super) fn now_ms() -> u64 {
     let now = clock_gettime(ClockId::MonotonicCoarse);
     now.tv_sec.cast_unsigned() * 1000 + now.tv_nsec as u64 / 1_000_000
 }

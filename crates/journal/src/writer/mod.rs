@@ -159,6 +159,7 @@ impl Writer {
             Some(Err(error)) => self.sync_error = Some(error),
             None => {}
         }
+        self.sync_error = self.sync_error.take().or(taken.abort);
     }
 
     /// Waits until there is something new in the queue, or until it is time to sync or to try a full disk again.

@@ -1,35 +1,64 @@
-//! The file `tidelog.boot`, which shows after a power cut that a broker with `durability=relaxed` may have lost
-//! acknowledged records. It holds the machine's boot id, which changes with each reboot.
+//! The file `tidelog.boot`, which shows that a broker with `durability=relaxed` may have lost acknowledged records.
 //!
-//! With `durability=relaxed`, acknowledged records may be only in the page cache. They survive a crash of the process,
-//! but not of the machine. The file is written durably before anything is acknowledged, and removed at a clean stop,
-//! once the journal is synced. So if the broker starts and finds the file with a different boot id, acknowledged
-//! records may be lost.
+//! In that mode, acknowledged records may be only in the page cache. They survive a crash of the process, but not a reboot, a
+//! volume that is detached, or a failed write-back. The file [identifies the page cache](cache_id). It is written durably
+//! before anything is acknowledged, and removed at a clean stop, once the journal is synced. So if the broker starts and finds
+//! the file with another content, acknowledged records may be lost.
 //!
 //! Only a broker with a cluster port keeps the file, since only a cluster has other replicas to recover from.
 
 use std::io;
 use std::path::Path;
 
-use disk::{Disk, read_start, replace};
+use config::BrokerConfig;
+use disk::{Disk, Open, Status, read_start, replace};
+
+use super::{journal_dir, lock_files};
 
 const FILE: &str = "tidelog.boot";
 
-/// Returns true if the machine may have been restarted while a broker ran on this directory. `boot` is empty if the
-/// machine does not tell its boot id.
-pub(crate) fn has_lost_power(disk: &dyn Disk, dir: &Path, boot: &str) -> io::Result<bool> {
-    const MAX_FILE_BYTES: u64 = 1024; // the file has 36
+/// Returns a text that changes if the broker's files may have lost their cached pages: with the machine's `boot` id, with
+/// each mount of their file systems, and when a copy takes their place. It is empty if the machine can't tell.
+pub(crate) fn cache_id(disk: &dyn Disk, config: &BrokerConfig, boot: &str) -> io::Result<String> {
+    let mut id = boot.to_owned();
+    let journal = journal_dir::folder(config);
+    for path in lock_files(config).iter().chain([&journal]) {
+        match disk.status(path)? {
+            None => {}
+            Some(Status { mount: Some(mount), inode, changed, .. }) if !boot.is_empty() => {
+                // A lock file is never changed, unlike the journal's folder.
+                let changed = Some(changed).filter(|_| *path != journal);
+                id += &format!("\n{mount} {inode:?} {changed:?}");
+            }
+            Some(_) => return Ok(String::new()),
+        }
+    }
+    Ok(id)
+}
+
+/// Returns true if the page cache may have been lost while a broker ran on this directory. `id` is the [`cache_id`].
+pub(crate) fn has_lost_power(disk: &dyn Disk, dir: &Path, id: &str) -> io::Result<bool> {
+    const MAX_FILE_BYTES: u64 = 1024; // the file has at most 400
     let path = dir.join(FILE);
     if !disk.exists(&path)? {
         return Ok(false);
     }
-    Ok(boot.is_empty() || read_start(disk, &path, MAX_FILE_BYTES)? != boot.as_bytes())
+    Ok(id.is_empty() || read_start(disk, &path, MAX_FILE_BYTES)? != id.as_bytes())
 }
 
 /// Writes the file. From then on, acknowledged records may be in memory only. Mark the replicas that may have lost
-/// entries before calling this, because it overwrites the previous boot id.
-pub(crate) fn begin(disk: &dyn Disk, dir: &Path, boot: &str) -> io::Result<()> {
-    replace(disk, &dir.join(FILE), boot.as_bytes())
+/// entries before calling this, because it overwrites the previous id.
+pub(crate) fn begin(disk: &dyn Disk, dir: &Path, id: &str) -> io::Result<()> {
+    replace(disk, &dir.join(FILE), id.as_bytes())
+}
+
+/// Empties the file if it exists, so that the next start assumes a loss. This needs no sync, which a failed disk would reject:
+/// if the change is lost, so is the page cache, and the id differs anyway.
+pub(crate) fn invalidate(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
+    match disk.open(&dir.join(FILE), Open::Write) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        file => file?.set_len(0),
+    }
 }
 
 /// Removes the file, because all confirmed records are on the disk.
@@ -60,6 +89,8 @@ mod tests {
         assert!(!has_lost_power(&disk, "one"), "a process that died");
         assert!(has_lost_power(&disk, "two"));
         assert!(has_lost_power(&disk, ""), "nobody can tell");
+        invalidate(&disk, dir).unwrap();
+        assert!(has_lost_power(&disk, "one"), "a failed journal");
         end(&disk, dir).unwrap();
         end(&disk, dir).unwrap();
         assert!(!has_lost_power(&disk, "two"), "a clean stop");

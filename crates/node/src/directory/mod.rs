@@ -3,13 +3,14 @@
 //!
 //! | module | job |
 //! |---|---|
-//! | `meta`, `boot` | the identity of the directory; the boot id, which reveals a power cut |
+//! | `meta`, `boot` | the identity of the directory; the marker that reveals a lost page cache |
 //! | `bucket_record` | the bucket that the directory has used |
 //! | `journal_dir` | the journal on a separate disk |
 //! | `sizes` | sizes that fit the disk |
 //! | `repair` | lets a shard continue without its corrupt entries, while no broker runs |
 //! | `lost_brokers` | lets groups continue without their majority, while no broker runs |
 //! | `permissions` | finds files that the broker's user may not use |
+//! | `watch` | notices a directory that disappears, or that other users can read |
 //! | `restore` | fills an empty directory from the bucket |
 
 pub(crate) mod boot;
@@ -21,6 +22,7 @@ pub(crate) mod permissions;
 pub(crate) mod repair;
 pub(crate) mod restore;
 pub(crate) mod sizes;
+pub(crate) mod watch;
 
 use std::collections::BTreeSet;
 use std::io;
@@ -44,6 +46,11 @@ const MAX_CHECKED_AT_START: usize = 2000;
 
 /// The lock on a data directory. No other process may open the directory until the lock is dropped.
 pub type Lock = Box<dyn Send + Sync>;
+
+/// Returns the lock files of the data directory and of `journal.dir`.
+fn lock_files(config: &BrokerConfig) -> Vec<PathBuf> {
+    [Some(&*config.data_dir()), config.journal_dir()].into_iter().flatten().map(|dir| dir.join("LOCK")).collect()
+}
 
 /// Returns the directory with the manifest of a group.
 pub(crate) fn group_dir(dir: &Path, group: RaftGroupId) -> PathBuf {

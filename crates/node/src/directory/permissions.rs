@@ -7,14 +7,14 @@ use std::path::PathBuf;
 use config::BrokerConfig;
 use disk::Disk;
 
-use super::journal_dir;
+use super::{journal_dir, lock_files};
 
 /// Returns the first of the broker's files or directories to which access is denied. Checks up to `max_files` paths,
 /// breadth-first. Blocks.
 pub fn first_denied(disk: &dyn Disk, config: &BrokerConfig, max_files: usize) -> Option<PathBuf> {
     let dir = config.data_dir();
     let folders = [journal_dir::folder(config), dir.join("groups"), dir.join("topics")];
-    let locks = [Some(&*dir), config.journal_dir()].into_iter().flatten().map(|dir| (dir.join("LOCK"), false));
+    let locks = lock_files(config).into_iter().map(|lock| (lock, false));
     let mut waiting: VecDeque<(PathBuf, bool)> = locks.chain(folders.map(|folder| (folder, true))).collect();
     for _ in 0..max_files {
         let (path, is_dir) = waiting.pop_front()?;

@@ -84,9 +84,8 @@ impl Node {
     /// about twice a second; each call repeats the removal requests to the leaders.
     pub(crate) async fn rejoin_shards(self: &Arc<Self>, image: &ClusterImage) -> bool {
         self.stop_contradicted().await;
-        let mut needs_restart = self.start_replicas_in_doubt(image).await;
         let decisions = self.start_restored_replicas(image).await;
-        needs_restart |= decisions.values().any(|decision| *decision == Decision::Start);
+        let mut needs_restart = decisions.values().any(|decision| *decision == Decision::Start);
         let mut distrusted = self.untrusted.all();
         distrusted.retain(|group, _| !matches!(decisions.get(group), Some(Decision::Start | Decision::Wait)));
         let has_others = |group: &RaftGroupId| {
@@ -94,8 +93,19 @@ impl Node {
         };
         let reports = self.ask_leaders(kinds::REJOIN, distrusted.keys().copied().filter(has_others)).await;
         let reports: BTreeMap<RaftGroupId, Report> = reports.into_iter().collect();
-        for group in distrusted.into_keys() {
+        for (group, why) in distrusted {
             match reports.get(&group) {
+                None if why == Why::InDoubt
+                    && let Some(Decision::Rejoin(brokers) | Decision::NoMajority(brokers)) = decisions.get(&group)
+                    && !brokers.is_empty() =>
+                {
+                    let brokers = restored::list(brokers);
+                    let state = format!(
+                        "it may have lost records, and waits for the replica of broker {brokers}; if that is lost, see \
+                         `tidelog repair --help`"
+                    );
+                    self.untrusted.log_state(group, &state);
+                }
                 None if let Some(Decision::Rejoin(unreported)) = decisions.get(&group)
                     && !unreported.is_empty() =>
                 {

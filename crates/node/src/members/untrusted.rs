@@ -1,6 +1,6 @@
 //! Tracks the local replicas that must not start, because they may have lost votes or acknowledged entries.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use model::{Mutex, RaftGroupId};
 
@@ -22,8 +22,6 @@ pub(crate) enum Why {
 pub(crate) struct UntrustedReplicas {
     /// For each replica the reason, and the state that was logged last.
     members: Mutex<BTreeMap<RaftGroupId, (Why, String)>>,
-    /// The replicas that were in doubt, and run with the entries that they still had.
-    pub(crate) trusted_again: Mutex<BTreeSet<RaftGroupId>>,
 }
 
 impl UntrustedReplicas {

@@ -113,6 +113,8 @@ fn apply_uses_no_clock_and_no_randomness() {
             "crates/backup/",
             // The age of the calls that wait for a disk. It is only reported.
             "crates/disk/src/real/in_flight.rs",
+            // The interval at which a write checks that its file still exists.
+            "crates/disk/src/real/deleted.rs",
             // Timers of the journal's writer, and of openraft.
             "crates/journal/src/writer/",
             "crates/raft/src/core/",

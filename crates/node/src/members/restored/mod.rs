@@ -9,6 +9,8 @@
 //!   then start with their own logs, but only once the newest log of all voters is certain to win the election.
 //! * If a voter has not reported, that voter may have the newest log. So the replica must not start with its own log.
 //!
+//! A replica that is [in doubt](crate::members::power_loss) is treated as a restored one.
+//!
 //! A restore writes the marker file `tidelog.restored`, which applies to the whole directory. Once the controller runs,
 //! that file is replaced by a marker file (a *mark*) for each shard. Even a shard that is newer than the backup gets a
 //! mark, because this broker may have acknowledged its entries.
@@ -205,14 +207,16 @@ impl Links {
 }
 
 impl Node {
-    /// Allows each restored shard replica to start if that is safe, by removing its mark. Returns the decision for each
+    /// Allows each shard replica that is restored or in doubt to start if that is safe, by removing its mark. Returns the decision for each
     /// replica.
     pub(crate) async fn start_restored_replicas(
         self: &Arc<Self>,
         image: &ClusterImage,
     ) -> BTreeMap<RaftGroupId, Decision> {
         let (dir, mut groups) = (self.config().data_dir(), BTreeMap::new());
-        for (group, _) in self.untrusted.all().into_iter().filter(|(_, why)| *why == Why::Restored) {
+        for (group, _) in
+            self.untrusted.all().into_iter().filter(|(_, why)| matches!(why, Why::Restored | Why::InDoubt))
+        {
             let is_known = self.links.restored.0.lock().contains_key(&group);
             if !is_known && let Err(error) = self.links.add_restored(&self.env, &self.journal, &dir, group).await {
                 tracing::error!(raft_group = %group, %error, "a restored replica can't be read");
@@ -231,7 +235,15 @@ impl Node {
                     tracing::warn!(raft_group = %group, %error, "a restored replica can't start; the broker retries");
                 }
                 _ => {
-                    tracing::info!(raft_group = %group, "a restored replica starts: its group has no majority without it");
+                    if self.untrusted.why(*group) == Some(Why::InDoubt) {
+                        tracing::warn!(
+                            raft_group = %group,
+                            "too few replicas of a shard certainly have all acknowledged records; this replica continues \
+                             with the records that it has, and the newest log of all replicas wins"
+                        );
+                    } else {
+                        tracing::info!(raft_group = %group, "a restored replica starts: its group has no majority without it");
+                    }
                     self.untrusted.remove(*group);
                 }
             }

@@ -3,6 +3,7 @@
 use std::error::Error;
 use std::fs::{self, File};
 use std::net::{Ipv4Addr, TcpListener};
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
@@ -107,7 +108,11 @@ impl Start {
         let nodes = (1..=self.nodes).map(|id| {
             let port = self.port.checked_add(id - 1).ok_or("--port is too high for this number of brokers")?;
             let dir = self.dir.join(format!("node-{id}"));
-            fs::create_dir_all(&dir).map_err(|why| format!("cannot create {}: {why}", dir.display()))?;
+            fs::DirBuilder::new()
+                .recursive(true)
+                .mode(0o700)
+                .create(&dir)
+                .map_err(|why| format!("cannot create {}: {why}", dir.display()))?;
             let log = self.dir.join(format!("node-{id}.log"));
             let ready = self.dir.join(format!("node-{id}.ready"));
             let http = self.http_port.checked_add(id - 1).filter(|port| is_free(*port));
