@@ -43,6 +43,6 @@ pub use size::print_size;
 pub use target::{Target, parse_target, parse_target_in, parse_time};
 pub use time::{parse_duration, parse_moment, print_moment};
 pub use user::{
-    ClientKind, ClientSettings, NewUser, filter_of, find_user, principal, random_password, remove_user, rule_of,
-    rules_of,
+    ClientKind, ClientSettings, NewUser, acls_of, filter_of, find_user, principal, random_password, remove_user,
+    rule_of, rules_of,
 };

@@ -81,7 +81,10 @@ async fn run(mut stream: Box<dyn Stream>, backend: Arc<dyn Backend>) -> Option<E
         Ok(Err(Failure::Gone)) => return None,
         Ok(Err(Failure::OtherProtocol)) => {
             linger(&mut stream, input, output, LastOutput::ProtocolHeader).await;
-            return Some(Code::FrameError.because("the client does not speak AMQP 0-9-1"));
+            return Some(
+                Code::FrameError
+                    .because("the client does not speak AMQP 0-9-1; check its protocol version, TLS setting and port"),
+            );
         }
         Ok(Err(Failure::Rejected(exception, id))) => (exception, id),
         Err(_) => (Code::ConnectionForced.because("the handshake has timed out"), MethodId::default()),

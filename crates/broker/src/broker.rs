@@ -24,6 +24,7 @@ use crate::clients::stats::OpenConnections;
 use crate::cluster::led_partition::LedPartition;
 use crate::fetch::{RemoteReads, Sessions};
 use crate::groups::Groups;
+use crate::log_limit::LogLimit;
 use crate::messaging::Messaging;
 use crate::metrics::Metrics;
 use crate::problems::{CatchUp, Crashes, FailedReads};
@@ -44,6 +45,12 @@ pub struct Broker {
     /// `None` if everybody may do everything.
     pub(crate) authorizer: Option<Authorizer>,
     pub(crate) audit: Audit,
+    /// The limit for warnings about connections that this broker closes.
+    pub(crate) connection_warnings: LogLimit,
+    /// The limit for warnings about records.
+    pub(crate) record_warnings: Arc<LogLimit>,
+    /// True if the data directory had users or ACLs at the start, and the settings ignore them.
+    pub(crate) was_secured: bool,
     pub(crate) groups: Groups,
     pub(crate) transactions: Transactions,
     pub(crate) shares: Shares,

@@ -24,6 +24,7 @@
 //! | `download` | fetches documents over HTTP |
 //! | `settings` | settings that change while the broker runs |
 //! | `metrics`, `telemetry` | the broker's metrics, and the metrics that clients push |
+//! | `log_limit` | limits the log lines that clients can cause |
 //! | `object_counts` | the numbers of objects in memory, to find leaks |
 //! | `problems` | the broker's problems, each with its fix |
 //! | `background` | reconciling, checkpoints, retention, compaction, free disk space |
@@ -39,6 +40,7 @@ mod cold;
 mod download;
 mod fetch;
 mod groups;
+mod log_limit;
 mod login;
 mod messaging;
 pub mod metrics;

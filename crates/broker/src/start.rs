@@ -34,6 +34,7 @@ use crate::cold::COLD;
 use crate::fetch::{RemoteReads, Sessions};
 use crate::groups::Groups;
 use crate::messaging::Messaging;
+use crate::problems;
 use crate::produce::backpressure::Backpressure;
 use crate::produce::disk_space::DiskSpace;
 use crate::produce::known_schemas::KnownSchemas;
@@ -223,6 +224,9 @@ pub(crate) async fn open(
         crashes: Default::default(),
         authorizer: config.authorizer().cloned(),
         audit: Default::default(),
+        connection_warnings: Default::default(),
+        record_warnings: Default::default(),
+        was_secured: problems::ignores_stored_access(&node.image(), &config),
         telemetry: Telemetry::default(),
         metrics: Default::default(),
         loggers: Default::default(),
@@ -237,7 +241,9 @@ pub(crate) async fn open(
     broker.quotas.take(&broker.image());
     warn_of_settings_without_effect(&broker.config());
     warn_of_groups_out_of_bounds(&broker);
-    warn_if_rules_do_not_count(&broker);
+    if let Some(problem) = broker.open_access() {
+        tracing::warn!("{}; {}", problem.what, problem.remedy);
+    }
     broker.disk_space.measure(&broker.journal);
     broker.node.start_shards().await?;
     Ok((broker, lock))
@@ -246,20 +252,6 @@ pub(crate) async fn open(
 fn warn_of_settings_without_effect(config: &BrokerConfig) {
     for (why, settings) in config.without_effect() {
         tracing::warn!("these settings have no effect: {} ({why})", settings.join(", "));
-    }
-}
-
-/// Warns if the data directory has users or ACLs that are not enforced, because the broker was started without
-/// `--secure` this time.
-fn warn_if_rules_do_not_count(broker: &Broker) {
-    let (image, config) = (broker.image(), broker.config());
-    let has_login = config.listeners().iter().any(|listener| listener.security.protocol.has_login());
-    let has_users = image.users().next().is_some() && !has_login;
-    if config.authorizer().is_none() && (has_users || !image.acls().is_empty()) {
-        tracing::warn!(
-            "any client that reaches this broker has full access: the users and ACLs in its data directory are not \
-             enforced; start it with --secure, as before"
-        );
     }
 }
 

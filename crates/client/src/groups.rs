@@ -238,7 +238,7 @@ impl Client {
         let request = DeleteGroupsRequest::default().with_groups_names(vec![group_id(id)]);
         self.call_coordinator(id, &request, |_, response| {
             let result = response.results.first().ok_or_else(|| empty("DeleteGroups"))?;
-            check(result.error_code, || format!("deleting group {id}"), None)
+            check(result.error_code, || format!("deleting group {id}"), result.error_message.as_ref())
         })
         .await
     }
@@ -342,8 +342,8 @@ fn check(code: i16, what: impl FnOnce() -> String, message: Option<&StrBytes>) -
     // The errors with which the coordinator rejects a non-member's change to a group that has members.
     const HAS_MEMBERS: [ErrorCode; 2] = [ErrorCode::NonEmptyGroup, ErrorCode::UnknownMemberId];
     let remedy = StrBytes::from_static_str("the group has members: stop them first");
-    let message = if HAS_MEMBERS.contains(&ErrorCode::from_code(code)) { Some(&remedy) } else { message };
-    ClientError::check(code, what, message)
+    let remedy = HAS_MEMBERS.contains(&ErrorCode::from_code(code)).then_some(&remedy);
+    ClientError::check(code, what, message.or(remedy))
 }
 
 /// Returns true if a group may exist with another type. Older brokers do not know the newer types.

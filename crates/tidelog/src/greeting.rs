@@ -1,6 +1,8 @@
 //! The lines that a broker prints when it has started: its addresses, and commands to try. `tests/cli/greeting.rs` runs
 //! these as they are printed.
 
+use std::path::Path;
+
 use admin::print_size;
 use broker::Running;
 use config::{BrokerConfig, Durability, ListenerSecurity, Protocol};
@@ -12,6 +14,7 @@ use crate::secure::Administrator;
 /// Prints the startup banner. `is_new` is true if there was no data directory before.
 pub(crate) fn greet(
     config: &BrokerConfig,
+    config_file: Option<&Path>,
     running: &Running,
     port: Option<&HttpPort>,
     administrator: Option<Administrator>,
@@ -22,6 +25,9 @@ pub(crate) fn greet(
         Durability::Relaxed => "relaxed (an acknowledged record may be lost in a power cut)",
     };
     println!("tidelog {}", env!("CARGO_PKG_VERSION"));
+    if let Some(file) = config_file {
+        println!("  config      {}", std::path::absolute(file).unwrap_or(file.to_owned()).display());
+    }
     let dir = std::path::absolute(config.data_dir()).unwrap_or(config.data_dir());
     println!("  data        {} ({})", dir.display(), found(config, running, is_new));
     println!("  durability  {durability}");

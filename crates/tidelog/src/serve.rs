@@ -1,7 +1,6 @@
 //! `tidelog serve`: the broker as a process.
 
 use std::error::Error;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -147,14 +146,16 @@ impl Settings {
         })
     }
 
+    /// Returns the configuration file: the one in `--config`, or else `./tidelog.toml` unless it is missing.
+    fn config_file(&self) -> Option<&Path> {
+        let default = Path::new(CONFIG_FILE);
+        self.config.as_deref().or_else(|| default.try_exists().unwrap_or(true).then_some(default))
+    }
+
     fn read_file(&self) -> Result<Option<(String, String)>, String> {
-        let (path, required) = match &self.config {
-            Some(path) => (path.as_path(), true),
-            None => (Path::new(CONFIG_FILE), false),
-        };
+        let Some(path) = self.config_file() else { return Ok(None) };
         match text::read(path) {
             Ok(text) => Ok(Some((path.display().to_string(), text))),
-            Err(why) if why.kind() == io::ErrorKind::NotFound && !required => Ok(None),
             Err(why) => Err(format!("cannot read {}: {why}", path.display())),
         }
     }
@@ -217,7 +218,7 @@ impl Serve {
         }
         let administrator =
             secure::administrator(&config, &running.broker, self.admin_password_file.as_deref()).await?;
-        greet(&config, &running, port.as_ref(), administrator, is_new);
+        greet(&config, self.settings.config_file(), &running, port.as_ref(), administrator, is_new);
         if let Some(container) = container {
             container.finish_start(&running.broker).await?;
         }

@@ -7,7 +7,10 @@ use crate::ApiKey;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Malformed {
     /// The frame's declared length is negative, or exceeds the listener's limit.
-    #[error("a frame of {announced} bytes was announced; allowed are 0 to {allowed} (socket.request.max.bytes)")]
+    #[error(
+        "a frame of {announced} bytes was announced; allowed are 0 to {allowed} (socket.request.max.bytes); check that the \
+         client speaks Kafka's protocol, and uses TLS only if this listener does"
+    )]
     FrameLength {
         /// The declared length.
         announced: i32,
@@ -21,7 +24,11 @@ pub enum Malformed {
     #[error("unknown api key {0}")]
     UnknownApi(i16),
     /// The version of a known API is not served.
-    #[error("{api} {version} is not supported; request the supported versions with ApiVersions")]
+    #[error(
+        "{api} version {version} is not supported, only {}; upgrade the client, or remove the setting that pins its protocol \
+         version",
+        api.api().served().map_or_else(|| "none".to_owned(), |versions| versions.to_string())
+    )]
     UnsupportedVersion {
         /// The API.
         api: ApiKey,

@@ -137,13 +137,30 @@ pub async fn find_user(client: &Client, name: &str) -> Result<Option<User>, Clie
     Ok(client.users().await?.into_iter().find(|user| user.name == name))
 }
 
-/// Removes a user with its ACLs. Returns the number of removed ACLs.
+/// Removes a user with its ACLs. Returns the number of removed ACLs, or `None` if the cluster does not enforce ACLs, and
+/// so gives no access to them.
 ///
 /// # Errors
 /// Returns the cluster's error.
-pub async fn remove_user(client: &Client, user: &User) -> Result<usize, ClientError> {
+pub async fn remove_user(client: &Client, user: &User) -> Result<Option<usize>, ClientError> {
     client.remove_user(user).await?;
-    client.remove_acls(&rules_of(&user.name)).await
+    if_enforced(client.remove_acls(&rules_of(&user.name)).await)
+}
+
+/// Returns the ACLs of a user. There are none if the cluster does not enforce ACLs.
+///
+/// # Errors
+/// Returns the cluster's error.
+pub async fn acls_of(client: &Client, user: &str) -> Result<Vec<Acl>, ClientError> {
+    Ok(if_enforced(client.acls(&rules_of(user)).await)?.unwrap_or_default())
+}
+
+/// Turns the error of a cluster without an authorizer into `None`.
+fn if_enforced<T>(result: Result<T, ClientError>) -> Result<Option<T>, ClientError> {
+    match result {
+        Err(error) if error.code() == Some(model::ErrorCode::SecurityDisabled) => Ok(None),
+        result => result.map(Some),
+    }
 }
 
 /// Returns a new password with 100 random bits, in groups that users can read out.

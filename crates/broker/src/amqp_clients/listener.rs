@@ -13,6 +13,7 @@ use tokio::time::sleep;
 use super::backend::Connection;
 use crate::broker::Broker;
 use crate::clients::client_peer::Peer;
+use crate::clients::closed::TOO_MANY_CONNECTIONS;
 
 /// The pause after a failed accept, for example if the process has no file descriptors left.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -85,7 +86,7 @@ pub(crate) fn serve(broker: &Arc<Broker>, stream: Box<dyn Stream>, address: Sock
         return broker.audit.refused_connection(address.ip(), "AMQP", "exceeds its connection_creation_rate quota");
     }
     let Some(counted) = broker.connections.admit(&config, address.ip()) else {
-        return tracing::info!(client = %address, "too many connections; one was closed");
+        return broker.warn_of_close(address, TOO_MANY_CONNECTIONS);
     };
     let (broker, peer) = (broker.clone(), Peer::new(address, listener.clone()));
     model::spawn(async move {
@@ -116,7 +117,10 @@ async fn serve_client(broker: &Arc<Broker>, mut peer: Peer, mut stream: Box<dyn 
         Some(why) if why.code == Code::AccessRefused => {
             broker.audit.refused_connection(address.ip(), "AMQP", &why.reason)
         }
-        Some(why) => tracing::info!(client = %address, why = ?why.to_string(), "AMQP connection closed"),
+        Some(why) if broker.stop.is_requested() => {
+            tracing::info!(client = %address, why = ?why.to_string(), "AMQP connection closed")
+        }
+        Some(why) => broker.warn_of_close(address, &format!("AMQP: {why}")),
         None => {}
     }
 }

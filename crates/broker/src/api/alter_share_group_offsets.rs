@@ -18,6 +18,7 @@ use wire::messages::alter_share_group_offsets_response::{
 use wire::messages::{AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse};
 
 use crate::access::{Access, Guard, words};
+use crate::queues::is_queue;
 use crate::request::context::Context;
 use crate::request::text::text;
 use crate::shares::UNKNOWN_PARTITION;
@@ -118,6 +119,9 @@ async fn alter(
                 .with_topic_name(requested.topic_name)
                 .with_partitions(partitions),
         );
+    }
+    if let Some(queue) = image.topic(&request.group_id).filter(|topic| is_queue(topic) && !moved.is_empty()) {
+        broker.clear_lanes(queue).await;
     }
     broker.put_share_states(&request.group_id, moved.iter().map(|(id, state)| (*id, Some(state)))).await?;
     broker.close_shares(&request.group_id, named.into_iter()).await;

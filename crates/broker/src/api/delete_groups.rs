@@ -1,6 +1,6 @@
 //! DeleteGroups (key 42), versions 0 to 3.
 //!
-//! Version 3 has a field for error messages, which is always null.
+//! Version 3 has a field for error messages, which is only used for the groups of queues.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use wire::messages::{DeletableGroupResult, DeleteGroupsRequest, DeleteGroupsResp
 
 use crate::access::{Access, Guard};
 use crate::request::context::Context;
-use crate::request::text::string;
+use crate::request::text::{string, text};
 
 pub(crate) fn guard(request: &mut DeleteGroupsRequest, access: &Access) -> Guard<DeleteGroupsResponse> {
     let right = |group: &GroupId| access.group(Delete, group);
@@ -24,13 +24,19 @@ pub(crate) async fn handle(context: Context, request: DeleteGroupsRequest) -> De
     let mut seen = BTreeSet::new();
     let mut results = Vec::with_capacity(request.groups_names.len());
     for group_id in request.groups_names {
-        if seen.insert(group_id.clone()) {
-            let error = delete(&context, string(&group_id)).await;
-            if error == ErrorCode::None {
-                context.log_change(|| format!("deleted group {}", group_id.as_str()));
-            }
-            results.push(result(group_id, error));
+        if !seen.insert(group_id.clone()) {
+            continue;
         }
+        if let Err(refusal) = context.broker.check_not_part_of_queue(&group_id) {
+            let error_message = Some(text(refusal.message));
+            results.push(DeletableGroupResult { error_message, ..result(group_id, refusal.code) });
+            continue;
+        }
+        let error = delete(&context, string(&group_id)).await;
+        if error == ErrorCode::None {
+            context.log_change(|| format!("deleted group {}", group_id.as_str()));
+        }
+        results.push(result(group_id, error));
     }
     DeleteGroupsResponse { throttle_time_ms: 0, results }
 }

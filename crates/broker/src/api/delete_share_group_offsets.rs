@@ -64,6 +64,7 @@ async fn delete(
     request: DeleteShareGroupOffsetsRequest,
 ) -> Result<Vec<DeleteShareGroupOffsetsResponseTopic>, Refusal> {
     let broker = &context.broker;
+    broker.check_not_part_of_queue(&request.group_id)?;
     // A group with members is its own error.
     if !broker.idle_share_group_exists(&request.group_id).await? {
         let why = format!("Group {} not found.", request.group_id.as_str());

@@ -122,11 +122,15 @@ fn find(
     }
     let partition_log = &replica.partition.log;
     let at = |offset| Found { timestamp: -1, offset, leader_epoch: partition_log.epoch_at(offset).unwrap_or(-1) };
-    // The log has only records that a majority has, so its end is the high watermark.
-    let end = if only_committed { replica.partition.last_stable() } else { partition_log.log_end() };
-    // Lower the end instead of raising the start: a group reset to a raised start would acknowledge unfinished records.
-    let looks_empty = Viewer::of(context.client_id.as_deref()) == Some(Viewer::RetriesOnError) && is_queue(topic);
-    let end = if looks_empty { partition_log.log_start() } else { end };
+    let end = if is_queue(topic) {
+        // A client that seeks to the end of a queue must not skip unacknowledged records: its commit would acknowledge them.
+        let looks_empty = Viewer::of(context.client_id.as_deref()) == Some(Viewer::RetriesOnError);
+        broker.end_of_lane(replica.partition.id).filter(|_| !looks_empty).unwrap_or(partition_log.log_start())
+    } else if only_committed {
+        replica.partition.last_stable()
+    } else {
+        partition_log.log_end() // the log has only records that a majority has, so this is the high watermark
+    };
     let before_end = |found: Option<record::TimestampOffset>| match found.filter(|found| found.offset < end) {
         Some(found) => Found { timestamp: found.timestamp, ..at(found.offset) },
         None => NOTHING,

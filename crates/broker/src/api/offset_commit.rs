@@ -20,7 +20,7 @@ use wire::messages::offset_commit_response::{OffsetCommitResponsePartition, Offs
 use wire::messages::{OffsetCommitRequest, OffsetCommitResponse};
 
 use crate::access::{Access, Guard};
-use crate::queues::is_queue;
+use crate::queues::{ClientTag, is_queue};
 use crate::request::context::Context;
 use crate::request::text::string;
 
@@ -128,12 +128,13 @@ async fn acknowledge_queues(context: &Context, positions: &[usize], topics: &[Co
     if !context.broker.queues.exist(&image) {
         return;
     }
+    let client = ClientTag::of(context.client_id.as_deref());
     for (position, topic) in positions.iter().zip(topics).filter(|(_, topic)| is_of_queue(&image, topic)) {
         for partition in &topic.partitions {
             let lane = PartitionId { topic: topic.id, index: partition.partition };
             let place = (*position, partition.partition);
             if errors.get(&place).is_none_or(|error| *error == ErrorCode::None)
-                && let Err(error) = context.broker.commit_lane(lane, partition.offset).await
+                && let Err(error) = context.broker.commit_lane(lane, partition.offset, Some(client)).await
             {
                 errors.insert(place, error);
             }

@@ -62,6 +62,7 @@ async fn delete(context: &Context, request: DeleteOffsetsRequest) -> Result<Vec<
     if request.group.is_empty() {
         return Err(ErrorCode::InvalidGroupId);
     }
+    context.broker.check_not_part_of_queue(&request.group).map_err(|refusal| refusal.code)?;
     match context.broker.ask_group_to_write(Request::DeleteOffsets(request)).await? {
         Reply::DeleteOffsets(DeleteOffsetsReply { error: ErrorCode::None, topics }) => Ok(topics),
         Reply::DeleteOffsets(DeleteOffsetsReply { error, .. }) => Err(error),

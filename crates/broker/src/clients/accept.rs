@@ -11,6 +11,7 @@ use tokio::net::{TcpListener, TcpStream};
 use crate::broker::Broker;
 use crate::clients::client_peer::Peer;
 use crate::clients::client_stream::ClientStream;
+use crate::clients::closed::TOO_MANY_CONNECTIONS;
 use crate::clients::connection::{Connection, End};
 use crate::clients::connections::Counted;
 use crate::clients::listener::Listener;
@@ -168,7 +169,7 @@ impl Client {
         let is_full = listener.connected.load(Ordering::Relaxed) >= most;
         let counted = if is_full { None } else { broker.connections.admit(&broker.config(), address.ip()) };
         let Some(_counted) = counted else {
-            tracing::info!(client = %address, "too many connections; one was closed");
+            broker.warn_of_close(address, TOO_MANY_CONNECTIONS);
             return None;
         };
         let connection = Connection::new(broker.clone(), Peer::new(address, listener.clone()), cold);

@@ -114,10 +114,8 @@ impl Connection {
             Err(why @ (Close::Login(_) | Close::LoginTooSlow | Close::LoginExpired | Close::NotLoggedIn(_))) => {
                 self.log_refusal(&why.to_string())
             }
-            Err(why @ (Close::Misrouted | Close::Unreadable(_))) => {
-                tracing::warn!(client = %self.peer.address, %why, "connection closed")
-            }
-            Err(why) => tracing::info!(client = %self.peer.address, %why, "connection closed"),
+            Err(why @ Close::Idle) => tracing::info!(client = %self.peer.address, %why, "connection closed"),
+            Err(why) => self.broker.warn_of_close(self.peer.address, &why.to_string()),
         }
         End::Over
     }

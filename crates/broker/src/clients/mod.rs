@@ -5,6 +5,7 @@
 //! | `listener`, `accept` | the addresses for clients; accepts connections |
 //! | `connections`, `accept_rate` | limit connections: their number, and the rate of new ones |
 //! | `tls`, `https` | encryption, and the certificates of listeners; the same for the HTTP port |
+//! | `closed` | logs why the broker has closed a connection |
 //! | `threads` | the threads that serve connections |
 //! | `connection`, `request_reader` | one connection: reads requests, and writes the responses |
 //! | `client_stream` | writes responses to plain sockets (with `sendfile` for records) and to TLS streams |
@@ -18,6 +19,7 @@ pub(crate) mod accept_rate;
 pub(crate) mod budget;
 pub(crate) mod client_peer;
 mod client_stream;
+pub(crate) mod closed;
 pub(crate) mod connection;
 pub(crate) mod connections;
 pub(crate) mod https;

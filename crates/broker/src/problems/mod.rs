@@ -12,6 +12,7 @@
 //! | `links` | the faults of the network between brokers |
 //! | `failed_reads` | remembers the partitions that can't be read here |
 //! | `hung_disk` | a disk that does not respond |
+//! | `open_access` | users and ACLs that are no longer enforced |
 //! | `crashes` | the background tasks that have panicked |
 
 mod bucket;
@@ -21,6 +22,7 @@ mod crashes;
 mod failed_reads;
 mod hung_disk;
 mod links;
+mod open_access;
 mod own;
 
 use serde::{Deserialize, Serialize};
@@ -29,6 +31,7 @@ pub(crate) use catch_up::CatchUp;
 pub(crate) use cluster::{Describe, Description};
 pub(crate) use crashes::Crashes;
 pub(crate) use failed_reads::FailedReads;
+pub(crate) use open_access::ignores_stored_access;
 
 /// A problem and its fix.
 ///
@@ -49,7 +52,7 @@ pub struct Problem {
 pub enum Effect {
     /// Clients can't use the broker.
     Down,
-    /// Some requests fail.
+    /// Some requests fail, or are not protected.
     Limited,
     /// Nothing fails, but something is not as it should be.
     Notice,

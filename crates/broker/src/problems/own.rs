@@ -30,6 +30,7 @@ impl Broker {
     pub(super) async fn local_problems(&self) -> Vec<Problem> {
         let mut found: Vec<Problem> = self.hung_disk().into_iter().chain(self.problems_of_disk()).collect();
         found.extend(self.refused_writes());
+        found.extend(self.open_access());
         found.extend(self.invalid_certificates().await);
         found.extend(self.denied_file.lock().as_ref().map(|path| {
             let what = format!("the broker's user may not read or write {}", path.display());
@@ -109,6 +110,9 @@ impl Broker {
     }
 
     fn problems_of_disk(&self) -> Option<Problem> {
+        if let Some(loss) = self.lost_directory() {
+            return Some(Problem::down(loss, node::LOST_DIRECTORY_FIX));
+        }
         if self.journal.failed() {
             let what = "the disk has failed and accepts no writes";
             return Some(Problem::down(what, "repair it and restart the broker"));

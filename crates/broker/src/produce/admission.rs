@@ -168,12 +168,11 @@ pub(crate) fn check_batch(
 ) -> Result<(Bytes, Option<Recompression>), Refused> {
     let topic = &settings.config;
     let stamped = topic.message_timestamp_type == config::TimestampType::LogAppendTime;
-    let timestamps = match stamped {
-        true => Timestamps::LogAppendTime,
-        false => {
-            let now_ms = broker.env.clock.now_ms();
-            Timestamps::around(now_ms, topic.message_timestamp_before_max_ms, topic.message_timestamp_after_max_ms)
-        }
+    let now_ms = broker.env.clock.now_ms();
+    let timestamps = if stamped {
+        Timestamps::LogAppendTime
+    } else {
+        Timestamps::around(now_ms, topic.message_timestamp_before_max_ms, topic.message_timestamp_after_max_ms)
     };
     let limits = Limits {
         max_batch_bytes: usize::try_from(topic.max_message_bytes).unwrap_or(0),
@@ -187,12 +186,32 @@ pub(crate) fn check_batch(
         BatchError::Refused(records) => refused_records(&records, partition),
         error => error.into(),
     })?;
+    // Retention uses the time of the append for a batch without a timestamp.
+    let age_ms = if stamped || info.max_timestamp < 0 { 0 } else { now_ms - info.max_timestamp };
+    if topic.cleanup_policy.delete && (0..age_ms).contains(&topic.retention_ms) {
+        warn_of_expired_records(broker, partition, info.max_timestamp, topic.retention_ms);
+    }
     let batch = match stamped {
         true => restamped(&batch, TimestampType::LogAppendTime, broker.env.stable_clock.now_ms()),
         false if !info.max_timestamp_is_stated => restamped(&batch, TimestampType::CreateTime, info.max_timestamp),
         false => batch,
     };
     Ok((batch, recompression::wanted(topic, &info)))
+}
+
+/// Warns that records have expired before they arrive. They are acknowledged, as in Kafka, and may be deleted unread.
+fn warn_of_expired_records(broker: &Broker, partition: &Partition, timestamp: i64, retention_ms: i64) {
+    // An AMQP queue keeps its unfinished messages, however old they are.
+    let is_kept = broker.image().topology().queue_of_topic(partition.id.topic).is_some();
+    if !is_kept && broker.record_warnings.allows_once(format!("expired {}", partition.topic)) {
+        tracing::warn!(
+            topic = %partition.topic,
+            timestamp,
+            retention_ms,
+            "records arrive with timestamps older than the topic's retention, which may delete them within minutes; check \
+             that the producer sends milliseconds, raise retention.ms, or set message.timestamp.type=LogAppendTime"
+        );
+    }
 }
 
 /// Builds the error for records that a topic rejects (KIP-467). The messages are Kafka's, because users search for

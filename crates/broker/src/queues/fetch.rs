@@ -17,7 +17,6 @@ use super::prefetch::PrefetchLimit;
 use super::{Viewer, is_queue, source_of};
 use crate::broker::Broker;
 use crate::fetch::{Read, Reader, Wanted, read_once};
-use crate::shares::Worker;
 
 /// The maximum time that a fetch waits at the prefetch limit if the client commits on the same connection, as Sarama
 /// does. Such a client can't commit until it has the response.
@@ -109,9 +108,7 @@ impl Broker {
         let mut rooms = BTreeMap::new();
         for part in parts {
             let Part::Lane(Ok(lane)) = part else { continue };
-            let worker = || Worker::new(reader.client_id.as_ref(), reader.address);
-            let new = || self.room(lane, reader.connection, worker());
-            let room = rooms.entry(lane.partition.id.topic).or_insert_with(new);
+            let room = rooms.entry(lane.partition.id.topic).or_insert_with(|| self.room(lane, reader));
             room.lanes += 1;
         }
         rooms

@@ -1,8 +1,7 @@
-//! Delivers records to the consumer of a lane, and acknowledges them. A lane is a partition of a queue. Its log has a
-//! reference for each record that it has delivered, so that a later leader knows which records a committed offset
-//! acknowledges.
+//! Delivers records to the consumer of a lane. A lane is a partition of a queue. Its log has a reference for each record
+//! that it has delivered, so that a later leader knows which records a committed offset acknowledges.
 //!
-//! `reference.rs` describes the format of a reference. `Lane::references` reads back what this file appends.
+//! `reference.rs` describes the format of a reference. `Lane::deliveries` reads back what this file appends.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,15 +14,11 @@ use tokio::time::Instant;
 
 use super::lane::Lane;
 use super::prefetch::PrefetchLimit;
-use super::reference::Reference;
+use super::reference::{CLIENT_HEADER, ClientTag, Reference};
 use super::source::RETRY_PAUSE;
 use super::take::{ATTEMPT, Message};
 use crate::broker::Broker;
 use crate::cluster::led_partition::PartitionBatch;
-
-/// Acknowledged references are removed from a lane's log when there are this many, or when the log has a closed
-/// segment. Until then they stay, and a new leader acknowledges them again, which changes nothing.
-const REMOVED_AT_ONCE: i64 = 1_000;
 
 impl Broker {
     /// Returns a lane that this broker leads.
@@ -40,15 +35,6 @@ impl Broker {
         lanes.insert(id, lane.clone());
         Ok(lane)
     }
-
-    /// Acknowledges the records of a lane before an offset, at the lane's leader.
-    pub(crate) async fn commit_lane(self: &Arc<Self>, id: PartitionId, offset: i64) -> Result<(), ErrorCode> {
-        let leader = self.leader_at(id)?;
-        if leader != self.id() {
-            return self.ask_to_commit(leader, id, offset).await;
-        }
-        self.lane(id)?.commit(self, offset).await
-    }
 }
 
 impl Lane {
@@ -61,14 +47,15 @@ impl Lane {
         offset: i64,
         room: &mut PrefetchLimit,
     ) -> Result<Option<Bytes>, ErrorCode> {
-        let acknowledged = self.acknowledged.lock().await;
+        let _turn = self.turn.lock().await;
         let end = self.partition.log.log_end();
         if !(0..=end).contains(&offset) {
             return Err(ErrorCode::OffsetOutOfRange);
         }
         if offset < end {
             // The consumer that got these records is gone, or has lost them. Any lane may get them now.
-            let lost = self.references(broker, offset.max(*acknowledged), end).await?;
+            let lost = self.deliveries(broker, offset.max(self.acknowledged()), end).await?;
+            let lost: Vec<Reference> = lost.iter().map(|delivery| delivery.reference).collect();
             broker.settle(&self.queue, &self.member, &lost, Verdict::Release).await?;
         }
         let now = Instant::now();
@@ -91,7 +78,7 @@ impl Lane {
         }
         let lock_ms = u64::try_from(broker.shares.settings_of(broker, &self.queue).limits.lock_ms).unwrap_or(0);
         let until = now + Duration::from_millis(lock_ms);
-        let first = match self.append_references(broker, &messages, offset).await {
+        let first = match self.append_references(broker, &messages, offset, room.client).await {
             Ok(first) => first,
             Err(why) => {
                 self.give_back(broker, messages.iter().map(Message::reference).collect(), until);
@@ -125,13 +112,20 @@ impl Lane {
         broker: &Arc<Broker>,
         messages: &[Message],
         position: i64,
+        client: ClientTag,
     ) -> Result<i64, ErrorCode> {
         let now_ms = broker.env.stable_clock.now_ms();
         let mut references = BatchBuilder::new();
         let position = position.to_be_bytes();
+        let client = client.encode();
+        let headers = [Header { key: CLIENT_HEADER, value: Some(&client) }];
         for (index, message) in messages.iter().enumerate() {
-            let key = (index == 0).then_some(&position[..]); // once for the batch
-            references.push(now_ms, key, Some(&message.reference().encode()), &[]);
+            let reference = message.reference().encode();
+            if index == 0 {
+                references.push(now_ms, Some(&position), Some(&reference), &headers);
+            } else {
+                references.push(now_ms, None, Some(&reference), &[]);
+            }
         }
         let batch = references.build().map_err(|_| ErrorCode::UnknownServerError)?;
         let appended = broker.append_here(PartitionBatch { partition: self.partition.id, batch }).await;
@@ -152,24 +146,5 @@ impl Lane {
             batch.push(message.timestamp, message.key.as_deref(), message.value.as_deref(), &headers);
         }
         batch.build().map_err(|_| ErrorCode::UnknownServerError)
-    }
-
-    /// Acknowledges all records before a lane offset, except those that were released. Waits until the change is
-    /// durable.
-    pub(super) async fn commit(&self, broker: &Arc<Broker>, offset: i64) -> Result<(), ErrorCode> {
-        let mut acknowledged = self.acknowledged.lock().await;
-        let to = offset.min(self.partition.log.log_end());
-        if to <= *acknowledged {
-            return Ok(());
-        }
-        let accepted = self.references(broker, *acknowledged, to).await?;
-        broker.settle(&self.queue, &self.member, &accepted, Verdict::Accept).await?;
-        *acknowledged = to;
-        self.held().records.retain(|(at, _)| *at >= to);
-        self.committed.notify_waiters();
-        if to - self.partition.log.log_start() >= REMOVED_AT_ONCE || self.partition.log.segments() > 1 {
-            broker.remove_references_before(self.partition.id, to).await;
-        }
-        Ok(())
     }
 }

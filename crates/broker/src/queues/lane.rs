@@ -2,6 +2,7 @@
 //! log has only references to these records.
 
 use std::collections::VecDeque;
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, MutexGuard};
 
 use controller::TopicImage;
@@ -11,7 +12,7 @@ use record::{BatchView, MAX_DECOMPRESSED_BATCH_BYTES, Records};
 use tokio::sync::{Mutex, Notify};
 use tokio::time::Instant;
 
-use super::reference::Reference;
+use super::reference::{ClientTag, Reference};
 use super::settings::source_of;
 use crate::broker::Broker;
 use crate::cluster::led_partition::LedPartition;
@@ -27,9 +28,12 @@ pub(super) struct Lane {
     pub(super) member: Arc<str>,
     pub(super) source: String,
     pub(super) partition: LedPartition,
-    /// The lane offset before which all records are acknowledged. Each fetch and commit holds this lock until it ends,
-    /// so they run one at a time.
-    pub(super) acknowledged: Mutex<i64>,
+    /// Each fetch and commit holds this lock until it ends, so they run one at a time.
+    pub(super) turn: Mutex<()>,
+    /// See [`Lane::acknowledged`]. Changed only during a turn.
+    pub(super) acknowledged: AtomicI64,
+    /// True while a task waits to remove the acknowledged references.
+    pub(super) is_trim_scheduled: AtomicBool,
     /// Only ever locked briefly, because fetches from the consumer's other lanes read it too.
     held: model::Mutex<Held>,
     /// Notified when records are acknowledged, which frees prefetch capacity.
@@ -43,6 +47,15 @@ pub(super) struct Held {
     pub(super) connection: Option<u64>,
     /// The lane offset of each record, and the time at which its lock expires.
     pub(super) records: VecDeque<(i64, Instant)>,
+}
+
+/// A reference in a lane's log.
+pub(super) struct Delivery {
+    /// The lane offset.
+    offset: i64,
+    pub(super) reference: Reference,
+    /// The client that fetched the record, if the log says so.
+    pub(super) client: Option<ClientTag>,
 }
 
 impl Held {
@@ -62,7 +75,9 @@ impl Lane {
             queue: queue.name.as_str().into(),
             member: format!("lane-{}", partition.id.index).into(),
             source: source_of(queue).unwrap_or_default().to_owned(),
-            acknowledged: Mutex::new(partition.log.log_start()),
+            turn: Mutex::new(()),
+            acknowledged: AtomicI64::new(0),
+            is_trim_scheduled: AtomicBool::new(false),
             partition,
             held: model::Mutex::default(),
             committed: Notify::new(),
@@ -74,14 +89,19 @@ impl Lane {
         (self.partition.log.log_start(), self.partition.log.log_end())
     }
 
+    /// Returns the lane offset before which no record waits for an acknowledgement. A new leader begins at the log start.
+    pub(super) fn acknowledged(&self) -> i64 {
+        self.acknowledged.load(Ordering::Acquire).max(self.partition.log.log_start())
+    }
+
     pub(super) fn held(&self) -> MutexGuard<'_, Held> {
         self.held.lock()
     }
 
     /// Reads the references in a range of lane offsets. Omits records that were released before the consumer got later
     /// ones, because a commit of a later offset must not acknowledge them.
-    pub(super) async fn references(&self, broker: &Broker, from: i64, to: i64) -> Result<Vec<Reference>, ErrorCode> {
-        let mut kept: Vec<(i64, Reference)> = Vec::new();
+    pub(super) async fn deliveries(&self, broker: &Broker, from: i64, to: i64) -> Result<Vec<Delivery>, ErrorCode> {
+        let mut kept: Vec<Delivery> = Vec::new();
         let mut next = from;
         while next < to {
             // Retention may delete the oldest references at any time.
@@ -97,8 +117,10 @@ impl Lane {
             let before = next;
             for batch in read.iter().flat_map(|bytes| BatchView::all(bytes)) {
                 next = batch.head().last_offset() + 1;
+                let mut client = None;
                 for record in &Records::of(&batch, MAX_DECOMPRESSED_BATCH_BYTES).map_err(|why| why.code())? {
                     let record = record.map_err(|why| why.code())?;
+                    client = client.or_else(|| ClientTag::decode(&record));
                     if !(from..to).contains(&record.offset) {
                         continue;
                     }
@@ -106,15 +128,17 @@ impl Lane {
                     // offset were released.
                     let position = record.key.and_then(|key| Some(i64::from_be_bytes(key.try_into().ok()?)));
                     if let Some(position) = position {
-                        kept.truncate(kept.partition_point(|(at, _)| *at < position));
+                        kept.truncate(kept.partition_point(|delivery| delivery.offset < position));
                     }
-                    kept.extend(record.value.and_then(Reference::decode).map(|reference| (record.offset, reference)));
+                    if let Some(reference) = record.value.and_then(Reference::decode) {
+                        kept.push(Delivery { offset: record.offset, reference, client });
+                    }
                 }
             }
             if next == before {
                 return Err(ErrorCode::UnknownServerError); // nothing may count as done that was not read
             }
         }
-        Ok(kept.into_iter().map(|(_, reference)| reference).collect())
+        Ok(kept)
     }
 }

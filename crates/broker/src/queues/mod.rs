@@ -13,18 +13,21 @@
 //!
 //! | module | job |
 //! |---|---|
-//! | `lane`, `hand_out` | one partition of a queue; delivering and acknowledging its records |
+//! | `lane`, `hand_out`, `commit` | one partition of a queue; delivering and acknowledging its records |
 //! | `fetch` | answers fetch requests for lanes |
 //! | `prefetch` | limits the records that one consumer holds across all its lanes |
 //! | `source` | asks the leaders of the source topic to acquire, acknowledge or release records |
 //! | `take` | acquires and decodes records at a leader of the source topic |
 //! | `reference` | the records in a lane's log |
 //! | `settings` | the settings of a topic that make it a queue |
+//! | `parts` | keeps admin APIs from destroying the groups and settings that a queue consists of |
 //! | `viewers` | recognizes topic viewers, which must not fetch from a queue |
 
+mod commit;
 mod fetch;
 mod hand_out;
 mod lane;
+mod parts;
 mod prefetch;
 mod reference;
 mod settings;
@@ -41,7 +44,8 @@ use controller::ClusterImage;
 use model::{Mutex, PartitionId};
 
 use lane::Lane;
-pub(crate) use reference::Reference;
+pub(crate) use parts::check_queue_settings;
+pub(crate) use reference::{ClientTag, Reference};
 pub(crate) use settings::{SOURCE as QUEUE_SOURCE, is_queue, source_of};
 pub(crate) use source::Order;
 pub(crate) use viewers::Viewer;

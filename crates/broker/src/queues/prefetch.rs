@@ -8,8 +8,10 @@ use model::PartitionId;
 use tokio::time::Instant;
 
 use super::lane::Lane;
+use super::reference::ClientTag;
 use super::settings::prefetch_of;
 use crate::broker::Broker;
+use crate::fetch::Reader;
 use crate::shares::Worker;
 
 /// Tracks how many more records one consumer may get from a queue, while a fetch request reads the queue's lanes.
@@ -19,6 +21,7 @@ pub(super) struct PrefetchLimit {
     /// The id of the consumer's connection.
     pub(super) connection: u64,
     pub(super) worker: Worker,
+    pub(super) client: ClientTag,
     /// The maximum number of records that the consumer may hold.
     pub(super) prefetch: usize,
     /// The number of records that the consumer holds now.
@@ -44,9 +47,17 @@ impl PrefetchLimit {
 
 impl Broker {
     /// Returns a consumer's prefetch limit for the queue that `lane` belongs to. Its `lanes` count starts at 0.
-    pub(super) fn room(&self, lane: &Arc<Lane>, connection: u64, worker: Worker) -> PrefetchLimit {
+    pub(super) fn room(&self, lane: &Arc<Lane>, reader: &Reader) -> PrefetchLimit {
         let prefetch = self.image().topic_by_id(lane.partition.id.topic).map_or(0, |queue| prefetch_of(queue));
-        let room = PrefetchLimit { lane: lane.clone(), connection, worker, prefetch, held: 0, lanes: 0 };
+        let room = PrefetchLimit {
+            lane: lane.clone(),
+            connection: reader.connection,
+            worker: Worker::new(reader.client_id.as_ref(), reader.address),
+            client: ClientTag::of(reader.client_id.as_deref()),
+            prefetch,
+            held: 0,
+            lanes: 0,
+        };
         PrefetchLimit { held: self.held_by(&room).1, ..room }
     }
 

@@ -3,9 +3,35 @@
 //!
 //! Each record refers to a record of the source topic by topic id (16 bytes), partition (4 bytes) and offset (8 bytes),
 //! big-endian. The first record of a batch also has a key: the consumer's fetch offset in the lane (8 bytes). All
-//! records that were delivered earlier at or after that offset have been released.
+//! records that were delivered earlier at or after that offset have been released. That record also has the header
+//! `client`: the CRC-32 of the consumer's client id (4 bytes). Earlier versions wrote no header.
 
 use model::{PartitionId, TopicId};
+use record::RecordView;
+use serde::{Deserialize, Serialize};
+
+/// The name of the header with the [`ClientTag`].
+pub(super) const CLIENT_HEADER: &[u8] = b"client";
+
+/// A checksum of a client id. It tells the commits of a worker from those of other tools, and is not access control.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ClientTag(u32);
+
+impl ClientTag {
+    pub(crate) fn of(client_id: Option<&str>) -> Self {
+        ClientTag(crc32fast::hash(client_id.unwrap_or_default().as_bytes()))
+    }
+
+    pub(super) fn encode(self) -> [u8; 4] {
+        self.0.to_be_bytes()
+    }
+
+    /// Returns the tag in a record's header.
+    pub(super) fn decode(record: &RecordView<'_>) -> Option<Self> {
+        let header = record.headers.iter().find(|header| header.key == CLIENT_HEADER)?;
+        Some(ClientTag(u32::from_be_bytes(header.value?.try_into().ok()?)))
+    }
+}
 
 /// A reference to a record of the source topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

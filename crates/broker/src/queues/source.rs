@@ -11,11 +11,10 @@ use node::{ByLeader, kinds};
 use peer::BoxFuture;
 use serde::{Deserialize, Serialize};
 use shard::Wait;
-use shard::entry::{self, AdvanceStart, LogStart};
 use share::Verdict;
 use tokio::time::{Instant, timeout_at};
 
-use super::reference::Reference;
+use super::reference::{ClientTag, Reference};
 use super::settings::source_of;
 use super::take::Message;
 use crate::broker::Broker;
@@ -29,7 +28,7 @@ const MAX_WAIT: Duration = Duration::from_secs(2);
 /// The backoff after a request to a leader has failed.
 pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
-/// A request to the leader of source partitions (`Take`, `Settle`, `Wait`), or to the leader of a lane (`Commit`).
+/// A request to the leader of source partitions (`Take`, `Settle`, `Wait`), or to the leader of a lane (`Commit`, `Clear`).
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Order {
     Take {
@@ -55,6 +54,12 @@ pub(crate) enum Order {
     Commit {
         lane: PartitionId,
         offset: i64,
+        /// The client that commits. Earlier versions do not send it.
+        #[serde(default)]
+        client: Option<ClientTag>,
+    },
+    Clear {
+        lane: PartitionId,
     },
 }
 
@@ -160,16 +165,11 @@ impl Broker {
         }
     }
 
-    pub(super) async fn ask_to_commit(
+    pub(super) async fn send_order(
         self: &Arc<Self>,
         leader: BrokerId,
-        lane: PartitionId,
-        offset: i64,
-    ) -> Result<(), ErrorCode> {
-        self.send_order(leader, Order::Commit { lane, offset }).await.map(drop)
-    }
-
-    async fn send_order(self: &Arc<Self>, leader: BrokerId, order: Order) -> Result<Vec<Message>, ErrorCode> {
+        order: Order,
+    ) -> Result<Vec<Message>, ErrorCode> {
         self.ask(leader, order).await.map_err(|_| ErrorCode::LeaderNotAvailable)?.into_result()
     }
 
@@ -187,7 +187,10 @@ impl Broker {
                 let deadline = Instant::now() + Duration::from_millis(at_most_ms);
                 self.wait_here(&queue.into(), &partitions, deadline).await.map(|()| Vec::new())
             }
-            Order::Commit { lane, offset } => Box::pin(self.commit_lane(lane, offset)).await.map(|()| Vec::new()),
+            Order::Commit { lane, offset, client } => {
+                Box::pin(self.commit_lane(lane, offset, client)).await.map(|()| Vec::new())
+            }
+            Order::Clear { lane } => self.lane(lane)?.clear(self).await.map(|()| Vec::new()),
         }
     }
 
@@ -211,18 +214,6 @@ impl Broker {
                 return Ok(());
             }
             timeout_at(self.shares.next_expiry(&opened, deadline), wait.changed()).await.ok();
-        }
-    }
-
-    /// Removes the references before an offset from a lane's log. A failure is harmless, because the next call removes
-    /// these references too.
-    pub(super) async fn remove_references_before(&self, lane: PartitionId, offset: i64) {
-        if let Ok(led) = self.led_at(lane) {
-            let moves = AdvanceStart { partitions: vec![LogStart { id: lane, offset }] };
-            let proposed = led.here.shard.propose(entry::advance_start(self.env.stable_clock.now_ms(), &moves)).await;
-            if let Err(why) = proposed {
-                tracing::debug!(%lane, %why, "the log of a queue's partition could not be trimmed");
-            }
         }
     }
 }

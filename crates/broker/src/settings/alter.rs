@@ -13,7 +13,7 @@ use super::resource_type::BROKER_LOGGER;
 use super::{bounds, resource};
 use crate::broker::Broker;
 use crate::mirrors::read_only_reason;
-use crate::queues::source_of;
+use crate::queues::{check_queue_settings, source_of};
 use crate::shares::DeadLetters;
 use crate::shares::dead_letters::check_topic;
 
@@ -140,9 +140,10 @@ impl Broker {
         let (after, named) = outcome(&before, &changes, request.replace);
         let refuse = |why: ConfigError| Refusal::new(why.code(), why.to_string());
         owner.check_change(&after, &named, &self.config()).map_err(refuse)?;
-        if let Resource::Topic(_) = resource {
+        if let Resource::Topic(name) = &resource {
             let topic = |settings| TopicConfig::from_stored(settings, &self.config());
             topic(&after).check_change_from(&topic(&before)).map_err(refuse)?;
+            check_queue_settings(name, &before, &after, &topic(&after))?;
         }
         check_internal(&resource, &after)?;
         check_mirrored(image, &resource, &before, &after)?;

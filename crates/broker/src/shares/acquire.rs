@@ -13,12 +13,11 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use config::parse_short_ms;
 use disk::{Chunk, ChunkReader};
 use log::{AbortedTransaction, LogError, ReadRange};
 use model::ErrorCode;
-use record::{BatchHead, BatchView, HEADER_BYTES, MAX_DECOMPRESSED_BATCH_BYTES, RecordView, Records};
-use share::{Acquired, Acquirer, InFlight, Now, Order, Traits};
+use record::{BatchHead, BatchView, HEADER_BYTES};
+use share::{Acquired, Acquirer, InFlight, Now};
 use tokio::time::Instant;
 
 use super::ShareSettings;
@@ -37,15 +36,6 @@ const MAX_UNSAVED_CHANGES: usize = 1_000;
 /// The maximum number of read-ahead rounds for describing a group. This keeps the request fast, and lets it count up to
 /// 20,000 delayed records that no member has fetched yet. Any further records are counted as ready.
 const MAX_LOOKS: usize = 20;
-
-/// The record headers that control delivery. All values are numbers as text. `queue.delay.ms` is relative to the
-/// record's timestamp, and may have a unit. `queue.due.ms` is an absolute time, and takes precedence.
-const DELAY_MS: &[u8] = b"queue.delay.ms";
-const DUE_MS: &[u8] = b"queue.due.ms";
-const PRIORITY: &[u8] = b"queue.priority";
-
-/// The highest priority. A record without one has the lowest: 0.
-const MAX_PRIORITY: i64 = 9;
 
 /// Records that a member has acquired.
 #[derive(Default)]
@@ -283,7 +273,7 @@ impl SharePartition {
                     if head.attributes().is_control() || aborted.iter().any(|aborted| aborted.has(&head)) {
                         records.skip(first, last);
                     } else {
-                        add_batch(records, &batch, first, now, settings);
+                        self.add_batch(records, &batch, first, now, settings);
                     }
                     records.learned(last + 1);
                 }
@@ -333,51 +323,6 @@ fn head_at(reader: &mut ChunkReader<'_>, at: usize, len: usize) -> io::Result<Op
 /// Returns true if an offset is in the range of a batch.
 pub(super) fn has(batch: &[u8], offset: i64) -> bool {
     BatchHead::copy_of(batch).is_some_and(|head| (head.base_offset()..=head.last_offset()).contains(&offset))
-}
-
-/// Adds the records of a batch to `records`, from offset `first` on. If the group's settings use keys or headers, also
-/// registers each record's due time and its key or priority.
-fn add_batch(records: &mut InFlight, batch: &BatchView<'_>, first: i64, now: Now, settings: &ShareSettings) {
-    let last = batch.head().last_offset();
-    records.extend(last);
-    if !settings.reads_headers_or_keys() {
-        return;
-    }
-    // Records that can't be read, and those after them, are delivered as if they had no key and no headers.
-    let Ok(decoded) = Records::of(batch, MAX_DECOMPRESSED_BATCH_BYTES) else { return };
-    let mut next = first;
-    for record in &decoded {
-        let Ok(record) = record else { return };
-        if record.offset < first {
-            continue;
-        }
-        records.skip(next, record.offset - 1); // compaction has removed them
-        next = record.offset + 1;
-        let traits = traits_of(&record, settings);
-        if traits != Traits::default() {
-            records.learn(record.offset, traits, now);
-        }
-    }
-    records.skip(next, last);
-}
-
-fn traits_of(record: &RecordView<'_>, settings: &ShareSettings) -> Traits {
-    let text = |name: &[u8]| {
-        let header = record.headers.iter().filter(|header| header.key == name).last();
-        header.and_then(|header| std::str::from_utf8(header.value?).ok())
-    };
-    let number = |name: &[u8]| text(name)?.trim().parse::<i64>().ok();
-    let due_ms = settings.may_delay.then(|| {
-        let after = text(DELAY_MS).and_then(parse_short_ms).map(|delay_ms| record.timestamp.saturating_add(delay_ms));
-        number(DUE_MS).or(after)
-    });
-    let rank = match settings.order {
-        Order::Log => 0,
-        // The hash is stored with delayed records, so it can't change. 0 stands for a record without a key.
-        Order::Key => record.key.map_or(0, |key| crc32fast::hash(key).max(1)),
-        Order::Priority => u32::try_from(number(PRIORITY).unwrap_or(0).clamp(0, MAX_PRIORITY)).unwrap_or(0),
-    };
-    Traits { due_ms: due_ms.flatten().unwrap_or(0), rank }
 }
 
 impl Taken {

@@ -38,10 +38,6 @@ impl Broker {
     /// NON_EMPTY_GROUP if the group has members, and GROUP_ID_NOT_FOUND if it is of another type.
     pub(crate) async fn idle_share_group_exists(self: &Arc<Self>, group: &str) -> Result<bool, Refusal> {
         self.check_share_version()?;
-        if self.queue_of_group(group).is_some() {
-            let why = format!("Group {group} stores the progress of an AMQP queue. Purge or delete the queue instead.");
-            return Err(Refusal::new(ErrorCode::NonEmptyGroup, why));
-        }
         let known = self.describe_consumer_group(group).await?;
         let is_other_type = match &known {
             Some(known) => known.group_type != GroupType::Share,

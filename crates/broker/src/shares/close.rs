@@ -52,15 +52,13 @@ impl Broker {
         join_all(told).await;
     }
 
-    /// Removes the states that a group without members has in some partitions.
+    /// Removes the states that a group without members has in some partitions. The group must not be
+    /// [part of a queue](Broker::check_not_part_of_queue).
     pub(crate) async fn remove_share_states(
         self: &Arc<Self>,
         group: &str,
         of: &[PartitionId],
     ) -> Result<(), ErrorCode> {
-        if self.queue_of_group(group).is_some() {
-            return Err(ErrorCode::NonEmptyGroup);
-        }
         self.close_shares(group, of.iter().copied()).await;
         self.put_share_states(group, of.iter().map(|id| (*id, None))).await?;
         self.close_shares(group, of.iter().copied()).await;

@@ -13,6 +13,7 @@
 //! | `led`, `partition` | all groups in the partitions that this broker leads; one group in one partition |
 //! | `save` | changes the records in flight of a group, and writes its state |
 //! | `acquire` | reads records, and locks them for a member |
+//! | `headers` | the due time, key and priority of a record |
 //! | `failures` | counts failed deliveries, and reports dropped records |
 //! | `dead_letters` | writes a copy of each record that is no longer delivered (KIP-1191) |
 //! | `state` | reads and writes share-partition states at their coordinator |
@@ -29,6 +30,7 @@ pub(crate) mod dead_letters;
 mod describe;
 mod failures;
 mod fetch;
+mod headers;
 mod led;
 mod min_bytes;
 mod partition;

@@ -3,8 +3,8 @@
 //! The records in flight are changed in memory first. `save` then writes their state to the group's coordinator. The
 //! records may change again while that write is in progress.
 
-use std::sync::MutexGuard;
 use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
 use model::Mutex;
@@ -14,6 +14,7 @@ use tokio::time::Instant;
 
 use super::ShareSettings;
 use crate::cluster::led_partition::LedPartition;
+use crate::log_limit::LogLimit;
 
 /// How long a group's description keeps reporting that unfinished records were deleted.
 const DELETION_NOTICE: Duration = Duration::from_secs(24 * 3600);
@@ -33,6 +34,8 @@ pub(crate) struct SharePartition {
     pub(super) dropped: Mutex<Dropped>,
     /// The reason why dead letters can't be written now.
     pub(super) dead_letter_problem: Mutex<Option<String>>,
+    /// The broker's limit for warnings about records.
+    pub(super) warnings: Arc<LogLimit>,
 }
 
 /// The records in flight, and the version of their state.

@@ -58,6 +58,7 @@ impl SharePartition {
             is_writing_dead_letters: AtomicBool::new(false),
             dropped: Mutex::default(),
             dead_letter_problem: Mutex::default(),
+            warnings: broker.record_warnings.clone(),
         });
         opened.save(broker).await?;
         Ok(opened)

@@ -16,6 +16,7 @@ use tokio::time::timeout;
 
 mod format;
 mod member;
+mod queue;
 mod share;
 mod start;
 
@@ -23,7 +24,7 @@ use crate::commands::Failure;
 use crate::commands::connect::Connect;
 use crate::commands::output::print_if_terminal;
 use crate::commands::stop::{Stop, output_closed};
-use admin::{parse_duration, parse_time, source_topic};
+use admin::{parse_duration, parse_time};
 use format::Format;
 use model::CollectTree;
 use start::Start;
@@ -47,7 +48,8 @@ Examples:
 Without --group, the command joins no consumer group and commits no offsets. With --group, it shares the partitions \
 with the other members, starts at the group's committed offsets, and commits the offsets of printed records. A \
 partition without a committed offset starts at the requested position. If the command dies before a commit, some \
-records are printed again. Records of one partition are printed in order. A queue can only be read with --group.")]
+records are printed again. Records of one partition are printed in order. A queue can only be read with --group, \
+which makes the command a worker: it gets every unfinished record, and acknowledges those that it prints.")]
 pub(crate) struct Consume {
     /// Names of the topics
     #[arg(required = true, value_name = "TOPIC")]
@@ -83,6 +85,9 @@ pub(crate) struct Consume {
     format: Format,
     #[command(flatten)]
     connect: Connect,
+    /// The topics that are queues, with `--group`.
+    #[arg(skip)]
+    queues: Vec<String>,
 }
 
 /// Offsets by partition: the current positions, or the offsets to stop at.
@@ -99,7 +104,12 @@ impl Consume {
         }
         connect.run_at(|client, place| {
             self.read_committed |= place.reads_committed;
-            Arc::new(self).consume(client)
+            async move {
+                if self.group.is_some() {
+                    self.find_queues(&client).await?;
+                }
+                Arc::new(self).consume(client).await
+            }
         })
     }
 
@@ -149,7 +159,7 @@ impl Consume {
         let mut ends = Offsets::new();
         for name in &self.topics {
             let topic = client.topic(name).await?;
-            refuse_queue(&client, name).await?;
+            queue::reject(&client, name).await?;
             let partitions = topic.choose(&self.partitions)?;
             let (positions, topic_ends) = self.start_and_end(&client, &topic, &partitions).await?;
             ends.extend(topic_ends);
@@ -202,6 +212,9 @@ impl Consume {
         topic: &Topic,
         partitions: &[i32],
     ) -> Result<(BTreeMap<i32, i64>, Offsets), Halt> {
+        if self.queues.contains(&topic.name) {
+            return queue::start_and_end(client, topic, partitions).await;
+        }
         let end = if self.read_committed { OffsetAt::LastStable } else { OffsetAt::End };
         let ends = client.list_offsets(topic, partitions, end).await?;
         let positions = self.start.positions(client, topic, partitions, &ends).await?;
@@ -232,23 +245,6 @@ async fn print(printer: &mut Printer<'_>, fetched: &[Fetched], ends: &Offsets) -
         print_if_terminal(&format!("values are printed without their schemas: {why}"));
     }
     block_in_place(|| printer.print(fetched, ends))
-}
-
-/// Fails if the topic is a queue, because reading its records would take them away from the workers.
-async fn refuse_queue(client: &Client, topic: &str) -> Result<(), Halt> {
-    match source_topic(client, topic).await {
-        Ok(Some(source)) => Err(Halt::Failed(
-            format!(
-                "{topic} is a queue, so reading it takes records from its workers; print them with `tidelog consume \
-                 {source}`, see the queue's state with `tidelog queue describe {topic}`, or consume it with --group"
-            )
-            .into(),
-        )),
-        Ok(None) => Ok(()),
-        // Apache Kafka requires a separate permission to describe configs, and has no queues.
-        Err(why) if why.code().is_some() => Ok(()),
-        Err(why) => Err(why.into()),
-    }
 }
 
 fn by_partition(topic: &Topic, offsets: &BTreeMap<i32, i64>) -> impl Iterator<Item = (TopicPartition, i64)> {

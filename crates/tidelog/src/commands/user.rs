@@ -6,7 +6,7 @@ use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::PathBuf;
 
-use admin::{NewUser, random_password, remove_user, rules_of};
+use admin::{NewUser, acls_of, random_password, remove_user};
 use clap::{Args, Subcommand, ValueEnum};
 use client::{Client, User as ClusterUser};
 use serde_json::json;
@@ -241,7 +241,7 @@ impl List {
 impl Show {
     async fn print(&self, client: Client) -> Result<(), Failure> {
         let user = find_or_fail(&client, &self.name).await?;
-        let rules = client.acls(&rules_of(&self.name)).await?;
+        let rules = acls_of(&client, &self.name).await?;
         let mut facts = Facts::new();
         facts.fact("user", user.name);
         facts.fact("mechanisms", user.mechanisms.iter().map(|mechanism| mechanism.name()).collect::<Vec<_>>());
@@ -291,8 +291,11 @@ impl Remove {
             };
             match removed.await {
                 Ok(rules) => {
-                    let line = format!("removed {name} and {}", rules_in_words(rules));
-                    report.step(&line, json!({ "user": name, "removed": true, "rules": rules }))?;
+                    let line = match rules {
+                        Some(rules) => format!("removed {name} and {}", rules_in_words(rules)),
+                        None => format!("removed {name}; ACLs are off in this cluster, so none were removed"),
+                    };
+                    report.step(&line, json!({ "user": name, "removed": true, "rules": rules.unwrap_or(0) }))?;
                 }
                 Err(why) => return report.end(Err(why)),
             }

@@ -77,3 +77,15 @@ fn the_version_names_the_commit() {
     };
     assert_eq!(version, expected);
 }
+
+#[test]
+fn a_start_says_which_configuration_file_it_has_read() {
+    assert!(!start_broker().printed().contains("  config  "));
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().canonicalize().unwrap().join("tidelog.toml");
+    std::fs::write(&file, "\"num.partitions\" = 3\n").unwrap();
+    let mut command = Command::new(TIDELOG);
+    command.current_dir(folder.path()).args(["--listen", "127.0.0.1:0", "--http", "off"]);
+    let lines = Child::spawn(&mut command).unwrap().wait_for_lines("  config  ", 1, LIMIT).unwrap();
+    assert_eq!(lines[0].trim_end(), format!("  config      {}", file.display()));
+}

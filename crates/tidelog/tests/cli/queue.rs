@@ -7,7 +7,7 @@ use serde_json::json;
 use crate::support::{fail, finish, json, produce, run, start_broker, write};
 
 /// Takes the next record of a lane, and ends without an acknowledgement. Returns the record's value and header.
-fn take(at: &str, queue: &str, lane: i32) -> String {
+pub(crate) fn take(at: &str, queue: &str, lane: i32) -> String {
     let taken = async {
         let client = Client::new(vec![at.parse().unwrap()], Options::default());
         let topic = client.topic(queue).await.unwrap();

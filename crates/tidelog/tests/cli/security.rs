@@ -157,6 +157,23 @@ fn a_start_that_opens_a_secure_broker_says_so() {
     secure.broker.restart_as(&Broker::launch().binary(Path::new(TIDELOG))).unwrap();
     let printed = secure.broker.printed();
     assert!(printed.contains(WARNING) && printed.contains("--secure"), "{printed}");
+    let status = crate::support::finish(&secure.broker.address(), &["cluster", "status"]);
+    assert!(!status.status.success() && status.stdout.contains(WARNING), "{}", status.stdout);
+
+    secure.broker.restart_as(&Broker::launch().binary(Path::new(TIDELOG)).set("secure", false)).unwrap();
+    crate::support::run(&secure.broker.address(), &["cluster", "status"]);
+}
+
+#[test]
+fn users_are_managed_on_an_open_broker_too() {
+    use crate::support::run;
+    let broker = crate::support::start_broker();
+    let at = &broker.address();
+    run(at, &["user", "add", "shop"]);
+    run(at, &["cluster", "status"]);
+    assert!(run(at, &["user", "show", "shop"]).contains("SCRAM"));
+    assert!(run(at, &["user", "remove", "shop", "--yes"]).starts_with("removed shop"));
+    assert_eq!(run(at, &["user", "list"]), "");
 }
 
 #[test]

@@ -12,7 +12,7 @@ use crate::offset_commit::commit;
 use crate::offset_fetch::{committed, fetch_offsets};
 use crate::own::{start, target};
 use crate::queues::{Worker, configure, read, try_read};
-use crate::support::requests::{append, delete_records, produce, produced};
+use crate::support::requests::{append, delete_records, list_offsets, produce, produced};
 use crate::support::{Connection, Target, Topic, a_moment, error};
 
 /// Commits an offset of a lane, as a consumer without a group protocol does. This acknowledges the records before it.
@@ -254,4 +254,40 @@ async fn nobody_writes_to_a_queue() {
     let written = connection.call_unrecorded(13, &produce(13, &queue, 0, batch)).await;
     assert_eq!(produced(&written).0, ErrorCode::InvalidTopicException);
     a_moment().await;
+}
+
+/// Starts a queue with the records "a" and "b", whose only worker has fetched "a" and is gone.
+async fn queue_with_a_dead_worker(target: &Target) -> (Topic, Connection) {
+    let topic = target.topic("a").await;
+    let queue = target.topic_with("queue", 1, &[("queue.topic", &topic.name)]).await;
+    let mut connection = target.coordinator(&target.name("workers")).await;
+    configure(&mut connection, &queue.name, &[("share.auto.offset.reset", "earliest")]).await;
+    append(&mut connection, &topic, 0, &[&["a", "b"]]).await;
+    assert_eq!(read(&mut target.connect().await, &queue, 0, 0).await[0].value, "a");
+    (queue, connection)
+}
+
+async fn end_of(connection: &mut Connection, queue: &Topic) -> i64 {
+    connection.call_unrecorded(7, &list_offsets(&queue.name, 0, -1)).await.topics[0].partitions[0].offset
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_worker_that_seeks_to_the_end_skips_no_unacknowledged_record() {
+    let disk = SimDisk::new(0);
+    let running = Rc::new(start(&disk, &[]).await);
+    let before = target("queues::seek_to_end", &running);
+    let (queue, mut connection) = queue_with_a_dead_worker(&before).await;
+    let end = end_of(&mut connection, &queue).await;
+    acknowledge(&before, &mut connection, &queue, 0, end).await;
+    let again = read(&mut connection, &queue, 0, end).await;
+    assert_eq!((&*again[0].value, again[0].offset), ("a", 1));
+    acknowledge(&before, &mut connection, &queue, 0, 2).await;
+    assert_eq!(end_of(&mut connection, &queue).await, 2);
+
+    tokio::time::sleep(Duration::from_secs(61)).await; // the acknowledged references are removed
+    assert_eq!(read(&mut connection, &queue, 0, 2).await[0].value, "b");
+    drop((connection, before));
+    Rc::into_inner(running).unwrap().stop().await;
+    let running = Rc::new(start(&disk, &[]).await);
+    assert_eq!(end_of(&mut target("queues::seek_to_end", &running).connect().await, &queue).await, 2, "before b");
 }

@@ -32,6 +32,11 @@ impl Start {
         !self.from_beginning && self.offset.is_none() && self.from.is_none() && self.last.is_none()
     }
 
+    /// Returns true if the position is a time.
+    pub(super) fn is_time(&self) -> bool {
+        self.from.is_some()
+    }
+
     /// Returns the offset to begin with in each partition.
     pub(super) async fn positions(
         &self,

@@ -1,0 +1,22 @@
+//! Logs why the broker has closed a connection. Most clients only report that it is closed.
+
+use std::net::SocketAddr;
+
+use crate::broker::Broker;
+
+/// The reason for a connection above the limits.
+pub(crate) const TOO_MANY_CONNECTIONS: &str =
+    "too many connections; raise max.connections, max.connections.per.ip or the limit of open files";
+
+/// The length to which a reason is truncated, since it may quote the client.
+const MAX_REASON_BYTES: usize = 500;
+
+impl Broker {
+    /// Logs a closed connection, once a minute for each host and reason.
+    pub(crate) fn warn_of_close(&self, client: SocketAddr, why: &str) {
+        let why = &why[..why.floor_char_boundary(MAX_REASON_BYTES)];
+        if self.connection_warnings.allows_once(format!("{} {why}", client.ip())) {
+            tracing::warn!(%client, ?why, "connection closed");
+        }
+    }
+}

@@ -1,0 +1,54 @@
+//! A queue consists of a topic and groups, which the admin APIs can reach one by one. These checks reject the changes that
+//! would make a queue forget its progress, or lose its identity.
+
+use config::{TopicConfig, queue_of_redrive_group};
+use controller::{Refusal, Settings};
+use model::{ErrorCode, TopicName};
+
+use super::settings::{SOURCE, is_queue};
+use crate::broker::Broker;
+
+impl Broker {
+    /// Rejects the deletion of a group, or of its offsets, if a queue stores its progress there. The queue would deliver
+    /// finished records again.
+    pub(crate) fn check_not_part_of_queue(&self, group: &str) -> Result<(), Refusal> {
+        let image = self.image();
+        let is_named_queue = |name: &&str| image.topic(name).is_some_and(|topic| is_queue(topic));
+        let queue = match self.queue_of_group(group).and_then(|(id, _)| image.topology().queue_by_id(id)) {
+            Some(amqp) => format!("the AMQP queue {}", amqp.name),
+            None => match [Some(group), queue_of_redrive_group(group)].into_iter().flatten().find(is_named_queue) {
+                Some(name) => format!("the queue {name}"),
+                None => return Ok(()),
+            },
+        };
+        let why = format!("{group} stores the progress of {queue}; delete the queue with `tidelog queue delete`");
+        // Clients that clean up groups expect this code for a group that is in use.
+        Err(Refusal::new(ErrorCode::NonEmptyGroup, why))
+    }
+}
+
+/// Rejects changes of a topic's settings that would break a queue. The log of a queue has references to the records of
+/// its source, and means nothing to another topic. `config` is the result of `after`.
+pub(crate) fn check_queue_settings(
+    topic: &TopicName,
+    before: &Settings,
+    after: &Settings,
+    config: &TopicConfig,
+) -> Result<(), Refusal> {
+    let source = |settings: &Settings| settings.get(SOURCE).filter(|source| !source.is_empty()).cloned();
+    let is_policy_changed = before.get("cleanup.policy") != after.get("cleanup.policy");
+    let why = match (source(before), source(after)) {
+        (None, Some(_)) => {
+            format!("{topic} can't become a queue, which would hide its records; use `tidelog queue create`")
+        }
+        (Some(old), new) if new.as_ref() != Some(&old) => format!(
+            "{topic} is a queue, so it must keep {SOURCE}={old}; include that setting, or delete the queue with \
+             `tidelog queue delete`"
+        ),
+        (Some(old), _) if is_policy_changed && config.cleanup_policy.compact => {
+            format!("{topic} is a queue, which can't be compacted; its records are in {old}")
+        }
+        _ => return Ok(()),
+    };
+    Err(Refusal::new(ErrorCode::InvalidConfig, why))
+}
