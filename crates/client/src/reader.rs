@@ -248,6 +248,7 @@ async fn fetch(
         Some(connection) => connection,
         None => client.own_connection(leader).await?,
     };
-    let response = connection.call_within(&request, limit).await?;
+    let has_ids = request.topics.iter().all(|topic| !topic.topic_id.is_nil());
+    let response = connection.fetch(&request, has_ids, limit).await?;
     Ok((connection, response))
 }

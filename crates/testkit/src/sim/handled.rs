@@ -104,12 +104,10 @@ impl RecordReader {
         };
         self.end = Some(answer.high_watermark);
         let bytes = answer.records.unwrap_or_default();
-        let mut rest = &bytes[..];
-        while let Ok((batch, behind)) = BatchView::split_first(rest) {
+        for batch in BatchView::all(&bytes) {
             let Ok(records) = Records::of(&batch, MAX_DECOMPRESSED_BATCH_BYTES) else { break };
             found.extend(records.iter().flatten().filter_map(|record| extract(&record)));
             self.next = batch.head().last_offset() + 1;
-            rest = behind;
         }
         found
     }

@@ -145,11 +145,7 @@ fn batches(disk: &SimDisk, dir: &Path) -> Option<Batches> {
         let file = disk.open(&dir.join(&entry.name), Open::Read).ok()?;
         let mut bytes = vec![0; entry.len as usize];
         file.read_exact_at(&mut bytes, 0).ok()?;
-        let mut rest = &bytes[..];
-        while let Ok((batch, behind)) = BatchView::split_first(rest) {
-            batches.insert(batch.head().base_offset(), rest[..rest.len() - behind.len()].to_vec());
-            rest = behind;
-        }
+        batches.extend(BatchView::all(&bytes).map(|batch| (batch.head().base_offset(), batch.bytes().to_vec())));
     }
     Some(batches)
 }
