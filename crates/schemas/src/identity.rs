@@ -25,7 +25,8 @@ impl Schema {
             Parsed::Avro(avro) => avro.identity(normalize),
             Parsed::Json(json) if normalize => json.canonical().sorted(),
             Parsed::Json(json) => json.canonical(),
-            Parsed::Protobuf(protobuf) => return protobuf.normalized(),
+            Parsed::Protobuf(protobuf) if normalize => return protobuf.normalized(),
+            Parsed::Protobuf(protobuf) => return protobuf.generated(),
         };
         json.map_numbers(spell).to_string()
     }

@@ -2,10 +2,11 @@
 //! `confluent.value.schema.validation`.
 //!
 //! The schemas are in the topic `_schemas`. Other brokers ask that topic's leader whether an id exists. They cache the
-//! ids that exist, since an id never refers to another schema.
+//! ids that exist only briefly, because a schema can be deleted permanently.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use config::TopicConfig;
 use model::{CollectTree, ErrorCode, PartitionId};
@@ -14,6 +15,7 @@ use peer::BoxFuture;
 use record::{BatchView, MAX_DECOMPRESSED_BATCH_BYTES, Records};
 use schemas::{Registry, TOPIC, payload};
 use serde::{Deserialize, Serialize};
+use tokio::time::{Instant, timeout};
 
 use crate::broker::Broker;
 use crate::cluster::calls::{Outcome, PeerRequest};
@@ -23,8 +25,18 @@ use crate::produce::produced::Refused;
 /// The bytes of `_schemas` to read at a time.
 const READ_BYTES: usize = 1024 * 1024;
 
-/// The maximum number of ids to remember. Clusters rarely have more than some thousand schemas.
-const MAX_IDS: usize = 100_000;
+/// The time for which an id that another broker has confirmed is accepted without a lookup.
+const CACHE_TIME: Duration = Duration::from_secs(1);
+
+/// The timeout for confirming cached ids.
+const REFRESH_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The time for which cached ids stay valid after a failed lookup, so that producers don't depend on `_schemas`.
+const GRACE_TIME: Duration = Duration::from_secs(5);
+
+/// A registry that was not updated for this long is read again from the start, because compaction may have removed the
+/// tombstones of deleted schemas (`delete.retention.ms`, a day by default).
+const MAX_REGISTRY_AGE: Duration = Duration::from_secs(600);
 
 /// The maximum number of records that an error names.
 const MAX_NAMED: usize = 10;
@@ -93,21 +105,31 @@ impl Broker {
 
     /// Returns the ids that are not in the registry.
     async fn unknown_schemas(self: &Arc<Self>, ids: &BTreeSet<i32>) -> Result<BTreeSet<i32>, ErrorCode> {
-        let new: Vec<i32> = ids.difference(&self.schemas.ids.lock()).copied().collect();
-        if new.is_empty() {
+        let due = self.schemas.ids.lock().missing_or_expired(ids);
+        if due.is_empty() {
             return Ok(BTreeSet::new());
         }
-        let Some(partition) = self.schemas_partition() else { return Ok(new.into_iter().collect_tree()) };
-        let leader = self.leader_at(partition)?;
-        let answer = self.ask(leader, FindUnknown { ids: new.clone() }).await;
-        let unknown: BTreeSet<i32> =
-            answer.map_err(|_| ErrorCode::LeaderNotAvailable)?.into_result()?.into_iter().collect_tree();
-        let mut known = self.schemas.ids.lock();
-        if known.len() > MAX_IDS {
-            known.clear();
-        }
-        known.extend(new.into_iter().filter(|id| !unknown.contains(id)));
+        let is_refresh = self.schemas.ids.lock().has_all(&due);
+        let (unknown, valid_for) = if is_refresh {
+            let found = timeout(REFRESH_TIMEOUT, self.look_up_schemas(&due)).await;
+            found.ok().and_then(Result::ok).unwrap_or((BTreeSet::new(), GRACE_TIME))
+        } else {
+            self.look_up_schemas(&due).await?
+        };
+        self.schemas.ids.lock().update(&due, &unknown, Instant::now() + valid_for);
         Ok(unknown)
+    }
+
+    /// Asks the leader of `_schemas` for the unknown ids. Also returns the time for which the others may be cached.
+    async fn look_up_schemas(self: &Arc<Self>, ids: &[i32]) -> Result<(BTreeSet<i32>, Duration), ErrorCode> {
+        let Some(partition) = self.schemas_partition() else {
+            return Ok((ids.iter().copied().collect_tree(), Duration::ZERO));
+        };
+        let leader = self.leader_at(partition)?;
+        let answer = self.ask(leader, FindUnknown { ids: ids.to_vec() }).await;
+        let unknown = answer.map_err(|_| ErrorCode::LeaderNotAvailable)?.into_result()?;
+        let valid_for = if leader == self.id() { Duration::ZERO } else { CACHE_TIME };
+        Ok((unknown.into_iter().collect_tree(), valid_for))
     }
 
     fn schemas_partition(&self) -> Option<PartitionId> {
@@ -119,7 +141,8 @@ impl Broker {
         let partition = self.schemas_partition().ok_or(ErrorCode::UnknownTopicOrPartition)?;
         let led = self.led_at(partition)?;
         let mut known = self.schemas.led.lock();
-        if known.topic != Some(partition.topic) {
+        let is_old = known.read_at.is_some_and(|time| time.elapsed() > MAX_REGISTRY_AGE);
+        if known.topic != Some(partition.topic) || (is_old && known.next < led.log.log_end()) {
             *known = Led { topic: Some(partition.topic), ..Led::default() };
         }
         known.next = known.next.max(led.log.log_start());
@@ -145,6 +168,7 @@ impl Broker {
                 break; // the last records were compacted away
             }
         }
+        known.read_at = Some(Instant::now());
         let is_known = |id: &i32| {
             known.registry.contexts().iter().any(|context| known.registry.by_id(*id, &format!(":{context}:")).is_some())
         };

@@ -197,6 +197,10 @@ async fn a_topic_may_refuse_records_without_a_known_schema() {
     assert_eq!(site.ask("POST /topics/t/records", &value(2)).await.0, 400);
     let (_, shown) = site.ask("GET /topics/t/0/0\naccept: application/json", "").await;
     assert!(shown.contains(r#""value":"\"x\"""#), "{shown}");
+    assert_eq!(site.ask("DELETE /subjects/t-value", "").await.0, 200);
+    assert_eq!(site.ask("POST /topics/t/records", &value(1)).await.0, 200, "consumers can still fetch the schema");
+    assert_eq!(site.ask("DELETE /subjects/t-value?permanent=true", "").await.0, 200);
+    assert_eq!(site.ask("POST /topics/t/records", &value(1)).await.0, 400);
 }
 
 #[tokio::test]

@@ -6,15 +6,27 @@ use protox::Error;
 use protox::file::{File, FileResolver, GoogleFileResolver};
 
 use super::built_in;
+use super::lenient::Symbols;
 
 /// A schema and its references, by file name.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Files(BTreeMap<String, File>);
 
 impl Files {
     /// Adds a file, unless one with its name was added before.
     pub(super) fn add(&mut self, file: File) {
         self.0.entry(file.name().to_owned()).or_insert(file);
+    }
+
+    /// Returns the names that these files and their built-in imports define.
+    pub(super) fn symbols(&self) -> Symbols {
+        let imports = self.0.values().flat_map(|file| &file.file_descriptor_proto().dependency);
+        let names: BTreeSet<&String> = self.0.keys().chain(imports).collect();
+        let mut symbols = Symbols::default();
+        for file in names.into_iter().filter_map(|name| self.open_file(name).ok()) {
+            symbols.add_file(file.file_descriptor_proto());
+        }
+        symbols
     }
 
     /// Returns the names of `root` and of the references that it needs, each after its imports. The compiler is

@@ -6,10 +6,11 @@ use prost_reflect::prost::Message;
 use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
 use prost_reflect::prost_types::{DescriptorProto, FileDescriptorProto};
 use prost_reflect::{DescriptorPool, FileDescriptor, MessageDescriptor};
-use protox::file::File;
+use protox::file::{File, FileResolver};
 use protox::{Compiler, Error};
 
 use self::imports::Files;
+use self::print::Order;
 use self::source::MAX_NESTING;
 use crate::json::Json;
 
@@ -17,6 +18,7 @@ mod built_in;
 mod check;
 mod descriptor;
 mod imports;
+mod lenient;
 mod print;
 mod source;
 mod value;
@@ -36,18 +38,17 @@ impl Protobuf {
     /// Parses a schema: either the text of a `.proto` file, or a base64-encoded `FileDescriptorProto`, which clients
     /// send if they only have generated code. `references` holds the names and texts of the imported files.
     pub(crate) fn parse(text: &str, references: &[(&str, &str)]) -> Result<Self, String> {
+        let texts = [&[(ROOT, text)], references].concat();
         let mut files = Files::default();
-        for (name, text) in [(ROOT, text)].iter().chain(references) {
+        for (name, text) in &texts {
             let file = read(name, text)?;
             check_map_entries(&file.file_descriptor_proto().message_type)?;
             files.add(file);
         }
-        let order = files.dependency_order(ROOT)?;
-        let mut compiler = Compiler::with_file_resolver(files);
-        compiler.include_imports(true);
-        compiler.open_files(order).map_err(|why| in_words(&why))?;
+        // A schema that compiles as it is keeps the meaning that it has for other compilers.
+        let pool = compile(files.clone()).or_else(|why| compile(rewritten(&files, &texts).ok_or(why)?))?;
         let source = BASE64.decode(text.trim()).is_err().then(|| text.to_owned());
-        let schema = Protobuf { pool: compiler.descriptor_pool(), source };
+        let schema = Protobuf { pool, source };
         schema.file().iter().try_for_each(descriptor::check_options)?;
         Ok(schema)
     }
@@ -56,14 +57,19 @@ impl Protobuf {
         self.pool.get_file_by_name(ROOT)
     }
 
-    /// Returns the text to store: the original source with its comments, or the normalized text if there is no source.
+    /// Returns the text to store: the original source with its comments, or a generated one if there is no source.
     pub(crate) fn canonical(&self) -> String {
-        self.source.clone().unwrap_or_else(|| self.normalized())
+        self.source.clone().unwrap_or_else(|| self.generated())
+    }
+
+    /// Returns a generated text, which does not depend on comments and white space.
+    pub(crate) fn generated(&self) -> String {
+        self.file().map(|file| print::print(&file, Order::Declared)).unwrap_or_default()
     }
 
     /// Returns a normalized text, which is identical for equivalent schemas.
     pub(crate) fn normalized(&self) -> String {
-        self.file().map(|file| print::print(&file)).unwrap_or_default()
+        self.file().map(|file| print::print(&file, Order::Sorted)).unwrap_or_default()
     }
 
     /// Returns the descriptor in base64.
@@ -119,6 +125,34 @@ impl Protobuf {
         let message = self.message(&[0]).ok_or("the schema has no message")?;
         Ok([vec![0], value::encode(&message, value)?].concat())
     }
+}
+
+fn compile(files: Files) -> Result<DescriptorPool, String> {
+    let order = files.dependency_order(ROOT)?;
+    let mut compiler = Compiler::with_file_resolver(files);
+    compiler.include_imports(true);
+    compiler.open_files(order).map_err(|why| in_words(&why))?;
+    Ok(compiler.descriptor_pool())
+}
+
+/// Returns the files after the rewrites of [`lenient`], or `None` if nothing changes. `texts` are their names and texts.
+fn rewritten(files: &Files, texts: &[(&str, &str)]) -> Option<Files> {
+    let symbols = files.symbols();
+    let mut result = Files::default();
+    let mut has_changed = false;
+    for (name, text) in texts {
+        // Only the encoded form of a descriptor has its custom options.
+        let bytes = match BASE64.decode(text.trim()) {
+            Ok(bytes) => renamed(&bytes, name),
+            Err(_) => files.open_file(name).ok()?.file_descriptor_proto().encode_to_vec(),
+        };
+        let original = descriptor::decode(&bytes)?;
+        let mut file = original.clone();
+        lenient::rewrite(&mut file, &symbols);
+        has_changed |= file != original;
+        result.add(File::decode_file_descriptor_proto(file.encode_to_vec().as_slice()).ok()?);
+    }
+    has_changed.then_some(result)
 }
 
 /// Parses a file from its source text, or from its base64-encoded descriptor.

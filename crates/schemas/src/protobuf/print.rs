@@ -8,30 +8,48 @@ use prost_reflect::{
     MessageDescriptor, ServiceDescriptor, Syntax, Value,
 };
 
+/// The order of the declarations whose order has no meaning: imports, reservations, extensions and enum values.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Order {
+    Declared,
+    Sorted,
+}
+
+impl Order {
+    fn arrange<T, K: Ord>(self, items: impl IntoIterator<Item = T>, key: impl FnMut(&T) -> K) -> Vec<T> {
+        let mut items: Vec<T> = items.into_iter().collect();
+        if self == Order::Sorted {
+            items.sort_by_key(key);
+        }
+        items
+    }
+}
+
 /// Returns the text of a file.
-pub(super) fn print(file: &FileDescriptor) -> String {
-    let mut out = Printer::default();
+pub(super) fn print(file: &FileDescriptor, order: Order) -> String {
+    let mut out = Printer { text: String::new(), depth: 0, order };
     out.line(format_args!("syntax = \"{}\";", if file.syntax() == Syntax::Proto2 { "proto2" } else { "proto3" }));
     if !file.package_name().is_empty() {
         out.line(format_args!("package {};", file.package_name()));
     }
     let descriptor = file.file_descriptor_proto();
-    for (place, name) in descriptor.dependency.iter().enumerate() {
-        let is_public = descriptor.public_dependency.iter().any(|it| usize::try_from(*it).is_ok_and(|it| it == place));
+    let imports = descriptor.dependency.iter().zip(0..);
+    let imports = imports.map(|(name, index)| (descriptor.public_dependency.contains(&index), name));
+    for (is_public, name) in order.arrange(imports, |import| *import) {
         out.line(format_args!("import {}{name:?};", if is_public { "public " } else { "" }));
     }
     out.options(&file.options());
     file.messages().for_each(|message| out.message(&message));
     file.enums().for_each(|kind| out.enumeration(&kind));
-    file.extensions().for_each(|extension| out.extension(&extension));
+    out.extensions(file.extensions());
     file.services().for_each(|service| out.service(&service));
     out.text
 }
 
-#[derive(Default)]
 struct Printer {
     text: String,
     depth: usize,
+    order: Order,
 }
 
 impl Printer {
@@ -61,13 +79,13 @@ impl Printer {
         self.block(format_args!("message {}", message.name()), |out| {
             out.options(&message.options());
             let descriptor = message.descriptor_proto();
-            for range in message.reserved_ranges() {
+            for range in out.order.arrange(message.reserved_ranges(), |range| range.start) {
                 out.reserved(i64::from(range.start), i64::from(range.end) - 1, 536_870_911);
             }
-            for name in message.reserved_names() {
+            for name in out.order.arrange(message.reserved_names(), |name| *name) {
                 out.line(format_args!("reserved {name:?};"));
             }
-            for range in &descriptor.extension_range {
+            for range in out.order.arrange(&descriptor.extension_range, |range| range.start()) {
                 out.line(format_args!("extensions {} to {};", range.start(), range.end() - 1));
             }
             let mut written = BTreeSet::new();
@@ -83,7 +101,7 @@ impl Printer {
             }
             message.child_messages().filter(|inner| !inner.is_map_entry()).for_each(|inner| out.message(&inner));
             message.child_enums().for_each(|inner| out.enumeration(&inner));
-            message.child_extensions().for_each(|inner| out.extension(&inner));
+            out.extensions(message.child_extensions());
         });
     }
 
@@ -129,6 +147,13 @@ impl Printer {
         self.line(format_args!("{label}{kind} {} = {}{};", field.name(), field.number(), in_brackets(&options)));
     }
 
+    fn extensions(&mut self, extensions: impl Iterator<Item = ExtensionDescriptor>) {
+        let key = |it: &ExtensionDescriptor| (it.containing_message().full_name().to_owned(), it.number());
+        for extension in self.order.arrange(extensions, key) {
+            self.extension(&extension);
+        }
+    }
+
     fn extension(&mut self, extension: &ExtensionDescriptor) {
         self.block(format_args!("extend .{}", extension.containing_message().full_name()), |out| {
             let is_proto2 = extension.parent_file().syntax() == Syntax::Proto2;
@@ -145,13 +170,15 @@ impl Printer {
     fn enumeration(&mut self, kind: &EnumDescriptor) {
         self.block(format_args!("enum {}", kind.name()), |out| {
             out.options(&kind.options());
-            for range in kind.reserved_ranges() {
+            for range in out.order.arrange(kind.reserved_ranges(), |range| *range.start()) {
                 out.reserved(i64::from(*range.start()), i64::from(*range.end()), i64::from(i32::MAX));
             }
-            for name in kind.reserved_names() {
+            for name in out.order.arrange(kind.reserved_names(), |name| *name) {
                 out.line(format_args!("reserved {name:?};"));
             }
-            for value in kind.values() {
+            // The first value is the default, so it stays first.
+            let default = kind.default_value().number();
+            for value in out.order.arrange(kind.values(), |value| (value.number() != default, value.number())) {
                 let options: Vec<String> = named_options(&value.options())
                     .into_iter()
                     .map(|(name, value)| format!("{name} = {value}"))
@@ -199,7 +226,7 @@ fn type_name(kind: &Kind) -> String {
 }
 
 /// Returns the default JSON name of a field, which applies unless the schema sets `json_name`.
-fn lower_camel(name: &str) -> String {
+pub(super) fn lower_camel(name: &str) -> String {
     let mut out = String::new();
     let mut is_next_upper = false;
     for letter in name.chars() {

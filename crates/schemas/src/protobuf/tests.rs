@@ -76,7 +76,7 @@ service Shop { rpc Buy (Order) returns (stream Order); }
 fn a_descriptor_becomes_a_text_with_the_same_meaning() {
     let from_text = proto(ALL);
     let from_bytes = Protobuf::parse(&from_text.serialized(), &[]).unwrap();
-    assert_eq!(from_bytes.canonical(), from_text.normalized());
+    assert_eq!(from_bytes.canonical(), from_text.generated());
     assert!(from_text.canonical().contains("// A comment."), "a text stays as it came");
     let again = Protobuf::parse(&from_bytes.canonical(), &[]).unwrap();
     assert_eq!(again.normalized(), from_text.normalized());

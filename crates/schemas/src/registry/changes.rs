@@ -80,7 +80,12 @@ impl Registry {
         let normalize = !is_import && (normalize || self.normalizes(&subject));
         let live = self.versions(&subject, Shown::Live).unwrap_or_default();
         let latest = live.last().filter(|_| !is_import).map(|latest| &***latest);
-        let new = &self.completed(&subject, new, latest)?;
+        let mut new = self.completed(&subject, new, latest)?;
+        if normalize && new.format == Format::Protobuf {
+            // The references follow the imports, and are part of the hash that selects the id.
+            new.references.sort();
+        }
+        let new = &new;
         let is_asked = |it: &&Arc<Version>| match new.version {
             _ if id.is_some_and(|id| id != it.id) => false,
             Some(number @ 1..) => number == it.version,

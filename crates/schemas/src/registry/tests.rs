@@ -2,6 +2,7 @@ use super::*;
 use crate::refusal::Refusal;
 
 mod lookups;
+mod protobuf;
 mod scopes;
 mod stored;
 

@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::mpsc;
 use std::thread;
+use std::time::Instant;
 
 use serde_json::json;
 use testkit::process::{Broker, Cluster};
 
-use crate::support::{TIDELOG, fail, failure, json, produce, run, start_broker, write};
+use crate::support::{LIMIT, TIDELOG, fail, failure, json, produce, run, start_broker, write};
 
 fn file(folder: &Path, name: &str, text: &str) -> String {
     let path = folder.join(name);
@@ -95,4 +96,25 @@ fn no_id_stands_for_two_schemas_when_a_broker_dies() {
     let listed = json(&at, &["schema", "list"]);
     let ids: BTreeSet<i64> = listed.as_array().unwrap().iter().map(|it| it["id"].as_i64().unwrap()).collect();
     assert_eq!(ids, (1..=1 + (WORKERS * SCHEMAS) as i64).collect());
+}
+
+#[test]
+fn every_broker_rejects_a_permanently_deleted_schema() {
+    let cluster = Cluster::start_as(&vec![Broker::launch().binary(Path::new(TIDELOG)); 3]).unwrap();
+    let (at, folder) = (&cluster.addresses(), tempfile::tempdir().unwrap());
+    run(at, &["schema", "register", "s", &file(folder.path(), "s.avsc", "\"string\"")]);
+    run(at, &["topic", "create", "t", "--partitions", "6", "--set", "confluent.value.schema.validation=true"]);
+    let partitions = ["0", "1", "2", "3", "4", "5"];
+    let send = |partition| produce(at, &["t", "--partition", partition], "\0\0\0\0\x01\x02x\n");
+    for partition in partitions {
+        send(partition).success().unwrap();
+    }
+    run(at, &["schema", "delete", "s"]);
+    run(at, &["schema", "delete", "s", "--permanent"]);
+    let deadline = Instant::now() + LIMIT;
+    for partition in partitions {
+        while !send(partition).stderr.contains("not in the registry") {
+            assert!(Instant::now() < deadline, "partition {partition} still accepts the schema");
+        }
+    }
 }
