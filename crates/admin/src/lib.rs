@@ -40,7 +40,7 @@ pub use queue::{
 pub use registry::{Decoder, Encoded, SchemaError, SchemaUse, Schemas};
 pub use reset::{Reset, ResetOffset, move_group, reset_offsets};
 pub use size::print_size;
-pub use target::{Target, parse_target, parse_target_in, parse_time};
+pub use target::{Target, TypedTime, check_offset, parse_target, parse_target_in};
 pub use time::{parse_duration, parse_moment, print_moment};
 pub use user::{
     ClientKind, ClientSettings, NewUser, acls_of, filter_of, find_user, principal, random_password, remove_user,

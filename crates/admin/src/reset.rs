@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use client::{Client, ClientError, OffsetAt, TopicPartition};
 use model::ErrorCode;
 
-use crate::Target;
 use crate::progress::offsets_of;
+use crate::{Target, check_offset};
 
 /// How to reset a group's offsets.
 #[derive(Clone, Copy)]
@@ -29,7 +29,7 @@ pub struct ResetOffset {
 /// Returns the new offsets of these partitions. Nothing is committed yet.
 ///
 /// # Errors
-/// Returns the cluster's error.
+/// Returns the cluster's error, or that of [`check_offset`].
 pub async fn reset_offsets(
     client: &Client,
     committed: &BTreeMap<TopicPartition, i64>,
@@ -41,7 +41,10 @@ pub async fn reset_offsets(
     let targets = match reset {
         Reset::By(by) => committed.iter().map(|(at, offset)| (at.clone(), offset.saturating_add(by))).collect(),
         Reset::To(Target::Lookup(at)) => offsets_of(client, partitions, at).await?,
-        Reset::To(Target::Offset(offset)) => partitions.iter().map(|at| (at.clone(), offset)).collect(),
+        Reset::To(Target::Offset(offset)) => {
+            check_offset(offset, ends.values().copied()).map_err(ClientError::Invalid)?;
+            partitions.iter().map(|at| (at.clone(), offset)).collect()
+        }
     };
     let planned = partitions.iter().map(|partition| {
         // A deleted topic has no offsets, so the group's offset becomes 0.

@@ -1,8 +1,9 @@
 //! Parses and formats human-readable times and durations.
 
+use std::ops::Range;
 use std::time::Duration;
 
-use jiff::civil::DateTime;
+use jiff::civil::{Date, DateTime};
 use jiff::tz::TimeZone;
 use jiff::{Span, SpanRelativeTo, Timestamp};
 
@@ -14,26 +15,61 @@ pub fn parse_duration(text: &str) -> Result<Duration, String> {
     Duration::try_from(duration).map_err(|_| expected())
 }
 
+/// The accepted forms of a time, for error messages.
+pub(crate) const TIME_FORMS: &str =
+    "10m (ago), 2026-05-01, 2026-05-01T12:30, 2026-05-01T12:30:00Z, or @1777638600000 (ms since 1970)";
+
+/// The numbers that are seconds since 1970 for the years from 2001. As ms, they would be before 1973.
+const SECONDS: Range<i64> = 1_000_000_000..100_000_000_000;
+
+/// The numbers that are microseconds or nanoseconds since 1970. As ms, they would be after the year 30,000.
+const FINER_THAN_MS: Range<i64> = 1_000_000_000_000_000..4_000_000_000_000_000_000;
+
 /// Parses a point in time to ms since the epoch. The text is a duration before now, a date, a time with or without a
-/// zone, or ms since the epoch.
+/// zone, or ms since the epoch. A number that looks like another unit or like a date needs the prefix `@`.
+///
+/// The result is never negative, because negative timestamps have special meanings in Kafka's protocol.
 pub fn parse_moment(text: &str, now_ms: i64, zone: &TimeZone) -> Result<i64, String> {
-    if let Ok(ms) = text.parse::<i64>() {
+    let invalid = |reason: &str| format!("'{text}' {reason}: use a form such as {TIME_FORMS}");
+    if let Some(ms) = text.strip_prefix('@').and_then(parse_digits) {
         return Ok(ms);
     }
-    if let Ok(back) = parse_duration(text) {
-        return Ok(now_ms.saturating_sub(i64::try_from(back.as_millis()).unwrap_or(i64::MAX)));
+    if let Some(ms) = parse_digits(text) {
+        if SECONDS.contains(&ms) || FINER_THAN_MS.contains(&ms) || is_compact_date(ms) {
+            return Err(invalid("is ambiguous, because it does not look like ms since 1970"));
+        }
+        return Ok(ms);
+    }
+    // 12:30:00 is a valid duration, but probably means a time of day.
+    if let Some(back) = parse_duration(text).ok().filter(|_| !text.contains(':')) {
+        return Ok(now_ms.saturating_sub(i64::try_from(back.as_millis()).unwrap_or(i64::MAX)).max(0));
     }
     // The console shows a space before the zone.
     if let Ok(moment) = text.replace(" UTC", "Z").replace(" +", "+").replace(" -", "-").parse::<Timestamp>() {
-        return Ok(moment.as_millisecond());
+        return Ok(moment.as_millisecond().max(0));
     }
-    let local = text.parse::<DateTime>().ok().and_then(|local| local.to_zoned(zone.clone()).ok());
-    local.map(|moment| moment.timestamp().as_millisecond()).ok_or_else(|| {
-        format!(
-            "'{text}' is not a time: use a form such as 10m (ago), 2026-05-01, 2026-05-01T12:30, \
-             2026-05-01T12:30:00Z, or ms since 1970"
-        )
-    })
+    let local = text.parse::<DateTime>().map_err(|_| invalid("is not a time"))?;
+    let zoned = zone.to_ambiguous_zoned(local);
+    // In some zones the clocks change at midnight. A date still means the start of that day.
+    if zoned.is_ambiguous() && text.contains(':') {
+        return Err(invalid("is ambiguous without a UTC offset, because the clocks change then"));
+    }
+    Ok(zoned.compatible().map_err(|_| invalid("is not a time"))?.timestamp().as_millisecond().max(0))
+}
+
+/// Parses a number without a sign.
+pub(crate) fn parse_digits(text: &str) -> Option<i64> {
+    text.parse().ok().filter(|_| text.bytes().all(|byte| byte.is_ascii_digit()))
+}
+
+/// Returns true if a number could be a recent time in any unit since 1970, or a date.
+pub(crate) fn looks_like_time(number: i64) -> bool {
+    number >= SECONDS.start || is_compact_date(number)
+}
+
+/// Returns true for a number such as 20260501.
+fn is_compact_date(number: i64) -> bool {
+    (20_000_101..21_000_101).contains(&number) && number.to_string().parse::<Date>().is_ok()
 }
 
 /// Prints a record's timestamp in UTC. A number beyond the calendar's range is printed unchanged.
@@ -71,6 +107,18 @@ mod tests {
         assert_eq!(utc("2023-11-14 22:13:20"), Ok(1_700_000_000_000));
         assert_eq!(utc("2023-11-14"), Ok(1_700_000_000_000 - (22 * 3600 + 13 * 60 + 20) * 1000));
         assert!(utc("yesterday-ish").unwrap_err().contains("2026-05-01"));
+    }
+
+    #[test]
+    fn an_ambiguous_time_is_rejected_with_the_accepted_forms() {
+        let zone = TimeZone::posix("CET-1CEST,M3.5.0,M10.5.0/3").unwrap();
+        let parse = |text| parse_moment(text, NOW_MS, &zone);
+        let other_units = ["1700000000", "1700000000123456", "1700000000123456789", "20260501"];
+        for text in other_units.into_iter().chain(["-1", "+5", "12:30", "12:30:00", "2026-10-25T02:30", "@-1"]) {
+            assert!(parse(text).unwrap_err().contains(TIME_FORMS), "{text}");
+        }
+        assert_eq!(parse("@1700000000"), Ok(1_700_000_000));
+        assert_eq!(parse("1969-12-31T23:59:59.999Z"), Ok(0));
     }
 
     #[test]

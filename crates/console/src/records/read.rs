@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use admin::{Target, parse_target};
+use admin::{Target, check_offset, parse_target};
 use axum::body::Body;
 use axum::extract::{Path, Query};
 use axum::http::HeaderMap;
@@ -10,6 +10,7 @@ use axum::http::header::{ACCEPT, CONTENT_TYPE};
 use axum::response::IntoResponse;
 use client::{Client, ClientError, OffsetAt, Topic};
 use futures::stream;
+use jiff::civil::Time;
 use model::CollectTree;
 use serde::Deserialize;
 
@@ -93,6 +94,21 @@ fn parse_event_id(text: &str) -> Option<Offsets> {
     Some(offsets)
 }
 
+/// Rejects a text such as `09:30` or `12:30`, unless it is a valid event id of this topic.
+fn check_not_time_of_day(from: &str, topic: &Topic) -> Result<(), Failure> {
+    if from.parse::<Time>().is_err() {
+        return Ok(());
+    }
+    let is_event_id =
+        |number: &str| !number.starts_with('0') && number.parse().is_ok_and(|it| topic.partition(it).is_ok());
+    if from.split_once(':').is_some_and(|(partition, _)| is_event_id(partition)) {
+        return Ok(());
+    }
+    Err(Failure::Invalid(format!(
+        "'{from}' is ambiguous: use a time with its date, such as 2026-05-01T{from}, or PARTITION:OFFSET, such as 0:17"
+    )))
+}
+
 /// Returns the offset of each partition: the given one, or else its start offset.
 async fn with_start_offsets(
     client: &Client,
@@ -110,8 +126,12 @@ async fn positions(client: &Client, topic: &Topic, mut ends: Offsets, from: &str
     let partitions: Vec<i32> = ends.keys().copied().collect();
     let at = |at| client.list_offsets(topic, &partitions, at);
     if let Some(mut given) = parse_event_id(from) {
+        check_not_time_of_day(from, topic)?;
         for (partition, offset) in &mut given {
             topic.partition(*partition)?;
+            if let Some(end) = ends.get(partition) {
+                check_offset(*offset, [*end]).map_err(Failure::Invalid)?;
+            }
             *offset = ends.get(partition).map_or(*offset, |end| *end.min(offset));
         }
         return Ok(with_start_offsets(client, topic, &partitions, given).await?);
@@ -119,7 +139,10 @@ async fn positions(client: &Client, topic: &Topic, mut ends: Offsets, from: &str
     let target =
         if from.is_empty() { Target::Lookup(OffsetAt::Start) } else { parse_target(from).map_err(Failure::Invalid)? };
     match target {
-        Target::Offset(offset) => ends.values_mut().for_each(|end| *end = offset.min(*end)),
+        Target::Offset(offset) => {
+            check_offset(offset, ends.values().copied()).map_err(Failure::Invalid)?;
+            ends.values_mut().for_each(|end| *end = offset.min(*end));
+        }
         // The records of open transactions are new records when they are committed.
         Target::Lookup(OffsetAt::End) => return Ok(at(OffsetAt::LastStable).await?),
         // If a partition has no record at or after the requested time, start at its end.

@@ -76,6 +76,24 @@ async fn a_read_fails_if_its_topic_is_replaced() {
 }
 
 #[tokio::test]
+async fn a_position_that_may_be_an_offset_or_a_time_is_rejected() {
+    let site = Site::start().await;
+    let lines = "{\"value\":\"a\",\"timestamp\":1777638600000}\n{\"value\":\"b\",\"timestamp\":1777638600001}";
+    assert_eq!(site.ask("POST /topics/t/records\ncontent-type: application/x-ndjson", lines).await.0, 200);
+    for from in ["1777638600001", "1777638600", "20260501", "0:1777638600001", "-1", "00:01", "12:30", "12:30:00"] {
+        let (status, why) = site.ask(&format!("GET /topics/t/records?from={from}"), "").await;
+        assert!(status == 400 && why.contains("2026-05-01T"), "{from}: {status} {why}");
+    }
+    for field in ["from", "until"] {
+        let (status, why) =
+            site.ask(&format!("GET /topics/t?{field}=1777638600001\naccept: application/json"), "").await;
+        assert!(status == 400 && why.contains("is ambiguous"), "{field}: {status} {why}");
+    }
+    let (_, found) = site.ask("GET /topics/t/records?from=@1777638600001", "").await;
+    assert!(found.lines().count() == 1 && found.contains(r#""value":"b""#), "{found}");
+}
+
+#[tokio::test]
 async fn an_offset_beyond_the_end_of_a_partition_does_not_read_it_from_the_start() {
     let site = site_with_large_topic().await;
     site.client.add_partitions("t", 2).await.unwrap();

@@ -24,7 +24,7 @@ use crate::commands::Failure;
 use crate::commands::connect::Connect;
 use crate::commands::output::print_if_terminal;
 use crate::commands::stop::{Stop, output_closed};
-use admin::{parse_duration, parse_time};
+use admin::{TypedTime, parse_duration};
 use format::Format;
 use model::CollectTree;
 use start::Start;
@@ -57,8 +57,8 @@ pub(crate) struct Consume {
     #[command(flatten)]
     start: Start,
     /// Stop before the first record at or after this time, or at the current end of the topic
-    #[arg(long, value_name = "TIME", value_parser = parse_time)]
-    until: Option<i64>,
+    #[arg(long, value_name = "TIME", value_parser = TypedTime::parse)]
+    until: Option<TypedTime>,
     /// Stop after this many records
     #[arg(long, short = 'n', aliases = ["limit", "max-messages"], value_name = "N")]
     count: Option<u64>,
@@ -220,7 +220,7 @@ impl Consume {
         let positions = self.start.positions(client, topic, partitions, &ends).await?;
         let mut until = ends;
         if let Some(moment) = self.until {
-            let found = client.list_offsets(topic, partitions, OffsetAt::Timestamp(moment)).await?;
+            let found = moment.offsets(client, topic, partitions).await?;
             for (partition, end) in &mut until {
                 // The record may be in an open transaction, and so beyond the last stable offset.
                 *end = found.get(partition).map_or(*end, |record| (*end).min(*record));

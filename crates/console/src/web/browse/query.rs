@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use admin::Target;
+use admin::{Target, check_offset};
 use client::OffsetAt;
 use model::CollectTree;
 use serde::Deserialize;
@@ -64,7 +64,14 @@ impl RecordQuery {
     pub(crate) async fn select(&self, context: &RequestContext, reader: &TopicReader) -> Result<Selection, Failure> {
         let target = |field, text: &str, default| match text.trim() {
             "" => Ok(Target::Offset(default)),
-            text => position(context, field, text),
+            text => {
+                let target = position(context, field, text)?;
+                if let Target::Offset(offset) = target {
+                    let ends = reader.bounds.values().map(|(_, end)| *end);
+                    check_offset(offset, ends).map_err(|reason| Failure::Field(field, reason))?;
+                }
+                Ok::<_, Failure>(target)
+            }
         };
         let (from, until) = (target("from", &self.from, 0)?, target("until", &self.until, i64::MAX)?);
         let time = |target| if let Target::Lookup(OffsetAt::Timestamp(ms)) = target { Some(ms) } else { None };

@@ -44,7 +44,7 @@ const ADDRESSES: &[Address] = &[
         path: "/topics/{topic}/records",
         what: "Records as JSON lines, or as server-sent events. POST writes the body as a record",
         fields: &[
-            ("from", "start, end, an offset, an event id, or a time such as 2h or 2026-05-01T12:30"),
+            ("from", "start, end, an offset, an event id, or a time such as 2h, 2026-05-01T12:30 or @1777638600000"),
             ("partition", "one partition"),
             ("limit", "the maximum number of records"),
             ("follow", "true to wait for new records"),

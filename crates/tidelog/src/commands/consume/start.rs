@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use admin::{TypedTime, check_offset};
 use clap::Args;
 use client::{Client, OffsetAt, Topic};
 
 use crate::commands::Failure;
-use admin::parse_time;
 
 /// The arguments for the start position. The default is the end.
 #[derive(Args)]
@@ -19,8 +19,8 @@ pub(super) struct Start {
     #[arg(long, value_name = "OFFSET", value_parser = clap::value_parser!(i64).range(0..))]
     offset: Option<i64>,
     /// Start with the first record at or after this time: 10m (ago), 2026-05-01, 2026-05-01T12:30:00Z, or ms since 1970
-    #[arg(long, value_name = "TIME", value_parser = parse_time)]
-    from: Option<i64>,
+    #[arg(long, value_name = "TIME", value_parser = TypedTime::parse)]
+    from: Option<TypedTime>,
     /// Start this many records before the end of each partition
     #[arg(long, alias = "tail", value_name = "N", value_parser = clap::value_parser!(i64).range(0..))]
     last: Option<i64>,
@@ -47,16 +47,17 @@ impl Start {
     ) -> Result<BTreeMap<i32, i64>, Failure> {
         let mut positions = ends.clone();
         if let Some(moment) = self.from {
-            let found = client.list_offsets(topic, partitions, OffsetAt::Timestamp(moment)).await?;
+            let found = moment.offsets(client, topic, partitions).await?;
             positions.extend(found);
             return Ok(positions);
         }
         if self.is_default() {
             return Ok(positions);
         }
-        if self.offset.is_some() {
+        if let Some(offset) = self.offset {
             // With --read-committed, `ends` may be before the last records. Their offsets are valid, too.
             positions = client.list_offsets(topic, partitions, OffsetAt::End).await?;
+            check_offset(offset, positions.values().copied()).map_err(|why| format!("{why}, with --from"))?;
         }
         let starts = client.list_offsets(topic, partitions, OffsetAt::Start).await?;
         for (partition, position) in &mut positions {

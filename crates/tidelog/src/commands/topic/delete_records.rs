@@ -9,7 +9,7 @@ use super::super::Failure;
 use super::super::confirm::Confirm;
 use super::super::connect::Connect;
 use super::super::output::{Output, Table, count};
-use admin::{Target, parse_target};
+use admin::{Target, check_offset, parse_target};
 
 /// Arguments of `tidelog topic delete-records`.
 #[derive(Args)]
@@ -41,7 +41,10 @@ impl DeleteRecords {
         let starts = client.list_offsets(&topic, &partitions, OffsetAt::Start).await?;
         let ends = client.list_offsets(&topic, &partitions, OffsetAt::End).await?;
         let mut before = match self.before {
-            Target::Offset(offset) => partitions.iter().map(|partition| (*partition, offset)).collect(),
+            Target::Offset(offset) => {
+                check_offset(offset, ends.values().copied())?;
+                partitions.iter().map(|partition| (*partition, offset)).collect()
+            }
             Target::Lookup(at) => {
                 // The broker returns no offset if a partition has no record at or after the timestamp. All its records
                 // are deleted.
