@@ -75,10 +75,9 @@ impl Keys {
     /// Returns a message with the reason and the fix. The message never quotes a key.
     pub fn parse(file: &[u8]) -> Result<Keys, String> {
         let refused = |why: &str| format!("{why}; generate a key with `openssl rand -base64 32`");
-        let text = str::from_utf8(file).ok().filter(|text| !text.contains('\0'));
-        let text = text.ok_or_else(|| refused("it is not UTF-8 text"))?;
+        let text = text_file::decode(file).map_err(|_| refused("it is not UTF-8 text"))?;
         let mut keys = Vec::new();
-        for (line, number) in text.trim_start_matches('\u{feff}').lines().map(str::trim).zip(1..) {
+        for (line, number) in text.lines().map(str::trim).zip(1..) {
             if line.is_empty() || line.starts_with('#') {
                 continue;
             }
@@ -139,18 +138,19 @@ mod tests {
         for file in [format!("{KEY}\n"), format!("\u{feff}{KEY}\r\n"), format!("# since May\n\n  {KEY} \n\n")] {
             assert_eq!(id(&file), id(KEY), "{file:?}");
         }
+        let utf16: Vec<u8> = KEY.bytes().flat_map(|byte| [byte, 0]).collect();
+        assert_eq!(Keys::parse(&utf16).unwrap().ids(), [id(KEY)]);
         assert_ne!(id(&KEY.replace('m', "n")), id(KEY));
     }
 
     #[test]
     fn a_file_without_a_good_key_is_refused_and_not_quoted() {
-        let utf16: Vec<u8> = KEY.bytes().flat_map(|byte| [byte, 0]).collect();
         let pem = format!("-----BEGIN ENCRYPTED PRIVATE KEY-----\n{KEY}");
         let files: [(&[u8], &str); 5] = [
             (b"# none yet\n", "no key"),
             (b"\nhunter2\n", "line 2 has fewer"),
             (&[0xff; 32], "not UTF-8"),
-            (&utf16, "not UTF-8"),
+            (&[0; 32], "not UTF-8"),
             (pem.as_bytes(), "a TLS certificate"),
         ];
         for (file, reason) in files {

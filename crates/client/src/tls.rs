@@ -3,7 +3,7 @@
 use std::io;
 use std::sync::Arc;
 
-use rustls::client::WantsClientCert;
+use rustls::client::{Resumption, WantsClientCert};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::{AlertDescription, CertificateError, ClientConfig, ConfigBuilder, Error};
@@ -20,10 +20,16 @@ use crate::{Address, ClientError, NoConnection};
 pub struct Tls(Arc<ClientConfig>);
 
 impl Tls {
+    fn new(mut config: ClientConfig) -> Tls {
+        // A resumed session skips the check of the broker's certificate, which may have expired.
+        config.resumption = Resumption::disabled();
+        Tls(Arc::new(config))
+    }
+
     /// Reads the certificates of trusted CAs in PEM format. Returns `None` if there is none. Unless `checks_names` is
     /// true, a broker's certificate may be for another host.
     pub fn trusting(authorities: &[u8], checks_names: bool) -> Option<Tls> {
-        Some(Tls(Arc::new(builder(authorities, checks_names)?.with_no_client_auth())))
+        Some(Tls::new(builder(authorities, checks_names)?.with_no_client_auth()))
     }
 
     /// Like [`trusting`](Tls::trusting), for a client that presents a certificate. `own` has that certificate and its
@@ -31,7 +37,7 @@ impl Tls {
     pub fn trusting_and_showing(authorities: &[u8], checks_names: bool, own: &[u8]) -> Option<Tls> {
         let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(own).collect();
         let own = certified_key(chain.ok()?, PrivateKeyDer::from_pem_slice(own).ok()?).ok()?;
-        Some(Tls(Arc::new(builder(authorities, checks_names)?.with_client_cert_resolver(own))))
+        Some(Tls::new(builder(authorities, checks_names)?.with_client_cert_resolver(own)))
     }
 
     /// Like [`trusting`](Tls::trusting), without checking host names. Also trusts one broker's certificate, regardless
@@ -40,7 +46,7 @@ impl Tls {
         let known: Vec<_> = CertificateDer::pem_slice_iter(own).filter_map(Result::ok).collect();
         let trusted = trusted([authorities, b"\n", own].concat().as_slice())?;
         let servers = ServerVerifier::new(trusted, false).and_always(known);
-        Some(Tls(Arc::new(accepting(servers)?.with_no_client_auth())))
+        Some(Tls::new(accepting(servers)?.with_no_client_auth()))
     }
 
     pub(crate) async fn connect(&self, to: &Address, stream: TcpStream) -> Result<TlsStream<TcpStream>, NotOpened> {

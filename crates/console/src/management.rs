@@ -26,7 +26,7 @@ pub(crate) async fn forward(context: RequestContext, request: Request) -> HttpRe
     let request = ManagementRequest {
         method: if parts.method.is_safe() { "GET" } else { parts.method.as_str() }.to_owned(),
         target: context.address.strip_prefix(PREFIX).unwrap_or_default().to_owned(),
-        body: Bytes::copy_from_slice(body.text()),
+        body: Bytes::copy_from_slice(&body.text()),
     };
     let no_amqp = || Failure::Missing(NO_AMQP.to_owned());
     let ManagementResponse { status, body } = context.client.management(request).await?.ok_or_else(no_amqp)?;

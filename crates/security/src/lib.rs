@@ -28,7 +28,7 @@
 //! | `delegation` | delegation tokens |
 //! | `certificate` | mapping a client certificate to a user, and certificate validity periods |
 //! | `store` | key stores in the formats PEM, PKCS12 and JKS |
-//! | `tls` | Java-compatible certificate verification for TLS clients and servers |
+//! | `tls` | certificate verification for TLS clients and servers |
 //! | `acl` | ACLs as in Kafka's StandardAuthorizer |
 //! | `quota` | quotas and throttle times |
 

@@ -6,7 +6,6 @@
 //! other brokers also of the key.
 
 use std::error::Error;
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use rcgen::{
@@ -14,7 +13,7 @@ use rcgen::{
     date_time_ymd,
 };
 
-use crate::user_file;
+use crate::{text, user_file};
 
 /// The CA's files. Other versions of the program use the same ones, so their names can't change.
 const CERTIFICATE: &str = "authority.pem";
@@ -79,12 +78,12 @@ fn certificate_and_key() -> Result<(String, KeyPair), Box<dyn Error>> {
     let new_key = KeyPair::generate()?;
     user_file::create_once(&key, 0o600, || new_key.serialize_pem()).map_err(unusable_key)?;
     // Another process may have created the file.
-    let stored_key = fs::read_to_string(&key).map_err(unusable_key)?;
+    let stored_key = text::read(&key).map_err(unusable_key)?;
     let stored_key = security::key_to_pkcs8(&stored_key).unwrap_or(stored_key);
     let stored_key = KeyPair::from_pem(&stored_key).map_err(|why| failed(&key, &why))?;
     let signed = authority_params()?.self_signed(&stored_key)?.pem();
     user_file::create_once(&certificate, 0o644, || signed).map_err(|why| failed(&certificate, &why))?;
-    Ok((fs::read_to_string(&certificate).map_err(|why| failed(&certificate, &why))?, stored_key))
+    Ok((text::read(&certificate).map_err(|why| failed(&certificate, &why))?, stored_key))
 }
 
 /// Returns the parameters of a new CA's certificate.

@@ -4,19 +4,18 @@
 //! another secret gets an error that says so.
 
 use std::error::Error;
-use std::fs;
 use std::path::PathBuf;
 
 use model::{Random, SystemRandom};
 
-use crate::user_file;
+use crate::{text, user_file};
 
 const REMEDY: &str = "set cluster.secret.file to a file with the cluster's secret, the same on each node";
 
 /// Returns the secret in the file `configured`, or in the user's file, which is created if it is missing.
 pub(crate) fn read_or_create(configured: Option<PathBuf>) -> Result<String, Box<dyn Error>> {
     let path = configured.map_or_else(of_user, Ok)?;
-    fs::read_to_string(&path).map_err(|why| format!("cannot read {}: {why}; {REMEDY}", path.display()).into())
+    text::read(&path).map_err(|why| format!("cannot read {}: {why}; {REMEDY}", path.display()).into())
 }
 
 /// Generates a secret.

@@ -14,8 +14,8 @@ use model::{Clock, SystemClock, Times, spawn};
 use security::{read_key_store, read_trust_store, root_certificate};
 use tokio::time::sleep;
 
-use crate::ca;
 use crate::commands::login::known_authorities;
+use crate::{ca, text};
 
 /// Returns the console's router, or `None` if the console is disabled.
 pub(crate) fn router(config: &BrokerConfig, running: &Running, port: &HttpPort) -> Option<Router> {
@@ -109,7 +109,7 @@ fn certificate_chain(security: &ListenerSecurity) -> Option<Vec<u8>> {
 fn cluster_ca(security: &ListenerSecurity, chain: &[u8]) -> ClusterCa {
     let root = |candidates: &[u8]| root_certificate(chain, candidates, SystemClock.now_ms());
     let path = ca::certificate_path();
-    if let Some(pem) = path.as_ref().and_then(|path| root(&std::fs::read(path).ok()?)) {
+    if let Some(pem) = path.as_ref().and_then(|path| root(text::read(path).ok()?.as_bytes())) {
         return ClusterCa { pem: Some(pem), path };
     }
     let in_trust_store = || {

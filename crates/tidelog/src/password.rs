@@ -6,9 +6,11 @@ use std::path::Path;
 
 use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
 
+use crate::text;
+
 /// Reads the first line of a file.
 pub(crate) fn read_file(path: &Path) -> Result<String, String> {
-    let text = std::fs::read_to_string(path).map_err(|why| format!("cannot read {}: {why}", path.display()))?;
+    let text = text::read(path).map_err(|why| format!("cannot read {}: {why}", path.display()))?;
     match text.lines().next().unwrap_or_default() {
         "" => Err(format!("{} is empty; write the password into its first line", path.display())),
         password => Ok(password.to_owned()),

@@ -83,6 +83,9 @@ pub(crate) struct Settings {
     /// A setting, with Kafka's name; may be given several times
     #[arg(long = "set", value_name = "KEY=VALUE")]
     set: Vec<String>,
+    /// A setting whose value is the content of a file, for secrets; may be given several times
+    #[arg(long, value_name = "KEY=PATH")]
+    set_file: Vec<String>,
     /// Configuration file [default: ./tidelog.toml, if it exists]
     #[arg(long, value_name = "PATH")]
     config: Option<PathBuf>,
@@ -122,6 +125,8 @@ impl Settings {
     }
 
     fn sources(&self) -> Result<Sources, String> {
+        let mut set = self.set_file.iter().map(|setting| with_file_content(setting)).collect::<Result<Vec<_>, _>>()?;
+        set.extend(self.set.iter().map(|setting| with_plain_value(setting)));
         Ok(Sources {
             flags: Flags {
                 data_dir: self.data_dir.clone(),
@@ -136,7 +141,7 @@ impl Settings {
                 advertise: self.advertise.clone(),
                 secure: self.secure,
             },
-            set: self.set.iter().map(|setting| with_plain_value(setting)).collect(),
+            set,
             environment: std::env::vars_os()
                 .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
                 .collect(),
@@ -167,6 +172,14 @@ fn with_plain_value(setting: &str) -> String {
         Some((key, value)) => format!("{key}={}", plain_value(key, value)),
         None => setting.to_owned(),
     }
+}
+
+/// Converts an argument of `--set-file` to one of `--set`. Errors omit the path, which may be the secret by mistake.
+fn with_file_content(setting: &str) -> Result<String, String> {
+    let (key, path) = setting.split_once('=').ok_or("--set-file must be KEY=PATH")?;
+    let value =
+        text::read(Path::new(path)).map_err(|why| format!("cannot read the file of --set-file {key}: {why}"))?;
+    Ok(format!("{key}={}", value.trim_end_matches('\n')))
 }
 
 impl Serve {

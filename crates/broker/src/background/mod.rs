@@ -42,7 +42,7 @@ use std::sync::Arc;
 use futures::FutureExt;
 
 use crate::broker::Broker;
-use crate::login::delegation;
+use crate::login::{delegation, token_keys};
 use crate::produce::backpressure;
 use crate::{groups, messaging, transactions};
 
@@ -70,6 +70,9 @@ pub(crate) fn start(broker: &Arc<Broker>) {
     spawn("transaction timeouts", transactions::sweep::run(broker.clone()).boxed());
     if broker.config().delegation_token_secret_key().is_some() {
         spawn("token expiry", delegation::run(broker.clone()).boxed());
+    }
+    if broker.listeners.iter().any(|listener| listener.tokens.is_some()) {
+        spawn("refresh of token keys", token_keys::run(broker.clone()).boxed());
     }
     spawn("group coordinator", groups::follow_leadership(broker.clone()).boxed());
     spawn("message queues", messaging::supervisor::run(broker.clone()).boxed());

@@ -44,7 +44,10 @@ impl Listener {
         env: &Env,
     ) -> Result<Self, StartError> {
         let tls = ClientTls::new(env, configured).await?;
-        let tokens = configured.security.tokens.clone().map(|tokens| TokenChecker::new(env, tokens));
+        let tokens = match &configured.security.tokens {
+            Some(tokens) => Some(TokenChecker::new(env, tokens.clone()).await),
+            None => None,
+        };
         let has_login = configured.security.protocol.has_login();
         let (connected, accept_rate) = (AtomicUsize::new(0), AcceptRate::default());
         Ok(Listener {

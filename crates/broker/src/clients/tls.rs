@@ -13,6 +13,7 @@ use std::time::Duration;
 use config::{Certificate, ClientCertificates, ListenerSecurity, Pem};
 use node::{Env, read_certificate};
 use peer::{PemFile, Renewed, TlsError};
+use rustls::server::NoServerSessionStorage;
 use rustls::{ServerConfig, SupportedCipherSuite, SupportedProtocolVersion};
 use security::{
     ClientVerifier, StoreError, TrustStoreError, Trusted, certified_key, read_key_store, read_trust_store, tls_provider,
@@ -183,12 +184,32 @@ fn acceptor(files: &Files, security: &ListenerSecurity) -> Result<TlsAcceptor, T
             let store = Trusted::new(trusted.certificates()?);
             let bad =
                 |why: TrustStoreError| TlsError::BadAuthority { file: trusted.name.clone(), why: why.to_string() };
-            let verifier = ClientVerifier::new(store.map_err(bad)?, clients.are_required);
+            let store = store.map_err(bad)?;
+            warn_of_ambiguous_certificates(&store, &trusted.name);
+            let verifier = ClientVerifier::new(store, clients.are_required);
             config.with_client_cert_verifier(Arc::new(verifier))
         }
     };
     let own = certified_key(chain.certificates()?, key.private_key()?).map_err(unusable)?;
-    Ok(TlsAcceptor::from(Arc::new(config.with_cert_resolver(own))))
+    let mut config = config.with_cert_resolver(own);
+    if security.clients.is_some() {
+        // A resumed session skips the check of the client's certificate, which may have expired.
+        config.session_storage = Arc::new(NoServerSessionStorage {});
+        config.send_tls13_tickets = 0;
+    }
+    Ok(TlsAcceptor::from(Arc::new(config)))
+}
+
+fn warn_of_ambiguous_certificates(store: &Trusted, file: &str) {
+    let subjects = store.ambiguous_subjects();
+    if !subjects.is_empty() {
+        tracing::warn!(
+            file,
+            ?subjects,
+            "these certificates in the truststore can sign certificates for any user, but lack the key usage of a CA; \
+             if one belongs to a client, replace it by one with basicConstraints=CA:FALSE"
+        );
+    }
 }
 
 /// Returns Java's name for a cipher suite, as used in the settings.

@@ -177,6 +177,8 @@ where
                 let User { name, is_by_token, .. } = user;
                 return Ok(LoggedIn { principal: format!("User:{name}").into(), expires, is_by_token });
             }
+            // Clients reconnect after a closed connection, but give up after a failed authentication.
+            Err(why @ LoginError::Token(TokenError::KeysUnavailable)) => return Err(Close::Login(why)),
             Err(why) => {
                 // Guessing passwords must be slow.
                 let delay_ms = broker.config().connection_failed_authentication_delay_ms();
@@ -351,6 +353,7 @@ impl Login<'_> {
             Ok(Token { user, expires_ms }) => {
                 Ok(Step::Done(User { name: user, expires_ms: Some(expires_ms), is_by_token: false }, Bytes::new()))
             }
+            Err(fault @ TokenError::KeysUnavailable) => Err(fault.into()),
             Err(fault) => {
                 self.refused = Some(fault);
                 Ok(Step::Challenge(Bytes::from_static(TOKEN_REFUSED)))

@@ -5,15 +5,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use config::{JwksSource, TokenConfig};
+use futures::future::join_all;
 use model::Mutex;
 use node::{Env, read_certificate};
 use security::{Token, TokenError, TokenKeys};
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
-use crate::download::Download;
+use crate::broker::Broker;
+use crate::download::{Download, Route};
 
-/// The minimum time between two loads of the keys. Clients can send tokens with unknown keys as often as they like.
-const MIN_READ_INTERVAL: Duration = Duration::from_secs(10);
+/// The minimum time between two loads for logins. Clients can send tokens with unknown keys as often as they like.
+const MIN_LOGIN_LOAD_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The delay after a failed load, and the minimum refresh interval.
+const RETRY_DELAY: Duration = Duration::from_secs(2);
 
 /// The timeout for fetching keys. Clients wait for the keys during their login, which times out after 30 s.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
@@ -22,75 +27,123 @@ const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) struct TokenChecker {
     env: Env,
     config: TokenConfig,
-    known: Mutex<Known>,
-    /// Held while the keys are loaded, so that concurrent logins share one load.
-    reading: tokio::sync::Mutex<()>,
+    loaded: Mutex<Loaded>,
+    /// The time of the last load for a login. Locked during each load, so that loads can't overtake each other.
+    last_login_load: tokio::sync::Mutex<Option<Instant>>,
 }
 
-#[derive(Default)]
-struct Known {
-    keys: Arc<TokenKeys>,
-    /// The time of the last load, even if it failed. `None` before the first.
-    read: Option<Instant>,
+#[derive(Clone, Default)]
+struct Loaded {
+    /// The keys of the last successful load.
+    keys: Option<Arc<TokenKeys>>,
+    /// The error of the last load, if it failed.
+    error: Option<String>,
+}
+
+/// Refreshes the keys of all listeners until the broker stops.
+pub(crate) async fn run(broker: Arc<Broker>) {
+    let checkers = broker.listeners.iter().filter_map(|listener| listener.tokens.as_ref());
+    tokio::select! {
+        biased;
+        () = broker.stop.requested() => {}
+        _ = join_all(checkers.map(TokenChecker::refresh)) => {}
+    }
 }
 
 impl TokenChecker {
-    pub(crate) fn new(env: &Env, config: TokenConfig) -> Self {
-        TokenChecker { env: env.clone(), config, known: Mutex::default(), reading: Default::default() }
+    /// Tries to load the keys. If that fails, the broker starts, but is not ready until [`run`] has loaded them.
+    pub(crate) async fn new(env: &Env, config: TokenConfig) -> Self {
+        let checker =
+            TokenChecker { env: env.clone(), config, loaded: Mutex::default(), last_login_load: Default::default() };
+        checker.load().await;
+        checker
     }
 
-    /// Checks a token. If its key is not known, the keys are read again.
+    /// Checks a token. If its key is not known, the keys are loaded again.
     pub(crate) async fn check(&self, token: &str) -> Result<Token, TokenError> {
-        let check = |keys: &TokenKeys| self.config.rules.check(token, keys, self.env.clock.now_ms());
-        let (keys, age) = self.known();
-        let is_current = age.is_some_and(|age| age < Duration::from_millis(self.config.refresh_ms));
-        let checked = check(&keys);
-        if is_current && !matches!(checked, Err(TokenError::UnknownKey(_))) {
-            return checked;
+        match self.check_with_loaded_keys(token) {
+            Err(TokenError::UnknownKey(_) | TokenError::KeysUnavailable) => {}
+            checked => return checked,
         }
-        self.read_again().await;
-        check(&self.known().0)
+        let mut last_load = self.last_login_load.lock().await;
+        if last_load.is_none_or(|time| time.elapsed() >= MIN_LOGIN_LOAD_INTERVAL) {
+            self.load().await;
+            *last_load = Some(Instant::now());
+        }
+        drop(last_load);
+        self.check_with_loaded_keys(token)
     }
 
-    fn known(&self) -> (Arc<TokenKeys>, Option<Duration>) {
-        let known = self.known.lock();
-        (known.keys.clone(), known.read.map(|read| read.elapsed()))
+    /// Returns the reason why there are no keys, or `None` if there are some.
+    pub(crate) fn missing_keys(&self) -> Option<String> {
+        let loaded = self.loaded.lock();
+        loaded.error.clone().filter(|_| loaded.keys.is_none())
     }
 
-    /// Reads the keys, unless that was tried a moment ago. If they can't be read, the old ones stay in use.
-    async fn read_again(&self) {
-        let _reading = self.reading.lock().await;
-        if self.known().1.is_some_and(|age| age < MIN_READ_INTERVAL) {
-            return;
+    fn check_with_loaded_keys(&self, token: &str) -> Result<Token, TokenError> {
+        let Loaded { keys, error } = self.loaded.lock().clone();
+        let keys = keys.ok_or(TokenError::KeysUnavailable)?;
+        match self.config.rules.check(token, &keys, self.env.clock.now_ms()) {
+            // The provider may have added the key since the last successful load.
+            Err(TokenError::UnknownKey(_)) if error.is_some() => Err(TokenError::KeysUnavailable),
+            checked => checked,
         }
+    }
+
+    async fn refresh(&self) {
+        let interval = Duration::from_millis(self.config.refresh_ms);
+        let mut last_load = Instant::now();
+        loop {
+            sleep(RETRY_DELAY).await;
+            let has_failed = self.loaded.lock().error.is_some();
+            if has_failed || last_load.elapsed() >= interval {
+                let _loading = self.last_login_load.lock().await;
+                self.load().await;
+                last_load = Instant::now();
+            }
+        }
+    }
+
+    /// Loads the keys. If that fails, the old ones stay in use.
+    async fn load(&self) {
+        let result = self.read().await;
+        let mut loaded = self.loaded.lock();
+        match result {
+            Ok(keys) => {
+                if loaded.error.is_some() {
+                    tracing::info!("the keys for OAUTHBEARER are loaded");
+                }
+                *loaded = Loaded { keys: Some(Arc::new(keys)), error: None };
+            }
+            Err(why) => {
+                if loaded.error.as_ref() != Some(&why) {
+                    tracing::error!(%why, "cannot load the keys for OAUTHBEARER; check sasl.oauthbearer.jwks.endpoint.url");
+                }
+                loaded.error = Some(why);
+            }
+        }
+    }
+
+    async fn read(&self) -> Result<TokenKeys, String> {
         let json = match &self.config.keys {
             JwksSource::File(path) => {
                 let (disk, path) = (self.env.disk.clone(), path.clone());
                 let read = move || read_certificate(&*disk, &path).map(|file| file.text).map_err(|why| why.to_string());
-                self.env.blocking(read).await
+                self.env.blocking(read).await?
             }
             JwksSource::Url(url) => {
                 let fetched = timeout(FETCH_TIMEOUT, fetch(&self.env, url, &self.config)).await;
-                fetched.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())).map_err(|why| why.to_string())
+                fetched.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())).map_err(|why| why.to_string())?
             }
         };
-        let keys = json.and_then(|json| TokenKeys::read(&json).map_err(|why| why.to_string()));
-        let mut known = self.known.lock();
-        known.read = Some(Instant::now());
-        match keys {
-            Ok(keys) => known.keys = Arc::new(keys),
-            Err(why) => {
-                let place = &self.config.keys;
-                tracing::error!(?place, %why, "no keys for OAUTHBEARER; check sasl.oauthbearer.jwks.endpoint.url");
-            }
-        }
+        TokenKeys::read(&json).map_err(|why| why.to_string())
     }
 }
 
 /// Fetches a document over HTTP.
 async fn fetch(env: &Env, url: &str, config: &TokenConfig) -> io::Result<Vec<u8>> {
     let (authorities, checks_host) = (config.authorities.clone(), config.checks_host);
-    Download { url, authorities, checks_host, authorization: None }.fetch(env).await
+    Download { url, route: Route::Proxy, authorities, checks_host, authorization: None }.fetch(env).await
 }
 
 #[cfg(test)]

@@ -32,6 +32,7 @@ impl Broker {
         found.extend(self.refused_writes());
         found.extend(self.open_access());
         found.extend(self.invalid_certificates().await);
+        found.extend(self.missing_token_keys());
         found.extend(self.denied_file.lock().as_ref().map(|path| {
             let what = format!("the broker's user may not read or write {}", path.display());
             Problem::down(what, node::remedy_for_denied(&self.config()))
@@ -138,6 +139,16 @@ impl Broker {
         );
         let remedy = "stop the broker and restore the file, or let consumers seek to a later offset";
         Some(Problem::limited(what, remedy))
+    }
+
+    /// Makes the broker unready even if other mechanisms work, so that a rolling restart stops here.
+    fn missing_token_keys(&self) -> impl Iterator<Item = Problem> {
+        self.listeners.iter().filter_map(|listener| {
+            let reason = listener.tokens.as_ref()?.missing_keys()?;
+            let what = format!("listener {} has no keys for OAUTHBEARER tokens ({reason})", listener.name);
+            let remedy = "check sasl.oauthbearer.jwks.endpoint.url and the identity provider; the broker retries";
+            Some(Problem::down(what, remedy))
+        })
     }
 
     /// Returns the certificates that are not valid now. Clients and brokers reject them.

@@ -118,7 +118,8 @@ impl Profile {
         let name = variable("AWS_PROFILE").unwrap_or_else(|| "default".to_owned());
         let text = |path_variable, file| {
             let usual = || std::env::home_dir().unwrap_or_default().join(".aws").join(file);
-            std::fs::read_to_string(variable(path_variable).map_or_else(usual, PathBuf::from)).unwrap_or_default()
+            let file = std::fs::read(variable(path_variable).map_or_else(usual, PathBuf::from)).unwrap_or_default();
+            text_file::decode_properties(&file).unwrap_or_default()
         };
         Profile::parse(name, &text("AWS_SHARED_CREDENTIALS_FILE", "credentials"), &text("AWS_CONFIG_FILE", "config"))
     }

@@ -13,11 +13,27 @@ pub(super) fn open(bucket: &str, connector: Connector) -> Result<Arc<dyn ObjectS
     // Other programs use this variable for an account name, so it is used only if it is the path of a file.
     let key_file = variable("SERVICE_ACCOUNT").filter(|path| std::path::Path::new(path).is_file());
     let all = key_file.map(|path| (Key::ServiceAccount, path)).into_iter().chain(settings("GOOGLE_"));
-    let builder = all.fold(GoogleCloudStorageBuilder::new(), |it, (key, value)| it.with_config(key, value));
+    let builder = all
+        .map(inline_if_converted)
+        .fold(GoogleCloudStorageBuilder::new(), |it, (key, value)| it.with_config(key, value));
     let builder = builder.with_bucket_name(bucket);
     check(&builder)?;
     let store = builder.with_retry(RETRY).with_http_connector(connector).build();
     Ok(Arc::new(store.map_err(|error| error.to_string())?))
+}
+
+/// Replaces the path of a service account's key file by the key itself, if the file is in UTF-16 or has a byte order
+/// mark. object_store can't read such a file.
+fn inline_if_converted((key, value): (Key, String)) -> (Key, String) {
+    if matches!(key, Key::ServiceAccount | Key::ApplicationCredentials)
+        && let Ok(file) = std::fs::read(&value)
+        && text_file::to_utf8(&file) != file
+        && let Ok(text) = text_file::decode(&file)
+        && serde_json::from_str::<Value>(&text).is_ok_and(|json| json["private_key"].is_string())
+    {
+        return (Key::ServiceAccountKey, text);
+    }
+    (key, value)
 }
 
 fn check(builder: &GoogleCloudStorageBuilder) -> Result<(), String> {

@@ -61,7 +61,8 @@ impl Connector {
 
     /// Adds the CA certificates of a PEM file, and returns their number.
     pub(super) fn trust(&mut self, pem: &[u8]) -> usize {
-        self.roots.add_parsable_certificates(CertificateDer::pem_slice_iter(pem).filter_map(Result::ok)).0
+        let pem = text_file::to_utf8(pem);
+        self.roots.add_parsable_certificates(CertificateDer::pem_slice_iter(&pem).filter_map(Result::ok)).0
     }
 }
 

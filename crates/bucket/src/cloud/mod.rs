@@ -35,6 +35,7 @@ use tokio::task::{AbortHandle, JoinSet};
 use crate::store::{Condition, Parts, Reading, Store, Version, is_transient};
 use errors::{Operation, Provider};
 use http::Connector;
+pub use proxy::ProxyConnection;
 
 /// The part size of a multipart upload. Stores accept at most 10,000 parts, and S3 requires at least 5 MiB per part.
 const PART_BYTES: usize = 8 << 20;

@@ -49,6 +49,34 @@ fn exclusions(list: &str) -> String {
     list.split([',', ' ']).filter(|entry| !entry.is_empty()).map(entry).collect::<Vec<_>>().join(",")
 }
 
+/// A connection for one HTTP request of another crate, which then uses the same proxy as the object stores.
+#[derive(Debug)]
+pub struct ProxyConnection {
+    /// The connection: direct, a tunnel through the proxy, or to a proxy that forwards plain HTTP.
+    pub stream: TcpStream,
+    /// True if a proxy forwards the request, which must then have an absolute URL.
+    pub is_forwarded: bool,
+    /// The `Proxy-Authorization` header of a forwarded request.
+    pub credentials: Option<HeaderValue>,
+}
+
+impl ProxyConnection {
+    /// Connects to the server of a URL.
+    ///
+    /// # Errors
+    /// Fails if a proxy variable is invalid, or if the server or the proxy can't be reached.
+    pub async fn open(url: &Uri) -> io::Result<Self> {
+        check_variables().map_err(io::Error::other)?;
+        let mut dialer = Dialer::new(&ClientOptions::new());
+        let Socket { io, is_forwarded } = dialer.call(url.clone()).await.map_err(|error| {
+            let causes = std::iter::successors(Some(&*error as &dyn Error), |error| (*error).source());
+            let cause = causes.last().map(ToString::to_string).unwrap_or_default();
+            io::Error::other(format!("can't connect to {}: {cause}", dialer.describe(url)))
+        })?;
+        Ok(ProxyConnection { stream: io.into_inner(), is_forwarded, credentials: dialer.forwarding_credentials(url) })
+    }
+}
+
 /// Opens connections.
 #[derive(Clone, Debug)]
 pub(super) struct Dialer(Arc<Matcher>);

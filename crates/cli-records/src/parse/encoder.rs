@@ -23,8 +23,8 @@ impl Encoder {
 
     /// Encodes a value. Error messages are worded to follow a prefix such as "line 7".
     pub(super) fn encode(&self, value: &[u8]) -> Result<Vec<u8>, String> {
-        let value = value.strip_prefix("\u{feff}".as_bytes()).unwrap_or(value);
-        let json: Json = serde_json::from_slice(value).map_err(|why| format!("has a value that is not JSON: {why}"))?;
+        let json: Json = serde_json::from_slice(&text_file::to_utf8(value))
+            .map_err(|why| format!("has a value that is not JSON: {why}"))?;
         let value = self.schema.encode(&json).map_err(|why| format!("does not match the schema: {why}"))?;
         Ok(payload::join(self.id, &value))
     }

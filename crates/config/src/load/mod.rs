@@ -88,7 +88,9 @@ impl BrokerConfig {
         // The weakest source comes first, since each one overwrites the values of those before. Unknown names in Kafka's
         // own file are only reported, while they are errors in TOML.
         let mut unknown = match &sources.file {
-            Some((path, text)) if path.ends_with(properties::ENDING) => properties::add_to(path, text, &mut given)?,
+            Some((path, text)) if path.to_ascii_lowercase().ends_with(properties::ENDING) => {
+                properties::add_to(path, text, &mut given)?
+            }
             Some((path, text)) => file::add_to(path, text, &mut given).map(|()| Vec::new())?,
             None => Vec::new(),
         };

@@ -90,8 +90,9 @@ async fn write(
         }
     };
     let content = context.site.bodies.read(request, content, MAX_BODY_BYTES).await?;
-    let Object::<ProduceRequest<'_>>(wanted) = serde_json::from_slice(content.text())
-        .map_err(|why| Failure::Invalid(format!("the request is invalid: {why}")))?;
+    let text = content.text();
+    let Object::<ProduceRequest<'_>>(wanted) =
+        serde_json::from_slice(&text).map_err(|why| Failure::Invalid(format!("the request is invalid: {why}")))?;
     let topic = topic_to_write(context, name).await?;
     let mut batches = Batches::new(context, &topic, request, None)?;
     for Object(record) in wanted.records {

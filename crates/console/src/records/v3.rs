@@ -96,7 +96,7 @@ pub(crate) async fn write_v3(
     let topic = topic_to_write(&context, &name).await?;
     let mut batches = Batches::new(&context, &topic, &request, None)?;
     let mut facts = Vec::new();
-    for record in serde_json::Deserializer::from_slice(content.text()).into_iter::<Object<Record<'_>>>() {
+    for record in serde_json::Deserializer::from_slice(&content.text()).into_iter::<Object<Record<'_>>>() {
         let invalid = |why: String| Failure::Invalid(format!("record {} is invalid: {why}", facts.len() + 1));
         let Object(record) = record.map_err(|why| invalid(explain(&why)))?;
         let (key, value) = (bytes(&record.key).map_err(invalid)?, bytes(&record.value).map_err(invalid)?);

@@ -154,7 +154,8 @@ pub(crate) async fn write(
     let kind = content_type(&request);
     let is_lines = JSON_LINES_TYPES.iter().any(|it| kind.starts_with(it));
     if is_lines {
-        let lines = content.text().split(|byte| *byte == b'\n');
+        let text = content.text();
+        let lines = text.split(|byte| *byte == b'\n');
         for (number, line) in (1..).zip(lines).filter(|(_, line)| !line.trim_ascii().is_empty()) {
             let invalid = |why: String| Failure::Invalid(format!("line {number} {why}"));
             let line = Line::parse(line).map_err(invalid)?;

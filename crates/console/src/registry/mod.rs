@@ -127,7 +127,7 @@ pub(crate) async fn answer(
                 Err(why) => return failed(&why),
             };
             let site = request.site.clone();
-            let change = async move { changes::answer(&request, &query, &method, &read(content.text())?).await };
+            let change = async move { changes::answer(&request, &query, &method, &read(&content.text())?).await };
             off_request_threads(&site, change).await
         }
         _ => Err(nothing().into()),

@@ -1,5 +1,6 @@
 //! Reading the bodies of requests, within limits of time and memory.
 
+use std::borrow::Cow;
 use std::io::Read;
 use std::ops::Deref;
 use std::sync::Arc;
@@ -46,9 +47,9 @@ pub(crate) struct Content {
 }
 
 impl Content {
-    /// Returns the body without the byte order mark that Windows programs put before UTF-8 text.
-    pub(crate) fn text(&self) -> &[u8] {
-        self.bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&self.bytes)
+    /// Returns the body of a text format in UTF-8, without a byte order mark.
+    pub(crate) fn text(&self) -> Cow<'_, [u8]> {
+        text_file::to_utf8(&self.bytes)
     }
 }
 

@@ -24,7 +24,7 @@ pub fn public_authorities(disk: &dyn Disk) -> Result<Vec<u8>, String> {
         if let (Err(error), Some(path)) = (&text, given.as_deref().filter(|given| *given == path)) {
             tracing::warn!(%error, "SSL_CERT_FILE={path} can't be read, and is ignored");
         }
-        text.ok()
+        text.ok().map(|text| security::pem_lines(&text))
     });
     text.ok_or_else(|| format!("the public CA certificates are not in {}: set SSL_CERT_FILE", PLACES[0]))
 }

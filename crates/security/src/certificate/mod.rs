@@ -6,6 +6,7 @@ mod rules;
 mod tests;
 mod validity;
 
+pub(crate) use name::attribute_text;
 pub use name::subject;
 pub use rules::{InvalidRule, NameRules};
 pub use validity::validity_ms;

@@ -36,7 +36,7 @@ pub fn subject(certificate: &[u8]) -> Option<String> {
 }
 
 /// Decodes a value as a string, or returns `None` if it isn't a valid string.
-fn plain(value: &Any<'_>) -> Option<String> {
+pub(crate) fn attribute_text(value: &Any<'_>) -> Option<String> {
     let bytes = value.as_bytes();
     match value.tag() {
         Tag::Utf8String | Tag::PrintableString | Tag::Ia5String | Tag::NumericString | Tag::GeneralString => {
@@ -52,7 +52,7 @@ fn plain(value: &Any<'_>) -> Option<String> {
 }
 
 fn text(value: &Any<'_>) -> String {
-    let Some(plain) = plain(value) else { return format!("#{}", hex(value)) };
+    let Some(plain) = attribute_text(value) else { return format!("#{}", hex(value)) };
     let inner = plain.trim_matches(' ');
     let start = plain.len() - plain.trim_start_matches(' ').len();
     let mut text = "\\ ".repeat(start);

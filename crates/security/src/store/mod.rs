@@ -93,7 +93,7 @@ fn open(file: &[u8], passwords: &StorePasswords, wants_key: bool) -> Result<Opti
     match file {
         [0xfe, 0xed, 0xfe, 0xed, ..] => jks::read(file, passwords, wants_key).map(Some),
         [DER_SEQUENCE, ..] => pkcs12(file, passwords).map(Some),
-        _ if file.windows(5).any(|start| start == b"-----") => Ok(None),
+        _ if text_file::to_utf8(file).windows(5).any(|start| start == b"-----") => Ok(None),
         _ => Err(StoreError::Unknown),
     }
 }

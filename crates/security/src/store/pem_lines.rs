@@ -11,7 +11,8 @@ const DASHES: &str = "-----";
 /// A section that is unterminated or contains non-Base64 characters is left unchanged, so that the PEM parser reports
 /// the error.
 pub fn pem_lines(text: &[u8]) -> Vec<u8> {
-    let text = String::from_utf8_lossy(text);
+    let text = text_file::to_utf8(text);
+    let text = String::from_utf8_lossy(&text);
     let (mut lines, mut rest) = (String::new(), &*text);
     while let Some(start) = rest.find(BEGIN) {
         rest = &rest[start..];

@@ -11,8 +11,8 @@ use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{Error, InconsistentKeys};
 use sec1::EcPrivateKey;
 
-use super::chain::parse;
 use super::p521::Keys;
+use super::x509::parse;
 
 /// Pairs a certificate chain (leaf first) with its private key. Accepts version 1 certificates, which rustls itself
 /// rejects.

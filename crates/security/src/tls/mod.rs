@@ -1,27 +1,33 @@
-//! Java-compatible TLS: rustls, extended to accept the certificates that Java trusts.
+//! TLS: rustls, extended to accept the certificates that Kafka's users have.
 //!
-//! webpki, which verifies certificates for rustls, follows the rules of public CAs. It rejects what private CAs and
-//! `openssl` often create: version 1 certificates, and certificates that are trusted directly.
+//! webpki validates certificate paths. There are two exceptions, which it rejects and which private setups often have:
+//! version 1 certificates, and certificates that are trusted directly.
 //!
 //! | module | job |
 //! |---|---|
 //! | `p521` | signatures on the curve P-521 |
-//! | `chain` | certificate path validation by Java's rules |
+//! | `version1` | path validation for version 1 certificates |
+//! | `usage`, `common_name` | the checks that webpki omits: key usage, and the common name as an identity |
+//! | `x509`, `rejection` | certificate parsing; errors |
 //! | `trusted` | a trust store, and certificate verification against it |
 //! | `clients`, `servers` | rustls verifiers for client and server certificates |
 //! | `identity` | the local certificate with its private key |
 
-mod chain;
 mod clients;
+mod common_name;
 mod identity;
 mod p521;
+mod rejection;
 mod root;
 mod servers;
 #[cfg(test)]
 mod tests;
 mod trusted;
+mod usage;
+mod version1;
+mod x509;
 
-use std::sync::{Arc, LazyLock};
+use std::sync::LazyLock;
 
 use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms, ring};
 
@@ -49,9 +55,4 @@ pub fn tls_provider() -> CryptoProvider {
         key_provider: &p521::Keys,
         ..ring::default_provider()
     }
-}
-
-/// Returns [`tls_provider`] in an `Arc`.
-fn shared_provider() -> Arc<CryptoProvider> {
-    Arc::new(tls_provider())
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, UnixTime};
 
-use super::chain::parse;
+use super::x509::parse;
 use super::{Purpose, Trusted};
 use crate::store::der_to_pem;
 

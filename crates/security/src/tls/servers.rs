@@ -7,7 +7,8 @@ use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, DigitallySignedStruct, Error, SignatureScheme};
 
 use super::trusted::{verify_tls12, verify_tls13};
-use super::{Purpose, SIGNATURES, Trusted};
+use super::x509::parse;
+use super::{Purpose, SIGNATURES, Trusted, common_name};
 
 /// Verifies server certificates against a trust store.
 #[derive(Debug)]
@@ -46,9 +47,7 @@ impl ServerCertVerifier for ServerVerifier {
         }
         self.trusted.check(certificate, between, Purpose::Server, now)?;
         if self.checks_names {
-            // A version 1 certificate has no subject alternative names, and only those are matched.
-            let parsed = ParsedCertificate::try_from(certificate).map_err(|_| CertificateError::NotValidForName)?;
-            verify_server_name(&parsed, name)?;
+            check_host(certificate, name)?;
         }
         Ok(ServerCertVerified::assertion())
     }
@@ -74,4 +73,16 @@ impl ServerCertVerifier for ServerVerifier {
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
         SIGNATURES.supported_schemes()
     }
+}
+
+/// Checks that a certificate is for this host. As in Java, an IP address must be a subject alternative name.
+fn check_host(certificate: &CertificateDer<'_>, name: &ServerName<'_>) -> Result<(), Error> {
+    if let ServerName::DnsName(host) = name
+        && common_name::names_host(&parse(certificate)?, host.as_ref())
+    {
+        return Ok(());
+    }
+    // webpki can't parse version 1, which has no subject alternative names.
+    let parsed = ParsedCertificate::try_from(certificate).map_err(|_| CertificateError::NotValidForName)?;
+    verify_server_name(&parsed, name)
 }

@@ -1,4 +1,4 @@
-//! Tests of certificate chains against the results of Java's trust manager.
+//! Tests of certificate chains against a trust store.
 //!
 //! The samples were generated with OpenSSL, and each is preceded by its name. `by_NAME` and `below` are signed by the
 //! certificate of that name. The others are signed by `authority` or are self-signed.
@@ -40,7 +40,6 @@ fn an_authority_is_trusted_with_certificates_of_all_versions_and_curves() {
     check_both("p521", "by521", true);
     check_both("p521", "old521", true);
     check_both("old", "by_old", true);
-    check_both("version1", "by_version1", true);
     check_both("alone", "version1", false);
 }
 
@@ -53,6 +52,7 @@ fn a_certificate_in_the_trust_store_is_trusted_by_itself() {
 
 #[test]
 fn only_authorities_sign_for_others() {
+    check_both("version1", "by_version1", false);
     check_both("alone", "by_alone", false);
     check_both("alone", "by_alone alone", false);
     check_both("authority", "by_version1 version1", false);

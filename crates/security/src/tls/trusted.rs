@@ -1,24 +1,27 @@
 //! A trust store, and certificate verification against it.
 
-use std::sync::Arc;
-
-use rustls::client::WebPkiServerVerifier;
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerifier};
+use rustls::client::danger::HandshakeSignatureValid;
 use rustls::crypto::verify_tls13_signature_with_raw_key;
-use rustls::pki_types::{CertificateDer, ServerName, SubjectPublicKeyInfoDer, UnixTime};
-use rustls::server::WebPkiClientVerifier;
-use rustls::server::danger::ClientCertVerifier;
-use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore};
+use rustls::pki_types::{CertificateDer, SubjectPublicKeyInfoDer, TrustAnchor, UnixTime};
+use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error};
+use webpki::{EndEntityCert, ExtendedKeyUsageValidator, KeyPurposeIdIter, anchor_from_trusted_cert};
+use x509_parser::prelude::{X509Certificate, X509Version};
 
-use super::chain::{Search, may_sign, parse, split_key};
-use super::{SIGNATURES, shared_provider};
+use super::rejection::{OUTSIDE_NAME_CONSTRAINTS, because, from_webpki};
+use super::usage::{Role, is_intermediate_for, is_leaf_for};
+use super::version1::Search;
+use super::x509::{check_dates, parse, split_key};
+use super::{SIGNATURES, common_name};
+use crate::subject;
 
 /// The certificates that one end of a connection trusts.
 #[derive(Debug)]
 pub struct Trusted {
     certificates: Vec<CertificateDer<'static>>,
-    /// The webpki verifiers. `None` if no trusted certificate may sign others.
-    strict: Option<(Arc<dyn ClientCertVerifier>, Arc<WebPkiServerVerifier>)>,
+    /// The certificates that may sign others.
+    roots: Vec<CertificateDer<'static>>,
+    /// The roots in webpki's form, in the same order.
+    anchors: Vec<TrustAnchor<'static>>,
 }
 
 /// The end of a connection whose certificate is checked.
@@ -47,19 +50,24 @@ impl Trusted {
         if certificates.is_empty() {
             return Err(TrustStoreError::Empty);
         }
-        let mut issuers = RootCertStore::empty();
+        let mut roots = Vec::new();
+        let mut anchors = Vec::new();
         for (at, certificate) in certificates.iter().enumerate() {
             let parsed = parse(certificate).map_err(|_| TrustStoreError::Malformed(at + 1))?;
-            // webpki treats every certificate in its store as a CA, but a client's leaf certificate must not be able to
-            // sign others. The few certificates that webpki can't parse are handled by Java's rules only.
-            if may_sign(&parsed) {
-                issuers.add_parsable_certificates([certificate.clone()]);
+            if Role::of(&parsed) != Role::Leaf
+                && let Ok(anchor) = anchor_from_trusted_cert(certificate)
+            {
+                anchors.push(anchor.to_owned());
+                roots.push(certificate.clone());
             }
         }
-        let (issuers, provider) = (Arc::new(issuers), shared_provider());
-        let clients = WebPkiClientVerifier::builder_with_provider(issuers.clone(), provider.clone()).build();
-        let servers = WebPkiServerVerifier::builder_with_provider(issuers, provider).build();
-        Ok(Trusted { certificates, strict: clients.ok().zip(servers.ok()) })
+        Ok(Trusted { certificates, roots, anchors })
+    }
+
+    /// Returns the subjects of the certificates that may sign others, although they may be clients' own certificates.
+    pub fn ambiguous_subjects(&self) -> Vec<String> {
+        let is_ambiguous = |root: &&CertificateDer<'_>| parse(root).is_ok_and(|it| Role::of(&it) == Role::Ambiguous);
+        self.roots.iter().filter(is_ambiguous).filter_map(|root| subject(root)).collect()
     }
 
     /// Verifies the peer's certificate, without hostname verification.
@@ -69,29 +77,51 @@ impl Trusted {
     pub fn check(
         &self,
         certificate: &CertificateDer<'_>,
-        between: &[CertificateDer<'_>],
+        intermediates: &[CertificateDer<'_>],
         purpose: Purpose,
         now: UnixTime,
     ) -> Result<(), Error> {
-        let strict = match (&self.strict, purpose) {
-            (None, _) => Err(CertificateError::UnknownIssuer.into()),
-            (Some((clients, _)), Purpose::Client) => clients.verify_client_cert(certificate, between, now).map(drop),
-            (Some((_, servers)), Purpose::Server) => {
-                // webpki checks the hostname last, so a mismatch means that all else passed. The caller checks it.
-                let any = ServerName::try_from("localhost").expect("it is a name");
-                match servers.verify_server_cert(certificate, between, &any, &[], now) {
-                    Err(why) if is_other_name(&why) => Ok(()),
-                    checked => checked.map(drop),
-                }
-            }
+        let leaf = parse(certificate)?;
+        check_dates(&leaf, now)?;
+        // As in Java, a certificate in the trust store is trusted regardless of its issuer and its extensions.
+        if self.certificates.contains(certificate) {
+            return Ok(());
+        }
+        if !is_leaf_for(&leaf, purpose) {
+            return Err(CertificateError::InvalidPurpose.into());
+        }
+        if leaf.version() != X509Version::V1 {
+            return Ok(self.check_path(certificate, &leaf, intermediates, purpose, now)?);
+        }
+        let search = Search { intermediates, roots: &self.roots, purpose, now };
+        if search.has_path(&leaf) { Ok(()) } else { Err(CertificateError::UnknownIssuer.into()) }
+    }
+
+    /// Lets webpki find and validate the path to a root, and adds the checks that webpki omits.
+    fn check_path(
+        &self,
+        certificate: &CertificateDer<'_>,
+        leaf: &X509Certificate<'_>,
+        intermediates: &[CertificateDer<'_>],
+        purpose: Purpose,
+        now: UnixTime,
+    ) -> Result<(), CertificateError> {
+        let end_entity = EndEntityCert::try_from(certificate).map_err(from_webpki)?;
+        let path = end_entity.verify_for_usage(SIGNATURES.all, &self.anchors, intermediates, now, AnyUsage, None, None);
+        let path = path.map_err(from_webpki)?;
+        let check_names = |ca: &X509Certificate<'_>| {
+            if common_name::is_permitted(leaf, purpose, ca) { Ok(()) } else { Err(because(OUTSIDE_NAME_CONSTRAINTS)) }
         };
-        let Err(why) = strict else { return Ok(()) };
-        let search = Search { between, trusted: &self.certificates, algorithms: SIGNATURES.all, purpose, now };
-        search.check(certificate).map_err(|by_java| match why {
-            // webpki returns these errors for features that it doesn't support, such as version 1.
-            Error::InvalidCertificate(CertificateError::BadEncoding | CertificateError::Other(_)) => by_java.into(),
-            why => why,
-        })
+        for intermediate in path.intermediate_certificates() {
+            let der = intermediate.der();
+            let intermediate = parse(&der)?;
+            if !is_intermediate_for(&intermediate, purpose) {
+                return Err(because("the key usage of an intermediate CA does not allow it to sign this certificate"));
+            }
+            check_names(&intermediate)?;
+        }
+        let root = self.anchors.iter().position(|anchor| anchor == path.anchor());
+        check_names(&parse(&self.roots[root.ok_or(CertificateError::UnknownIssuer)?])?)
     }
 
     /// Returns the subjects of the trusted certificates. Servers send them, so that clients with several certificates
@@ -104,10 +134,13 @@ impl Trusted {
     }
 }
 
-/// Returns true if the error is only a hostname mismatch.
-pub(super) fn is_other_name(why: &Error) -> bool {
-    use CertificateError::{NotValidForName, NotValidForNameContext};
-    matches!(why, Error::InvalidCertificate(NotValidForName | NotValidForNameContext { .. }))
+/// Leaves the extended key usage to [`usage`](super::usage). webpki's own check rejects `anyExtendedKeyUsage`.
+struct AnyUsage;
+
+impl ExtendedKeyUsageValidator for AnyUsage {
+    fn validate(&self, _: KeyPurposeIdIter<'_, '_>) -> Result<(), webpki::Error> {
+        Ok(())
+    }
 }
 
 /// Checks the signature of a handshake in TLS 1.2. rustls can't do it for certificates of version 1.

@@ -68,7 +68,8 @@ enum PublicKey {
 
 #[derive(Deserialize)]
 struct JsonKeys {
-    keys: Vec<JsonKey>,
+    /// Each entry is parsed separately, so that an unknown one does not spoil the set (RFC 7517, section 5).
+    keys: Vec<serde_json::Value>,
 }
 
 #[derive(Deserialize)]
@@ -88,9 +89,10 @@ struct JsonKey {
 impl TokenKeys {
     /// Parses a JWKS. Skips keys that are not for signing, have an unknown type, or are malformed.
     pub fn read(json: &[u8]) -> Result<TokenKeys, InvalidKeys> {
-        let all: JsonKeys = serde_json::from_slice(json)
+        let all: JsonKeys = serde_json::from_slice(&text_file::to_utf8(json))
             .map_err(|why| InvalidKeys::Format { line: why.line(), column: why.column() })?;
-        let keys: Vec<Key> = all.keys.into_iter().filter_map(JsonKey::into_signature_key).take(MAX_KEYS).collect();
+        let entries = all.keys.into_iter().filter_map(|entry| serde_json::from_value(entry).ok());
+        let keys: Vec<Key> = entries.filter_map(JsonKey::into_signature_key).take(MAX_KEYS).collect();
         if keys.is_empty() { Err(InvalidKeys::Empty) } else { Ok(TokenKeys { keys }) }
     }
 

@@ -47,6 +47,9 @@ pub enum TokenError {
     /// No known key matches.
     #[error("no known key has signed the token (key id {0:?}); check sasl.oauthbearer.jwks.endpoint.url")]
     UnknownKey(String),
+    /// The token may be valid, but the keys for checking it can't be loaded.
+    #[error("the keys for checking the token can't be loaded; check sasl.oauthbearer.jwks.endpoint.url")]
+    KeysUnavailable,
     /// The signature is invalid.
     #[error("the token's signature is wrong")]
     Signature,

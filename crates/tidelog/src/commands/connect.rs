@@ -140,7 +140,7 @@ struct ClientProperties {
 
 impl ClientProperties {
     fn read(path: &Path) -> Result<Self, String> {
-        let text = text::read(path).map_err(|why| format!("cannot read {}: {why}", path.display()))?;
+        let text = text::read_properties(path).map_err(|why| format!("cannot read {}: {why}", path.display()))?;
         let mut found = ClientProperties::default();
         for Property { line, key, value } in parse_properties(&text) {
             let bad = |why: String| format!("{}:{line}: {key} = {value}: {why}", path.display());

@@ -6,7 +6,7 @@ use clap::Args;
 use client::{Login, Tls};
 use config::parse_jaas;
 use mirror_api::{Secret, SourceLogin, SourceTls};
-use security::{StorePasswords, read_key_store, read_trust_store};
+use security::{StorePasswords, pem_lines, read_key_store, read_trust_store};
 
 use crate::{ca, password};
 
@@ -213,7 +213,7 @@ impl LoginArgs {
 pub(crate) fn known_authorities() -> Result<Vec<u8>, String> {
     let public = PUBLIC_AUTHORITIES.iter().map(PathBuf::from).find(|path| path.exists());
     let all = ca::certificate_path().into_iter().chain(public);
-    Ok(all.map(|path| read(&path)).collect::<Result<Vec<_>, _>>()?.join(&b'\n'))
+    Ok(all.map(|path| read(&path).map(|file| pem_lines(&file))).collect::<Result<Vec<_>, _>>()?.join(&b'\n'))
 }
 
 fn tls_settings(ca: Option<&Path>, certificate: Option<&Path>, file: &LoginProperties) -> Result<Tls, String> {

@@ -97,7 +97,7 @@ impl Produce {
         // The files are opened first, so a wrong file name has no effect on the cluster.
         let mut inputs = input::open_all(&self.files).await?;
         for file in inputs.iter_mut().filter(|input| !self.whole && !input.is_standard_input()) {
-            file.skip_byte_order_mark().await?;
+            file.detect_encoding().await?;
         }
         let encoder = match &self.schema {
             Some(subject) => Some(Encoder::find(&client, subject).await?),
@@ -195,14 +195,24 @@ async fn send_lines(
     progress: &mut Progress,
 ) -> Result<(), Failure> {
     if input.is_standard_input() {
-        input.skip_byte_order_mark().await?; // the first line may be typed only now
+        input.detect_encoding().await?; // the first line may be typed only now
     }
-    let Input { name, bytes: mut input, .. } = input;
+    let Input { name, bytes: mut input, mut utf16, .. } = input;
     let mut lines = Lines::default();
     loop {
         let chunk = input.fill_buf().await.map_err(|why| format!("cannot read {name}: {why}"))?;
         let length = chunk.len();
-        parser.send_lines(&of_file(&name), &mut lines, chunk, producer).await?;
+        let converted = match &mut utf16 {
+            Some(decoder) if length == 0 => decoder.finish().map(|()| None),
+            Some(decoder) => decoder.push(chunk).map(Some),
+            None => Ok(None),
+        };
+        let converted = converted.map_err(|why| format!("cannot read {name}: {why}"))?;
+        let text = converted.as_ref().map_or(chunk, String::as_bytes);
+        // An empty chunk means the end of the input.
+        if length == 0 || !text.is_empty() {
+            parser.send_lines(&of_file(&name), &mut lines, text, producer).await?;
+        }
         progress.read(length, producer);
         if length == 0 {
             return Ok(());

@@ -147,13 +147,17 @@ impl Schema {
 impl FromFile {
     fn read(&self) -> Result<NewSchema, Failure> {
         let schema = text::read(&self.file).map_err(|why| format!("cannot read {}: {why}", self.file.display()))?;
+        // To the registry, an empty text means the schema of the latest version.
+        if schema.trim().is_empty() {
+            return Err(format!("{} is empty; write the schema into it", self.file.display()).into());
+        }
         let format = self.kind.or_else(|| by_ending(&self.file)).ok_or("specify the schema's format with --type")?;
         Ok(NewSchema { format, schema, references: self.references.clone(), ..NewSchema::default() })
     }
 }
 
 fn by_ending(file: &Path) -> Option<Format> {
-    match file.extension()?.to_str()? {
+    match file.extension()?.to_ascii_lowercase().to_str()? {
         "avsc" | "avro" => Some(Format::Avro),
         "json" => Some(Format::Json),
         "proto" => Some(Format::Protobuf),

@@ -69,7 +69,9 @@ impl Properties {
         let found = || FILES.iter().map(|file| root.join(file)).find(|file| file.exists());
         if let Some(file) = given.map(|(_, path)| root.join(path)).or_else(found) {
             let path = file.display().to_string();
-            for found in parse_properties(&text::read(&file).map_err(|error| format!("cannot read {path}: {error}"))?) {
+            for found in
+                parse_properties(&text::read_properties(&file).map_err(|error| format!("cannot read {path}: {error}"))?)
+            {
                 properties.set(&found.key, found.value, Origin::File { path: path.clone(), line: found.line });
             }
         }

@@ -3,14 +3,17 @@
 #![expect(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
 
 mod bench;
+mod certificates;
 mod cluster;
 mod config;
 mod consume;
+mod encodings;
 mod errors;
 mod greeting;
 mod group;
 mod losses;
 mod member;
+mod positions;
 mod problems;
 mod produce;
 mod queue;
@@ -20,5 +23,6 @@ mod security;
 mod shell;
 mod support;
 mod terminal;
+mod token_keys;
 mod topic;
 mod warnings;

@@ -83,10 +83,10 @@ fn text_is_read_alike_from_every_editor() {
     let folder = tempfile::tempdir().unwrap();
     let [good, bad] = ["good.txt", "utf-16.txt"].map(|name| folder.path().join(name).display().to_string());
     std::fs::write(&good, "x\n").unwrap();
-    let utf_16: Vec<u8> = "\u{feff}x\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let utf_16: Vec<u8> = "x\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
     std::fs::write(&bad, utf_16).unwrap();
     let refused = failure(produce(at, &["untouched", &good, &bad], ""));
-    assert!(refused.starts_with(&format!("{bad} is in UTF-16: convert it")), "{refused}");
+    assert!(refused.starts_with(&format!("{bad} is in UTF-16 without a byte order mark: convert it")), "{refused}");
     assert!(!run(at, &["topic", "list"]).contains("untouched"), "written to before all files were looked at");
 }
 

@@ -16,7 +16,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use tokio::time::timeout;
 
-use crate::download::Download;
+use crate::download::{Download, Route};
 
 /// The directory with the pod's service account credentials. All Kubernetes versions mount them at this path.
 const ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
@@ -159,6 +159,7 @@ impl Pod {
         let place = Pem::File(format!("{ACCOUNT}/ca.crt").into());
         let download = Download {
             url: &url,
+            route: Route::Direct,
             authorities: Some(TrustStore { place, passwords: StorePasswords::default() }),
             checks_host: true,
             authorization: Some(format!("Bearer {}", token.trim())),

@@ -3,11 +3,11 @@
 use std::io;
 
 use cli_records::parse::MAX_LINE_BYTES;
+use text_file::{Encoding, InvalidText, Utf16Decoder};
 use tokio::fs::File;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};
 
 use crate::commands::Failure;
-use crate::text::{Utf16, mark_length};
 
 /// The size of one read.
 const READ_BYTES: usize = 256 * 1024;
@@ -24,6 +24,8 @@ pub(super) struct Input {
     pub(super) bytes: BufReader<Box<dyn AsyncRead + Send + Unpin>>,
     /// The size, if it is known.
     pub(super) size_bytes: Option<u64>,
+    /// The converter for input in UTF-16.
+    pub(super) utf16: Option<Utf16Decoder>,
 }
 
 /// Opens all files, or standard input if there are none.
@@ -48,7 +50,7 @@ pub(super) async fn open_all(files: &[String]) -> Result<Vec<Input>, Failure> {
 
 fn standard_input() -> Input {
     let size_bytes = std::fs::metadata("/dev/stdin").ok().filter(std::fs::Metadata::is_file).map(|file| file.len());
-    Input { name: STANDARD_INPUT.to_owned(), bytes: buffered(tokio::io::stdin()), size_bytes }
+    Input { name: STANDARD_INPUT.to_owned(), bytes: buffered(tokio::io::stdin()), size_bytes, utf16: None }
 }
 
 async fn open(name: &str) -> io::Result<Input> {
@@ -58,7 +60,7 @@ async fn open(name: &str) -> io::Result<Input> {
         return Err(io::ErrorKind::IsADirectory.into());
     }
     let size_bytes = about.is_file().then_some(about.len());
-    Ok(Input { name: name.to_owned(), bytes: buffered(file), size_bytes })
+    Ok(Input { name: name.to_owned(), bytes: buffered(file), size_bytes, utf16: None })
 }
 
 fn buffered(bytes: impl AsyncRead + Send + Unpin + 'static) -> BufReader<Box<dyn AsyncRead + Send + Unpin>> {
@@ -70,17 +72,24 @@ impl Input {
         self.name == STANDARD_INPUT
     }
 
-    /// Skips a byte-order mark, which does not belong to the first record.
+    /// Detects the encoding, and skips a byte order mark, which does not belong to the first record.
     ///
     /// # Errors
-    /// Fails for UTF-16 input, which can't be split into lines bytewise.
-    pub(super) async fn skip_byte_order_mark(&mut self) -> Result<(), Failure> {
+    /// Fails for UTF-32, and for UTF-16 without a mark, which may also be binary data.
+    pub(super) async fn detect_encoding(&mut self) -> Result<(), Failure> {
         let name = &self.name;
         let start = self.bytes.fill_buf().await.map_err(|why| format!("cannot read {name}: {}", in_words(&why)))?;
-        let length = mark_length(start).map_err(|Utf16| {
-            format!("{name} is in UTF-16: convert it with `iconv -f UTF-16 -t UTF-8`, or use --whole")
-        })?;
-        self.bytes.consume(length);
+        let (encoding, mark_bytes) = Encoding::detect(start);
+        match encoding {
+            Encoding::Utf8 => {}
+            Encoding::Utf16(order) if mark_bytes > 0 => self.utf16 = Some(Utf16Decoder::new(order)),
+            Encoding::Utf16(_) => {
+                let remedy = "convert it with `iconv -f UTF-16LE -t UTF-8` (or UTF-16BE), or use --whole";
+                return Err(format!("{name} is in UTF-16 without a byte order mark: {remedy}").into());
+            }
+            Encoding::Utf32 => return Err(format!("cannot read {name}: {}", InvalidText::Utf32).into()),
+        }
+        self.bytes.consume(mark_bytes);
         Ok(())
     }
 

@@ -11,6 +11,7 @@ use super::super::Failure;
 use super::super::confirm::Confirm;
 use super::super::connect::Connect;
 use super::super::output::{Facts, Output, Table, count};
+use crate::text;
 
 /// The option that selects a virtual host.
 #[derive(Args)]
@@ -100,8 +101,8 @@ impl Replay {
 
 impl Import {
     pub(super) async fn run(&self, client: Client) -> Result<(), Failure> {
-        let file = std::fs::read(&self.file).map_err(|why| format!("cannot read {}: {why}", self.file.display()))?;
-        let counts = import_definitions(&client, self.vhost.as_deref(), file).await?;
+        let file = text::read(&self.file).map_err(|why| format!("cannot read {}: {why}", self.file.display()))?;
+        let counts = import_definitions(&client, self.vhost.as_deref(), file.into_bytes()).await?;
         let counted = |key: &str, noun| count(counts[key].as_i64().unwrap_or_default(), noun);
         let declared = [("exchanges", "exchange"), ("queues", "queue"), ("bindings", "binding")];
         let mut line = format!("declared {}", declared.map(|(key, noun)| counted(key, noun)).join(", "));
