@@ -1,11 +1,12 @@
 //! The manifests that the chart makes of its values, as Kubernetes' own API server checks them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 use support::LIMIT;
 
 use crate::control_plane::{Kubernetes, add_node, deploy, execute, wait_for};
+use crate::pod::expand;
 use support::network::in_own_network;
 
 /// The command that writes `deploy/kubernetes.yaml`, without the Secret: everybody needs another one.
@@ -105,6 +106,37 @@ fn values_that_can_not_work_are_refused_with_the_remedy() {
     assert!(refused("external.type=NodePort,replicas=11").contains("for 10 brokers at most"));
     assert!(refused("external.type=Nodeport").contains("must be one of '', 'NodePort', 'LoadBalancer'"));
     assert!(refused("replica=5").contains("'replica' not allowed"));
+}
+
+const SETTINGS: &str = r#"
+settings:
+  delegation.token.secret.key: hunter$$2$(POD)
+  listener.name.sasl_ssl.plain.sasl.jaas.config: Module required user_a="hunter2";
+  ssl: { keystore: { password: hunter2, key: hunter2 }, key.password: $(OWN) }
+  ssl.principal.mapping.rules: RULE:^CN=(.*)$$/$1$(X)/
+  broker.rack: $(NODE)
+extraEnv: [{ name: OWN, valueFrom: { secretKeyRef: { name: own, key: password } } }]
+"#;
+
+#[test]
+fn settings_arrive_unchanged_and_secret_ones_are_not_in_the_pod() {
+    let home = tempfile::tempdir().unwrap();
+    let render = |values: &str, template: &str| {
+        let file = home.path().join("values.yaml");
+        std::fs::write(&file, values).unwrap();
+        execute(&format!("{TEMPLATE} -f {} -s templates/{template}.yaml", file.display()), home.path()).unwrap()
+    };
+    let pod = render(SETTINGS, "statefulset");
+    assert!(!pod.contains("hunter"), "{pod}");
+    assert_eq!(pod.matches("--set-file=").count(), 4, "{pod}");
+    let variables = BTreeMap::from(["POD", "NODE", "OWN"].map(|name| (name.to_owned(), name.to_lowercase())));
+    let expanded = expand(&pod, &variables);
+    for setting in ["ssl.principal.mapping.rules=RULE:^CN=(.*)$$/$1$(X)/", "broker.rack=node", "ssl.key.password=own"] {
+        assert!(expanded.contains(&format!("\"--set={setting}\"")), "{setting}: {expanded}");
+    }
+    let secret = render(SETTINGS, "settings");
+    assert!(secret.contains(r#""delegation.token.secret.key": "aHVudGVyJCQyJChQT0Qp""#), "{secret}");
+    assert_ne!(render(&SETTINGS.replace("hunter2", "other"), "statefulset"), pod, "a new secret restarts the pods");
 }
 
 #[test]

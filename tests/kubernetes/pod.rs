@@ -85,9 +85,12 @@ fn environment(pod: &Value, container: &Value) -> BTreeMap<String, String> {
     found
 }
 
-/// Replaces `$(NAME)` by the value of the variable.
-fn expand(value: &str, environment: &BTreeMap<String, String>) -> String {
-    environment.iter().fold(value.to_owned(), |value, (name, own)| value.replace(&format!("$({name})"), own))
+/// Replaces `$(NAME)` by the value of the variable, and `$$` by `$`.
+pub(crate) fn expand(value: &str, environment: &BTreeMap<String, String>) -> String {
+    let replace = |part: &str| {
+        environment.iter().fold(part.to_owned(), |part, (name, own)| part.replace(&format!("$({name})"), own))
+    };
+    value.split("$$").map(replace).collect::<Vec<_>>().join("$")
 }
 
 /// Returns a folder with the files of a volume.

@@ -11,6 +11,7 @@ const VALUES: &str = "settings:
   http.tls.enable: true
   log.retention.ms: 604800000
   log.cleanup.policy: [compact, delete]
+  delegation.token.secret.key: a$$b$(POD)
 ";
 
 #[test]
@@ -34,7 +35,12 @@ fn by_default_clients_log_in_with_the_secret_which_upgrades_keep() {
         let listed = admin.tidelog("topic list").run();
         assert!(listed.contains("orders"), "{listed}");
         let settings = admin.tidelog("config get broker 0").run();
-        for setting in ["http.tls.enable\ttrue", "log.retention.ms\t604800000", "log.cleanup.policy\tcompact,delete"] {
+        for setting in [
+            "http.tls.enable\ttrue",
+            "log.retention.ms\t604800000",
+            "log.cleanup.policy\tcompact,delete",
+            "delegation.token.secret.key",
+        ] {
             assert!(settings.contains(setting), "{setting}: {settings}");
         }
     });

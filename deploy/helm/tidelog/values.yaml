@@ -25,6 +25,7 @@ existingSecret: ""
 refuseTooFewBrokers: false
 
 # Settings of all brokers, under Kafka's names: { num.partitions: 3, log.cleanup.policy: [compact, delete] }
+# Passwords and keys among them reach the brokers through a Secret.
 settings: {}
 
 # An address for each broker, for clients outside Kubernetes.

@@ -13,6 +13,36 @@ is missing.
 {{- toJson $settings }}
 {{- end }}
 
+{{/*
+Returns the settings as a JSON object with two objects: "arguments" has values that are escaped for the pod's arguments, and "secrets"
+has the values that must not appear in the pod. Kubernetes replaces $$ and $(NAME) in arguments. Only references to variables that the
+pod has are left for it to replace, because users pass their own Secrets in that way.
+*/}}
+{{- define "tidelog.splitSettings" }}
+{{- $arguments := dict }}
+{{- $secrets := dict }}
+{{- range $key, $value := include "tidelog.settings" . | fromJson }}
+{{- $isSecret := regexMatch `(password|passphrase|secret|secret\.key|jaas\.config|keystore\.key)$` (lower (trim $key)) }}
+{{- $references := ternary (list) (list "$(POD)" "$(NUMBER)" "$(NAMESPACE)" "$(NODE)") $isSecret }}
+{{- range $.Values.extraEnv }}{{ $references = append $references (printf "$(%s)" .name) }}{{ end }}
+{{- if $.Values.extraEnvFrom }}
+{{- /* The names of these variables are unknown. In a secret, only the whole value or a quoted part is a reference. */}}
+{{- range regexFindAll (ternary `^\$\(\w+\)$|"\$\(\w+\)"` `\$\(\w+\)` $isSecret) $value -1 }}
+{{- $references = append $references (trimAll `"` .) }}
+{{- end }}
+{{- end }}
+{{- $literal := replace "$" "$$" $value }}
+{{- $argument := $literal }}
+{{- range uniq $references }}{{ $argument = replace (print "$" .) . $argument }}{{ end }}
+{{- if and $isSecret (eq $argument $literal) }}
+{{- $_ := set $secrets (trim $key) $value }}
+{{- else }}
+{{- $_ := set $arguments $key $argument }}
+{{- end }}
+{{- end }}
+{{- toJson (dict "arguments" $arguments "secrets" $secrets) }}
+{{- end }}
+
 {{/* Takes a dictionary, a prefix and settings, and adds the settings to the dictionary. Nested keys are joined with dots. */}}
 {{- define "tidelog.addSettings" }}
 {{- $all := index . 0 }}

@@ -2,6 +2,12 @@
 {{- $scheme := ternary "HTTP" "HTTPS" (empty (include "tidelog.https" .)) }}
 {{- $labels := dict "app.kubernetes.io/name" "tidelog" "app.kubernetes.io/instance" $name }}
 {{- include "tidelog.checkStorage" . }}
+{{- $settings := include "tidelog.splitSettings" . | fromJson }}
+{{- $annotations := deepCopy (.Values.podAnnotations | default dict) }}
+{{- with $settings.secrets }}
+{{- /* A changed secret restarts the pods. derivePassword is scrypt, which makes guessing a password from the hash slow. */}}
+{{- $_ := set $annotations "tidelog/secret-settings" (derivePassword 1 "maximum" (toJson .) $name $.Release.Namespace | sha256sum) }}
+{{- end }}
 {{- $founders := list }}
 {{- range $pod := until (min 3 (.Values.replicas | default 3) | int) }}
 {{- $founders = append $founders (printf "%d@%s-%d.%s-brokers.$(NAMESPACE).svc:9093" $pod $name $pod $name) }}
@@ -26,7 +32,7 @@ spec:
   template:
     metadata:
       labels: {{ merge (dict) $labels (.Values.podLabels | default dict) | toJson }}
-      {{- with .Values.podAnnotations }}
+      {{- with $annotations }}
       annotations: {{ toJson . }}
       {{- end }}
     spec:
@@ -97,8 +103,11 @@ spec:
             - --secure
             - --set=certificate.hosts={{ $name }},{{ $name }}.$(NAMESPACE),{{ $name }}.$(NAMESPACE).svc,{{ $name }}.$(NAMESPACE).svc.cluster.local
             {{- end }}
-            {{- range $key, $value := include "tidelog.settings" . | fromJson }}
+            {{- range $key, $value := $settings.arguments }}
             - {{ printf "--set=%s=%s" $key $value | quote }}
+            {{- end }}
+            {{- range $key, $_ := $settings.secrets }}
+            - {{ printf "--set-file=%s=/etc/tidelog-settings/%s" $key $key | quote }}
             {{- end }}
             {{- with .Values.extraArgs }}
             {{- toYaml . | nindent 12 }}
@@ -157,12 +166,19 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: secret, mountPath: /etc/tidelog, readOnly: true }
+            {{- if $settings.secrets }}
+            - { name: secret-settings, mountPath: /etc/tidelog-settings, readOnly: true }
+            {{- end }}
             {{- with .Values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
       volumes:
         - name: secret
           secret: { secretName: {{ .Values.existingSecret | default $name | quote }}, defaultMode: 0440 }
+        {{- if $settings.secrets }}
+        - name: secret-settings
+          secret: { secretName: {{ $name }}-secret-settings, defaultMode: 0440 }
+        {{- end }}
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
