@@ -15,7 +15,11 @@ const REMEDY: &str = "set cluster.secret.file to a file with the cluster's secre
 /// Returns the secret in the file `configured`, or in the user's file, which is created if it is missing.
 pub(crate) fn read_or_create(configured: Option<PathBuf>) -> Result<String, Box<dyn Error>> {
     let path = configured.map_or_else(of_user, Ok)?;
-    text::read(&path).map_err(|why| format!("cannot read {}: {why}; {REMEDY}", path.display()).into())
+    // A secret in UTF-8 counts with its byte order mark and line endings. Running clusters depend on those bytes.
+    let unchanged = std::fs::read_to_string(&path).ok().filter(|secret| !secret.contains('\0'));
+    unchanged
+        .map_or_else(|| text::read(&path), Ok)
+        .map_err(|why| format!("cannot read {}: {why}; {REMEDY}", path.display()).into())
 }
 
 /// Generates a secret.
