@@ -107,3 +107,23 @@ fn a_leader_that_is_cut_off_does_not_hold_a_producer_until_its_timeout() {
         assert_eq!(acknowledged(&producer).len(), 12);
     }
 }
+
+#[test]
+fn clients_that_know_only_a_broker_that_is_cut_off_find_the_others() {
+    let _alone = alone();
+    let network = Network::of(BROKERS).unwrap();
+    let cluster = start_with_topic(&network);
+    let isolated = cluster.brokers()[0].address();
+    others(1).for_each(|other| network.cut(1, other).and_then(|()| network.cut(other, 1)).unwrap());
+    status_until(&isolated, |status| status.contains("the controller has no leader") && status.contains("is offline"));
+
+    let producer = producer(&isolated, &[("enable.idempotence", "true")]);
+    (0..12).for_each(|partition| producer.send(record(partition)).unwrap());
+    assert_eq!(acknowledged(&producer).len(), 12);
+    for partition in 0..12 {
+        tidelog(&isolated, &["produce", "orders", "--partition", &partition.to_string()]).input("value\n").run();
+    }
+    tidelog(&isolated, &["topic", "create", "later", "--replication-factor", "1"]).run();
+    let read = tidelog(&isolated, &["consume", "orders", "--group", "billing", "--from-beginning", "-n", "24"]).run();
+    assert_eq!(read.lines().count(), 24);
+}

@@ -107,7 +107,13 @@ impl Client {
         }
         // The cluster may have moved away from the bootstrap addresses, so other known brokers are tried too.
         let known = state.brokers.values().filter(|address| !self.shared.bootstrap.contains(address));
-        let candidates: Vec<Address> = self.shared.bootstrap.iter().chain(known).cloned().collect();
+        let mut candidates: Vec<Address> = self.shared.bootstrap.iter().chain(known).cloned().collect();
+        // The broker that has closed the last connection comes last, because it may be cut off from the others.
+        if state.brokers.len() > 1
+            && let Some(last) = candidates.iter().position(|address| Some(address) == state.entry.as_ref())
+        {
+            candidates.rotate_left(last + 1);
+        }
         let mut failed = ClientError::Invalid("no bootstrap address is given".to_owned());
         for address in &candidates {
             let opened = Connection::open(address, &self.shared.options).await;

@@ -268,6 +268,9 @@ impl Client {
         let request = FindCoordinatorRequest::default().with_key_type(GROUP).with_coordinator_keys(vec![text(group)]);
         let response = self.call_any(&request).await?;
         let found = response.coordinators.into_iter().next().ok_or_else(|| empty("FindCoordinator"))?;
+        if ErrorCode::from_code(found.error_code) == ErrorCode::CoordinatorNotAvailable {
+            self.metadata(Some(&[]), false).await?; // stores the other brokers' addresses, in case this one is cut off
+        }
         check(found.error_code, || format!("finding the coordinator of group {group}"), found.error_message.as_ref())?;
         let id = BrokerId(found.node_id.0);
         Ok((id, self.known_broker(id).await?))

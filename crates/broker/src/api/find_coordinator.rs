@@ -15,7 +15,6 @@ use wire::messages::{BrokerId, FindCoordinatorRequest, FindCoordinatorResponse};
 
 use crate::access::{Access, Guard};
 use crate::request::context::Context;
-use crate::request::error::Close;
 
 /// The values of `key_type`.
 const GROUP: i8 = 0;
@@ -47,14 +46,13 @@ pub(crate) fn guard(request: &mut FindCoordinatorRequest, access: &Access) -> Gu
 
 /// Returns the coordinator of each key.
 ///
-/// A broker may have lost its connection with most controllers for a while. Then it only knows for certain the groups that it
-/// coordinates itself. For all others it closes the connection, so that the client asks another broker.
-pub(crate) async fn handle(
-    context: Context,
-    request: FindCoordinatorRequest,
-) -> Result<FindCoordinatorResponse, Close> {
+/// A broker that is cut off from the others only knows for certain the groups that it coordinates itself. A client that
+/// keeps asking for another group is [disconnected](crate::clients::redirects), so that it asks another broker.
+pub(crate) async fn handle(context: Context, request: FindCoordinatorRequest) -> FindCoordinatorResponse {
+    let is_cut_off = context.broker.is_cut_off(&context.broker.image());
     match request.key_type {
         _ if request.coordinator_keys.is_empty() => {} // the guard may have removed all of them
+        _ if is_cut_off => {}                          // no topic can be created
         GROUP => context.broker.ensure_internal(TopicName::CONSUMER_OFFSETS).await,
         TRANSACTION => context.broker.ensure_internal(TopicName::TRANSACTION_STATE).await,
         _ => {}
@@ -67,11 +65,14 @@ pub(crate) async fn handle(
         mirror::refresh_group(context.broker.mirror_host(), group).await;
     }
     let keys = request.coordinator_keys.into_iter();
-    let coordinators = keys.map(|key| find(&context, request.key_type, key)).collect::<Result<_, Close>>()?;
-    Ok(FindCoordinatorResponse::default().with_coordinators(coordinators))
+    let coordinators: Vec<Coordinator> = keys.map(|key| find(&context, request.key_type, key)).collect();
+    if is_cut_off && coordinators.iter().any(|coordinator| coordinator.node_id.0 != context.broker.id().0) {
+        context.peer.redirects.add_stale_response();
+    }
+    FindCoordinatorResponse::default().with_coordinators(coordinators)
 }
 
-fn find(context: &Context, key_type: i8, key: StrBytes) -> Result<Coordinator, Close> {
+fn find(context: &Context, key_type: i8, key: StrBytes) -> Coordinator {
     let broker = &context.broker;
     let image = broker.image();
     let found = match key_type {
@@ -88,15 +89,12 @@ fn find(context: &Context, key_type: i8, key: StrBytes) -> Result<Coordinator, C
         },
         _ => Err((ErrorCode::InvalidRequest, MALFORMED)),
     };
-    if matches!(key_type, GROUP | TRANSACTION) && found.ok() != Some(broker.id()) && broker.is_cut_off(&image) {
-        return Err(Close::CutOff);
-    }
     let found = found.and_then(|leader| {
         let endpoint = broker.endpoint(&image, &context.peer.listener, leader);
         endpoint.ok_or((ErrorCode::CoordinatorNotAvailable, "The coordinator has no address on this listener."))
     });
     let success = if context.version < MANY_SINCE { "NONE" } else { "" };
-    let coordinator = match found {
+    match found {
         Ok(endpoint) => Coordinator::default()
             .with_key(key)
             .with_node_id(BrokerId(endpoint.id.0))
@@ -104,8 +102,7 @@ fn find(context: &Context, key_type: i8, key: StrBytes) -> Result<Coordinator, C
             .with_port(i32::from(endpoint.port))
             .with_error_message(Some(StrBytes::from_static_str(success))),
         Err((error, message)) => refused(key, error, message),
-    };
-    Ok(coordinator)
+    }
 }
 
 fn refused(key: StrBytes, error: ErrorCode, message: &'static str) -> Coordinator {

@@ -46,6 +46,9 @@ pub(crate) async fn handle(context: Context, request: InitProducerIdRequest) -> 
             Err(why) => Err(why.code()),
         },
     };
+    if initialized.is_err() && context.broker.is_cut_off(&context.broker.image()) {
+        context.peer.redirects.add_stale_response(); // producers retry on the same connection
+    }
     match initialized {
         Ok(Producer { id, epoch }) => {
             InitProducerIdResponse::default().with_producer_id(ProducerId(id)).with_producer_epoch(epoch)

@@ -30,7 +30,6 @@ use crate::access::{Access, Guard};
 use crate::request::context::Context;
 use crate::request::distinct::last_of_each;
 use crate::request::endpoints::wire_ids;
-use crate::request::error::Close;
 
 /// The first version in which topics may be requested by id.
 const IDS_SINCE: i16 = 12;
@@ -74,20 +73,22 @@ pub(crate) fn guard(request: &mut MetadataRequest, access: &Access) -> Guard<Met
     })
 }
 
-/// Returns brokers and topics from the cluster image. A broker that has not reached a majority of the controllers for a
-/// while closes the connection if its response may be out of date.
-pub(crate) async fn handle(context: Context, request: MetadataRequest) -> Result<MetadataResponse, Close> {
+/// Returns brokers and topics from the cluster image. A broker that is cut off from the others responds too, since the
+/// client may know no other broker. If the client asks again, it is [disconnected](crate::clients::redirects).
+pub(crate) async fn handle(context: Context, request: MetadataRequest) -> MetadataResponse {
     let mut requested = request.topics;
     if context.version < IDS_SINCE
         && let Some(topics) = &requested
         && topics.iter().any(|topic| topic.name.is_none() || topic.topic_id != TopicId::NIL.0)
     {
-        return Ok(refused(topics));
+        return refused(topics);
     }
     if let Some(topics) = &mut requested {
         prefer_ids(topics);
     }
+    let is_cut_off = context.broker.is_cut_off(&context.broker.image());
     if request.allow_auto_topic_creation
+        && !is_cut_off
         && let Some(topics) = &requested
     {
         create_missing(&context, topics).await;
@@ -100,8 +101,8 @@ pub(crate) async fn handle(context: Context, request: MetadataRequest) -> Result
             last_of_each(requested).into_iter().map(|(_, topic)| answer(&context, &image, topic)).collect()
         }
     };
-    if context.broker.is_cut_off(&image) && topics.iter().any(|topic| may_be_led_elsewhere(&context, topic)) {
-        return Err(Close::CutOff);
+    if is_cut_off && topics.iter().any(|topic| may_be_stale(&context, topic)) {
+        context.peer.redirects.add_stale_response();
     }
     let on_topics = Operations::TOPIC.if_asked(request.include_topic_authorized_operations);
     let topics = topics.into_iter().map(|topic| topic.with_topic_authorized_operations(on_topics)).collect();
@@ -113,21 +114,18 @@ pub(crate) async fn handle(context: Context, request: MetadataRequest) -> Result
             .with_port(i32::from(broker.port))
             .with_rack(broker.rack.map(StrBytes::from_string))
     });
-    let response = MetadataResponse::default()
+    MetadataResponse::default()
         .with_brokers(brokers.collect())
         .with_cluster_id(Some(context.broker.advertised_cluster_id(&image)))
         .with_controller_id(BrokerId(context.broker.administrator(&image).0))
         .with_topics(topics)
-        .with_cluster_authorized_operations(
-            Operations::CLUSTER.if_asked(request.include_cluster_authorized_operations),
-        );
-    Ok(response)
+        .with_cluster_authorized_operations(Operations::CLUSTER.if_asked(request.include_cluster_authorized_operations))
 }
 
-/// Returns true if the other brokers may have elected a new leader for a partition of this topic.
-fn may_be_led_elsewhere(context: &Context, topic: &MetadataResponseTopic) -> bool {
+/// Returns true if the other brokers may have created this topic, or chosen a new leader for one of its partitions.
+fn may_be_stale(context: &Context, topic: &MetadataResponseTopic) -> bool {
     let me = context.broker.id().0;
-    topic.partitions.iter().any(|partition| partition.replica_nodes.len() > 1 && partition.leader_id.0 != me)
+    topic.partitions.is_empty() || topic.partitions.iter().any(|partition| partition.leader_id.0 != me)
 }
 
 /// Builds Kafka's response to a topic with an id, or without a name, before [`IDS_SINCE`]: the error for all topics,

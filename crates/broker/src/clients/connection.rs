@@ -134,9 +134,9 @@ impl Connection {
             if thread.must_move() && self.in_work.is_empty() {
                 return Ok(End::Moves);
             }
-            if self.peer.redirects.is_misrouted() {
+            if let Some(why) = self.peer.redirects.reason_to_close() {
                 self.answer_all(stream).await?;
-                return Err(Close::Misrouted);
+                return Err(why);
             }
             let (is_busy, is_full) = (!self.in_work.is_empty(), self.in_work.len() >= MAX_IN_FLIGHT);
             tokio::select! {

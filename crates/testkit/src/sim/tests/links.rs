@@ -7,8 +7,12 @@ use record::BatchBuilder;
 use tokio::time::{Instant, sleep, timeout};
 use wire::StrBytes;
 use wire::messages::join_group_request::JoinGroupRequestProtocol;
+use wire::messages::metadata_request::MetadataRequestTopic;
 use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use wire::messages::{GroupId, InitProducerIdRequest, JoinGroupRequest, ProduceRequest, TopicName, TransactionalId};
+use wire::messages::{
+    FindCoordinatorRequest, GroupId, InitProducerIdRequest, JoinGroupRequest, MetadataRequest, ProduceRequest,
+    TopicName, TransactionalId,
+};
 
 use super::takeovers::{BALANCING_TIME, cluster_of, coordinator, leader, make_topic};
 use crate::sim::client::{Admin, Connection, Contacts, Context, Transactor};
@@ -112,6 +116,44 @@ fn a_leader_that_is_cut_off_ends_a_waiting_write_with_a_timeout_and_refuses_the_
             }
         });
     }
+}
+
+#[test]
+fn a_broker_that_is_cut_off_tells_of_the_others_and_disconnects_a_client_that_keeps_asking() {
+    in_simulated_time(1, async {
+        let context = cluster_of(3).await;
+        let topic = make_topic(&context, Admin::new(&context, "admin"), "orders").await;
+        sleep(BALANCING_TIME).await;
+        let address = leader(&context, &topic, None).await;
+        cut_off(&context, &address, false);
+        sleep(SERVED_WITHIN).await;
+        let connect = || Connection::open(&context, &address, "client").unwrap();
+        for name in ["orders", "unknown"] {
+            let topic = MetadataRequestTopic::default().with_name(Some(TopicName(StrBytes::from_static_str(name))));
+            let request = MetadataRequest::default().with_topics(Some(vec![topic]));
+            let mut connection = connect();
+            for _ in 0..2 {
+                let response = timeout(ANSWERED_WITHIN, connection.call(12, &request)).await.unwrap().unwrap();
+                assert_eq!(response.brokers.len(), 3, "{name}");
+            }
+            assert!(connection.call(12, &request).await.is_err(), "{name}");
+        }
+
+        let request = FindCoordinatorRequest::default().with_coordinator_keys(vec![StrBytes::from_static_str("group")]);
+        let mut connection = connect();
+        for _ in 0..2 {
+            let response = timeout(ANSWERED_WITHIN, connection.call(4, &request)).await.unwrap().unwrap();
+            assert_eq!(response.coordinators[0].error_code, ErrorCode::CoordinatorNotAvailable.code());
+        }
+        assert!(connection.call(4, &request).await.is_err());
+
+        let request = InitProducerIdRequest::default().with_transactional_id(None);
+        let mut connection = connect();
+        for _ in 0..2 {
+            assert_ne!(connection.call(4, &request).await.unwrap().error_code, 0);
+        }
+        assert!(connection.call(4, &request).await.is_err());
+    });
 }
 
 #[test]
