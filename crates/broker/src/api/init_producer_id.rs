@@ -41,10 +41,7 @@ pub(crate) async fn handle(context: Context, request: InitProducerIdRequest) -> 
             let expected = Some(expected).filter(|expected| expected.id != -1);
             transactional(&context, string(id), request.transaction_timeout_ms, expected).await
         }
-        None => match context.broker.controller.allocate_producer_id().await {
-            Ok(id) => Ok(Producer { id, epoch: 0 }),
-            Err(why) => Err(why.code()),
-        },
+        None => new_producer_id(&context).await.map(|id| Producer { id, epoch: 0 }),
     };
     if initialized.is_err() && context.broker.is_cut_off(&context.broker.image()) {
         context.peer.redirects.add_stale_response(); // producers retry on the same connection
@@ -54,6 +51,16 @@ pub(crate) async fn handle(context: Context, request: InitProducerIdRequest) -> 
             InitProducerIdResponse::default().with_producer_id(ProducerId(id)).with_producer_epoch(epoch)
         }
         Err(error) => refused(error_for(error, context.version >= FENCED_SINCE)),
+    }
+}
+
+/// Allocates a producer id. A broker that is cut off does not wait for the controller, so that the producer soon asks
+/// another broker. The error is Kafka's for a broker that has run out of ids.
+async fn new_producer_id(context: &Context) -> Result<i64, ErrorCode> {
+    tokio::select! {
+        biased;
+        id = context.broker.controller.allocate_producer_id() => id.map_err(|why| why.code()),
+        () = context.broker.until_cut_off() => Err(ErrorCode::CoordinatorLoadInProgress),
     }
 }
 
@@ -77,7 +84,7 @@ async fn transactional(
     }
     loop {
         let new_id = match needs_producer_id(broker.transaction(&id)?.as_ref()) {
-            true => Some(broker.controller.allocate_producer_id().await.map_err(|why| why.code())?),
+            true => Some(new_producer_id(context).await?),
             false => None,
         };
         let state = broker.change_transaction(&id, move |current, now_ms| {

@@ -101,7 +101,7 @@ pub(crate) async fn handle(context: Context, request: MetadataRequest) -> Metada
             last_of_each(requested).into_iter().map(|(_, topic)| answer(&context, &image, topic)).collect()
         }
     };
-    if is_cut_off && topics.iter().any(|topic| may_be_stale(&context, topic)) {
+    if is_cut_off && (topics.is_empty() || topics.iter().any(|topic| may_be_stale(&context, topic))) {
         context.peer.redirects.add_stale_response();
     }
     let on_topics = Operations::TOPIC.if_asked(request.include_topic_authorized_operations);
@@ -114,10 +114,11 @@ pub(crate) async fn handle(context: Context, request: MetadataRequest) -> Metada
             .with_port(i32::from(broker.port))
             .with_rack(broker.rack.map(StrBytes::from_string))
     });
+    let controller = if is_cut_off { -1 } else { context.broker.administrator(&image).0 };
     MetadataResponse::default()
         .with_brokers(brokers.collect())
         .with_cluster_id(Some(context.broker.advertised_cluster_id(&image)))
-        .with_controller_id(BrokerId(context.broker.administrator(&image).0))
+        .with_controller_id(BrokerId(controller))
         .with_topics(topics)
         .with_cluster_authorized_operations(Operations::CLUSTER.if_asked(request.include_cluster_authorized_operations))
 }

@@ -25,6 +25,13 @@ impl Node {
         self.links.peers().is_some() && !controllers.is_empty() && reached * 2 <= controllers.len()
     }
 
+    /// Waits until this broker [is cut off](Self::is_cut_off).
+    pub async fn until_cut_off(&self) {
+        while !self.is_cut_off(&self.image()) {
+            tokio::time::sleep(LOST_AFTER / 4).await;
+        }
+    }
+
     /// Returns true if this broker has had no connection to broker `id` for a while.
     pub fn has_lost(&self, id: BrokerId) -> bool {
         !self.reached_within(LOST_AFTER, id)

@@ -134,7 +134,7 @@ fn a_broker_that_is_cut_off_tells_of_the_others_and_disconnects_a_client_that_ke
             let mut connection = connect();
             for _ in 0..2 {
                 let response = timeout(ANSWERED_WITHIN, connection.call(12, &request)).await.unwrap().unwrap();
-                assert_eq!(response.brokers.len(), 3, "{name}");
+                assert_eq!((response.brokers.len(), response.controller_id.0), (3, -1), "{name}");
             }
             assert!(connection.call(12, &request).await.is_err(), "{name}");
         }
@@ -150,7 +150,8 @@ fn a_broker_that_is_cut_off_tells_of_the_others_and_disconnects_a_client_that_ke
         let request = InitProducerIdRequest::default().with_transactional_id(None);
         let mut connection = connect();
         for _ in 0..2 {
-            assert_ne!(connection.call(4, &request).await.unwrap().error_code, 0);
+            let response = timeout(ANSWERED_WITHIN, connection.call(4, &request)).await.unwrap().unwrap();
+            assert_eq!(response.error_code, ErrorCode::CoordinatorLoadInProgress.code());
         }
         assert!(connection.call(4, &request).await.is_err());
     });
