@@ -62,7 +62,8 @@ impl Client {
             .with_timeout_ms(TIMEOUT_MS)
             .with_feature_updates(upgrades.iter().map(update).collect())
             .with_validate_only(only_check);
-        let response = self.call_any(&request).await?;
+        // A check has no retries, so that `cluster status` does not wait for a controller.
+        let response = if only_check { self.call_any(&request).await? } else { self.call_controller(&request).await? };
         let what = || "raising feature levels".to_owned();
         ClientError::check(response.error_code, what, response.error_message.as_ref())
     }

@@ -33,6 +33,7 @@
 //! | `connection`, `versions` | one connection: requests in order, in versions that both sides know |
 //! | `tls`, `login` | TLS, and the login by SASL |
 //! | `client`, `retry` | the connections to all brokers, and retries |
+//! | `controller` | requests that Kafka with ZooKeeper accepts only at its controller |
 //! | `cluster`, `quorums` | the brokers, and the Raft groups |
 //! | `problems`, `features` | the problems of brokers, and the features of the cluster |
 //! | `broker_status` | one broker's client connections, backup and tiered storage |
@@ -59,6 +60,7 @@ mod client;
 mod cluster;
 mod committed;
 mod connection;
+mod controller;
 mod error;
 mod features;
 mod fetch_once;

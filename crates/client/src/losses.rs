@@ -22,7 +22,7 @@ impl Client {
             .with_election_type(UNCLEAN)
             .with_topic_partitions(None)
             .with_timeout_ms(TIMEOUT_MS);
-        let response = self.call_any(&request).await?;
+        let response = self.call_controller(&request).await?;
         ClientError::check(response.error_code, || "accepting the loss of partitions".to_owned(), None)?;
         let mut begun = Vec::new();
         for topic in &response.replica_election_results {

@@ -1,4 +1,4 @@
-//! Adding partitions to a topic, and deleting the first records of partitions.
+//! Adding partitions and replicas, and deleting the first records of partitions.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,9 @@ use model::{BrokerId, ErrorCode};
 use wire::StrBytes;
 use wire::messages::create_partitions_request::CreatePartitionsTopic;
 use wire::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
-use wire::messages::{CreatePartitionsRequest, DeleteRecordsRequest, TopicName};
+use wire::messages::{
+    AlterPartitionReassignmentsRequest, CreatePartitionsRequest, DeleteRecordsRequest, MIN_REPLICAS_TAG, TopicName,
+};
 
 use crate::topics::text;
 use crate::{Client, ClientError, Topic};
@@ -22,7 +24,7 @@ impl Client {
         let request = CreatePartitionsRequest::default().with_topics(vec![wanted]).with_timeout_ms(self.timeout_ms());
         let mut retry = self.retry();
         loop {
-            let result = self.call_any(&request).await?.results.into_iter().next();
+            let result = self.call_controller(&request).await?.results.into_iter().next();
             let result = result.ok_or_else(|| ClientError::Invalid("an empty response to CreatePartitions".into()))?;
             match ErrorCode::from_code(result.error_code) {
                 ErrorCode::None => return Ok(()),
@@ -33,6 +35,19 @@ impl Client {
                 }
             }
         }
+    }
+
+    /// Adds replicas to all partitions that have a leader and fewer replicas than `factor`. The new replicas copy the
+    /// records after this returns. Kafka and earlier versions of Tidelog ignore the request.
+    ///
+    /// # Errors
+    /// Returns `INVALID_REPLICATION_FACTOR` if the cluster has too few brokers.
+    pub async fn raise_replication_factor(&self, factor: u8) -> Result<(), ClientError> {
+        let request = AlterPartitionReassignmentsRequest::default()
+            .with_timeout_ms(self.timeout_ms())
+            .with_unknown_tagged_field(MIN_REPLICAS_TAG, vec![factor].into());
+        let response = self.call_controller(&request).await?;
+        ClientError::check(response.error_code, || "adding replicas".to_owned(), response.error_message.as_ref())
     }
 
     /// Deletes the records before the given offsets (KIP-107). Returns the new start offset of each partition.

@@ -222,7 +222,7 @@ impl Client {
         let what = || format!("creating {}", new.name);
         let mut retry = self.retry();
         loop {
-            let results = self.call_any(&request).await?.topics;
+            let results = self.call_controller(&request).await?.topics;
             let result =
                 results.first().ok_or_else(|| ClientError::Invalid("an empty response to CreateTopics".into()))?;
             if result.error_code == 0 {
@@ -242,7 +242,7 @@ impl Client {
         let request = DeleteTopicsRequest::default().with_topics(vec![state]).with_timeout_ms(self.timeout_ms());
         let mut retry = self.retry();
         loop {
-            let results = self.call_any(&request).await?.responses;
+            let results = self.call_controller(&request).await?.responses;
             let result =
                 results.first().ok_or_else(|| ClientError::Invalid("an empty response to DeleteTopics".into()))?;
             match ErrorCode::from_code(result.error_code) {

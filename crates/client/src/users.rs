@@ -66,7 +66,7 @@ impl Client {
         what: &str,
         request: AlterUserScramCredentialsRequest,
     ) -> Result<(), ClientError> {
-        let answer = self.call_any(&request).await?;
+        let answer = self.call_controller(&request).await?;
         let what = || format!("{what} user '{user}'");
         match answer.results.first() {
             Some(result) => ClientError::check(result.error_code, what, result.error_message.as_ref()),

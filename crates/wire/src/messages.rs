@@ -62,6 +62,10 @@ pub use streams_groups::{
 pub use txn_offset_commit::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
 pub use write_txn_markers::{TxnMarker, WriteTxnMarkersRequest};
 
+/// A Tidelog-specific tagged field of the AlterPartitionReassignments request. Its one byte is a replication factor,
+/// which all partitions with fewer replicas get. The cluster chooses the brokers.
+pub const MIN_REPLICAS_TAG: i32 = 10_000;
+
 /// A request, which the broker decodes and clients encode.
 ///
 /// The encode and decode methods are `#[inline]`, here and in [`Response`], so each is compiled only in the crate that

@@ -69,7 +69,7 @@ async fn pass(mut client: TcpStream, broker: SocketAddr, losses: Arc<AtomicU32>)
 }
 
 /// Reads a frame with its length.
-async fn frame(stream: &mut TcpStream) -> Option<Vec<u8>> {
+pub(crate) async fn frame(stream: &mut TcpStream) -> Option<Vec<u8>> {
     let length = stream.read_u32().await.ok()?;
     let mut frame = length.to_be_bytes().to_vec();
     frame.resize(4 + length as usize, 0);
