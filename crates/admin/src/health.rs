@@ -163,7 +163,7 @@ impl ClusterState {
         (!names.is_empty()).then(|| Problem {
             what: format!("topics with two replicas go offline if either of their brokers stops: {}", first_of(&names)),
             remedy: "with two replicas, both are needed for a majority: add a third with \
-                     kafka-reassign-partitions.sh, and create new topics with three"
+                     `tidelog cluster replicate`, and create new topics with three"
                 .to_owned(),
         })
     }

@@ -22,9 +22,10 @@
 //! | `damaged_batches` | batches that are corrupt on the broker's disk |
 //! | `check` | the broker's check of its own backup |
 //! | `plan`, `download` | a restore: choosing the state; writing the files |
-//! | `segments` | the tiered segments that backups need |
+//! | `segments`, `accepted_losses` | the tiered segments that backups need; those whose loss was accepted |
 //! | `survey`, `verify` | `tidelog remote` |
 
+mod accepted_losses;
 mod backup;
 mod chain;
 mod check;
@@ -44,6 +45,7 @@ mod stream;
 mod survey;
 mod verify;
 
+pub use accepted_losses::{accept_loss, accepted_losses};
 pub use backup::{Backup, Origin, Step, StepError};
 pub use check::{Findings, Inventory};
 pub use current::{Current, Owner};

@@ -12,6 +12,7 @@ use manifest::Manifest;
 use model::RaftGroupId;
 use shard::Described;
 
+use crate::accepted_losses::accepted_losses;
 use crate::location::{BackupLocation, is_damage};
 use crate::pieces::CONCURRENT_READS;
 use crate::plan::RestoreError;
@@ -41,8 +42,8 @@ pub fn probe_segments(bucket: &Bucket, objects: &[SegmentObject]) -> io::Result<
     Ok(failed)
 }
 
-/// Returns the errors of the segments that the backups of these brokers need at `until_ms`, and that can't be read.
-/// Skips the segments for which `is_checked` is true. Blocks.
+/// Returns the segments that the backups of these brokers need at `until_ms`, and that can't be read, each with its
+/// error. Skips the segments for which `is_checked` is true, and those whose loss was accepted. Blocks.
 ///
 /// # Errors
 /// The bucket can't be read.
@@ -51,15 +52,16 @@ pub fn missing_segments(
     brokers: &BTreeSet<i32>,
     until_ms: Option<i64>,
     is_checked: &dyn Fn(&SegmentObject) -> bool,
-) -> io::Result<Vec<io::Error>> {
+) -> io::Result<Vec<(SegmentObject, io::Error)>> {
     let needed: Vec<_> = needed(bucket, brokers, until_ms)?.into_iter().filter(|it| !is_checked(it)).collect();
     let mut failed = probe_segments(bucket, &needed)?;
     if !failed.is_empty() {
         // A running broker may have deleted segments meanwhile, but only those that its backup no longer references.
         let still_needed = self::needed(bucket, brokers, until_ms)?;
-        failed.retain(|(object, _)| still_needed.contains(object));
+        let accepted = accepted_losses(bucket)?;
+        failed.retain(|(object, _)| still_needed.contains(object) && !accepted.contains(&object.name));
     }
-    Ok(failed.into_iter().map(|(_, error)| error).collect())
+    Ok(failed)
 }
 
 /// Returns the segments in the newest manifest of each shard, across all brokers: after a restore, the other replicas

@@ -7,6 +7,7 @@ use std::io::{self, ErrorKind};
 use bucket::{Bucket, MissingKey, is_transient};
 use log::Trailer;
 
+use crate::accepted_losses::accepted_losses;
 use crate::location::{BackupLocation, brokers, is_damage};
 use crate::pieces::LocatedPiece;
 use crate::plan::{Plan, RestoreError};
@@ -35,7 +36,9 @@ pub struct Verified {
 /// # Errors
 /// The bucket can't be read, or a key is missing.
 pub fn verify(bucket: &Bucket, report: &mut dyn FnMut(u64)) -> io::Result<Verified> {
-    let (brokers, segments) = (brokers(bucket)?, bucket.list("topics", None)?);
+    let (brokers, mut segments) = (brokers(bucket)?, bucket.list("topics", None)?);
+    let accepted = accepted_losses(bucket)?;
+    segments.retain(|(name, _)| !accepted.contains(name));
     let verified = Verified { has_backups: !brokers.is_empty(), ..Verified::default() };
     // The bucket has responded, so a later outage is worth waiting for.
     let mut verifier = Verifier { bucket: bucket.with_long_retries(), verified, report };
@@ -47,7 +50,7 @@ pub fn verify(bucket: &Bucket, report: &mut dyn FnMut(u64)) -> io::Result<Verifi
     let is_checked = |object: &log::SegmentObject| {
         lengths.get(&object.name).is_some_and(|length| length.is_none_or(|length| length == object.content_bytes))
     };
-    for error in missing_segments(&verifier.bucket, &brokers, None, &is_checked)? {
+    for (_, error) in missing_segments(&verifier.bucket, &brokers, None, &is_checked)? {
         verifier.note(error)?;
     }
     Ok(verifier.verified)

@@ -218,7 +218,7 @@ impl Check {
     }
 
     /// Probes the bucket for a sample of the segments that have no local copy. If all of them are missing or corrupt,
-    /// returns the object name of one.
+    /// returns the object name of one, unless this bucket has recorded its loss as accepted.
     fn lost_segment(&self) -> io::Result<Option<String>> {
         let samples = self.partitions.iter().filter_map(|partition| partition.log.oldest_remote_object().ok()?);
         let mut lost = None;
@@ -228,6 +228,7 @@ impl Check {
                 probed => return probed.map(|()| None),
             }
         }
-        Ok(lost)
+        let Some(lost) = lost else { return Ok(None) };
+        Ok((!backup::accepted_losses(&self.bucket)?.contains(&lost)).then_some(lost))
     }
 }

@@ -15,7 +15,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use log::StoredRange;
+use log::{LogError, StoredRange, Upload};
 use model::ErrorCode;
 
 use crate::checkpoint::pack;
@@ -111,6 +111,15 @@ impl Partition {
     pub fn stored_segments(&self, term: u64, range: StoredRange) -> StoredSegments {
         let below = if range.is_first() { range.end() } else { 0 };
         StoredSegments { id: self.id, term, aborted: self.transactions().aborted_below(below).to_vec(), range }
+    }
+
+    /// Returns the upload of a [substitute](log::PartitionLog::substitute) for a segment that is lost. Blocks.
+    ///
+    /// # Errors
+    /// Errors of the disk.
+    pub fn substitute_segment(&self, base_offset: i64) -> Result<Option<Upload>, LogError> {
+        let aborted = self.transactions().aborted().to_vec();
+        self.log.substitute(base_offset, &aborted)
     }
 
     /// Replaces this replica's segments with the uploaded ones. Returns false if the uploaded range does not fit the

@@ -54,6 +54,28 @@ fn a_restored_broker_and_one_that_is_behind_wait_for_the_one_with_the_newest_dat
 }
 
 #[test]
+fn all_replicas_skip_a_segment_whose_loss_the_restore_of_one_broker_has_accepted() {
+    let nas = Nas::new();
+    let mut cluster = start(&nas.restoring().argument("--accept-loss"));
+    create_tiered(cluster.broker(1), "tiered");
+    produce(cluster.broker(1), "tiered", 0..200);
+    cluster.brokers().iter().for_each(|broker| wait_until_released(broker, "tiered"));
+    cluster.broker(1).stop().unwrap();
+    fs::remove_dir_all(cluster.broker(1).data_dir()).unwrap();
+    fs::remove_file(&nas.segments()[0]).unwrap();
+    cluster.broker(1).restart().unwrap();
+    assert!(cluster.broker(1).printed().contains("accepted the loss"), "{}", cluster.broker(1).printed());
+    wait_until("a healthy cluster", || status(cluster.broker(1)).0);
+    for stopped in 1..=3 {
+        cluster.broker(stopped).stop().unwrap();
+        let read = consume(cluster.broker(stopped % 3 + 1), "tiered");
+        assert!(read.ends_with(&lines(80..200)) && lines(1..200).ends_with(&read), "{read}");
+        cluster.broker(stopped).restart().unwrap();
+        wait_until("a healthy cluster", || status(cluster.broker(1)).0);
+    }
+}
+
+#[test]
 fn a_whole_cluster_is_restored_from_backups_of_different_ages_after_a_drill() {
     let nas = Nas::new();
     let mut real = start(&nas.launch());

@@ -65,7 +65,7 @@ impl Nas {
 
     /// Returns the objects of tiered segments, in the order of their offsets.
     fn segments(&self) -> Vec<PathBuf> {
-        let mut found = holding(self.path(), ".segment");
+        let mut found = holding(&self.path().join("topics"), ".segment");
         found.retain(|path| !path.to_string_lossy().contains('#'));
         found
     }

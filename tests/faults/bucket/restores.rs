@@ -40,10 +40,74 @@ fn a_lost_segment_fails_the_verification_and_stops_a_restore_until_its_loss_is_a
     assert_refused(nas.restoring(), &[name, "--accept-loss"]);
     before.assert_same(&Snapshot::of(nas.path()));
 
-    let restored = nas.restoring().argument("--accept-loss").start().unwrap();
+    let mut restored = nas.restoring().argument("--accept-loss").start().unwrap();
     assert!(restored.printed().contains("accepted the loss"), "{}", restored.printed());
-    wait_for_problem(&restored, name);
-    assert_eq!(command(&restored, "consume tiered --offset 80 --no-follow").run(), lines(80..200));
+    restored.process().wait_for_lines("consumers skip its offsets", 1, LIMIT).unwrap();
+    let read = consume(&restored, "tiered");
+    assert!(read.ends_with(&lines(80..200)) && lines(1..200).ends_with(&read), "{read}");
+    wait_until("a healthy broker", || status(&restored).0);
+}
+
+#[test]
+fn an_accepted_loss_of_segments_stops_neither_compaction_nor_a_later_restore() {
+    let nas = Nas::new();
+    let mut broker = nas.launch().start().unwrap();
+    create_tiered(&broker, "tiered");
+    let write = |broker: &Broker, round: usize| {
+        let records: String = (0..40).map(|key| format!("{key}:round {round} of the test\n")).collect();
+        command(broker, "produce tiered --key-separator :").input(records).run();
+    };
+    (0..6).for_each(|round| write(&broker, round));
+    wait_until_released(&broker, "tiered");
+    broker.stop().unwrap();
+    let segments = nas.segments();
+    fs::remove_file(&segments[0]).unwrap();
+    fs::write(segments.last().unwrap(), "truncated").unwrap();
+    nas.restoring().argument("--accept-loss").start().unwrap().stop().unwrap();
+    assert!(matches!(nas.remote("verify", &[]), (true, _)), "{:?}", nas.remote("verify", &[]));
+
+    let mut restored = nas.restoring().set("log.cleaner.backoff.ms", 100).start().unwrap();
+    command(&restored, "config set topic tiered cleanup.policy=compact min.cleanable.dirty.ratio=0.01").run();
+    (6..8).for_each(|round| write(&restored, round));
+    wait_until("a compaction of all before the last two rounds", || {
+        let (is_read, read) = outcome(command(&restored, "consume tiered -b --no-follow --timeout 1s"));
+        let is_new = |line: &str| line.starts_with("round 6") || line.starts_with("round 7");
+        is_read && read.lines().all(is_new) && read.matches("round 7").count() == 40
+    });
+    wait_until("a healthy broker", || status(&restored).0);
+    restored.stop().unwrap();
+
+    // Another loss needs another decision.
+    fs::remove_file(nas.segments().last().unwrap()).unwrap();
+    assert_refused(nas.restoring(), &["--accept-loss"]);
+}
+
+#[test]
+fn compaction_is_rejected_for_a_topic_with_tiered_segments_that_no_longer_uploads() {
+    let nas = Nas::new();
+    let mut broker = filled(nas.launch());
+    let assert_rejected = |line: &str, why: &str| {
+        let (is_accepted, printed) = outcome(command(&broker, line));
+        assert!(!is_accepted && printed.contains(why), "{line}: {printed}");
+    };
+    for (stop, why) in [
+        ("remote.log.copy.disable=true", "can't stop using the bucket"),
+        ("remote.storage.enable=false", "tiered would never be compacted"),
+    ] {
+        command(&broker, &format!("config set topic tiered {stop}")).run();
+        assert_rejected("config set topic tiered cleanup.policy=compact", why);
+        assert_rejected("config set topic tiered cleanup.policy=compact,delete", why);
+        assert_rejected("config set broker all log.cleanup.policy=compact", why);
+    }
+    command(&broker, "topic create local").run();
+    command(&broker, "config set topic local cleanup.policy=compact").run();
+
+    // A default at startup can't be rejected.
+    broker.stop().unwrap();
+    let broker = nas.restoring().set("log.cleanup.policy", "compact").start().unwrap();
+    wait_for_problem(&broker, "their uploads are off: tiered");
+    command(&broker, "config set topic tiered remote.storage.enable=true remote.log.copy.disable=false").run();
+    wait_until("a healthy broker", || status(&broker).0);
 }
 
 #[test]

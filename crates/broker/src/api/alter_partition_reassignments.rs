@@ -1,5 +1,5 @@
 //! AlterPartitionReassignments (key 45), versions 0 and 1 (KIP-455): moves partitions to other brokers, or cancels a
-//! move.
+//! move. With [`MIN_REPLICAS_TAG`], it first raises the replication factor of all topics.
 //!
 //! | version | change |
 //! |---|---|
@@ -13,7 +13,7 @@ use wire::messages::alter_partition_reassignments_request::ReassignablePartition
 use wire::messages::alter_partition_reassignments_response::{
     ReassignablePartitionResponse, ReassignableTopicResponse,
 };
-use wire::messages::{AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse};
+use wire::messages::{AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, MIN_REPLICAS_TAG};
 
 use crate::access::{Access, Guard};
 use crate::request::context::Context;
@@ -34,6 +34,13 @@ pub(crate) async fn handle(
     context: Context,
     request: AlterPartitionReassignmentsRequest,
 ) -> AlterPartitionReassignmentsResponse {
+    if let Some(&[factor]) = request.unknown_tagged_fields.get(&MIN_REPLICAS_TAG).map(|field| &field[..]) {
+        if let Err(why) = context.broker.raise_replication_factor(factor.into()).await {
+            let response = AlterPartitionReassignmentsResponse::default().with_error_code(why.code.code());
+            return response.with_error_message(Some(text(why.message)));
+        }
+        context.log_change(|| format!("raised the replication factor of all topics to {factor}"));
+    }
     // A partition that this broker has not heard of may exist all the same.
     let refreshed = context.broker.controller.refresh().await.map_err(Refusal::from);
     let image = context.broker.image();

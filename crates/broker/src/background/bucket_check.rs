@@ -1,6 +1,7 @@
 //! Checks the bucket in the background, as the scrub checks the disk. Verifies access to the bucket, this broker's
 //! backup, and the objects of its tiered segments. Lost objects are uploaded again if the disk still has the data.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -12,8 +13,8 @@ use node::ShardReplica;
 use shard::Partition;
 use tokio::time::{Instant, sleep};
 
-use super::orphans;
 use super::upload::labels;
+use super::{lost_segments, orphans};
 use crate::broker::Broker;
 
 /// The interval at which a failed access check is retried, and `remote.check.interval.ms` is read again.
@@ -38,9 +39,20 @@ impl Broker {
 pub(crate) async fn run(broker: Arc<Broker>) {
     let Some(bucket) = broker.bucket.clone() else { return };
     let (mut has_access, mut checked_at, mut max_pause) = (false, Instant::now(), FIRST_CHECK_AFTER);
+    // The objects whose loss was accepted. `None` if they must be listed.
+    let mut accepted: Option<BTreeSet<String>> = None;
     while !bucket.is_read_only() {
         if !has_access || broker.bucket_access.failure().is_some() {
             has_access = broker.check_bucket_access().await.is_ok();
+        }
+        if has_access && accepted.is_none() {
+            let reader = bucket.clone();
+            accepted = broker.env.blocking(move || backup::accepted_losses(&reader)).await.ok();
+        }
+        if let Some(accepted) = &accepted
+            && lost_segments::replace(&broker, &bucket, accepted).await
+        {
+            max_pause = Duration::ZERO; // the last check may have reported these segments
         }
         let interval = u64::try_from(broker.config().remote_check_interval_ms()).ok().map(Duration::from_millis);
         if has_access && interval.is_some_and(|interval| checked_at.elapsed() >= interval.min(max_pause)) {
@@ -49,6 +61,9 @@ pub(crate) async fn run(broker: Arc<Broker>) {
                 FIRST_CHECK_AFTER
             });
             checked_at = Instant::now();
+            if !broker.bucket_checks.segment_damage.lock().is_empty() {
+                accepted = None; // the restore of another broker may have accepted their loss
+            }
         }
         tokio::select! {
             biased;

@@ -11,6 +11,7 @@
 //! | `backups` | uploads the newest data to the bucket |
 //! | `bucket_check` | checks the backup and the tiered segments, and uploads again what is lost |
 //! | `backup_state`, `bucket_state` | the state of `backups`; the state of `tiering` and `bucket_check` |
+//! | `lost_segments` | replaces tiered segments whose loss was accepted |
 //! | `orphans` | after a restore, finds tiered segments that the restored state does not know |
 //! | `scrub`, `scrub_progress` | periodically reads the whole disk, and repairs corruption; its saved progress |
 //! | `deleted_topics` | removes what groups have stored about deleted topics |
@@ -26,6 +27,7 @@ pub(crate) mod compaction;
 pub(crate) mod compactions;
 pub(crate) mod deleted_topics;
 pub(crate) mod disk_space;
+mod lost_segments;
 pub(crate) mod orphans;
 pub(crate) mod reconcile;
 pub(crate) mod retention;

@@ -36,6 +36,18 @@ impl Broker {
         config.is_uploaded() && !self.bucket.as_ref().is_some_and(Bucket::is_read_only)
     }
 
+    /// Returns the compacted topics whose segments in the bucket can't be compacted, because the topic uploads nothing.
+    /// A change of settings is rejected in that case, but a default in a configuration file can cause it.
+    pub(crate) fn uncompactable_topics(&self) -> Vec<String> {
+        let mut topics = BTreeSet::new();
+        for here in self.shards.load().values().filter(|_| self.bucket.is_some()) {
+            let without_uploads = tiered(self, here, |config| config.cleanup_policy.compact && !config.is_uploaded());
+            let stuck = without_uploads.iter().filter(|(partition, _)| partition.log.is_in_bucket());
+            topics.extend(stuck.map(|(partition, _)| partition.topic.to_string()));
+        }
+        topics.into_iter().collect()
+    }
+
     /// Checks that the bucket is the right one, and that all brokers can read what this broker uploads. A replica may
     /// have to use these objects instead of local files: after a compaction, or when the replica is new.
     pub(super) async fn check_upload(self: &Arc<Self>) -> Result<(), UploadError> {

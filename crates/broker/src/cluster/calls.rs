@@ -13,6 +13,7 @@ use crate::api::offset_fetch;
 use crate::background::orphans::ListKnownObjects;
 use crate::broker::Broker;
 use crate::cluster::own_records;
+use crate::cluster::tiers::DescribeTiers;
 use crate::produce::schemas::FindUnknown;
 use crate::{messaging, metrics, problems, queues, shares, transactions};
 
@@ -90,6 +91,7 @@ pub(crate) fn answer(broker: Option<Arc<Broker>>, kind: u8, body: Bytes) -> BoxF
             kinds::DESCRIBE => answer_to::<problems::Describe>(broker, body).await,
             kinds::SCHEMAS => answer_to::<FindUnknown>(broker, body).await,
             kinds::KNOWN_OBJECTS => answer_to::<ListKnownObjects>(broker, body).await,
+            kinds::TIERS => answer_to::<DescribeTiers>(broker, body).await,
             kinds::ENVELOPES => answer_to::<messaging::Envelopes>(broker, body).await,
             kinds::AMQP_REPORT => answer_to::<management::Wanted>(broker, body).await,
             kinds::MIRROR => mirror::answer_call(broker.mirror_host(), &body).await.map(|it| Bytes::from(it).into()),

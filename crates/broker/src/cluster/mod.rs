@@ -8,6 +8,8 @@
 //! | `own_records` | appends records that the broker itself writes to users' topics |
 //! | `creation` | creates topics and partitions, and waits until they have leaders |
 //! | `drain` | lets this broker drain itself |
+//! | `replication` | raises the replication factor of all topics |
+//! | `tiers` | asks which segments of other replicas are in the bucket |
 //! | `lost_partitions` | recreates partitions whose replicas are all lost |
 //! | `stateful_set` | the start and the stop of a pod of a Kubernetes StatefulSet |
 
@@ -18,4 +20,6 @@ mod drain;
 pub(crate) mod led_partition;
 pub(crate) mod lost_partitions;
 pub(crate) mod own_records;
+mod replication;
 pub(crate) mod stateful_set;
+mod tiers;

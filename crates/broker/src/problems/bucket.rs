@@ -84,6 +84,12 @@ impl Broker {
             let remedy = "put the objects back, or delete their records with `tidelog topic delete-records`";
             found.push(Problem::limited(format!("tiered segments can't be read: {damage}"), remedy));
         }
+        if let Some(topics) = summary(&self.uncompactable_topics()) {
+            let what = format!(
+                "topics with segments in the bucket are not compacted, because their uploads are off: {topics}"
+            );
+            found.push(Problem::limited(what, "set remote.storage.enable=true and remote.log.copy.disable=false"));
+        }
         if let Some(error) = self.backups.undeletable().or_else(|| self.tiering.undeletable()) {
             let what = format!("expired objects stay in the bucket: {error}");
             found.push(Problem::new(Effect::Notice, what, "allow their deletion; the broker retries"));

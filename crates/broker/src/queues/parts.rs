@@ -1,7 +1,7 @@
 //! A queue consists of a topic and groups, which the admin APIs can reach one by one. These checks reject the changes that
 //! would make a queue forget its progress, or lose its identity.
 
-use config::{TopicConfig, queue_of_redrive_group};
+use config::queue_of_redrive_group;
 use controller::{Refusal, Settings};
 use model::{ErrorCode, TopicName};
 
@@ -28,15 +28,10 @@ impl Broker {
 }
 
 /// Rejects changes of a topic's settings that would break a queue. The log of a queue has references to the records of
-/// its source, and means nothing to another topic. `config` is the result of `after`.
-pub(crate) fn check_queue_settings(
-    topic: &TopicName,
-    before: &Settings,
-    after: &Settings,
-    config: &TopicConfig,
-) -> Result<(), Refusal> {
+/// its source, and means nothing to another topic.
+pub(crate) fn check_queue_settings(topic: &TopicName, before: &Settings, after: &Settings) -> Result<(), Refusal> {
     let source = |settings: &Settings| settings.get(SOURCE).filter(|source| !source.is_empty()).cloned();
-    let is_policy_changed = before.get("cleanup.policy") != after.get("cleanup.policy");
+    let is_compacted = |settings: &Settings| settings.get("cleanup.policy").is_some_and(|it| it.contains("compact"));
     let why = match (source(before), source(after)) {
         (None, Some(_)) => {
             format!("{topic} can't become a queue, which would hide its records; use `tidelog queue create`")
@@ -45,7 +40,7 @@ pub(crate) fn check_queue_settings(
             "{topic} is a queue, so it must keep {SOURCE}={old}; include that setting, or delete the queue with \
              `tidelog queue delete`"
         ),
-        (Some(old), _) if is_policy_changed && config.cleanup_policy.compact => {
+        (Some(old), _) if is_compacted(after) && !is_compacted(before) => {
             format!("{topic} is a queue, which can't be compacted; its records are in {old}")
         }
         _ => return Ok(()),

@@ -2,15 +2,14 @@
 //! them to the controller.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use config::{ConfigError, Owner, TopicConfig};
-use controller::{
-    ClusterImage, DRAINED, Precondition, Refusal, Resource, SettingChange, Settings, SettingsChange, SubmitError,
-};
+use config::{ConfigError, Owner};
+use controller::{ClusterImage, Precondition, Refusal, Resource, SettingChange, Settings, SettingsChange, SubmitError};
 use model::ErrorCode;
 
 use super::resource_type::BROKER_LOGGER;
-use super::{bounds, resource};
+use super::{bounds, drained, resource};
 use crate::broker::Broker;
 use crate::mirrors::read_only_reason;
 use crate::queues::{check_queue_settings, source_of};
@@ -52,7 +51,7 @@ impl Broker {
     /// succeeds or fails independently. When this returns, all reachable brokers know the new settings, since the
     /// client's next request may go to any of them.
     pub(crate) async fn alter_settings(
-        &self,
+        self: &Arc<Self>,
         requests: &[ConfigChange],
         validate_only: bool,
     ) -> Vec<Result<(), Refusal>> {
@@ -75,7 +74,7 @@ impl Broker {
             let (mut changes, mut positions) = (Vec::new(), Vec::new());
             for at in (0..requests.len()).filter(|at| is_open(&results[*at])).collect::<Vec<_>>() {
                 let change = match self.plan(&image, &requests[at], &changes) {
-                    Ok(change) => self.check_certificates(&image, &change).await.map(|()| change),
+                    Ok(change) => self.check_effects(&image, &change).await.map(|()| change),
                     refused => refused,
                 };
                 match change {
@@ -103,6 +102,12 @@ impl Broker {
         self.take_settings();
         results.iter_mut().filter(|result| is_open(result)).for_each(|result| *result = Err(overtaken()));
         results
+    }
+
+    /// Runs the checks of a planned change that read files or ask other brokers.
+    async fn check_effects(self: &Arc<Self>, image: &ClusterImage, change: &SettingsChange) -> Result<(), Refusal> {
+        self.check_certificates(image, change).await?;
+        self.check_compaction(image, change).await
     }
 
     /// Refreshes the cluster image if a request mentions an unknown topic, because this broker's image may just be out
@@ -141,13 +146,11 @@ impl Broker {
         let refuse = |why: ConfigError| Refusal::new(why.code(), why.to_string());
         owner.check_change(&after, &named, &self.config()).map_err(refuse)?;
         if let Resource::Topic(name) = &resource {
-            let topic = |settings| TopicConfig::from_stored(settings, &self.config());
-            topic(&after).check_change_from(&topic(&before)).map_err(refuse)?;
-            check_queue_settings(name, &before, &after, &topic(&after))?;
+            check_queue_settings(name, &before, &after)?;
         }
         check_internal(&resource, &after)?;
         check_mirrored(image, &resource, &before, &after)?;
-        check_drained(&resource, &after)?;
+        drained::check(image, &resource, &after)?;
         if request.settings.iter().any(|(name, _)| name.starts_with("errors.deadletterqueue.")) {
             self.check_dead_letters(image, &resource, &after)?;
         }
@@ -210,19 +213,6 @@ fn check_mirrored(
         Some((setting, why)) => {
             Err(Refusal::new(ErrorCode::PolicyViolation, format!("{setting} can't be changed: {why}")))
         }
-        None => Ok(()),
-    }
-}
-
-/// Checks the list of drained brokers: it may only be set as a cluster-wide default, and must contain broker ids.
-fn check_drained(resource: &Resource, after: &Settings) -> Result<(), Refusal> {
-    let Some(list) = after.get(DRAINED) else { return Ok(()) };
-    let refuse = |why: String| Err(Refusal::new(ErrorCode::InvalidConfig, why));
-    if *resource != Resource::ClusterDefault {
-        return refuse(format!("{DRAINED} is a setting of all brokers (--entity-default), not of one"));
-    }
-    match elements(list).into_iter().find(|id| id.parse::<i32>().is_err()) {
-        Some(id) => refuse(format!("{DRAINED}: {id} is not the id of a broker")),
         None => Ok(()),
     }
 }
@@ -305,7 +295,7 @@ fn subtracted(list: &str, less: &str) -> String {
     kept.join(",")
 }
 
-fn elements(list: &str) -> Vec<&str> {
+pub(super) fn elements(list: &str) -> Vec<&str> {
     list.split(',').map(str::trim).filter(|element| !element.is_empty()).collect()
 }
 

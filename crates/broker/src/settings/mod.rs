@@ -4,6 +4,8 @@
 mod alter;
 mod bounds;
 mod certificates;
+mod compaction;
+mod drained;
 mod log_levels;
 mod loggers;
 mod resource;

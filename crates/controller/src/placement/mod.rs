@@ -168,8 +168,9 @@ impl<'a> Planner<'a> {
 
 /// Returns the replication factor of a new internal topic: one replica per broker, at most `wanted`. Fenced brokers are
 /// included, and catch up when they return. Otherwise a broker restart could leave all groups dependent on one disk.
+/// Drained brokers are not included, or their drain could not finish.
 pub fn internal_replicas(image: &ClusterImage, wanted: usize) -> usize {
-    wanted.min(image.brokers().count())
+    wanted.min(image.brokers().filter(|broker| !broker.drained).count().max(1))
 }
 
 /// Returns the replication factor of a topic, which is that of its first partition.

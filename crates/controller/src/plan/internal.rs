@@ -5,13 +5,12 @@ use std::collections::BTreeSet;
 
 use model::RaftGroupId;
 
-use super::load::{Loads, weight};
-use super::{Known, Policy, in_rack_of};
-use crate::command::{ChangeShardMembers, MembersChange};
+use super::{Known, Policy, add_members};
+use crate::command::ChangeShardMembers;
 use crate::image::ClusterImage;
 
 /// Grows the shards that hold internal topics to [`Policy::internal_replicas`] members, once there are that many
-/// brokers. New members are chosen from other racks than the current members where possible, and then by lowest load.
+/// brokers.
 ///
 /// Partitions that an administrator has reassigned keep the number of replicas that they were given.
 ///
@@ -27,23 +26,6 @@ pub fn internal_growth(image: &ClusterImage, known: &Known, policy: &Policy) -> 
     let is_ready =
         |id: &RaftGroupId| known.matches_image(image, *id) == Some(true) && known.can_change_members(image, *id);
     let shards = internal.into_iter().filter(is_ready).filter_map(|id| image.shard(id));
-    let mut loads = Loads::of(image);
-    let mut changes = Vec::new();
-    for shard in shards.filter(|shard| !shard.pinned && shard.members.len() < policy.internal_replicas) {
-        if changes.len() >= known.free_changes(image, policy) {
-            break;
-        }
-        let mut to = shard.members.clone();
-        while to.len() < policy.internal_replicas {
-            let free = image.brokers().filter(|broker| broker.is_available() && !to.contains(&broker.id));
-            let best = free.min_by_key(|broker| (in_rack_of(image, broker, &to), loads.carried(broker.id), broker.id));
-            let Some(best) = best else { break };
-            to.push(best.id);
-        }
-        if to.len() == policy.internal_replicas {
-            loads.change(&shard.members, &to, weight(shard));
-            changes.push(MembersChange { shard: shard.id, from: shard.members.clone(), to });
-        }
-    }
-    (!changes.is_empty()).then_some(ChangeShardMembers { shards: changes })
+    let small = shards.filter(|shard| !shard.pinned && shard.members.len() < policy.internal_replicas);
+    add_members(image, small.map(AsRef::as_ref).take(known.free_changes(image, policy)), policy.internal_replicas)
 }

@@ -9,6 +9,7 @@
 //! | module | plans |
 //! |---|---|
 //! | `liveness` | fenced brokers |
+//! | `replication` | three replicas for all partitions, when a cluster grows to three brokers |
 //! | `controllers` | voters of the controller's group |
 //! | `replace` | replacements for lost and drained brokers |
 //! | `internal` | more replicas for internal topics |
@@ -26,6 +27,7 @@ mod liveness;
 mod load;
 mod merge;
 mod replace;
+mod replication;
 mod shrink;
 #[cfg(test)]
 mod tests;
@@ -47,6 +49,7 @@ pub use leaders::{LeadershipTransfer, leadership_transfers};
 pub use liveness::liveness;
 pub use merge::merges;
 pub use replace::replacements;
+pub use replication::{add_members, first_replication, shards_below};
 pub use shrink::unused_shards;
 
 /// A broker's knowledge of the others, from heartbeats and the reports in them.
@@ -139,8 +142,9 @@ pub fn commands(image: &ClusterImage, known: &Known, policy: &Policy, now_ms: i6
     if !fences.is_empty() {
         return fences.into_iter().map(Command::FenceBroker).collect();
     }
-    let next = controllers(image, known, policy, now_ms)
-        .map(Command::SetControllers)
+    let next = first_replication(image, known, policy)
+        .map(Command::ChangeShardMembers)
+        .or_else(|| controllers(image, known, policy, now_ms).map(Command::SetControllers))
         .or_else(|| replacements(image, known, policy, now_ms).map(Command::ChangeShardMembers))
         .or_else(|| internal_growth(image, known, policy).map(Command::ChangeShardMembers))
         .or_else(|| unused_shards(image, known, policy).map(Command::RemoveShards))

@@ -16,7 +16,8 @@ use crate::placement::max_shards;
 /// * all pinned shards, which were created for AlterPartitionReassignments;
 /// * all shards that have had no leader for [`Policy::leaderless`], for example because their disks are lost. They hold
 ///   no data, and a broker that comes back removes its replica;
-/// * all shards with a replication factor that no partition has, unless the cluster has no partitions at all;
+/// * all shards with a replication factor that no partition has, unless the cluster has no partitions at all
+///   and enough brokers that are not drained;
 /// * any other shards in excess of `max_shards`.
 ///
 /// Removing more would only cause the shards to be created again.
@@ -26,6 +27,7 @@ use crate::placement::max_shards;
 pub fn unused_shards(image: &ClusterImage, known: &Known, policy: &Policy) -> Option<RemoveShards> {
     let (empty, in_use) = (image.empty_shards(), factors_in_use(image));
     let staying = image.brokers().map(AsRef::as_ref).filter(|broker| !broker.drained); // fenced ones may come back
+    let max_factor = image.brokers().filter(|broker| !broker.drained).count().max(1);
     let kept = max_shards(staying, policy.shards_per_broker);
     // The number of shards with each replication factor.
     let mut of_factor: BTreeMap<usize, usize> = BTreeMap::new();
@@ -39,7 +41,8 @@ pub fn unused_shards(image: &ClusterImage, known: &Known, policy: &Policy) -> Op
         let factor = shard.members.len();
         if !shard.pinned {
             let count = of_factor.entry(factor).or_default();
-            let is_wanted = (in_use.is_empty() || in_use.contains(&factor)) && *count <= kept;
+            let is_useful = if in_use.is_empty() { factor <= max_factor } else { in_use.contains(&factor) };
+            let is_wanted = is_useful && *count <= kept;
             if is_wanted && !leaderless.contains(&shard.id) {
                 continue;
             }

@@ -25,6 +25,7 @@ mod order;
 mod output;
 mod replace;
 mod rewrite;
+mod substitute;
 
 use std::collections::VecDeque;
 use std::sync::Arc;

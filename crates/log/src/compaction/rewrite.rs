@@ -84,7 +84,12 @@ impl Rewrite {
         Ok((read + written) as u64)
     }
 
-    fn finish_output(&mut self) -> Result<(), LogError> {
+    /// Adds a batch that is not from the old segments.
+    pub(super) fn push_batch(&mut self, head: BatchHead, batch: &[u8]) -> Result<(), LogError> {
+        push(self, head, batch, false)
+    }
+
+    pub(super) fn finish_output(&mut self) -> Result<(), LogError> {
         if let Some(output) = self.output.take() {
             self.done.push(output.finish()?);
         }

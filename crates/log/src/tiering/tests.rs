@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use bucket::SimStore;
 use disk::SimDisk;
-use record::{BatchBuilder, BatchHead, HEADER_BYTES};
+use record::{BatchBuilder, BatchHead, BatchView, HEADER_BYTES, Marker};
 use uuid::Uuid;
 
-use crate::{FileCache, LocalRetention, LogError, LogSettings, ObjectLabels, PartitionLog, Tiers};
+use crate::{AbortedTransaction, FileCache, LocalRetention, LogError, LogSettings, ObjectLabels, PartitionLog, Tiers};
 
 const NOTHING: LocalRetention = LocalRetention { ms: 0, bytes: -1 };
 
@@ -150,4 +150,31 @@ fn files_stay_from_the_first_object_that_was_not_verified_and_can_replace_it() {
     objects[lost].probe(&bucket)().unwrap();
     tiered.release();
     assert_eq!(tiered.log.read(0, 1 << 20, true).unwrap().concat(), all);
+}
+
+#[test]
+fn the_substitute_for_a_lost_segment_has_its_abort_markers_and_its_last_offset() {
+    let tiered = Tiered::new();
+    tiered.upload_all();
+    tiered.release();
+    let (log, bucket) = (&tiered.log, tiered.bucket.bucket());
+    let lost = log.segment_objects().remove(1);
+    bucket.delete(&lost.name).unwrap();
+    assert_eq!(log.base_offset_of(&lost), Some(5));
+    let aborted =
+        [3, 7, 12].map(|last_offset| AbortedTransaction { producer_id: 9, first_offset: last_offset - 3, last_offset });
+    let mut upload = log.substitute(5, &aborted).unwrap().unwrap();
+    let object = upload.next_object(Uuid::from_u128(100)).unwrap();
+    upload.put(object, &bucket, labels()).unwrap();
+    assert!(log.store(upload.range()));
+
+    let batches = log.read_checked(4, 1 << 20).unwrap();
+    let describe = |batch: &bytes::Bytes| {
+        let batch = BatchView::new(batch).unwrap();
+        (batch.base_offset(), batch.count(), batch.producer_id(), batch.attributes().is_control())
+    };
+    let found: Vec<_> = batches[..4].iter().map(describe).collect();
+    assert_eq!(found, [(4, 1, -1, false), (7, 1, 9, true), (9, 0, -1, false), (10, 1, -1, false)]);
+    assert_eq!(Marker::commits_of(&BatchView::new(&batches[1]).unwrap()), Some(false));
+    assert_eq!(log.base_offset_of(&lost), None);
 }

@@ -72,3 +72,5 @@ pub const ENVELOPES: u8 = 31;
 pub const AMQP_REPORT: u8 = 32;
 /// A call about a mirror.
 pub const MIRROR: u8 = 33;
+/// Asks which part of these partitions the receiver's replicas have in the bucket, and which on their disk.
+pub const TIERS: u8 = 34;

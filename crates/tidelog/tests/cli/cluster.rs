@@ -92,6 +92,8 @@ fn a_broker_with_data_becomes_a_cluster_and_leaves_it_and_one_that_dies_is_repla
     assert!(fail(first, &["cluster", "remove", "1"]).contains("drain it first"));
     assert!(fail(first, &["cluster", "drain", "9"]).contains("there is no broker 9; the cluster has 1, 2, 3"));
     assert!(fail(first, &["cluster", "drain", "1"]).contains("too few other brokers"));
+    assert!(fail(first, &["config", "set", "broker", "all", "drained.brokers=2"]).contains("too few other brokers"));
+    assert_eq!(of_broker(&wait_for(first, "unchanged", is_grown), 1)["state"], "serves");
 
     // A fourth broker takes over from broker 1, which leaves.
     cluster.join(&newcomer).unwrap();
@@ -122,6 +124,36 @@ fn a_broker_with_data_becomes_a_cluster_and_leaves_it_and_one_that_dies_is_repla
     // Broker 2 has not learned of its removal, and rejoins with its old data directory.
     cluster.broker(2).restart().unwrap();
     wait_for(last, "joined by broker 2", |status| of_broker(status, 2)["state"] == "serves" && is_grown(status));
+}
+
+#[test]
+fn topics_get_three_replicas_with_the_third_broker_and_later_ones_by_a_command() {
+    let launch = Broker::launch().binary(Path::new(TIDELOG)).set("shards.per.broker", 1);
+    let mut cluster = Cluster::start_as(std::slice::from_ref(&launch)).unwrap();
+    let first = &cluster.brokers()[0].address();
+    run(first, &["topic", "create", "early", "--partitions", "2"]);
+    write(first, "early", "1\n2\n");
+    cluster.join(&launch).unwrap();
+    assert!(fail(first, &["cluster", "replicate"]).contains("3 replicas need 3 brokers"));
+    assert_eq!(replicas(first, "early"), [1, 1]);
+    cluster.join(&launch).unwrap();
+    wait_for(first, "grown to three", |status| status["controller_voters"].as_array().is_some_and(|it| it.len() == 3));
+    assert_eq!(replicas(first, "early"), [3, 3]);
+
+    for (topic, factor) in [("single", "1"), ("double", "2")] {
+        run(first, &["topic", "create", topic, "--partitions", "3", "--replication-factor", factor]);
+        write(first, topic, "1\n2\n");
+    }
+    assert_eq!(replicas(first, "single"), [1, 1, 1]);
+    let printed = run(first, &["cluster", "replicate", "--wait"]);
+    assert_eq!(printed, "double has three replicas now\nsingle has three replicas now\n");
+    assert_eq!(run(first, &["cluster", "replicate"]), "all topics already have three replicas or more\n");
+    wait_for(first, "healthy", |status| status["healthy"] == true);
+    cluster.broker(1).kill().unwrap();
+    let last = &cluster.brokers()[2].address();
+    for topic in ["early", "single", "double"] {
+        assert_eq!(run(last, &["consume", topic, "--from-beginning", "-n", "2"]).lines().count(), 2, "{topic}");
+    }
 }
 
 #[test]

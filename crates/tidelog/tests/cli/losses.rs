@@ -71,6 +71,22 @@ fn partitions_without_any_replica_are_named_and_begin_anew_when_an_operator_acce
     assert_eq!((count("safe"), count("alone")), (6, 5), "only the lost partition has lost its two records");
 }
 
+#[test]
+fn a_dead_broker_with_the_only_replica_of_a_partition_can_be_drained_and_keeps_its_vote() {
+    let mut cluster = start();
+    let at = &cluster.brokers()[0].address();
+    run(at, &["topic", "create", "alone", "--partitions", "3", "--replication-factor", "1"]);
+    run(at, &["topic", "create", "safe", "--partitions", "3", "--replication-factor", "3"]);
+    wait_for(at, "healthy", |status| status["healthy"] == true);
+    cluster.broker(3).kill().unwrap();
+    wait_for(at, "without broker 3", |status| status["problems"].to_string().contains("is offline"));
+    assert!(fail(at, &["cluster", "drain", "3"]).contains("keeps its old ones"));
+    wait_for(at, "told which records are lost", |status| status["problems"].to_string().contains("accept-loss"));
+    run(at, &["cluster", "accept-loss"]);
+    let status = wait_for(at, "with a controller", |status| status["controller_voters"].is_array());
+    assert_eq!(status["controller_voters"], serde_json::json!([1, 2, 3]));
+}
+
 fn repair(broker: &Broker, arguments: &[&str]) -> Finished {
     let mut command = Command::new(TIDELOG);
     command.arg("repair").arg("--data-dir").arg(broker.data_dir()).args(arguments);

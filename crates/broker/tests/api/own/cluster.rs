@@ -49,9 +49,12 @@ async fn a_broker_that_carries_something_is_not_forgotten() {
 async fn who_is_drained_is_said_of_all_brokers_by_their_ids() {
     const BROKER: i8 = 4;
     let mut connection = alone().await.connect().await;
-    for (whose, ids, expected) in
-        [("", "7", ErrorCode::None), ("", "7,x", ErrorCode::InvalidConfig), ("1", "1", ErrorCode::InvalidConfig)]
-    {
+    for (whose, ids, expected) in [
+        ("", "7", ErrorCode::None),
+        ("", "7,x", ErrorCode::InvalidConfig),
+        ("1", "1", ErrorCode::InvalidConfig),
+        ("", "1", ErrorCode::InvalidConfig),
+    ] {
         let change =
             AlterableConfig::default().with_name(str_bytes("drained.brokers")).with_value(Some(str_bytes(ids)));
         let resource = AlterConfigsResource::default()

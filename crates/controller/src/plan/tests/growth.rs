@@ -21,7 +21,49 @@ fn a_single_broker_that_becomes_three_shares_its_partitions_and_its_vote() {
     assert_eq!(world.carried(), [(1, 20), (2, 20)].into());
     join(&mut world, 3);
     assert_eq!(world.image().controllers(), brokers(&[1, 2, 3]));
-    assert_eq!(world.image().shards().filter(|shard| shard.members == brokers(&[3])).count(), 2);
+    assert_eq!(world.carried(), [(1, 40), (2, 40), (3, 40)].into());
+    assert_eq!(world.image().shards().filter(|shard| shard.members[0] == BrokerId(3)).count(), 2);
+}
+
+/// Returns the replication factors that the partitions of a topic have.
+fn factors(world: &World, topic: &str) -> Vec<usize> {
+    let partitions = &world.image().topic(topic).unwrap().partitions;
+    BTreeSet::from_iter(partitions.iter().map(|it| world.image().replicas(it).len())).into_iter().collect()
+}
+
+#[test]
+fn topics_get_three_replicas_with_the_third_broker_whatever_else_exists_and_later_topics_keep_theirs() {
+    for (voters, has_groups) in [(1, false), (1, true), (2, false), (2, true)] {
+        let mut world = World::new(voters);
+        world.create_topic("orders", 5, 1);
+        if has_groups {
+            world.create_topic("__consumer_offsets", 1, 1);
+        }
+        join(&mut world, 2);
+        world.create_topic("pairs", 5, 2);
+        assert_eq!(factors(&world, "orders"), [1]);
+        join(&mut world, 3);
+        assert_eq!([factors(&world, "orders"), factors(&world, "pairs")], [[3], [3]]);
+        world.create_topic("later", 5, 1);
+        join(&mut world, 4);
+        assert_eq!(factors(&world, "later"), [1]);
+    }
+}
+
+#[test]
+fn the_third_voter_waits_for_a_shard_that_elects_a_leader_but_not_for_one_that_has_none() {
+    let mut world = World::new(1);
+    world.create_topic("orders", 1, 1);
+    join(&mut world, 2);
+    world.join(Registration::new(BrokerId(3), directory(3)));
+    world.settle();
+    let shard = world.image().topic("orders").unwrap().partitions[0].shard;
+    world.known.groups.remove(&shard);
+    for (leaderless, adds_voters) in [(Duration::ZERO, false), (HOUR, true)] {
+        world.known.leaderless.insert(shard, leaderless);
+        assert_eq!(first_replication(world.image(), &world.known, &world.policy), None);
+        assert_eq!(controllers(world.image(), &world.known, &world.policy, world.now_ms).is_some(), adds_voters);
+    }
 }
 
 #[test]

@@ -100,6 +100,19 @@ fn a_controller_that_is_lost_or_drained_has_a_successor() {
 }
 
 #[test]
+fn a_drained_voter_without_a_successor_keeps_its_vote_as_long_as_it_has_replicas() {
+    let mut world = World::new(3);
+    world.create_topic("orders", 6, 3);
+    world.drain(3, true);
+    world.run();
+    assert_eq!(world.image().controllers(), brokers(&[1, 2, 3]));
+    world.delete_all_topics();
+    world.run();
+    assert_eq!(world.image().controllers(), brokers(&[1, 2]));
+    assert!(world.image().shards().all(|shard| !shard.members.contains(&BrokerId(3))));
+}
+
+#[test]
 fn a_lost_controller_without_a_successor_keeps_its_vote() {
     let mut world = World::with_voters(&[None; 5], 5);
     world.run();

@@ -17,7 +17,7 @@ impl World {
         self.image().shards().filter(|shard| shard.members.len() == factor).count()
     }
 
-    fn delete_all_topics(&mut self) {
+    pub(super) fn delete_all_topics(&mut self) {
         let topics: Vec<TopicId> = self.image().topics().map(|topic| topic.id).collect();
         self.apply(Command::DeleteTopics(DeleteTopics { topics }));
     }

@@ -9,7 +9,7 @@
 mod journal;
 pub(crate) mod ownership;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
 use std::mem::take;
 use std::sync::Arc;
@@ -170,8 +170,8 @@ struct Restore {
     /// The id under which the restore owns the backup.
     id: Uuid,
     download: Mutex<Download>,
-    /// The errors of the tiered segments that can't be read. `None` until the segments are checked.
-    segment_losses: Mutex<Option<Vec<String>>>,
+    /// The names of the tiered segments that can't be read, with their errors. `None` until the segments are checked.
+    segment_losses: Mutex<Option<BTreeMap<String, String>>>,
     /// The time until which the previous broker may have run.
     last_active_ms: Mutex<Option<i64>>,
     /// The heartbeat that has already stayed unchanged for long enough. A retry that reads the same heartbeat does not
@@ -254,7 +254,12 @@ impl Restore {
             taken => taken?,
         }
         let taken = self.location.current()?;
-        (taken.is_owned_by(self.id) || taken.is_same_as(current)).then(|| self.download(&taken)).transpose()
+        if !taken.is_owned_by(self.id) && !taken.is_same_as(current) {
+            return Ok(None);
+        }
+        let downloaded = self.download(&taken)?;
+        self.record_segment_losses()?;
+        Ok(Some(downloaded))
     }
 
     /// Waits until the owner of the backup has stopped, or has sent no heartbeat for long enough. Time in which the
@@ -341,15 +346,22 @@ impl Restore {
             if self.is_in_cluster {
                 brokers.extend(backup::brokers(&self.bucket)?);
             }
-            let errors = backup::missing_segments(&self.bucket, &brokers, until_ms, &|_| false)?;
-            let losses: Vec<String> = errors.iter().map(io::Error::to_string).collect();
-            if let Some(error) = errors.into_iter().find(|it| MissingKey::is_cause_of(it) && !self.options.accept_loss)
-            {
-                return Err(error);
+            let mut losses = BTreeMap::new();
+            for (object, error) in backup::missing_segments(&self.bucket, &brokers, until_ms, &|_| false)? {
+                if MissingKey::is_cause_of(&error) && !self.options.accept_loss {
+                    return Err(error);
+                }
+                losses.insert(object.name, error.to_string());
             }
             *known = Some(losses);
         }
-        Ok(known.clone().unwrap_or_default())
+        Ok(known.iter().flat_map(BTreeMap::values).cloned().collect())
+    }
+
+    /// Records the lost segments in the bucket, so that no later restore stops for them. Blocks.
+    fn record_segment_losses(&self) -> io::Result<()> {
+        let losses = self.segment_losses.lock();
+        losses.iter().flat_map(BTreeMap::keys).try_for_each(|object| backup::accept_loss(&self.bucket, object))
     }
 
     /// Claims the empty backup location for this broker's first start. Returns false if another broker has claimed it

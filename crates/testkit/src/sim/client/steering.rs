@@ -97,34 +97,43 @@ impl Admin {
         Ok(partition.replica_nodes.iter().map(|id| id.0).collect())
     }
 
-    /// Drains a broker, or ends its draining. Retries until the setting is changed.
+    /// Drains a broker, or ends its draining. Retries until the setting is changed, or the drain is rejected because
+    /// there are too few other brokers.
     pub(crate) async fn drain(&mut self, broker: i32, is_drained: bool) {
-        while !matches!(self.try_drain(broker, is_drained).await, Ok(true)) {
-            sleep(self.rng.millis(20..200)).await;
+        let (operation, expected) =
+            if is_drained { (APPEND, &[ErrorCode::InvalidConfig][..]) } else { (SUBTRACT, &[][..]) };
+        let id = broker.to_string();
+        loop {
+            let response = self.try_configure((BROKERS, ""), &[("drained.brokers", &id)], operation).await;
+            match response.map(|code| self.check_error(ApiKey::IncrementalAlterConfigs, code, expected)) {
+                Ok(Ok(())) => break,
+                Ok(Err(ErrorCode::InvalidConfig)) => return,
+                _ => sleep(self.rng.millis(20..200)).await,
+            }
         }
         if is_drained {
             self.context.world.count("drains of brokers");
         }
     }
 
-    async fn try_drain(&mut self, broker: i32, is_drained: bool) -> Result<bool, NoResponse> {
-        let operation = if is_drained { APPEND } else { SUBTRACT };
-        self.try_configure((BROKERS, ""), &[("drained.brokers", &broker.to_string())], operation).await
-    }
-
     /// Changes settings of a group. Retries until they are changed.
     pub(crate) async fn configure_group(&mut self, group: &str, settings: &[(&str, &str)]) {
-        while !matches!(self.try_configure((GROUPS, group), settings, SET).await, Ok(true)) {
+        loop {
+            let response = self.try_configure((GROUPS, group), settings, SET).await;
+            if response.is_ok_and(|code| self.check_error(ApiKey::IncrementalAlterConfigs, code, &[]).is_ok()) {
+                return;
+            }
             sleep(self.rng.millis(20..200)).await;
         }
     }
 
+    /// Changes settings, and returns the error code. Tries once.
     async fn try_configure(
         &mut self,
         (kind, name): (i8, &str),
         settings: &[(&str, &str)],
         operation: i8,
-    ) -> Result<bool, NoResponse> {
+    ) -> Result<i16, NoResponse> {
         let setting = |(name, value): &(&str, &str)| {
             AlterableConfig::default()
                 .with_name(StrBytes::from_string((*name).to_owned()))
@@ -138,7 +147,6 @@ impl Admin {
         let request = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
         let address = self.contacts.any_broker().await;
         let (_, response) = self.contacts.call(&address, (0, i16::MAX), |_| request, REQUEST_TIMEOUT).await?;
-        let code = response.responses.first().map_or(ErrorCode::UnknownServerError.code(), |answer| answer.error_code);
-        Ok(self.check_error(ApiKey::IncrementalAlterConfigs, code, &[]).is_ok())
+        Ok(response.responses.first().map_or(ErrorCode::UnknownServerError.code(), |answer| answer.error_code))
     }
 }

@@ -5,6 +5,7 @@ mod add;
 mod drain;
 mod info;
 mod remove;
+mod replicate;
 mod start;
 mod status;
 mod upgrade;
@@ -24,6 +25,8 @@ pub(crate) enum Cluster {
     Status(status::Status),
     /// Print the command that joins a broker on another machine to the cluster
     Add(add::Add),
+    /// Give three replicas to all topics that have fewer
+    Replicate(replicate::Replicate),
     /// Move all replicas of a broker to other brokers, and assign it no new ones
     Drain(drain::Drain),
     /// Allow replicas on a drained broker again
@@ -43,6 +46,7 @@ impl Cluster {
             Cluster::Start(start) => start.run(),
             Cluster::Status(status) => status.run(),
             Cluster::Add(add) => add.run(),
+            Cluster::Replicate(replicate) => replicate.run(),
             Cluster::Drain(drain) => drain.run(),
             Cluster::Undrain(undrain) => undrain.run(),
             Cluster::Remove(remove) => remove.run(),

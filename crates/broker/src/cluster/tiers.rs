@@ -1,0 +1,65 @@
+//! Asks a broker where its replicas have their segments: in the bucket, or on its disk.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use model::{BrokerId, PartitionId};
+use node::kinds;
+use peer::BoxFuture;
+use serde::{Deserialize, Serialize};
+use shard::Partition;
+use tokio::time::timeout;
+
+use super::calls::PeerRequest;
+use crate::broker::Broker;
+
+/// The maximum time for a broker to respond.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A request for the tiers of these partitions.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct DescribeTiers {
+    partitions: Vec<PartitionId>,
+}
+
+/// A replica that has segments in the bucket.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct TieredReplica {
+    pub(crate) partition: PartitionId,
+    /// The offset from which on all segments have files on the broker's disk.
+    pub(crate) local_start: i64,
+}
+
+impl PeerRequest for DescribeTiers {
+    const KIND: u8 = kinds::TIERS;
+    type Answer = Vec<TieredReplica>;
+
+    #[cfg_attr(not(debug_assertions), inline)] // see `cold`
+    fn answer(self, broker: Arc<Broker>) -> BoxFuture<Vec<TieredReplica>> {
+        let (image, shards) = (broker.image(), broker.shards.load_full());
+        let find = |id: &PartitionId| shards.get(&image.partition(*id)?.shard)?.shard.view().get(*id);
+        let tiered: Vec<_> = self.partitions.iter().filter_map(find).filter(|it| it.log.is_in_bucket()).collect();
+        let describe = |partition: Arc<Partition>| {
+            // This looks for the log's files. If it fails, all segments count as local.
+            let has_remote_part = partition.log.oldest_remote_object().is_ok_and(|object| object.is_some());
+            let local_start = if has_remote_part { partition.log.tiers().local_start } else { 0 };
+            TieredReplica { partition: partition.id, local_start }
+        };
+        Box::pin(async move { broker.env.blocking(move || tiered.into_iter().map(describe).collect()).await })
+    }
+}
+
+impl Broker {
+    /// Returns those of a broker's replicas of `partitions` that have segments in the bucket. Returns none if the
+    /// broker does not respond, or is too old to know the request.
+    pub(crate) async fn tiered_replicas(
+        self: &Arc<Self>,
+        of: BrokerId,
+        partitions: Vec<PartitionId>,
+    ) -> Vec<TieredReplica> {
+        match timeout(RESPONSE_TIMEOUT, self.ask(of, DescribeTiers { partitions })).await {
+            Ok(Ok(replicas)) => replicas,
+            _ => Vec::new(),
+        }
+    }
+}
