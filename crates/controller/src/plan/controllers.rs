@@ -29,10 +29,12 @@ pub fn controllers(image: &ClusterImage, known: &Known, policy: &Policy, now_ms:
         let Some(next) = next_voter(image, &to) else { break };
         to.push(next.id);
     }
-    // A lost voter without a replacement stays, because it may come back. A drained one stays until its shards have
-    // other members, so that a drain that can't finish costs no voter.
+    // A lost voter without a replacement stays, because it may come back. A drained one leaves only after its shards,
+    // so that a drain that can't finish costs no voter. It waits for an offline successor if the group needs one.
+    let needs_successor = to.len() < VOTERS && image.brokers().filter(|broker| !broker.drained).count() >= VOTERS;
     let has_left = |id: &BrokerId| {
-        image.broker(*id).is_some_and(|broker| broker.drained) && !image.shards().any(|it| it.members.contains(id))
+        let has_shards = image.shards().any(|shard| shard.members.contains(id));
+        image.broker(*id).is_some_and(|broker| broker.drained) && !has_shards && !needs_successor
     };
     let stay: Vec<BrokerId> = from.iter().copied().filter(|id| !to.contains(id) && !has_left(id)).collect();
     to.extend(stay.into_iter().take(from.len().saturating_sub(to.len())));

@@ -74,7 +74,7 @@ async fn compare(
     place: &SimPartition,
 ) -> Result<(), String> {
     let holders = admin.replicas(place).await.map_err(|_| "no broker says where it is".to_owned())?;
-    if holders.len() != place.topic.replicas as usize {
+    if !context.may_have_replicas(place.topic.replicas, holders.len()) {
         return Err(format!("{} replicas are wanted, it is on {holders:?}", place.topic.replicas));
     }
     let mut replicas = replicas(context, place);

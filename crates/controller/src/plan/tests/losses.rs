@@ -96,6 +96,9 @@ fn a_controller_that_is_lost_or_drained_has_a_successor() {
     assert_eq!(world.image().controllers(), brokers(&[2, 4, 5]));
     world.drain(5, true);
     world.run();
+    assert_eq!(world.image().controllers(), brokers(&[2, 4, 5]), "broker 1 may come back as the successor");
+    world.drain(1, true);
+    world.run();
     assert_eq!(world.image().controllers(), brokers(&[2, 4]), "who is drained goes, though nobody comes");
 }
 

@@ -118,7 +118,9 @@ impl Admin {
             (topic.partitions.len() as i32, topic.partitions.first().map_or(0, |it| it.replica_nodes.len() as i16));
         // In a cluster, a delayed request through another broker may have created an earlier topic with this name.
         let may_be_late = new_topic.nth > 0 && !self.context.fleet.is_alone();
-        if shape != (new_topic.partitions, new_topic.replicas) && !may_be_late {
+        let is_as_wanted =
+            shape.0 == new_topic.partitions && self.context.may_have_replicas(new_topic.replicas, shape.1 as usize);
+        if !is_as_wanted && !may_be_late {
             let expected = (new_topic.partitions, new_topic.replicas);
             let what = format!("{} has {shape:?} partitions and replicas, not {expected:?}", new_topic.name);
             self.context.world.report(Rule::UnexpectedAnswer, what);

@@ -59,6 +59,13 @@ pub(crate) struct Context {
 }
 
 impl Context {
+    /// Returns true if a partition that was created with `wanted` replicas may have `found` now. Ending the drain of one
+    /// of three brokers grows the cluster to three again, which gives all topics three replicas.
+    pub(crate) fn may_have_replicas(&self, wanted: i16, found: usize) -> bool {
+        let may_have_grown = self.fleet.nodes().len() == 3 && self.world.counts().contains_key("drains of brokers");
+        found == wanted as usize || (found == 3 && may_have_grown)
+    }
+
     /// Returns the error in a response, if there is one. Reports a finding if clients neither retry this error nor
     /// expect it.
     pub(crate) fn check_error(
