@@ -3,8 +3,8 @@
 
 use model::{BrokerId, ErrorCode};
 use wire::messages::{
-    AlterPartitionReassignmentsRequest, AlterUserScramCredentialsRequest, CreatePartitionsRequest, CreateTopicsRequest,
-    DeleteTopicsRequest, ElectLeadersRequest, Request, UpdateFeaturesRequest,
+    AlterPartitionReassignmentsRequest, AlterUserScramCredentialsRequest, CUT_OFF_TAG, CreatePartitionsRequest,
+    CreateTopicsRequest, DeleteTopicsRequest, ElectLeadersRequest, Request, UpdateFeaturesRequest,
 };
 
 use crate::{Client, ClientError};
@@ -33,8 +33,13 @@ impl Client {
     }
 
     async fn controller_id(&self) -> Result<BrokerId, ClientError> {
-        let id = self.metadata(Some(&[]), false).await?.controller_id.0;
-        if id < 0 { Err(no_controller()) } else { Ok(BrokerId(id)) }
+        let metadata = self.metadata(Some(&[]), false).await?;
+        let id = metadata.controller_id.0;
+        if id < 0 || metadata.unknown_tagged_fields.contains_key(&CUT_OFF_TAG) {
+            Err(no_controller())
+        } else {
+            Ok(BrokerId(id))
+        }
     }
 }
 

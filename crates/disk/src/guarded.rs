@@ -33,12 +33,19 @@ impl GuardedDisk {
 
     /// Checks the directories, and returns the description of their loss. A loss is final.
     pub fn check(&self) -> Option<&str> {
+        // Asks twice, because a network file system may be wrong for a moment.
         if self.loss.get().is_none()
+            && self.first_missing().is_some()
             && let Some(path) = self.first_missing()
         {
             self.loss
                 .get_or_init(|| format!("{} was removed, replaced or unmounted while the broker ran", path.display()));
         }
+        self.loss()
+    }
+
+    /// Returns the description of a loss that a check has found. Does not block.
+    pub fn loss(&self) -> Option<&str> {
         self.loss.get().map(String::as_str)
     }
 

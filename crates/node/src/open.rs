@@ -204,8 +204,8 @@ impl Node {
         } else {
             model::spawn(restarts::run(self.clone()));
         }
-        if self.guarded_disk.is_some() {
-            model::spawn(watch::run(self.clone()));
+        if let Some(disk) = &self.guarded_disk {
+            model::spawn(watch::run(self.clone(), disk.clone()));
         }
         model::spawn(batch_repair::run(self.clone()));
         self.start_sweep();

@@ -66,6 +66,9 @@ pub use write_txn_markers::{TxnMarker, WriteTxnMarkersRequest};
 /// which all partitions with fewer replicas get. The cluster chooses the brokers.
 pub const MIN_REPLICAS_TAG: i32 = 10_000;
 
+/// Tidelog's tagged field in a Metadata response, without content: the broker is cut off from the controller.
+pub const CUT_OFF_TAG: i32 = 10_000;
+
 /// A request, which the broker decodes and clients encode.
 ///
 /// The encode and decode methods are `#[inline]`, here and in [`Response`], so each is compiled only in the crate that

@@ -9,15 +9,18 @@
 //! | 9 | timestamp -5 finds the last offset in the bucket (KIP-1005) |
 //! | 11 | timestamp -6 finds the first offset that is still to be uploaded (KIP-1023) |
 
-use model::ErrorCode;
+use std::collections::BTreeMap;
+
+use model::{ErrorCode, PartitionId};
 use security::Operation::Describe;
+use security::ResourceType;
 use wire::messages::list_offsets_request::ListOffsetsPartition;
 use wire::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
 use wire::messages::{ListOffsetsRequest, ListOffsetsResponse};
 
 use crate::access::{Access, Guard};
 use crate::fetch::{DEBUGGING_CONSUMER, READ_COMMITTED, check_epoch};
-use crate::queues::{Viewer, is_queue};
+use crate::queues::{ClientTag, Viewer, is_queue};
 use crate::request::context::Context;
 use crate::request::current_leaders::note_redirect;
 use crate::request::distinct::grouped;
@@ -47,6 +50,8 @@ struct Found {
     leader_epoch: i32,
 }
 
+type LaneEnds = BTreeMap<PartitionId, Result<i64, ErrorCode>>;
+
 const NOTHING: Found = Found { timestamp: -1, offset: -1, leader_epoch: -1 };
 
 pub(crate) fn guard(_: &mut ListOffsetsRequest, access: &Access) -> Guard<ListOffsetsResponse> {
@@ -62,15 +67,39 @@ pub(crate) fn guard(_: &mut ListOffsetsRequest, access: &Access) -> Guard<ListOf
 /// Looks up offsets by time. These requests read segments, so they run on threads that may block.
 pub(crate) async fn handle(context: Context, request: ListOffsetsRequest) -> ListOffsetsResponse {
     let broker = context.broker.clone();
+    let lane_ends = lane_ends(&context, &request).await;
     let by_time = |timestamp| timestamp >= 0 || timestamp == special::MAX_TIMESTAMP;
     let mut requested = request.topics.iter().flat_map(|topic| &topic.partitions);
     match requested.any(|partition| by_time(partition.timestamp)) {
-        true => broker.env.blocking(move || answer(&context, request)).await,
-        false => answer(&context, request),
+        true => broker.env.blocking(move || answer(&context, request, &lane_ends)).await,
+        false => answer(&context, request, &lane_ends),
     }
 }
 
-fn answer(context: &Context, request: ListOffsetsRequest) -> ListOffsetsResponse {
+/// Returns the end offsets of the requested partitions of queues. They [depend on the client](crate::Broker::end_of_lane).
+async fn lane_ends(context: &Context, request: &ListOffsetsRequest) -> LaneEnds {
+    let (broker, client_id) = (&context.broker, context.client_id.as_deref());
+    let image = broker.image();
+    let mut ends = LaneEnds::new();
+    for requested in &request.topics {
+        let Some(queue) = image.topic(&requested.name).filter(|topic| is_queue(topic)) else { continue };
+        // The guard only hides the response.
+        let is_allowed = context.may(&image, Describe, ResourceType::Topic, &requested.name);
+        for partition in requested.partitions.iter().filter(|it| is_allowed && it.timestamp != special::EARLIEST) {
+            let id = PartitionId { topic: queue.id, index: partition.partition_index };
+            let Ok(led) = broker.led_at(id) else { continue };
+            let end = match Viewer::of(client_id) {
+                Some(Viewer::RetriesOnError) => Ok(led.log.log_start()),
+                Some(Viewer::StopsOnError) => Ok(led.log.log_end()),
+                None => broker.end_of_lane(id, ClientTag::of(client_id)).await,
+            };
+            ends.insert(id, end);
+        }
+    }
+    ends
+}
+
+fn answer(context: &Context, request: ListOffsetsRequest, lane_ends: &LaneEnds) -> ListOffsetsResponse {
     let any_replica = request.replica_id.0 == DEBUGGING_CONSUMER;
     let only_committed = request.isolation_level == READ_COMMITTED;
     let requested = request.topics.into_iter().flat_map(|topic| {
@@ -79,7 +108,7 @@ fn answer(context: &Context, request: ListOffsetsRequest) -> ListOffsetsResponse
     });
     let partitions = grouped(requested).into_iter().map(|((topic, partition), requested)| {
         let found = match &requested[..] {
-            [once] => find(context, &topic, once, any_replica, only_committed),
+            [once] => find(context, &topic, once, any_replica, only_committed, lane_ends),
             _ => Err(ErrorCode::InvalidRequest), // unclear which of them is meant
         };
         (topic, result(partition, found))
@@ -107,6 +136,7 @@ fn find(
     requested: &ListOffsetsPartition,
     any_replica: bool,
     only_committed: bool,
+    lane_ends: &LaneEnds,
 ) -> Result<Found, ErrorCode> {
     let broker = &context.broker;
     let image = broker.image();
@@ -122,14 +152,10 @@ fn find(
     }
     let partition_log = &replica.partition.log;
     let at = |offset| Found { timestamp: -1, offset, leader_epoch: partition_log.epoch_at(offset).unwrap_or(-1) };
-    let end = if is_queue(topic) {
-        // A client that seeks to the end of a queue must not skip unacknowledged records: its commit would acknowledge them.
-        let looks_empty = Viewer::of(context.client_id.as_deref()) == Some(Viewer::RetriesOnError);
-        broker.end_of_lane(replica.partition.id).filter(|_| !looks_empty).unwrap_or(partition_log.log_start())
-    } else if only_committed {
-        replica.partition.last_stable()
-    } else {
-        partition_log.log_end() // the log has only records that a majority has, so this is the high watermark
+    let end = match lane_ends.get(&replica.partition.id) {
+        Some(end) => (*end)?,
+        None if only_committed => replica.partition.last_stable(),
+        None => partition_log.log_end(), // the log has only records that a majority has, so this is the high watermark
     };
     let before_end = |found: Option<record::TimestampOffset>| match found.filter(|found| found.offset < end) {
         Some(found) => Found { timestamp: found.timestamp, ..at(found.offset) },

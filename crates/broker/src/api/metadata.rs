@@ -20,10 +20,11 @@ use model::{ErrorCode, TopicId, TopicName};
 use node::Leadership;
 use security::Operation::{Create, Describe};
 use security::ResourceType;
+use wire::ApiKey;
 use wire::StrBytes;
 use wire::messages::metadata_request::MetadataRequestTopic;
 use wire::messages::metadata_response::{MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic};
-use wire::messages::{BrokerId, MetadataRequest, MetadataResponse};
+use wire::messages::{BrokerId, CUT_OFF_TAG, MetadataRequest, MetadataResponse};
 
 use crate::access::operations::Operations;
 use crate::access::{Access, Guard};
@@ -114,11 +115,13 @@ pub(crate) async fn handle(context: Context, request: MetadataRequest) -> Metada
             .with_port(i32::from(broker.port))
             .with_rack(broker.rack.map(StrBytes::from_string))
     });
-    let controller = if is_cut_off { -1 } else { context.broker.administrator(&image).0 };
+    let has_tag = is_cut_off && context.version >= ApiKey::Metadata.api().flexible_from;
+    let tags = has_tag.then_some((CUT_OFF_TAG, bytes::Bytes::new())).into_iter().collect();
     MetadataResponse::default()
+        .with_unknown_tagged_fields(tags)
         .with_brokers(brokers.collect())
         .with_cluster_id(Some(context.broker.advertised_cluster_id(&image)))
-        .with_controller_id(BrokerId(controller))
+        .with_controller_id(BrokerId(context.broker.administrator(&image).0))
         .with_topics(topics)
         .with_cluster_authorized_operations(Operations::CLUSTER.if_asked(request.include_cluster_authorized_operations))
 }

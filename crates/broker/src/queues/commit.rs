@@ -2,31 +2,28 @@
 //!
 //! A commit must not acknowledge a record that its sender has not fetched. Two rules see to that:
 //!
-//! * A client can only jump to an offset that ListOffsets reports. That API ends a lane before its
-//!   [first unacknowledged record](Broker::end_of_lane).
 //! * A commit acknowledges only records that were fetched with the same client id, and releases the others.
+//! * A client with the same id may be the successor of a dead worker. It can only skip records by seeking to an offset that
+//!   ListOffsets reports, so [that offset](Broker::end_of_lane) is not behind any record that the client could acknowledge.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
 use controller::TopicImage;
 use futures::future::join_all;
 use model::{ErrorCode, PartitionId};
 use shard::entry::{self, AdvanceStart, LogStart};
 use share::Verdict;
+use tokio::time::Instant;
 
 use super::Order;
-use super::lane::Lane;
-use super::reference::{ClientTag, Reference};
+use super::lane::{Delivery, Lane};
+use super::reference::ClientTag;
 use crate::broker::Broker;
 
-/// Acknowledged references are removed from a lane's log when there are this many, or after [`TRIM_DELAY`]. Until then a new
-/// leader takes them for unacknowledged, and acknowledges them again.
+/// Acknowledged references are removed from a lane's log when there are this many, or when the log has a closed segment.
+/// Until then a new leader takes them for unacknowledged, and acknowledges them again.
 const MAX_ACKNOWLEDGED_REFERENCES: i64 = 1_000;
-
-/// The time after a commit at which its references are removed. Each removal may delete a segment, so it should be rare.
-const TRIM_DELAY: Duration = Duration::from_secs(60);
 
 impl Broker {
     /// Acknowledges the records of a lane before an offset, at the lane's leader. `client` is `None` if the commit was
@@ -44,10 +41,24 @@ impl Broker {
         self.lane(lane)?.commit(self, offset, client).await
     }
 
-    /// Returns the offset of a lane's first unacknowledged record, or `None` if only the log start is known here.
-    pub(crate) fn end_of_lane(&self, id: PartitionId) -> Option<i64> {
-        let lanes = self.queues.lanes.lock();
-        lanes.get(&id).filter(|lane| lane.partition.holds(self)).map(|lane| lane.acknowledged())
+    /// Returns the end offset of a lane for a client that may seek there.
+    ///
+    /// If the client's id has unacknowledged records, the lane ends before the first one that is still locked. Earlier
+    /// ones are given up, because their locks have ended. An earlier end would not do: a new leader does not know which
+    /// records are acknowledged, and some clients stop reading if the end is before their committed offset.
+    pub(crate) async fn end_of_lane(self: &Arc<Self>, id: PartitionId, client: ClientTag) -> Result<i64, ErrorCode> {
+        let lane = self.lane(id)?;
+        let _turn = lane.turn.lock().await;
+        let log_end = lane.partition.log.log_end();
+        let mut deliveries = lane.deliveries(self, lane.acknowledged(), log_end).await?;
+        if !deliveries.iter().any(|delivery| delivery.may_be_acknowledged_by(Some(client))) {
+            return Ok(log_end);
+        }
+        let now = Instant::now();
+        let end = lane.held().records.iter().find(|(_, until)| *until > now).map_or(log_end, |(offset, _)| *offset);
+        deliveries.retain(|delivery| delivery.offset < end);
+        lane.give_up(self, &deliveries, end).await?;
+        Ok(end)
     }
 
     /// Removes all references from the lanes of a queue whose share group was moved. Otherwise a later commit would
@@ -68,70 +79,42 @@ impl Broker {
 impl Lane {
     /// Acknowledges the records before a lane offset that `client` has fetched and not released. Waits until the change is
     /// durable.
-    async fn commit(
-        self: &Arc<Self>,
-        broker: &Arc<Broker>,
-        offset: i64,
-        client: Option<ClientTag>,
-    ) -> Result<(), ErrorCode> {
+    async fn commit(&self, broker: &Arc<Broker>, offset: i64, client: Option<ClientTag>) -> Result<(), ErrorCode> {
         let _turn = self.turn.lock().await;
         let to = offset.min(self.partition.log.log_end());
         if to <= self.acknowledged.load(Ordering::Acquire) {
             return Ok(());
         }
-        let mut accepted: Vec<Reference> = Vec::new();
-        let mut skipped: Vec<Reference> = Vec::new();
-        for delivery in self.deliveries(broker, self.acknowledged(), to).await? {
-            match (delivery.client, client) {
-                (Some(fetcher), Some(committer)) if fetcher != committer => skipped.push(delivery.reference),
-                _ => accepted.push(delivery.reference),
-            }
-        }
-        broker.settle(&self.queue, &self.member, &accepted, Verdict::Accept).await?;
-        if !skipped.is_empty() {
-            broker.settle(&self.queue, &self.member, &skipped, Verdict::Release).await?;
-            // A new leader must not find these references, or the next commit might acknowledge them.
-            self.trim(broker, to).await?;
-        }
+        let deliveries = self.deliveries(broker, self.acknowledged(), to).await?;
+        let (own, skipped): (Vec<_>, Vec<_>) = deliveries.into_iter().partition(|it| it.may_be_acknowledged_by(client));
+        self.settle(broker, &own, Verdict::Accept).await?;
+        self.give_up(broker, &skipped, to).await?;
         self.acknowledged.store(to, Ordering::Release);
         self.held().records.retain(|(at, _)| *at >= to);
         self.committed.notify_waiters();
-        if to - self.partition.log.log_start() >= MAX_ACKNOWLEDGED_REFERENCES || self.partition.log.segments() > 1 {
-            self.trim_acknowledged(broker).await;
-        } else {
-            self.schedule_trim(broker);
+        let log = &self.partition.log;
+        if (to - log.log_start() >= MAX_ACKNOWLEDGED_REFERENCES || log.segments() > 1)
+            && let Err(error) = self.trim(broker, to).await
+        {
+            // This is harmless, because the next commit removes these references too.
+            tracing::debug!(lane = %self.partition.id, %error, "the log of a queue's partition could not be trimmed");
         }
         Ok(())
+    }
+
+    /// Releases records, and removes the references before `end`, so that no later commit acknowledges them.
+    async fn give_up(&self, broker: &Arc<Broker>, deliveries: &[Delivery], end: i64) -> Result<(), ErrorCode> {
+        if deliveries.is_empty() {
+            return Ok(());
+        }
+        self.settle(broker, deliveries, Verdict::Release).await?;
+        self.trim(broker, end).await
     }
 
     /// Removes all references.
     pub(super) async fn clear(&self, broker: &Broker) -> Result<(), ErrorCode> {
         let _turn = self.turn.lock().await;
         self.trim(broker, self.partition.log.log_end()).await
-    }
-
-    fn schedule_trim(self: &Arc<Self>, broker: &Arc<Broker>) {
-        if self.is_trim_scheduled.swap(true, Ordering::AcqRel) {
-            return;
-        }
-        let lane = self.clone();
-        let broker = broker.clone();
-        model::spawn(async move {
-            tokio::select! {
-                biased;
-                () = broker.stop.requested() => return,
-                () = tokio::time::sleep(TRIM_DELAY) => {}
-            }
-            lane.is_trim_scheduled.store(false, Ordering::Release);
-            lane.trim_acknowledged(&broker).await;
-        });
-    }
-
-    /// Removes the acknowledged references. A failure is harmless, because the next call removes them too.
-    async fn trim_acknowledged(&self, broker: &Broker) {
-        if let Err(error) = self.trim(broker, self.acknowledged()).await {
-            tracing::debug!(lane = %self.partition.id, %error, "the log of a queue's partition could not be trimmed");
-        }
     }
 
     /// Durably removes the references before an offset.

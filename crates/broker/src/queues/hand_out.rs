@@ -55,8 +55,7 @@ impl Lane {
         if offset < end {
             // The consumer that got these records is gone, or has lost them. Any lane may get them now.
             let lost = self.deliveries(broker, offset.max(self.acknowledged()), end).await?;
-            let lost: Vec<Reference> = lost.iter().map(|delivery| delivery.reference).collect();
-            broker.settle(&self.queue, &self.member, &lost, Verdict::Release).await?;
+            self.settle(broker, &lost, Verdict::Release).await?;
         }
         let now = Instant::now();
         let most = {

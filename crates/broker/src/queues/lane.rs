@@ -2,13 +2,14 @@
 //! log has only references to these records.
 
 use std::collections::VecDeque;
-use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, MutexGuard};
 
 use controller::TopicImage;
 use log::{LogError, ReadRange};
 use model::ErrorCode;
 use record::{BatchView, MAX_DECOMPRESSED_BATCH_BYTES, Records};
+use share::Verdict;
 use tokio::sync::{Mutex, Notify};
 use tokio::time::Instant;
 
@@ -32,8 +33,6 @@ pub(super) struct Lane {
     pub(super) turn: Mutex<()>,
     /// See [`Lane::acknowledged`]. Changed only during a turn.
     pub(super) acknowledged: AtomicI64,
-    /// True while a task waits to remove the acknowledged references.
-    pub(super) is_trim_scheduled: AtomicBool,
     /// Only ever locked briefly, because fetches from the consumer's other lanes read it too.
     held: model::Mutex<Held>,
     /// Notified when records are acknowledged, which frees prefetch capacity.
@@ -52,10 +51,17 @@ pub(super) struct Held {
 /// A reference in a lane's log.
 pub(super) struct Delivery {
     /// The lane offset.
-    offset: i64,
-    pub(super) reference: Reference,
+    pub(super) offset: i64,
+    reference: Reference,
     /// The client that fetched the record, if the log says so.
-    pub(super) client: Option<ClientTag>,
+    client: Option<ClientTag>,
+}
+
+impl Delivery {
+    /// Returns false if another client is known to have fetched the record.
+    pub(super) fn may_be_acknowledged_by(&self, committer: Option<ClientTag>) -> bool {
+        self.client.zip(committer).is_none_or(|(fetcher, committer)| fetcher == committer)
+    }
 }
 
 impl Held {
@@ -77,7 +83,6 @@ impl Lane {
             source: source_of(queue).unwrap_or_default().to_owned(),
             turn: Mutex::new(()),
             acknowledged: AtomicI64::new(0),
-            is_trim_scheduled: AtomicBool::new(false),
             partition,
             held: model::Mutex::default(),
             committed: Notify::new(),
@@ -96,6 +101,17 @@ impl Lane {
 
     pub(super) fn held(&self) -> MutexGuard<'_, Held> {
         self.held.lock()
+    }
+
+    /// Applies a verdict to delivered records.
+    pub(super) async fn settle(
+        &self,
+        broker: &Arc<Broker>,
+        deliveries: &[Delivery],
+        verdict: Verdict,
+    ) -> Result<(), ErrorCode> {
+        let references: Vec<Reference> = deliveries.iter().map(|delivery| delivery.reference).collect();
+        broker.settle(&self.queue, &self.member, &references, verdict).await
     }
 
     /// Reads the references in a range of lane offsets. Omits records that were released before the consumer got later

@@ -17,7 +17,7 @@ pub const LOST_DIRECTORY_FIX: &str =
     "the broker accepts no more writes; stop it, put the directory back or restore a backup, and start it again";
 
 /// The time between two checks. Records that are acknowledged meanwhile are lost with the directory.
-const INTERVAL: Duration = Duration::from_millis(250);
+const INTERVAL: Duration = Duration::from_millis(500);
 
 /// Returns a disk that stops using the broker's directories once they are gone. They must be locked.
 pub(crate) fn guard(disk: &Arc<dyn Disk>, config: &BrokerConfig) -> io::Result<Option<Arc<GuardedDisk>>> {
@@ -29,7 +29,7 @@ pub(crate) fn guard(disk: &Arc<dyn Disk>, config: &BrokerConfig) -> io::Result<O
 impl Node {
     /// Returns a description if the data directory or `journal.dir` was removed, replaced or unmounted.
     pub fn lost_directory(&self) -> Option<&str> {
-        self.guarded_disk.as_ref()?.check()
+        self.guarded_disk.as_ref()?.loss()
     }
 
     /// After a failed write or sync, the kernel may drop acknowledged entries at any time. Records that for the next start.
@@ -42,10 +42,12 @@ impl Node {
 
 /// Runs until the broker stops or its journal fails. Every acknowledgement needs the journal, so ending it stops them on all
 /// protocols.
-pub(crate) async fn run(node: Arc<Node>) {
+pub(crate) async fn run(node: Arc<Node>, disk: Arc<GuardedDisk>) {
     let mut exposed = exposed_directories(&*node.env.disk, &node.config());
     let mut checked_image = None;
     loop {
+        let checked = disk.clone();
+        node.env.blocking(move || checked.check().is_some()).await; // a disk that hangs must not block the runtime
         if let Some(loss) = node.lost_directory() {
             tracing::error!("{loss}: {LOST_DIRECTORY_FIX}");
             return node.journal.abort(io::Error::other(loss));

@@ -24,12 +24,12 @@ pod has are left for it to replace, because users pass their own Secrets in that
 {{- range $key, $value := include "tidelog.settings" . | fromJson }}
 {{- $isSecret := regexMatch `(password|passphrase|secret|secret\.key|jaas\.config|keystore\.key)$` (lower (trim $key)) }}
 {{- $references := ternary (list) (list "$(POD)" "$(NUMBER)" "$(NAMESPACE)" "$(NODE)") $isSecret }}
+{{- $references = append $references "$(TIDELOG_BROKER_RACK)" }}
+{{- if $.Values.secure }}{{ $references = concat $references (list "$(TIDELOG_USER)" "$(TIDELOG_PASSWORD)" "$(TIDELOG_ADMIN_PASSWORD)") }}{{ end }}
 {{- range $.Values.extraEnv }}{{ $references = append $references (printf "$(%s)" .name) }}{{ end }}
 {{- if $.Values.extraEnvFrom }}
-{{- /* The names of these variables are unknown. In a secret, only the whole value or a quoted part is a reference. */}}
-{{- range regexFindAll (ternary `^\$\(\w+\)$|"\$\(\w+\)"` `\$\(\w+\)` $isSecret) $value -1 }}
-{{- $references = append $references (trimAll `"` .) }}
-{{- end }}
+{{- /* The names of these variables are unknown. A reference that stayed as it is would be a password that anybody can guess. */}}
+{{- $references = concat $references (regexFindAll `\$\(\w+\)` $value -1) }}
 {{- end }}
 {{- $literal := replace "$" "$$" $value }}
 {{- $argument := $literal }}

@@ -284,10 +284,14 @@ async fn a_worker_that_seeks_to_the_end_skips_no_unacknowledged_record() {
     acknowledge(&before, &mut connection, &queue, 0, 2).await;
     assert_eq!(end_of(&mut connection, &queue).await, 2);
 
-    tokio::time::sleep(Duration::from_secs(61)).await; // the acknowledged references are removed
+    // A new leader knows no locks. Its end must not be before the committed offset, where some clients would stop.
     assert_eq!(read(&mut connection, &queue, 0, 2).await[0].value, "b");
     drop((connection, before));
     Rc::into_inner(running).unwrap().stop().await;
     let running = Rc::new(start(&disk, &[]).await);
-    assert_eq!(end_of(&mut target("queues::seek_to_end", &running).connect().await, &queue).await, 2, "before b");
+    let after = target("queues::seek_to_end", &running);
+    let mut connection = after.coordinator(&after.name("workers")).await;
+    assert_eq!(end_of(&mut connection, &queue).await, 3);
+    acknowledge(&after, &mut connection, &queue, 0, 3).await;
+    assert_eq!(read(&mut connection, &queue, 0, 3).await[0].value, "b");
 }

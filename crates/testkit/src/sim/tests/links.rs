@@ -134,7 +134,11 @@ fn a_broker_that_is_cut_off_tells_of_the_others_and_disconnects_a_client_that_ke
             let mut connection = connect();
             for _ in 0..2 {
                 let response = timeout(ANSWERED_WITHIN, connection.call(12, &request)).await.unwrap().unwrap();
-                assert_eq!((response.brokers.len(), response.controller_id.0), (3, -1), "{name}");
+                assert_eq!(response.brokers.len(), 3, "{name}");
+                // kafkajs gives up without a controller, and asks the controller for a producer id.
+                let controller =
+                    response.brokers.iter().find(|broker| broker.node_id == response.controller_id).unwrap();
+                assert_ne!(format!("{}:{}", controller.host.as_str(), controller.port), address.to_string(), "{name}");
             }
             assert!(connection.call(12, &request).await.is_err(), "{name}");
         }
