@@ -83,3 +83,10 @@ fn records_are_not_written_to_deleted_files() {
         broker.process().wait_for_lines("the file was deleted", 1, LIMIT).unwrap();
     }
 }
+
+#[test]
+fn a_removed_partition_directory_is_reported() {
+    let (mut broker, _) = start(Broker::launch());
+    fs::remove_dir_all(broker.data_dir().join("topics/kept")).unwrap();
+    broker.process().wait_for_lines("was removed; stop the broker and put it back", 1, LIMIT).unwrap();
+}

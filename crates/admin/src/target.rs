@@ -29,8 +29,9 @@ pub fn parse_target(text: &str) -> Result<Target, String> {
 /// Like [`parse_target`], with another default time zone.
 pub fn parse_target_in(text: &str, zone: &TimeZone) -> Result<Target, String> {
     match text {
-        "start" | "earliest" => Ok(Target::Lookup(OffsetAt::Start)),
-        "end" | "latest" => Ok(Target::Lookup(OffsetAt::End)),
+        // The numbers are those of Kafka's protocol and tools.
+        "start" | "earliest" | "-2" => Ok(Target::Lookup(OffsetAt::Start)),
+        "end" | "latest" | "-1" => Ok(Target::Lookup(OffsetAt::End)),
         _ if !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit()) => {
             text.parse().map(Target::Offset).map_err(|_| format!("{text} is too large for an offset"))
         }
@@ -69,7 +70,11 @@ pub struct TypedTime {
 impl TypedTime {
     /// Parses a time, with this machine's clock and time zone.
     pub fn parse(text: &str) -> Result<TypedTime, String> {
-        let ms = parse_moment(text, SystemClock.now_ms(), &TimeZone::system())?;
+        let ms = match text {
+            "-1" => -1, // the end, in Kafka's protocol
+            "-2" => -2, // the start
+            _ => parse_moment(text, SystemClock.now_ms(), &TimeZone::system())?,
+        };
         Ok(TypedTime { ms, may_be_offset: parse_digits(text).is_some_and(|ms| (1..EARLY_MS).contains(&ms)) })
     }
 

@@ -67,9 +67,10 @@ pub(crate) fn looks_like_time(number: i64) -> bool {
     number >= SECONDS.start || is_compact_date(number)
 }
 
-/// Returns true for a number such as 20260501.
+/// Returns true for a number such as 20260501, 202605011230 or 20260501123000.
 fn is_compact_date(number: i64) -> bool {
-    (20_000_101..21_000_101).contains(&number) && number.to_string().parse::<Date>().is_ok()
+    let text = number.to_string();
+    matches!(text.len(), 8 | 12 | 14) && text.starts_with("20") && text[..8].parse::<Date>().is_ok()
 }
 
 /// Prints a record's timestamp in UTC. A number beyond the calendar's range is printed unchanged.
@@ -113,7 +114,8 @@ mod tests {
     fn an_ambiguous_time_is_rejected_with_the_accepted_forms() {
         let zone = TimeZone::posix("CET-1CEST,M3.5.0,M10.5.0/3").unwrap();
         let parse = |text| parse_moment(text, NOW_MS, &zone);
-        let other_units = ["1700000000", "1700000000123456", "1700000000123456789", "20260501"];
+        let other_units =
+            ["1700000000", "1700000000123456", "1700000000123456789", "20260501", "202605011230", "20260501123000"];
         for text in other_units.into_iter().chain(["-1", "+5", "12:30", "12:30:00", "2026-10-25T02:30", "@-1"]) {
             assert!(parse(text).unwrap_err().contains(TIME_FORMS), "{text}");
         }

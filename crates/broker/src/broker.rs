@@ -70,6 +70,8 @@ pub struct Broker {
     pub(crate) failed_reads: FailedReads,
     /// A file of the data directory that the broker may not use.
     pub(crate) denied_file: model::Mutex<Option<std::path::PathBuf>>,
+    /// A partition directory that was removed.
+    pub(crate) missing_files: model::Mutex<Option<crate::Problem>>,
     pub(crate) catch_up: CatchUp,
     /// True if this pod is about to exit, so that other pods must not count on it for a majority.
     pub(crate) is_exiting: AtomicBool,

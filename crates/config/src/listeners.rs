@@ -109,7 +109,13 @@ pub(crate) fn from_flags(addresses: &[String], default: &str, layers: &Layers<'_
     let configured = endpoints(layers, "listeners").unwrap_or_default().into_iter().map(|(name, _)| name);
     let configured: Vec<String> = configured.filter(|name| !is_for_controllers(layers, name)).collect();
     let is_protected = |name: &&String| protocol(layers, name).is_ok_and(|protocol| protocol != Protocol::Plaintext);
-    let names = match configured.iter().filter(is_protected).find(|name| *name != default) {
+    // Numbered listeners get the protocol of their name, and no settings of their own.
+    let is_like_default = |name: &&String| {
+        let prefix = format!("{LISTENER_PREFIX}{}.", name.to_lowercase());
+        let has_settings = layers.at_start.keys().any(|setting| setting.starts_with(&prefix));
+        *name == default && protocol(layers, name).ok() == Protocol::from_name(name) && !has_settings
+    };
+    let names = match configured.iter().filter(is_protected).find(|name| !is_like_default(name)) {
         Some(_) if configured.len() == addresses.len() => configured,
         Some(protected) => {
             return Err(format!(
@@ -255,14 +261,13 @@ fn protocol(layers: &Layers<'_>, listener: &str) -> Result<Protocol, ConfigError
             return Ok(protocol);
         }
     }
-    // `from_flags` names a second listener PLAINTEXT-2. It has the protocol of the first, which the map may have changed.
-    let numbered = listener.rsplit_once('-').filter(|(_, number)| number.parse::<u16>().is_ok());
-    match numbered.and_then(|(first, _)| Some((first, Protocol::from_name(first)?))) {
-        Some((first, by_name)) => Ok(protocol(layers, first).unwrap_or(by_name)),
-        None => {
-            Err(layers.bad_value("listeners", format!("{listener} has no protocol; add {listener}:PLAINTEXT to {MAP}")))
-        }
-    }
+    // `from_flags` names a second listener PLAINTEXT-2.
+    let from_a_flag =
+        |(protocol, number): (&str, &str)| Protocol::from_name(protocol).filter(|_| number.parse::<u16>().is_ok());
+    let found = listener.rsplit_once('-').and_then(from_a_flag);
+    found.ok_or_else(|| {
+        layers.bad_value("listeners", format!("{listener} has no protocol; add {listener}:PLAINTEXT to {MAP}"))
+    })
 }
 
 /// The limits that a listener may have besides those for all listeners together.

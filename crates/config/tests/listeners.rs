@@ -153,6 +153,6 @@ fn listen_changes_the_address_of_a_listener_and_never_its_security() {
     );
 
     let mapped = ["listener.security.protocol.map=PLAINTEXT:SSL", tls[1]];
-    let config = BrokerConfig::load(&sources(&["localhost:2", "localhost:3"], &[], &mapped)).unwrap();
-    assert!(config.listeners().iter().all(|listener| listener.security.protocol.has_tls()));
+    let error = listeners(&["localhost:2", "localhost:3"], &[], &mapped);
+    assert!(error.contains("would replace the listener PLAINTEXT"), "{error}");
 }

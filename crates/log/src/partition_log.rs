@@ -85,6 +85,15 @@ impl PartitionLog {
         &self.shared.dir
     }
 
+    /// Returns true if the newest segment should have files on the disk, and their directory does not exist. Blocks.
+    pub fn has_lost_dir(&self) -> bool {
+        let has_files = || {
+            let state = self.shared.state();
+            state.has_dir && state.segments.last().is_some_and(|segment| segment.facts.object.is_none())
+        };
+        has_files() && matches!(self.shared.files.disk().exists(self.dir()), Ok(false)) && has_files()
+    }
+
     /// Returns the log start offset: the first offset that can be read.
     pub fn log_start(&self) -> i64 {
         self.shared.log_start.load(Ordering::Acquire)

@@ -106,11 +106,10 @@ impl Node {
     /// librdkafka waits for the next broker to join or leave, until its request times out.
     pub fn administrator(&self, image: &ClusterImage) -> BrokerId {
         let is_there = |id: &BrokerId| image.broker(*id).is_some_and(|broker| !broker.fenced);
-        if self.is_cut_off(image) {
-            // The majority, if there is one, is among the brokers that this one can't reach.
-            let connected = self.links.connected_brokers();
-            let mut others = image.controllers().iter().copied().filter(is_there);
-            return others.find(|id| *id != self.id() && !connected.contains_key(id)).unwrap_or(self.id());
+        if self.is_stale(image) {
+            // If this broker is cut off, the majority is among the brokers that it can't reach.
+            let others = image.controllers().iter().copied().filter(|id| *id != self.id() && is_there(id));
+            return others.max_by_key(|id| self.has_lost(*id) == self.is_cut_off(image)).unwrap_or(self.id());
         }
         self.controller.leader().filter(is_there).unwrap_or(self.id())
     }

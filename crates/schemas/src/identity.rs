@@ -20,6 +20,12 @@ impl Schema {
         rounded.into_iter().filter(|identity| *identity != exact).collect()
     }
 
+    /// Returns the text that earlier versions stored for this schema when they normalized it, if that has changed.
+    pub(crate) fn legacy_text(&self) -> Option<String> {
+        let Parsed::Protobuf(protobuf) = &self.0 else { return None };
+        Some(protobuf.legacy_text())
+    }
+
     fn identity_with(&self, normalize: bool, spell: &impl Fn(&Number) -> Number) -> String {
         let json: Json = match &self.0 {
             Parsed::Avro(avro) => avro.identity(normalize),

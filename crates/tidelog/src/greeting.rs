@@ -101,7 +101,7 @@ fn greet_others(security: &ListenerSecurity, administrator: Option<Administrator
     }
     println!("\nTry, in another terminal, with these lines in the file client.properties:");
     println!("  security.protocol={protocol}");
-    if let Some(mechanism) = security.mechanisms.first() {
+    if let Some(mechanism) = security.mechanisms.iter().find(|mechanism| **mechanism != "OAUTHBEARER") {
         let module = if *mechanism == "PLAIN" { "plain.PlainLoginModule" } else { "scram.ScramLoginModule" };
         let (name, password) = administrator.map(|it| (it.name, it.new_password)).unwrap_or_default();
         let (name, password) = (if name.is_empty() { "..." } else { &name }, password.as_deref().unwrap_or("..."));

@@ -21,7 +21,7 @@ pub enum Malformed {
     #[error("the frame ends inside the request header")]
     Header,
     /// The API key is unknown to Kafka, or not served on this listener.
-    #[error("unknown api key {0}")]
+    #[error("unknown api key {0}; the client must use only the APIs that the ApiVersions response lists")]
     UnknownApi(i16),
     /// The version of a known API is not served.
     #[error(

@@ -49,10 +49,10 @@ pub(crate) fn guard(request: &mut FindCoordinatorRequest, access: &Access) -> Gu
 /// A broker that is cut off from the others only knows for certain the groups that it coordinates itself. A client that
 /// keeps asking for another group is [disconnected](crate::clients::redirects), so that it asks another broker.
 pub(crate) async fn handle(context: Context, request: FindCoordinatorRequest) -> FindCoordinatorResponse {
-    let is_cut_off = context.broker.is_cut_off(&context.broker.image());
+    let is_stale = context.broker.is_stale(&context.broker.image());
     match request.key_type {
         _ if request.coordinator_keys.is_empty() => {} // the guard may have removed all of them
-        _ if is_cut_off => {}                          // no topic can be created
+        _ if is_stale => {}                            // no topic can be created
         GROUP => context.broker.ensure_internal(TopicName::CONSUMER_OFFSETS).await,
         TRANSACTION => context.broker.ensure_internal(TopicName::TRANSACTION_STATE).await,
         _ => {}
@@ -66,7 +66,7 @@ pub(crate) async fn handle(context: Context, request: FindCoordinatorRequest) ->
     }
     let keys = request.coordinator_keys.into_iter();
     let coordinators: Vec<Coordinator> = keys.map(|key| find(&context, request.key_type, key)).collect();
-    if is_cut_off && coordinators.iter().any(|coordinator| coordinator.node_id.0 != context.broker.id().0) {
+    if is_stale && coordinators.iter().any(|coordinator| coordinator.node_id.0 != context.broker.id().0) {
         context.peer.redirects.add_stale_response();
     }
     FindCoordinatorResponse::default().with_coordinators(coordinators)

@@ -43,7 +43,7 @@ pub(crate) async fn handle(context: Context, request: InitProducerIdRequest) -> 
         }
         None => new_producer_id(&context).await.map(|id| Producer { id, epoch: 0 }),
     };
-    if initialized.is_err() && context.broker.is_cut_off(&context.broker.image()) {
+    if initialized.is_err() && context.broker.is_stale(&context.broker.image()) {
         context.peer.redirects.add_stale_response(); // producers retry on the same connection
     }
     match initialized {
@@ -60,7 +60,7 @@ async fn new_producer_id(context: &Context) -> Result<i64, ErrorCode> {
     tokio::select! {
         biased;
         id = context.broker.controller.allocate_producer_id() => id.map_err(|why| why.code()),
-        () = context.broker.until_cut_off() => Err(ErrorCode::CoordinatorLoadInProgress),
+        () = context.broker.until_stale() => Err(ErrorCode::CoordinatorLoadInProgress),
     }
 }
 

@@ -87,9 +87,9 @@ pub(crate) async fn handle(context: Context, request: MetadataRequest) -> Metada
     if let Some(topics) = &mut requested {
         prefer_ids(topics);
     }
-    let is_cut_off = context.broker.is_cut_off(&context.broker.image());
+    let is_stale = context.broker.is_stale(&context.broker.image());
     if request.allow_auto_topic_creation
-        && !is_cut_off
+        && !is_stale
         && let Some(topics) = &requested
     {
         create_missing(&context, topics).await;
@@ -102,7 +102,7 @@ pub(crate) async fn handle(context: Context, request: MetadataRequest) -> Metada
             last_of_each(requested).into_iter().map(|(_, topic)| answer(&context, &image, topic)).collect()
         }
     };
-    if is_cut_off && (topics.is_empty() || topics.iter().any(|topic| may_be_stale(&context, topic))) {
+    if is_stale && (topics.is_empty() || topics.iter().any(|topic| may_be_stale(&context, topic))) {
         context.peer.redirects.add_stale_response();
     }
     let on_topics = Operations::TOPIC.if_asked(request.include_topic_authorized_operations);
@@ -115,7 +115,7 @@ pub(crate) async fn handle(context: Context, request: MetadataRequest) -> Metada
             .with_port(i32::from(broker.port))
             .with_rack(broker.rack.map(StrBytes::from_string))
     });
-    let has_tag = is_cut_off && context.version >= ApiKey::Metadata.api().flexible_from;
+    let has_tag = is_stale && context.version >= ApiKey::Metadata.api().flexible_from;
     let tags = has_tag.then_some((CUT_OFF_TAG, bytes::Bytes::new())).into_iter().collect();
     MetadataResponse::default()
         .with_unknown_tagged_fields(tags)
@@ -175,6 +175,7 @@ fn answer(context: &Context, image: &ClusterImage, requested: MetadataRequestTop
     let error = match (&found, &requested.name) {
         (Some(topic), _) => return described(context, image, topic),
         (None, Some(name)) if TopicName::parse(name).is_err() => ErrorCode::InvalidTopicException,
+        (None, Some(_)) if context.broker.is_stale(image) => ErrorCode::LeaderNotAvailable, // the others may have it
         (None, Some(_)) => ErrorCode::UnknownTopicOrPartition,
         (None, None) => ErrorCode::UnknownTopicId,
     };

@@ -69,6 +69,11 @@ pub(super) fn refuse_all(topics: &[OffsetCommitRequestTopic], error: ErrorCode) 
 pub(crate) async fn handle(context: Context, request: OffsetCommitRequest) -> OffsetCommitResponse {
     // A queue answers such a client sooner, because it can acknowledge a record only after the response.
     context.peer.has_committed.store(true, Ordering::Relaxed);
+    // A consumer in a queue's own group would mark dead letters as redriven.
+    if request.generation_id_or_member_epoch >= 0 && context.broker.check_not_part_of_queue(&request.group_id).is_err()
+    {
+        return OffsetCommitResponse::default().with_topics(refuse_all(&request.topics, ErrorCode::InvalidGroupId));
+    }
     let options = CommitOptions {
         by_id: context.version >= BY_ID_SINCE,
         knows_group_id_not_found: context.version >= GROUP_NOT_FOUND_SINCE,

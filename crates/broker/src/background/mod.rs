@@ -16,6 +16,7 @@
 //! | `scrub`, `scrub_progress` | periodically reads the whole disk, and repairs corruption; its saved progress |
 //! | `deleted_topics` | removes what groups have stored about deleted topics |
 //! | `disk_space` | measures the free space on the disk |
+//! | `missing_files` | reports partition directories that were removed |
 //! | `unreadable_files` | looks for files that the broker may not read |
 
 pub(crate) mod backup_state;
@@ -28,6 +29,7 @@ pub(crate) mod compactions;
 pub(crate) mod deleted_topics;
 pub(crate) mod disk_space;
 mod lost_segments;
+mod missing_files;
 pub(crate) mod orphans;
 pub(crate) mod reconcile;
 pub(crate) mod retention;
@@ -64,6 +66,9 @@ pub(crate) fn start(broker: &Arc<Broker>) {
     spawn("backup", backups::run(broker.clone()).boxed());
     spawn("bucket check", bucket_check::run(broker.clone()).boxed());
     spawn("file permission check", unreadable_files::run(broker.clone()).boxed());
+    if broker.is_directory_watched() {
+        spawn("check for removed files", missing_files::run(broker.clone()).boxed());
+    }
     if broker.config().log_cleaner_enable() {
         spawn("compaction", compaction::run(broker.clone()).boxed());
     }

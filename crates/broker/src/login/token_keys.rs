@@ -9,13 +9,13 @@ use futures::future::join_all;
 use model::Mutex;
 use node::{Env, read_certificate};
 use security::{Token, TokenError, TokenKeys};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::broker::Broker;
 use crate::download::{Download, Route};
 
 /// The minimum time between two loads for logins. Clients can send tokens with unknown keys as often as they like.
-const MIN_LOGIN_LOAD_INTERVAL: Duration = Duration::from_secs(10);
+const MIN_LOGIN_LOAD_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The delay after a failed load, and the minimum refresh interval.
 const RETRY_DELAY: Duration = Duration::from_secs(2);
@@ -28,7 +28,7 @@ pub(crate) struct TokenChecker {
     env: Env,
     config: TokenConfig,
     loaded: Mutex<Loaded>,
-    /// The time of the last load for a login. Locked during each load, so that loads can't overtake each other.
+    /// The start of the last load for a login. Locked during each load, so that loads can't overtake each other.
     last_login_load: tokio::sync::Mutex<Option<Instant>>,
 }
 
@@ -59,16 +59,19 @@ impl TokenChecker {
         checker
     }
 
-    /// Checks a token. If its key is not known, the keys are loaded again.
+    /// Checks a token. If no known key has signed it, waits for keys that were loaded after it arrived. A provider may
+    /// also replace a key under the same id.
     pub(crate) async fn check(&self, token: &str) -> Result<Token, TokenError> {
         match self.check_with_loaded_keys(token) {
-            Err(TokenError::UnknownKey(_) | TokenError::KeysUnavailable) => {}
+            Err(TokenError::UnknownKey(_) | TokenError::Signature | TokenError::KeysUnavailable) => {}
             checked => return checked,
         }
+        let arrived = Instant::now();
         let mut last_load = self.last_login_load.lock().await;
-        if last_load.is_none_or(|time| time.elapsed() >= MIN_LOGIN_LOAD_INTERVAL) {
-            self.load().await;
+        if last_load.is_none_or(|time| time < arrived) {
+            sleep_until(last_load.map_or(arrived, |time| time + MIN_LOGIN_LOAD_INTERVAL)).await;
             *last_load = Some(Instant::now());
+            self.load().await;
         }
         drop(last_load);
         self.check_with_loaded_keys(token)

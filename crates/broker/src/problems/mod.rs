@@ -31,7 +31,7 @@ pub(crate) use catch_up::CatchUp;
 pub(crate) use cluster::{Describe, Description};
 pub(crate) use crashes::Crashes;
 pub(crate) use failed_reads::FailedReads;
-pub(crate) use open_access::ignores_stored_access;
+pub(crate) use open_access::ignored_access_control;
 
 /// A problem and its fix.
 ///
@@ -67,7 +67,7 @@ impl Problem {
         Problem::new(Effect::Down, what, remedy)
     }
 
-    fn limited(what: impl Into<String>, remedy: impl Into<String>) -> Self {
+    pub(crate) fn limited(what: impl Into<String>, remedy: impl Into<String>) -> Self {
         Problem::new(Effect::Limited, what, remedy)
     }
 }

@@ -3,28 +3,35 @@
 use config::{BrokerConfig, Origin};
 use controller::ClusterImage;
 
-use super::Problem;
+use super::{Effect, Problem};
 use crate::broker::Broker;
 
-/// Returns true if the cluster has users or ACLs that this broker does not enforce, and its operator has not asked for that
-/// with `secure=false`.
-pub(crate) fn ignores_stored_access(image: &ClusterImage, config: &BrokerConfig) -> bool {
-    let has_login = config.listeners().iter().any(|listener| listener.security.protocol.has_login());
-    let ignores_users = image.users().next().is_some() && !has_login;
-    let is_deliberate = !config.is_secure() && config.origin("secure") != Origin::Default;
-    config.authorizer().is_none() && (ignores_users || !image.acls().is_empty()) && !is_deliberate
+/// The administrator that `--secure` creates by default.
+const ADMINISTRATOR: &str = "admin";
+
+/// Returns a problem if the cluster has users or ACLs that this broker does not enforce, unless its operator has asked for
+/// that with `secure=false`.
+pub(crate) fn ignored_access_control(image: &ClusterImage, config: &BrokerConfig) -> Option<Problem> {
+    let mut listeners = config.listeners().iter().map(|listener| &listener.security);
+    let authenticates = listeners.any(|security| security.protocol.has_login() || security.clients.is_some());
+    let ignores_users = image.users().next().is_some() && !authenticates;
+    let what = match config.authorizer() {
+        _ if !config.is_secure() && config.origin("secure") != Origin::Default => return None,
+        Some(_) if ignores_users => "clients connect without authentication, although the data directory has users",
+        None if ignores_users || !image.acls().is_empty() => {
+            "any client that reaches this broker has full access: the users and ACLs in its data directory are not enforced"
+        }
+        _ => return None,
+    };
+    // Other users may have been added to an open broker, in order to secure it later.
+    let was_secured = !image.acls().is_empty() || image.user(ADMINISTRATOR).is_some() || config.authorizer().is_some();
+    let fix = "start it with --secure, as before, or with --set secure=false if it is meant to be open";
+    Some(Problem::new(if was_secured { Effect::Limited } else { Effect::Notice }, what, fix))
 }
 
 impl Broker {
-    /// Returns a problem if this broker has ignored stored users or ACLs since its start. Users that are added to an open
-    /// broker, in order to secure it next, are no problem.
+    /// Returns a problem if this broker has ignored stored users or ACLs since its start.
     pub(crate) fn open_access(&self) -> Option<Problem> {
-        (self.was_secured && ignores_stored_access(&self.image(), &self.config())).then(|| {
-            Problem::limited(
-                "any client that reaches this broker has full access: the users and ACLs in its data directory are not \
-                 enforced",
-                "start it with --secure, as before, or with --set secure=false if it is meant to be open",
-            )
-        })
+        self.was_secured.then(|| ignored_access_control(&self.image(), &self.config()))?
     }
 }

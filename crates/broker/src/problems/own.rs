@@ -37,6 +37,8 @@ impl Broker {
             let what = format!("the broker's user may not read or write {}", path.display());
             Problem::down(what, node::remedy_for_denied(&self.config()))
         }));
+        found.extend(self.missing_files.lock().clone());
+        found.extend(self.disabled_compaction());
         found.extend(self.failed_reads.problem(&self.image()));
         found.extend(self.damage());
         found.extend(self.problems_of_bucket());
@@ -98,6 +100,17 @@ impl Broker {
             found.push(Problem::limited(what, "read the broker's log"));
         }
         found
+    }
+
+    /// Returns a notice if a topic asks for compaction, and this broker's settings turn it off. Kafka allows that too.
+    fn disabled_compaction(&self) -> Option<Problem> {
+        let (config, image) = (self.config(), self.image());
+        if config.log_cleaner_enable() && config.log_cleaner_threads() > 0 {
+            return None;
+        }
+        let topic = image.topics().find(|topic| self.topics.settings(topic).config.cleanup_policy.compact)?;
+        let what = format!("compaction is off, so {} and other compacted topics grow without a limit", topic.name);
+        Some(Problem::new(Effect::Notice, what, "set log.cleaner.enable=true, and log.cleaner.threads to 1 or more"))
     }
 
     fn refused_writes(&self) -> Option<Problem> {

@@ -86,7 +86,9 @@ impl Lane {
             return Ok(());
         }
         let deliveries = self.deliveries(broker, self.acknowledged(), to).await?;
-        let (own, skipped): (Vec<_>, Vec<_>) = deliveries.into_iter().partition(|it| it.may_be_acknowledged_by(client));
+        // No worker has read up to an offset beyond the end.
+        let is_own = |delivery: &Delivery| offset == to && delivery.may_be_acknowledged_by(client);
+        let (own, skipped): (Vec<_>, Vec<_>) = deliveries.into_iter().partition(is_own);
         self.settle(broker, &own, Verdict::Accept).await?;
         self.give_up(broker, &skipped, to).await?;
         self.acknowledged.store(to, Ordering::Release);

@@ -46,7 +46,7 @@ pub(crate) enum Close {
     /// This broker has not reached a majority of the controllers for a while, and the others may have elected new
     /// leaders. A client that got the old leaders from here would come back again and again. When the connection
     /// closes, the client asks another broker.
-    #[error("this broker reaches too few other brokers to know the leaders; the client must use another broker")]
+    #[error("this broker is cut off from the others, or its disk has failed; the client must use another broker")]
     CutOff,
     /// The client keeps asking for another broker's partition or group. It resolves the address again when it reconnects.
     #[error("the client keeps sending requests for another broker; check DNS, proxies and the advertised addresses")]

@@ -80,7 +80,7 @@ async fn a_position_that_may_be_an_offset_or_a_time_is_rejected() {
     let site = Site::start().await;
     let lines = "{\"value\":\"a\",\"timestamp\":1777638600000}\n{\"value\":\"b\",\"timestamp\":1777638600001}";
     assert_eq!(site.ask("POST /topics/t/records\ncontent-type: application/x-ndjson", lines).await.0, 200);
-    for from in ["1777638600001", "1777638600", "20260501", "0:1777638600001", "-1", "00:01", "12:30", "12:30:00"] {
+    for from in ["1777638600001", "1777638600", "20260501", "0:1777638600001", "-3", "00:01", "12:30", "12:30:00"] {
         let (status, why) = site.ask(&format!("GET /topics/t/records?from={from}"), "").await;
         assert!(status == 400 && why.contains("2026-05-01T"), "{from}: {status} {why}");
     }

@@ -32,6 +32,11 @@ impl Node {
         self.guarded_disk.as_ref()?.loss()
     }
 
+    /// Returns true if the data directory is on a file system that other programs can change, unlike a simulated one.
+    pub fn is_directory_watched(&self) -> bool {
+        self.guarded_disk.is_some()
+    }
+
     /// After a failed write or sync, the kernel may drop acknowledged entries at any time. Records that for the next start.
     pub(crate) fn record_failed_journal(&self) {
         if let Err(error) = boot::invalidate(&*self.env.disk, &self.config().data_dir()) {

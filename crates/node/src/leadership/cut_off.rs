@@ -25,9 +25,15 @@ impl Node {
         self.links.peers().is_some() && !controllers.is_empty() && reached * 2 <= controllers.len()
     }
 
-    /// Waits until this broker [is cut off](Self::is_cut_off).
-    pub async fn until_cut_off(&self) {
-        while !self.is_cut_off(&self.image()) {
+    /// Returns true if this broker no longer learns of the cluster's changes, so that clients should use another one. It
+    /// [is cut off](Self::is_cut_off), or its journal has failed.
+    pub fn is_stale(&self, image: &ClusterImage) -> bool {
+        self.is_cut_off(image) || (self.journal.failed() && image.controllers().len() > 1)
+    }
+
+    /// Waits until this broker [is stale](Self::is_stale).
+    pub async fn until_stale(&self) {
+        while !self.is_stale(&self.image()) {
             tokio::time::sleep(LOST_AFTER / 4).await;
         }
     }

@@ -6,7 +6,7 @@ use protox::Error;
 use protox::file::{File, FileResolver, GoogleFileResolver};
 
 use super::built_in;
-use super::lenient::Symbols;
+use super::lenient::{META, Symbols};
 
 /// A schema and its references, by file name.
 #[derive(Clone, Default)]
@@ -21,7 +21,7 @@ impl Files {
     /// Returns the names that these files and their built-in imports define.
     pub(super) fn symbols(&self) -> Symbols {
         let imports = self.0.values().flat_map(|file| &file.file_descriptor_proto().dependency);
-        let names: BTreeSet<&String> = self.0.keys().chain(imports).collect();
+        let names: BTreeSet<&str> = self.0.keys().chain(imports).map(String::as_str).chain([META]).collect();
         let mut symbols = Symbols::default();
         for file in names.into_iter().filter_map(|name| self.open_file(name).ok()) {
             symbols.add_file(file.file_descriptor_proto());

@@ -1,7 +1,8 @@
-//! Rewrites files that Confluent's registry accepts and the compiler rejects. There are two such cases:
+//! Rewrites files that Confluent's registry accepts and the compiler rejects. There are three such cases:
 //!
 //! * A dotted name whose first part also occurs in an enclosing scope. In the package `io.confluent.shop`, the compiler
 //!   looks for `confluent.field_meta` only in `io.confluent`.
+//! * Options such as `confluent.field_meta` without their import, as in Debezium's schemas.
 //! * Fields of a proto2 message with the same default JSON name, such as `a_b` and `aB`.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,6 +11,9 @@ use prost_reflect::prost_types::{DescriptorProto, EnumDescriptorProto, FieldDesc
 use prost_reflect::{DynamicMessage, ReflectMessage, Value};
 
 use super::print::lower_camel;
+
+/// The file that defines Confluent's options.
+pub(super) const META: &str = "confluent/meta.proto";
 
 /// The full names of messages, enums and extensions, each with a leading dot.
 #[derive(Default)]
@@ -41,6 +45,16 @@ impl Symbols {
     fn resolve(&self, scope: &str, name: &str) -> Option<String> {
         let scopes = std::iter::successors(Some(scope), |scope| Some(scope.rsplit_once('.')?.0));
         scopes.map(|scope| format!("{scope}.{name}")).find(|full_name| self.0.contains(full_name))
+    }
+}
+
+/// Adds the import of [`META`] to a `FileDescriptorProto` that lacks it.
+pub(super) fn import_meta(file: &mut DynamicMessage) {
+    let import = Value::String(META.to_owned());
+    if let Some(Value::List(imports)) = file.get_field_by_name_mut("dependency")
+        && !imports.contains(&import)
+    {
+        imports.push(import);
     }
 }
 

@@ -67,6 +67,11 @@ impl Protobuf {
         self.file().map(|file| print::print(&file, Order::Declared)).unwrap_or_default()
     }
 
+    /// Returns the text that earlier versions stored as the normalized one.
+    pub(crate) fn legacy_text(&self) -> String {
+        self.file().map(|file| print::print(&file, Order::Legacy)).unwrap_or_default()
+    }
+
     /// Returns a normalized text, which is identical for equivalent schemas.
     pub(crate) fn normalized(&self) -> String {
         self.file().map(|file| print::print(&file, Order::Sorted)).unwrap_or_default()
@@ -148,6 +153,9 @@ fn rewritten(files: &Files, texts: &[(&str, &str)]) -> Option<Files> {
         };
         let original = descriptor::decode(&bytes)?;
         let mut file = original.clone();
+        if text.contains("_meta)") {
+            lenient::import_meta(&mut file);
+        }
         lenient::rewrite(&mut file, &symbols);
         has_changed |= file != original;
         result.add(File::decode_file_descriptor_proto(file.encode_to_vec().as_slice()).ok()?);

@@ -13,6 +13,9 @@ use prost_reflect::{
 pub(super) enum Order {
     Declared,
     Sorted,
+    /// As `Declared`, with the values of a repeated option in brackets. Earlier versions stored this text, although it can't
+    /// be parsed if it has such an option.
+    Legacy,
 }
 
 impl Order {
@@ -70,7 +73,7 @@ impl Printer {
     }
 
     fn options(&mut self, options: &DynamicMessage) {
-        for (name, value) in named_options(options) {
+        for (name, value) in named_options(options, self.order) {
             self.line(format_args!("option {name} = {value};"));
         }
     }
@@ -143,7 +146,9 @@ impl Printer {
         if field.json_name() != lower_camel(field.name()) {
             options.push(format!("json_name = {:?}", field.json_name()));
         }
-        options.extend(named_options(&field.options()).into_iter().map(|(name, value)| format!("{name} = {value}")));
+        options.extend(
+            named_options(&field.options(), self.order).into_iter().map(|(name, value)| format!("{name} = {value}")),
+        );
         self.line(format_args!("{label}{kind} {} = {}{};", field.name(), field.number(), in_brackets(&options)));
     }
 
@@ -178,8 +183,11 @@ impl Printer {
             }
             // The first value is the default, so it stays first.
             let default = kind.default_value().number();
-            for value in out.order.arrange(kind.values(), |value| (value.number() != default, value.number())) {
-                let options: Vec<String> = named_options(&value.options())
+            for value in out
+                .order
+                .arrange(kind.values(), |value| (value.number() != default, value.number(), value.name().to_owned()))
+            {
+                let options: Vec<String> = named_options(&value.options(), out.order)
                     .into_iter()
                     .map(|(name, value)| format!("{name} = {value}"))
                     .collect();
@@ -240,12 +248,17 @@ pub(super) fn lower_camel(name: &str) -> String {
 }
 
 /// Returns the options that are set, ordered by field number: first the standard ones, then the extensions.
-fn named_options(options: &DynamicMessage) -> Vec<(String, String)> {
+fn named_options(options: &DynamicMessage, order: Order) -> Vec<(String, String)> {
     let own = options.fields().filter(|(field, _)| field.name() != "uninterpreted_option");
-    let own = own.map(|(field, value)| (field.name().to_owned(), written(value, &field.kind())));
-    let others =
-        options.extensions().map(|(field, value)| (format!("({})", field.full_name()), written(value, &field.kind())));
-    own.chain(others).collect()
+    let own = own.map(|(field, value)| (field.name().to_owned(), value, field.kind()));
+    let others = options.extensions().map(|(field, value)| (format!("({})", field.full_name()), value, field.kind()));
+    let mut named = Vec::new();
+    for (name, value, kind) in own.chain(others) {
+        // A repeated option is written once for each value.
+        let values = value.as_list().filter(|_| order != Order::Legacy).unwrap_or(std::slice::from_ref(value));
+        named.extend(values.iter().map(|value| (name.clone(), written(value, &kind))));
+    }
+    named
 }
 
 fn written(value: &Value, kind: &Kind) -> String {

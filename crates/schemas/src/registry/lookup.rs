@@ -1,6 +1,7 @@
 //! Finding the version that has a submitted schema. Lookups never validate: a schema that is stored must be found, even
 //! if it would be rejected as a new one.
 
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -55,6 +56,9 @@ impl Registry {
         let has_text = |version: &Version| {
             (Some(&version.schema) == text.as_ref() || version.schema == new.schema) && has_references(version)
         };
+        let legacy_text = LazyCell::new(|| parsed.as_ref()?.legacy_text());
+        let has_legacy_text =
+            |version: &Version| legacy_text.as_ref() == Some(&version.schema) && has_references(version);
         let has_meaning = |version: &Version| {
             let Some(parsed) = &parsed else { return false };
             if has_references(version) {
@@ -69,7 +73,7 @@ impl Registry {
         // Compare texts first, so that the common case parses no stored version.
         closest(versions, new).chunk_by(|one, other| one.0 == other.0).find_map(|group| {
             let find = |test: &dyn Fn(&Version) -> bool| group.iter().map(|(_, it)| *it).find(|it| test(it));
-            find(&has_text).or_else(|| find(&has_meaning))
+            find(&has_text).or_else(|| find(&has_legacy_text)).or_else(|| find(&has_meaning))
         })
     }
 

@@ -7,7 +7,7 @@ use super::Purpose;
 /// Says whether a certificate may sign others.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Role {
-    /// It has the CA flag and the key usage `keyCertSign`.
+    /// It has the CA flag and the key usage `keyCertSign`, and is not meant for logins.
     Ca,
     /// It may be a CA or a self-signed client certificate: `openssl req -x509` and `openssl x509 -signkey` give both
     /// the same form. It may sign, because many private CAs are created like this.
@@ -28,6 +28,7 @@ impl Role {
         }
         let is_for_clients = matches!(certificate.extended_key_usage(), Ok(Some(uses)) if uses.value.client_auth);
         match certificate.key_usage() {
+            Ok(Some(usage)) if usage.value.key_cert_sign() && is_for_clients => Role::Ambiguous,
             Ok(Some(usage)) if usage.value.key_cert_sign() => Role::Ca,
             Ok(None) if !is_for_clients => Role::Ambiguous,
             _ => Role::Leaf,

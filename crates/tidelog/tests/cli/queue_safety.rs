@@ -35,11 +35,21 @@ fn consume_gets_the_job_of_a_dead_worker() {
 
 #[test]
 fn a_commit_of_another_client_acknowledges_nothing() {
+    assert_acknowledges_nothing(Options { client_id: "a-tool".into(), ..Options::default() }, 1);
+}
+
+#[test]
+fn a_commit_beyond_the_end_acknowledges_nothing() {
+    assert_acknowledges_nothing(Options::default(), 1000);
+}
+
+/// Commits an offset for a dead worker that held the first job.
+fn assert_acknowledges_nothing(options: Options, offset: i64) {
     let mut broker = broker_with_jobs();
     let at = &broker.address();
     assert_eq!(take(at, "work", 0), "1 queue.attempt=1");
-    let tool = Client::new(vec![at.parse().unwrap()], Options { client_id: "a-tool".into(), ..Options::default() });
-    let offsets = [(("work".to_owned(), 0), 1)].into();
+    let tool = Client::new(vec![at.parse().unwrap()], options);
+    let offsets = [(("work".to_owned(), 0), offset)].into();
     tokio::runtime::Runtime::new().unwrap().block_on(tool.commit("workers", &offsets)).unwrap();
     broker.kill().unwrap();
     broker.restart().unwrap();
@@ -68,6 +78,7 @@ fn the_groups_of_a_queue_are_only_deleted_with_the_queue() {
         let error = fail(at, &["group", "delete", group, "--yes"]);
         assert!(error.contains("the queue work") && error.contains("`tidelog queue delete`"), "{error}");
     }
+    fail(at, &["consume", "work-dead", "--group", "work-redrive", "--no-follow"]);
     run(at, &["group", "delete", "workers", "--yes"]);
     assert_eq!(json(at, &["queue", "list"])[0]["queue"], "work");
     assert_eq!(work(at), "");

@@ -160,6 +160,14 @@ fn a_start_that_opens_a_secure_broker_says_so() {
     let status = crate::support::finish(&secure.broker.address(), &["cluster", "status"]);
     assert!(!status.status.success() && status.stdout.contains(WARNING), "{}", status.stdout);
 
+    let launch = Broker::launch().binary(Path::new(TIDELOG)).set("allow.everyone.if.no.acl.found", true);
+    secure
+        .broker
+        .restart_as(&launch.set("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"))
+        .unwrap();
+    let status = crate::support::finish(&secure.broker.address(), &["cluster", "status"]);
+    assert!(!status.status.success() && status.stdout.contains("without authentication"), "{}", status.stdout);
+
     secure.broker.restart_as(&Broker::launch().binary(Path::new(TIDELOG)).set("secure", false)).unwrap();
     crate::support::run(&secure.broker.address(), &["cluster", "status"]);
 }

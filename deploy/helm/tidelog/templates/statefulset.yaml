@@ -101,6 +101,8 @@ spec:
             {{- end }}
             {{- if .Values.secure }}
             - --secure
+            {{- else }}
+            - --set=secure=false
             - --set=certificate.hosts={{ $name }},{{ $name }}.$(NAMESPACE),{{ $name }}.$(NAMESPACE).svc,{{ $name }}.$(NAMESPACE).svc.cluster.local
             {{- end }}
             {{- range $key, $value := $settings.arguments }}

@@ -75,3 +75,23 @@ fn a_normalized_schema_does_not_depend_on_the_order_of_declarations() {
     assert_eq!(register("u", &other, true), (4, 1));
     assert_eq!(register("u", &other, false), (5, 2));
 }
+
+#[test]
+fn confluents_options_need_no_import() {
+    for package in ["shop", "io.confluent.shop"] {
+        let field = r#"int32 t = 1 [(confluent.field_meta) = { params: [{ key: "connect.type", value: "int16" }] }];"#;
+        let schema = parse(&format!(r#"syntax = "proto3"; package {package}; message M {{ {field} }}"#));
+        assert!(schema.normalized().contains("int16"));
+    }
+}
+
+#[test]
+fn repeated_options_and_aliases_survive_normalization() {
+    let text = r#"syntax = "proto3"; import "google/protobuf/descriptor.proto";
+        extend google.protobuf.FieldOptions { repeated int32 n = 50000; }
+        enum E { option allow_alias = true; ZERO = 0; ALSO_ZERO = 0; }
+        message M { string s = 1 [(n) = 1, (n) = 2]; }"#;
+    let schema = parse(text);
+    assert!(schema.normalized().contains("[(n) = 1, (n) = 2]"), "{}", schema.normalized());
+    assert!(schema.legacy_text().unwrap().contains("[(n) = [1, 2]]"));
+}

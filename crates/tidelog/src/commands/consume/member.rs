@@ -83,7 +83,8 @@ impl Consume {
         for (name, partitions) in by_topic(assigned) {
             let topic = client.topic(name).await?;
             let (mut positions, topic_ends) = self.start_and_end(client, &topic, &partitions).await?;
-            for (partition, position) in &mut positions {
+            // A queue delivers its unfinished records from any position before them.
+            for (partition, position) in positions.iter_mut().filter(|_| !self.queues.contains(&topic.name)) {
                 *position = committed.get(&(name.to_owned(), *partition)).copied().unwrap_or(*position);
             }
             ends.extend(topic_ends);
