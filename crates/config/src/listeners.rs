@@ -119,8 +119,8 @@ pub(crate) fn from_flags(addresses: &[String], default: &str, layers: &Layers<'_
         Some(_) if configured.len() == addresses.len() => configured,
         Some(protected) => {
             return Err(format!(
-                "would replace the listener {protected}, and drop its TLS or SASL; give --listen once for each of {}, in \
-                 this order, or change `listeners`",
+                "would replace the listener {protected}, and drop its TLS or SASL; give --listen once for each listener \
+                 ({}), or change `listeners`",
                 configured.join(", ")
             ));
         }

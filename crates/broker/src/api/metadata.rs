@@ -32,6 +32,9 @@ use crate::request::context::Context;
 use crate::request::distinct::last_of_each;
 use crate::request::endpoints::wire_ids;
 
+/// The first version with leader epochs.
+const EPOCHS_SINCE: i16 = 7;
+
 /// The first version in which topics may be requested by id.
 const IDS_SINCE: i16 = 12;
 
@@ -188,8 +191,13 @@ fn answer(context: &Context, image: &ClusterImage, requested: MetadataRequestTop
 fn described(context: &Context, image: &ClusterImage, topic: &Arc<TopicImage>) -> MetadataResponseTopic {
     let name = StrBytes::from_string(topic.name.to_string());
     let broker = &context.broker;
+    // kafkajs discards a whole response if a partition has no leader, and would never learn of the other brokers. So a stale
+    // broker names another replica, which redirects the client if need be. Clients that know epochs need no such guess.
+    let guesses = context.version < EPOCHS_SINCE && broker.is_stale(image);
     let partitions = topic.numbered().filter_map(|(index, place)| {
         let Leadership { leader, epoch, in_sync } = broker.leadership(image, topic, index)?;
+        let other_replica = || image.replicas(place).iter().copied().find(|id| guesses && *id != broker.id());
+        let leader = leader.or_else(other_replica);
         let error = if leader.is_some() { ErrorCode::None } else { ErrorCode::LeaderNotAvailable };
         let partition = MetadataResponsePartition::default()
             .with_error_code(error.code())

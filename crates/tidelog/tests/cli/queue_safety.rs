@@ -30,7 +30,9 @@ fn consume_gets_the_job_of_a_dead_worker() {
     assert!(error.contains("omit --from and --until"), "{error}");
     run(at, &["group", "reset-offsets", "workers", "--topic", "work", "--to", "latest", "--execute"]);
     assert_eq!(work(at), "1\n2\n3\n");
+    let group = run(at, &["group", "describe", "workers"]);
     assert_eq!(work(at), "");
+    assert_eq!(run(at, &["group", "describe", "workers"]), group, "an idle worker commits nothing");
 }
 
 #[test]
@@ -78,7 +80,8 @@ fn the_groups_of_a_queue_are_only_deleted_with_the_queue() {
         let error = fail(at, &["group", "delete", group, "--yes"]);
         assert!(error.contains("the queue work") && error.contains("`tidelog queue delete`"), "{error}");
     }
-    fail(at, &["consume", "work-dead", "--group", "work-redrive", "--no-follow"]);
+    let error = fail(at, &["consume", "work-dead", "--group", "work-redrive", "--no-follow"]);
+    assert!(error.contains("invalid group id"), "{error}");
     run(at, &["group", "delete", "workers", "--yes"]);
     assert_eq!(json(at, &["queue", "list"])[0]["queue"], "work");
     assert_eq!(work(at), "");

@@ -143,6 +143,11 @@ fn a_broker_that_is_cut_off_tells_of_the_others_and_disconnects_a_client_that_ke
             assert!(connection.call(12, &request).await.is_err(), "{name}");
         }
 
+        // kafkajs uses this version, and discards a response with a partition error.
+        let response = connect().call(6, &MetadataRequest::default().with_topics(None)).await.unwrap();
+        let orders = response.topics.iter().find(|it| it.name.as_ref().is_some_and(|name| name.as_str() == "orders"));
+        assert!(orders.unwrap().partitions.iter().all(|partition| partition.error_code == 0), "{response:?}");
+
         let request = FindCoordinatorRequest::default().with_coordinator_keys(vec![StrBytes::from_static_str("group")]);
         let mut connection = connect();
         for _ in 0..2 {

@@ -56,8 +56,9 @@ impl Consume {
             printer.clear_printed();
             let (topics, ends) = self.positions(client, group, &assigned).await?;
             // Commit the start offsets before any record arrives. Otherwise the next run might start at a later log end
-            // and skip records.
-            let begin = topics.iter().flat_map(|(topic, positions)| by_partition(topic, positions)).collect_tree();
+            // and skip records. A queue needs no start offset.
+            let logs = topics.iter().filter(|(topic, _)| !self.queues.contains(&topic.name));
+            let begin = logs.flat_map(|(topic, positions)| by_partition(topic, positions)).collect_tree();
             if !member.commit(&begin).await? {
                 continue; // the group has removed this member, which joins again
             }
