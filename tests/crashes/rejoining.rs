@@ -8,7 +8,9 @@ use std::time::{Duration, Instant};
 
 use rdkafka::Offset;
 use rdkafka::producer::BaseRecord;
-use support::librdkafka::{acknowledged, create_replicated_topic, producer, read_messages, reader, text};
+use support::librdkafka::{
+    acknowledged, create_replicated_topic, create_topic_on, producer, read_messages, reader, text,
+};
 use support::{LIMIT, alone, unique};
 use testkit::process::{Broker, Cluster, Launch};
 
@@ -158,38 +160,39 @@ fn a_relaxed_broker_that_lost_power_comes_back_as_a_new_one_and_after_a_power_cu
     assert!(!cluster.broker(2).data_dir().join("tidelog.boot").exists());
 }
 
-/// Broker 2 gets an older copy of its directory, as if its volume had lost the page cache without a reboot. With broker 3,
-/// which was down, it is a majority. Only broker 1 has the acknowledged records.
+/// Broker 4 gets an older copy of its directory, as if its volume had lost the page cache without a reboot. With broker 3,
+/// which was down, it is a majority of the partition's replicas. Only broker 1 has the acknowledged records.
+///
+/// Broker 4 does not vote in the controller. The copy also lacks the controller's entries, which a real disk would keep.
 fn records_survive_a_lost_page_cache(is_broker_1_in_doubt: bool) {
     let _alone = alone();
-    let mut cluster = Cluster::start_as(&vec![launch().set("durability", "relaxed"); 3]).unwrap();
+    let relaxed = launch().set("durability", "relaxed");
+    let mut cluster = Cluster::start_as(&vec![relaxed.clone(); 3]).unwrap();
+    cluster.join(&relaxed).unwrap();
     let topic = unique("cached");
-    create_replicated_topic(&cluster.addresses(), &topic, 1, 3);
+    create_topic_on(&cluster.brokers()[3].address(), &topic, &[1, 3, 4]);
     write_marker(&cluster.addresses(), &topic);
-    wait_until_alike(&cluster, &topic, [1, 2]);
     wait_until_alike(&cluster, &topic, [1, 3]);
+    wait_until_alike(&cluster, &topic, [1, 4]);
     cluster.broker(3).stop().unwrap();
 
-    let dir = cluster.broker(2).data_dir();
+    let dir = cluster.broker(4).data_dir();
     let copy = dir.with_extension("copy");
-    cluster.broker(2).kill().unwrap();
+    cluster.broker(4).kill().unwrap();
     assert!(Command::new("cp").arg("-a").args([&dir, &copy]).status().unwrap().success());
-    cluster.broker(2).restart().unwrap();
+    cluster.broker(4).restart().unwrap();
     write_marker(&cluster.addresses(), &topic);
     cluster.broker(1).kill().unwrap();
-    cluster.broker(2).kill().unwrap();
+    cluster.broker(4).kill().unwrap();
     fs::remove_dir_all(&dir).unwrap();
     fs::rename(&copy, &dir).unwrap();
     if is_broker_1_in_doubt {
         pretend_power_cut(&cluster.broker(1).data_dir());
     }
 
-    std::thread::scope(|scope| {
-        for broker in &mut cluster.brokers_mut()[1..] {
-            scope.spawn(|| broker.restart().unwrap());
-        }
-    });
-    wait_for_log_line(&mut cluster, 2, "waits for the replica of broker 1");
+    cluster.broker(3).restart().unwrap();
+    cluster.broker(4).restart().unwrap();
+    wait_for_log_line(&mut cluster, 4, "waits for the replica of broker 1");
     cluster.broker(1).restart().unwrap();
     write_marker(&cluster.addresses(), &topic);
     let records = read_messages(&reader(&cluster.addresses(), &topic, 0, Offset::Beginning, &[]), 9);

@@ -39,6 +39,13 @@ pub fn create_replicated_topic(address: &str, topic: &str, partitions: i32, repl
     created.unwrap_or_else(|error| panic!("{topic}: {error}"));
 }
 
+/// Creates a topic with one partition on these brokers, or panics with the broker's error.
+#[track_caller]
+pub fn create_topic_on(address: &str, topic: &str, brokers: &[i32]) {
+    let created = try_create(address, &NewTopic::new(topic, 1, TopicReplication::Variable(&[brokers])));
+    created.unwrap_or_else(|error| panic!("{topic}: {error}"));
+}
+
 /// Creates a topic.
 ///
 /// # Errors

@@ -101,9 +101,9 @@ spec:
             {{- end }}
             {{- if .Values.secure }}
             - --secure
+            - --set=certificate.hosts={{ $name }},{{ $name }}.$(NAMESPACE),{{ $name }}.$(NAMESPACE).svc,{{ $name }}.$(NAMESPACE).svc.cluster.local
             {{- else }}
             - --set=secure=false
-            - --set=certificate.hosts={{ $name }},{{ $name }}.$(NAMESPACE),{{ $name }}.$(NAMESPACE).svc,{{ $name }}.$(NAMESPACE).svc.cluster.local
             {{- end }}
             {{- range $key, $value := $settings.arguments }}
             - {{ printf "--set=%s=%s" $key $value | quote }}
