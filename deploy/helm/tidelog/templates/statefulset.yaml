@@ -102,8 +102,6 @@ spec:
             {{- if .Values.secure }}
             - --secure
             - --set=certificate.hosts={{ $name }},{{ $name }}.$(NAMESPACE),{{ $name }}.$(NAMESPACE).svc,{{ $name }}.$(NAMESPACE).svc.cluster.local
-            {{- else }}
-            - --set=secure=false
             {{- end }}
             {{- range $key, $value := $settings.arguments }}
             - {{ printf "--set=%s=%s" $key $value | quote }}
