@@ -50,7 +50,7 @@ pub struct Broker {
     /// The limit for warnings about records.
     pub(crate) record_warnings: Arc<LogLimit>,
     /// True if the data directory had users or ACLs at the start, and the settings ignore them.
-    pub(crate) was_secured: bool,
+    pub(crate) ignored_access_at_start: bool,
     pub(crate) groups: Groups,
     pub(crate) transactions: Transactions,
     pub(crate) shares: Shares,

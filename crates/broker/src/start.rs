@@ -227,7 +227,7 @@ pub(crate) async fn open(
         audit: Default::default(),
         connection_warnings: Default::default(),
         record_warnings: Default::default(),
-        was_secured: problems::ignored_access_control(&node.image(), &config).is_some(),
+        ignored_access_at_start: problems::ignored_access_control(&node.image(), &config).is_some(),
         telemetry: Telemetry::default(),
         metrics: Default::default(),
         loggers: Default::default(),

@@ -87,6 +87,9 @@ async fn lane_ends(context: &Context, request: &ListOffsetsRequest) -> LaneEnds 
         let is_allowed = context.may(&image, Describe, ResourceType::Topic, &requested.name);
         for partition in requested.partitions.iter().filter(|it| is_allowed && it.timestamp != special::EARLIEST) {
             let id = PartitionId { topic: queue.id, index: partition.partition_index };
+            if ends.contains_key(&id) {
+                continue; // a request may name a partition many times
+            }
             let Ok(led) = broker.led_at(id) else { continue };
             let end = match Viewer::of(client_id) {
                 Some(Viewer::RetriesOnError) => Ok(led.log.log_start()),

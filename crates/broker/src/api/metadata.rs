@@ -99,10 +99,10 @@ pub(crate) async fn handle(context: Context, request: MetadataRequest) -> Metada
     }
     let image = context.broker.image();
     let topics: Vec<MetadataResponseTopic> = match requested {
-        None => image.topics().map(|topic| described(&context, &image, topic)).collect(),
+        None => image.topics().map(|topic| described(&context, &image, topic, is_stale)).collect(),
         Some(requested) => {
             let requested = requested.into_iter().map(|topic| ((topic.name.clone(), topic.topic_id), topic));
-            last_of_each(requested).into_iter().map(|(_, topic)| answer(&context, &image, topic)).collect()
+            last_of_each(requested).into_iter().map(|(_, topic)| answer(&context, &image, topic, is_stale)).collect()
         }
     };
     if is_stale && (topics.is_empty() || topics.iter().any(|topic| may_be_stale(&context, topic))) {
@@ -170,15 +170,20 @@ async fn create_missing(context: &Context, topics: &[MetadataRequestTopic]) {
     }
 }
 
-fn answer(context: &Context, image: &ClusterImage, requested: MetadataRequestTopic) -> MetadataResponseTopic {
+fn answer(
+    context: &Context,
+    image: &ClusterImage,
+    requested: MetadataRequestTopic,
+    is_stale: bool,
+) -> MetadataResponseTopic {
     let found = match &requested.name {
         Some(name) => image.topic(name).filter(|_| TopicName::parse(name).is_ok()),
         None => image.topic_by_id(TopicId(requested.topic_id)),
     };
     let error = match (&found, &requested.name) {
-        (Some(topic), _) => return described(context, image, topic),
+        (Some(topic), _) => return described(context, image, topic, is_stale),
         (None, Some(name)) if TopicName::parse(name).is_err() => ErrorCode::InvalidTopicException,
-        (None, Some(_)) if context.broker.is_stale(image) => ErrorCode::LeaderNotAvailable, // the others may have it
+        (None, Some(_)) if is_stale => ErrorCode::LeaderNotAvailable, // the others may have it
         (None, Some(_)) => ErrorCode::UnknownTopicOrPartition,
         (None, None) => ErrorCode::UnknownTopicId,
     };
@@ -188,12 +193,17 @@ fn answer(context: &Context, image: &ClusterImage, requested: MetadataRequestTop
         .with_topic_id(requested.topic_id)
 }
 
-fn described(context: &Context, image: &ClusterImage, topic: &Arc<TopicImage>) -> MetadataResponseTopic {
+fn described(
+    context: &Context,
+    image: &ClusterImage,
+    topic: &Arc<TopicImage>,
+    is_stale: bool,
+) -> MetadataResponseTopic {
     let name = StrBytes::from_string(topic.name.to_string());
     let broker = &context.broker;
     // kafkajs discards a whole response if a partition has no leader, and would never learn of the other brokers. So a stale
     // broker names another replica, which redirects the client if need be. Clients that know epochs need no such guess.
-    let guesses = context.version < EPOCHS_SINCE && broker.is_stale(image);
+    let guesses = context.version < EPOCHS_SINCE && is_stale;
     let partitions = topic.numbered().filter_map(|(index, place)| {
         let Leadership { leader, epoch, in_sync } = broker.leadership(image, topic, index)?;
         let other_replica = || image.replicas(place).iter().copied().find(|id| guesses && *id != broker.id());

@@ -32,6 +32,6 @@ pub(crate) fn ignored_access_control(image: &ClusterImage, config: &BrokerConfig
 impl Broker {
     /// Returns a problem if this broker has ignored stored users or ACLs since its start.
     pub(crate) fn open_access(&self) -> Option<Problem> {
-        self.was_secured.then(|| ignored_access_control(&self.image(), &self.config()))?
+        self.ignored_access_at_start.then(|| ignored_access_control(&self.image(), &self.config()))?
     }
 }
