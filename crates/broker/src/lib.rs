@@ -6,7 +6,6 @@
 //! | module | job |
 //! |---|---|
 //! | `start`, `broker` | start and stop; the state that all handlers share |
-//! | `cold` | the code that the `release` profile does not optimize |
 //! | `clients` | listeners, connections, and the threads that serve them |
 //! | `login` | authenticates clients |
 //! | `access` | authorizes requests, and logs denials |
@@ -36,7 +35,6 @@ mod background;
 mod broker;
 mod clients;
 mod cluster;
-mod cold;
 mod download;
 mod fetch;
 mod groups;

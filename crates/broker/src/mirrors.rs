@@ -10,7 +10,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use mirror::{Committed, Host, LocalCommit, LocalCommits, Mirrors};
 use mirror_api::{Request, Response};
-use model::{BrokerId, CollectTree, ErrorCode, PartitionId, TopicId, TopicName};
+use model::{BrokerId, ErrorCode, PartitionId, TopicId, TopicName};
 use node::Node;
 use security::{Operation, ResourceType};
 use shard::Shard;
@@ -42,7 +42,6 @@ pub(crate) fn read_only_reason(topic: &TopicImage) -> Option<String> {
 }
 
 /// Answers the request of a tool. Looking needs Describe on the cluster, and everything else Alter.
-#[cfg_attr(not(debug_assertions), inline)] // see `cold`
 pub(crate) async fn answer(context: &Context, body: &[u8]) -> Result<Bytes, ErrorCode> {
     let request = match mirror_api::decode::<Request>(body) {
         Ok(request) => request,
@@ -102,7 +101,7 @@ impl Host for MirrorHost {
             let committed = Committed { offset: stored.offset, metadata: stored.metadata.to_string() };
             ((topic.to_owned(), index), LocalCommit { committed, is_copy: stored.leader_epoch == COPIED_COMMIT })
         });
-        Ok(commits.collect_tree())
+        Ok(commits.collect())
     }
 
     fn commit<'a>(

@@ -5,13 +5,11 @@
 //! Clients are accepted when all groups are ready, except that a broker in a cluster does not wait for the shards.
 
 use std::net::SocketAddr;
-use std::pin::Pin;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use config::{BrokerConfig, group_values_out_of_bounds};
 use controller::Resource;
-use model::CollectTree;
 use node::{Descriptors, Env, Incoming, Lock, Node, Port, StartError, Workers};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::timeout;
@@ -30,7 +28,6 @@ use crate::clients::listener::{self, Bound, Listener};
 use crate::clients::stats::OpenConnections;
 use crate::clients::threads::ClientThreads;
 use crate::cluster::{calls, stateful_set};
-use crate::cold::COLD;
 use crate::fetch::{RemoteReads, Sessions};
 use crate::groups::Groups;
 use crate::messaging::Messaging;
@@ -58,11 +55,6 @@ const TRANSFER_IN_POD: Duration = Duration::from_secs(5);
 /// The maximum time that a stop waits for the current step of a compaction.
 const COMPACTION_AT_STOP: Duration = Duration::from_millis(300);
 
-/// A start or a stop in progress.
-///
-/// The future is boxed. Otherwise each test program that awaits it would compile everything inside it again.
-type Step<T> = Pin<Box<dyn Future<Output = T> + Send>>;
-
 /// A running broker with the lock on its data directory.
 pub struct Running {
     /// The broker.
@@ -72,13 +64,8 @@ pub struct Running {
 }
 
 impl Running {
-    /// Starts a broker. It serves clients when the future resolves.
-    #[cfg_attr(not(debug_assertions), inline)] // see `cold`
-    pub fn start(config: Arc<BrokerConfig>, env: Env) -> Step<Result<Running, StartError>> {
-        Box::pin(Running::start_listening(config, env))
-    }
-
-    async fn start_listening(config: Arc<BrokerConfig>, env: Env) -> Result<Running, StartError> {
+    /// Starts a broker. It serves clients when this returns.
+    pub async fn start(config: Arc<BrokerConfig>, env: Env) -> Result<Running, StartError> {
         let backlog = u32::try_from(config.socket_listen_backlog_size()).unwrap_or(1);
         let mut bound = Vec::new();
         for listener in config.listeners() {
@@ -102,24 +89,21 @@ impl Running {
 
     /// Starts a broker that opens no socket. Clients connect only through [`Running::attach`], and other brokers
     /// through `incoming`. The configured addresses are still advertised.
-    #[cfg_attr(not(debug_assertions), inline)] // see `cold`
-    pub fn start_detached(
+    pub async fn start_detached(
         config: Arc<BrokerConfig>,
         env: Env,
         incoming: Option<Incoming>,
-    ) -> Step<Result<Running, StartError>> {
-        Box::pin(async move {
-            let mut listeners = Vec::new();
-            for listener in config.listeners() {
-                listeners.push(listener::unbound(listener, &env).await?);
-            }
-            let cluster = config.cluster_config().zip(incoming);
-            let port = cluster.map(|(cluster, incoming)| Port::elsewhere(cluster, incoming));
-            let workers = Workers::apart(env.executor.clone());
-            let (broker, lock) = open(config, env, workers, listeners, port).await?;
-            background::start(&broker);
-            Ok(Running { broker, lock })
-        })
+    ) -> Result<Running, StartError> {
+        let mut listeners = Vec::new();
+        for listener in config.listeners() {
+            listeners.push(listener::unbound(listener, &env).await?);
+        }
+        let cluster = config.cluster_config().zip(incoming);
+        let port = cluster.map(|(cluster, incoming)| Port::elsewhere(cluster, incoming));
+        let workers = Workers::apart(env.executor.clone());
+        let (broker, lock) = open(config, env, workers, listeners, port).await?;
+        background::start(&broker);
+        Ok(Running { broker, lock })
     }
 
     /// Serves a client that connects by `stream`, as if it came from `address` to the first listener. Returns at once;
@@ -150,12 +134,7 @@ impl Running {
 
     /// Stops the broker: hands over its leaderships, ends all requests, and takes a last checkpoint, so that the next
     /// start has nothing to replay.
-    #[cfg_attr(not(debug_assertions), inline)] // see `cold`
-    pub fn stop(self) -> Step<()> {
-        Box::pin(self.end())
-    }
-
-    async fn end(self) {
+    pub async fn stop(self) {
         let broker = self.broker;
         broker.messaging.shut_down().await;
         // Transfer leadership first, so that the other brokers need not detect that this broker is gone.
@@ -188,8 +167,7 @@ pub(crate) async fn open(
     listeners: Vec<Arc<Listener>>,
     port: Option<Port>,
 ) -> Result<(Arc<Broker>, Lock), StartError> {
-    let advertised =
-        listeners.iter().map(|listener| (listener.name.clone(), listener.advertised.clone())).collect_tree();
+    let advertised = listeners.iter().map(|listener| (listener.name.clone(), listener.advertised.clone())).collect();
     stateful_set::wait_for_service(&config, &env).await;
     let other_pods = stateful_set::other_pods(&config, &env);
     let (node, lock) = Node::open(config.clone(), env, workers, advertised, port, other_pods).await?;
@@ -273,7 +251,7 @@ async fn serve(broker: &Arc<Broker>, bound: Vec<Bound>) {
     let threads = ClientThreads::start(broker).await;
     for Bound { listener, sockets } in bound {
         for socket in sockets {
-            accept::start(broker.clone(), listener.clone(), socket, threads.clone(), COLD);
+            accept::start(broker.clone(), listener.clone(), socket, threads.clone());
         }
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use model::{BrokerId, CollectTree, ErrorCode};
+use model::{BrokerId, ErrorCode};
 use tokio::sync::{Mutex, OnceCell};
 use wire::messages::Request;
 use wire::messages::metadata_response::MetadataResponseBroker;
@@ -176,12 +176,12 @@ impl Client {
             let address = Address { host: broker.host.to_string(), port: u16::try_from(broker.port).unwrap_or(0) };
             (BrokerId(broker.node_id.0), address)
         });
-        self.store(addresses.collect_tree()).await;
+        self.store(addresses.collect()).await;
     }
 
     /// Stores the addresses of the live brokers.
     pub(crate) async fn store_cluster(&self, brokers: &[ClusterBroker]) {
-        self.store(brokers.iter().map(|broker| (broker.id, broker.address.clone())).collect_tree()).await;
+        self.store(brokers.iter().map(|broker| (broker.id, broker.address.clone())).collect()).await;
     }
 
     async fn store(&self, mut brokers: BTreeMap<BrokerId, Address>) {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use futures::future::join_all;
-use model::{BrokerId, CollectTree};
+use model::BrokerId;
 use wire::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use wire::messages::{FindCoordinatorRequest, OffsetFetchRequest, TopicName};
 
@@ -29,8 +29,8 @@ impl Client {
         groups: &[String],
         topic: Option<&Topic>,
     ) -> Result<BTreeMap<String, BTreeMap<TopicPartition, i64>>, ClientError> {
-        let offsets = |all: BTreeMap<_, Committed>| all.into_iter().map(|(key, it)| (key, it.offset)).collect_tree();
-        Ok(self.commits_of(groups, topic).await?.into_iter().map(|(group, all)| (group, offsets(all))).collect_tree())
+        let offsets = |all: BTreeMap<_, Committed>| all.into_iter().map(|(key, it)| (key, it.offset)).collect();
+        Ok(self.commits_of(groups, topic).await?.into_iter().map(|(group, all)| (group, offsets(all))).collect())
     }
 
     /// Like [`committed_by`](Self::committed_by), with the metadata of each offset.
@@ -45,7 +45,7 @@ impl Client {
         let best = self.any_broker().await?.served().best(wire::ApiKey::OffsetFetch);
         if best < Some(MANY_GROUPS_SINCE) {
             let each = groups.iter().map(async |id| Some((id.clone(), self.committed_with_metadata(id).await.ok()?)));
-            return Ok(join_all(each).await.into_iter().flatten().collect_tree());
+            return Ok(join_all(each).await.into_iter().flatten().collect());
         }
         let mut found = BTreeMap::new();
         for some in groups.chunks(MAX_GROUPS) {
@@ -67,7 +67,7 @@ impl Client {
                 Ok::<_, ClientError>(self.known_broker(coordinator).await?.call(&request).await?.groups)
             });
             for group in join_all(answers).await.into_iter().flatten().flatten().filter(|group| group.error_code == 0) {
-                found.insert(group.group_id.to_string(), committed_in(&group).collect_tree());
+                found.insert(group.group_id.to_string(), committed_in(&group).collect());
             }
         }
         Ok(found)

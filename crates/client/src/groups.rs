@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use model::{BrokerId, CollectTree, ErrorCode};
+use model::{BrokerId, ErrorCode};
 use wire::StrBytes;
 use wire::messages::consumer_group_describe_response::Member;
 use wire::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
@@ -186,7 +186,7 @@ impl Client {
     /// Returns the coordinator's error.
     pub async fn committed(&self, id: &str) -> Result<BTreeMap<TopicPartition, i64>, ClientError> {
         let committed = self.committed_with_metadata(id).await?;
-        Ok(committed.into_iter().map(|(partition, committed)| (partition, committed.offset)).collect_tree())
+        Ok(committed.into_iter().map(|(partition, committed)| (partition, committed.offset)).collect())
     }
 
     /// Returns the offsets that a group has committed, each with its metadata.
@@ -200,7 +200,7 @@ impl Client {
         self.call_coordinator(id, &request, |_, response| {
             let group = response.groups.into_iter().next().ok_or_else(|| empty("OffsetFetch"))?;
             check(group.error_code, what, None)?;
-            Ok(committed_in(&group).collect_tree())
+            Ok(committed_in(&group).collect())
         })
         .await
     }
@@ -212,7 +212,7 @@ impl Client {
     pub async fn commit(&self, id: &str, offsets: &BTreeMap<TopicPartition, i64>) -> Result<(), ClientError> {
         let committed = |offset: &i64| Committed { offset: *offset, metadata: String::new() };
         let offsets = offsets.iter().map(|(partition, offset)| (partition.clone(), committed(offset)));
-        self.commit_with_metadata(id, &offsets.collect_tree()).await
+        self.commit_with_metadata(id, &offsets.collect()).await
     }
 
     /// Commits offsets for a group without members, each with its metadata.
@@ -385,7 +385,7 @@ fn sources(topology: Option<streams_groups::DescribedTopology>) -> BTreeMap<Stri
         let topics = subtopology.source_topics.iter().chain(repartitioned).map(StrBytes::to_string);
         (subtopology.subtopology_id.to_string(), topics.collect())
     });
-    topics.collect_tree()
+    topics.collect()
 }
 
 /// Converts a member of a streams group. A task reads the partition with its number from each topic of its subtopology.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use futures::future::join_all;
-use model::{BrokerId, CollectTree};
+use model::BrokerId;
 use wire::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use wire::messages::{DescribeLogDirsRequest, TopicName};
 
@@ -58,7 +58,7 @@ impl Client {
                     path: directory.log_dir.to_string(),
                     total_bytes: known(directory.total_bytes),
                     usable_bytes: known(directory.usable_bytes),
-                    replicas: replicas.collect_tree(),
+                    replicas: replicas.collect(),
                 }
             }));
         }

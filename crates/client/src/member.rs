@@ -12,7 +12,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use model::{CollectTree, ErrorCode};
+use model::ErrorCode;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use wire::StrBytes;
@@ -248,7 +248,7 @@ impl Member {
             let topics = protocol::read_subscription(member.metadata.clone()).unwrap_or_default();
             (member.member_id.to_string(), topics)
         });
-        let members: BTreeMap<String, Vec<String>> = subscriptions.collect_tree();
+        let members: BTreeMap<String, Vec<String>> = subscriptions.collect();
         let counts = partition_counts(&self.client, members.values().flatten()).await?;
         let assignments = protocol::range(&members, &counts).into_iter().map(|(member, places)| {
             SyncGroupRequestAssignment::default()
@@ -259,7 +259,6 @@ impl Member {
     }
 
     /// Starts to send heartbeats.
-    #[cfg_attr(not(debug_assertions), inline)] // the task needs no optimization
     fn begin_session(&self, connection: Connection, generation: i32, counts: BTreeMap<String, usize>) -> Session {
         let (changes, state) = watch::channel(SessionState::Steady);
         let heartbeats = heartbeat::Heartbeats {
@@ -294,7 +293,7 @@ pub(crate) async fn partition_counts(
     client: &Client,
     names: impl Iterator<Item = &String>,
 ) -> Result<BTreeMap<String, usize>, ClientError> {
-    let mut counts: BTreeMap<String, usize> = names.map(|topic| (topic.clone(), 0)).collect_tree();
+    let mut counts: BTreeMap<String, usize> = names.map(|topic| (topic.clone(), 0)).collect();
     for topic in client.topics().await? {
         if let Some(count) = counts.get_mut(&topic.name) {
             *count = topic.partitions.len();

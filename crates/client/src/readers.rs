@@ -19,7 +19,6 @@ pub struct Readers {
 
 impl Readers {
     /// Starts to read the partitions of each topic from the given offsets.
-    #[cfg_attr(not(debug_assertions), inline)] // the tasks run once for each response, and need no optimization
     pub fn start(client: &Client, topics: Vec<(Topic, BTreeMap<i32, i64>)>, options: ReaderOptions) -> Self {
         let (out, fetched) = mpsc::channel(MAX_WAITING);
         let mut tasks = JoinSet::new();

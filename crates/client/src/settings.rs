@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use model::{BrokerId, CollectTree, ErrorCode};
+use model::{BrokerId, ErrorCode};
 use wire::StrBytes;
 use wire::messages::describe_configs_request::DescribeConfigsResource;
 use wire::messages::describe_configs_response::DescribeConfigsResourceResult;
@@ -190,9 +190,9 @@ impl Client {
         topics: &[String],
         names: &[&str],
     ) -> Result<BTreeMap<String, BTreeMap<String, String>>, ClientError> {
-        let values = |all: Vec<Setting>| all.into_iter().filter_map(|it| Some((it.name, it.value?))).collect_tree();
+        let values = |all: Vec<Setting>| all.into_iter().filter_map(|it| Some((it.name, it.value?))).collect();
         let described = self.describe_topic_settings(topics, names).await?.into_iter();
-        Ok(described.filter_map(|(topic, settings)| Some((topic, values(settings.ok()?)))).collect_tree())
+        Ok(described.filter_map(|(topic, settings)| Some((topic, values(settings.ok()?)))).collect())
     }
 
     /// Returns the given settings of each topic, or the topic's error.
@@ -219,7 +219,7 @@ impl Client {
             };
             (result.resource_name.to_string(), settings)
         });
-        Ok(results.collect_tree())
+        Ok(results.collect())
     }
 
     async fn find_settings(

@@ -13,7 +13,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use bytes::BytesMut;
-use model::{BrokerId, CollectTree, ErrorCode, Random, SystemRandom, TopicId};
+use model::{BrokerId, ErrorCode, Random, SystemRandom, TopicId};
 use tokio::time::{Instant, sleep};
 use wire::messages::share_acknowledge_request::{AcknowledgePartition, AcknowledgeTopic};
 use wire::messages::share_fetch_request::{FetchPartition, FetchTopic};
@@ -88,7 +88,7 @@ impl ShareMember {
         ShareMember {
             client,
             group: group.to_owned(),
-            topics: topics.into_iter().map(|topic| (topic.id, topic)).collect_tree(),
+            topics: topics.into_iter().map(|topic| (topic.id, topic)).collect(),
             id: member_id(SystemRandom.bytes()),
             epoch: BEGIN,
             assigned: BTreeSet::new(),
@@ -239,7 +239,7 @@ impl ShareMember {
             let topics = assignment.topic_partitions.iter();
             let assigned =
                 topics.flat_map(|topic| topic.partitions.iter().map(|partition| (TopicId(topic.topic_id), *partition)));
-            self.assigned = assigned.collect_tree();
+            self.assigned = assigned.collect();
         }
         if joins && self.assigned.is_empty() {
             // The coordinator assigns partitions soon after a join, and says so only in the response to another

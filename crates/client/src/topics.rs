@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use model::{BrokerId, CollectTree, ErrorCode, TopicId};
+use model::{BrokerId, ErrorCode, TopicId};
 use wire::StrBytes;
 use wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use wire::messages::delete_topics_request::DeleteTopicState;
@@ -127,7 +127,7 @@ impl Client {
         let topics = response.topics.into_iter().filter(|topic| topic.error_code == 0).map(topic);
         Ok(Catalog {
             cluster_id: response.cluster_id.map(|id| id.to_string()).unwrap_or_default(),
-            topics: topics.map(|topic| (topic.name.clone(), topic)).collect_tree(),
+            topics: topics.map(|topic| (topic.name.clone(), topic)).collect(),
         })
     }
 

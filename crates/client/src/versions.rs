@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use model::CollectTree;
 use wire::messages::ApiVersionsResponse;
 use wire::{ApiKey, Versions};
 
@@ -20,8 +19,8 @@ impl Served {
         let apis = response.api_keys.iter().map(|api| (api.api_key, range(api.min_version, api.max_version)));
         let features = response.finalized_features.iter();
         Served {
-            apis: apis.collect_tree(),
-            features: features.map(|feature| (feature.name.to_string(), feature.max_version_level)).collect_tree(),
+            apis: apis.collect(),
+            features: features.map(|feature| (feature.name.to_string(), feature.max_version_level)).collect(),
         }
     }
 

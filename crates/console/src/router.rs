@@ -56,10 +56,6 @@ impl Console {
     }
 
     /// Returns the table of all URLs.
-    // Inline, so that the handlers named here are compiled with the caller, which the `release` profile does not
-    // optimize. Handlers that read records do their per-record loop in a non-async function, which is still compiled in
-    // this crate.
-    #[cfg_attr(not(debug_assertions), inline)]
     pub fn router(&self) -> Router {
         let registry = registry::PATH_PREFIXES.iter().fold(Router::new(), |router, place| {
             let paths = ["", "/", "/{*rest}"].map(|rest| format!("/{place}{rest}"));

@@ -61,7 +61,11 @@ pub(crate) fn write_fields(out: &mut Vec<u8>, value: &impl Serialize) {
 
 /// Reads a value that [`write_fields`] wrote. Unknown fields are ignored.
 pub(crate) fn read_fields<T: DeserializeOwned>(what: &'static str, bytes: &[u8]) -> Result<T, FormatError> {
-    msgpack::from_slice(bytes).map_err(|error| FormatError::Malformed { what, reason: error.to_string() })
+    rmp_serde::from_slice(bytes).map_err(|error| {
+        // serde quotes an unexpected string, which may be a password.
+        let reason = error.to_string().split('"').next().unwrap_or_default().trim_end().to_owned();
+        FormatError::Malformed { what, reason }
+    })
 }
 
 /// Checks the version byte at the start, and returns the rest.

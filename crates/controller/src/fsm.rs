@@ -39,7 +39,6 @@ impl Published {
         Arc::new(Published { newest, changes: watch::Sender::new(image), halted: OnceLock::new() })
     }
 
-    #[inline]
     pub(crate) fn image(&self) -> Arc<ClusterImage> {
         self.newest.load_full()
     }

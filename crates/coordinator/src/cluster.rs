@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use model::{CollectTree, TopicId};
+use model::TopicId;
 
 use crate::group_type::GroupType;
 
@@ -84,6 +84,6 @@ impl StreamsSettings {
     pub(crate) fn assignment_configs(&self) -> BTreeMap<String, String> {
         let standbys = ("num.standby.replicas".to_owned(), self.standby_replicas.to_string());
         let tags = ("rack.aware.assignment.tags".to_owned(), self.rack_aware_tags.join(","));
-        [standbys, tags].into_iter().filter(|(_, value)| !value.is_empty()).collect_tree()
+        [standbys, tags].into_iter().filter(|(_, value)| !value.is_empty()).collect()
     }
 }

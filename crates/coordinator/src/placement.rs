@@ -9,7 +9,6 @@
 ///
 /// # Panics
 /// If `partitions` is not positive.
-#[inline]
 pub fn partition_for(name: &str, partitions: i32) -> i32 {
     assert!(partitions > 0, "a topic has at least one partition");
     let hash = name.encode_utf16().fold(0i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)));

@@ -10,7 +10,7 @@ use hyper::{HeaderMap, Method, Request, Response, StatusCode};
 
 use crate::format::Format;
 use crate::page::Page;
-use crate::scrape::{Scrape, TakeSnapshot};
+use crate::scrape::Scrape;
 
 /// The list of endpoints, shown at `/` and in 404 responses.
 const PATHS: &str = "/metrics        metrics for Prometheus, of this broker and of the cluster
@@ -23,7 +23,7 @@ const PLAIN: &str = "text/plain; charset=utf-8";
 /// The state that all requests share.
 pub(crate) struct Site {
     /// The broker, once it has started.
-    pub(crate) broker: OnceLock<(Arc<Broker>, TakeSnapshot)>,
+    pub(crate) broker: OnceLock<Arc<Broker>>,
     /// The console's router, if the console is enabled.
     pub(crate) console: OnceLock<Router>,
     pub(crate) scrape: Scrape,
@@ -76,15 +76,15 @@ impl Site {
     }
 
     async fn metrics(&self, headers: &HeaderMap) -> Response<Page> {
-        let Some((broker, take)) = self.broker.get() else { return starting() };
+        let Some(broker) = self.broker.get() else { return starting() };
         let accept = headers.get_all(ACCEPT).iter().filter_map(|accept| accept.to_str().ok());
         let format = Format::accepted(&accept.collect::<Vec<_>>().join(","));
-        let snapshot = self.scrape.snapshot(broker, *take).await;
+        let snapshot = self.scrape.snapshot(broker).await;
         response(StatusCode::OK, format.content_type(), Page::metrics(snapshot, format, self.by_partition))
     }
 
     async fn ready(&self) -> Response<Page> {
-        let Some((broker, _)) = self.broker.get() else { return starting() };
+        let Some(broker) = self.broker.get() else { return starting() };
         let problems = broker.problems().await;
         let (status, state) = match problems.iter().any(|problem| problem.effect == Effect::Down) {
             false => (StatusCode::OK, "ready"),

@@ -66,19 +66,18 @@ impl HttpPort {
         let limit = Descriptors::within(env.descriptors).connections / 2;
         let connections = Connections::new(limit.clamp(MIN_CONNECTIONS, MAX_CONNECTIONS));
         for socket in sockets {
-            spawn_acceptor(socket, https.clone(), site.clone(), connections.clone());
+            model::spawn(accept(socket, https.clone(), site.clone(), connections.clone()));
         }
         Ok(Some(HttpPort { site, address, is_public, has_tls: config.http_tls_enable() }))
     }
 
     /// Attaches the broker and its console to the port. Until then, every request except for `/` and `/health/live`
     /// gets 503.
-    #[cfg_attr(not(debug_assertions), inline)] // see `TakeSnapshot`
     pub fn show(&self, broker: &Arc<Broker>, console: Option<Router>) {
         if let Some(console) = console {
             self.site.console.set(console).ok(); // a broker starts once
         }
-        self.site.broker.set((broker.clone(), Broker::snapshot)).ok();
+        self.site.broker.set(broker.clone()).ok();
     }
 
     /// Returns true if other machines can reach the port.
@@ -95,11 +94,6 @@ impl HttpPort {
     pub fn address(&self) -> String {
         self.address.to_string()
     }
-}
-
-/// Not async, so that the server is compiled with this crate, which the `release` profile optimizes.
-fn spawn_acceptor(socket: TcpListener, https: Option<Arc<Https>>, site: Arc<Site>, connections: Arc<Connections>) {
-    model::spawn(accept(socket, https, site, connections));
 }
 
 async fn accept(socket: TcpListener, https: Option<Arc<Https>>, site: Arc<Site>, connections: Arc<Connections>) {

@@ -35,5 +35,5 @@ pub fn encode(message: &impl Serialize) -> Vec<u8> {
 /// The message is malformed, or from a newer version. The error does not quote it, since it may contain a password.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
     let malformed = "a message about mirrors can't be read; use the same version for all brokers and tools";
-    msgpack::from_slice(bytes).map_err(|_| malformed.to_owned())
+    rmp_serde::from_slice(bytes).map_err(|_| malformed.to_owned())
 }

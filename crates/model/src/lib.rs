@@ -20,9 +20,7 @@
 //! | `lateness` | the delay of a broker's own timers on a busy machine |
 //! | `lock` | locks that can't fail |
 //! | `histogram` | histograms of durations, for metrics |
-//! | `collect` | collects into B-trees with little generated code |
 
-mod collect;
 mod epoch;
 mod error_code;
 mod histogram;
@@ -34,7 +32,6 @@ mod process;
 mod seams;
 mod topic;
 
-pub use collect::CollectTree;
 pub use epoch::leader_epoch;
 pub use error_code::ErrorCode;
 pub use histogram::{BUCKETS, Histogram, Times, bucket_limit};

@@ -65,7 +65,6 @@ impl BucketAccess {
     }
 
     /// Returns true if another broker has taken over this one's backup.
-    #[inline]
     pub fn is_fenced(&self) -> bool {
         self.is_fenced.load(Ordering::Relaxed)
     }

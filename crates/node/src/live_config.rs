@@ -24,7 +24,6 @@ impl LiveConfig {
     }
 
     /// Returns the current settings. The returned value does not change later.
-    #[inline]
     pub(crate) fn load(&self) -> Arc<BrokerConfig> {
         self.now.load_full()
     }

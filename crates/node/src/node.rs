@@ -68,7 +68,6 @@ pub struct Node {
 
 impl Node {
     /// Returns this broker's `node.id`.
-    #[inline]
     pub fn id(&self) -> BrokerId {
         BrokerId(self.meta.node_id)
     }
@@ -83,7 +82,6 @@ impl Node {
     }
 
     /// Returns the current settings.
-    #[inline]
     pub fn config(&self) -> Arc<BrokerConfig> {
         self.settings.load()
     }
@@ -94,7 +92,6 @@ impl Node {
     }
 
     /// Returns the cluster image as this broker knows it.
-    #[inline]
     pub fn image(&self) -> Arc<ClusterImage> {
         self.controller.image()
     }
@@ -128,7 +125,6 @@ impl Stop {
     }
 
     /// Returns true if the signal was sent.
-    #[inline]
     pub fn is_requested(&self) -> bool {
         *self.stopped.borrow()
     }

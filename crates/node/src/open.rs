@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use config::BrokerConfig;
 use controller::{Bootstrap, Controller, Endpoint, Environment, Registration, initial_levels};
-use futures::future::BoxFuture;
 use journal::Journal;
 use log::FileCache;
 use model::{BrokerId, RaftGroupId};
@@ -63,19 +62,7 @@ const CHECKPOINT_GRACE: Duration = Duration::from_secs(1);
 impl Node {
     /// Opens the data directory, joins or bootstraps the cluster, and starts the controller. The returned lock keeps
     /// other brokers out of the directory. `listeners` are the endpoints advertised to clients.
-    // The future is boxed so that it is compiled as part of this crate, not of the optimized crate that awaits it.
-    pub fn open(
-        config: Arc<BrokerConfig>,
-        env: Env,
-        workers: Arc<Workers>,
-        listeners: BTreeMap<String, Endpoint>,
-        port: Option<Port>,
-        other_brokers: Option<OtherBrokers>,
-    ) -> BoxFuture<'static, Result<(Arc<Node>, Lock), StartError>> {
-        Box::pin(Node::open_unboxed(config, env, workers, listeners, port, other_brokers))
-    }
-
-    async fn open_unboxed(
+    pub async fn open(
         config: Arc<BrokerConfig>,
         env: Env,
         workers: Arc<Workers>,

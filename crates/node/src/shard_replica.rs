@@ -31,7 +31,6 @@ impl ShardReplica {
     }
 
     /// Returns true if no other broker can have been elected leader in the meantime.
-    #[inline]
     pub(crate) fn holds_lease(&self) -> bool {
         self.shard.group().holds_lease() || self.has_failed_alone()
     }
@@ -51,7 +50,6 @@ impl ShardReplica {
     ///
     /// A new leader that has not yet applied all committed entries may lack data that clients have already seen, so it
     /// must not serve. This also applies to a sole replica after a restart on a full disk.
-    #[inline]
     pub fn leading_term(&self, me: BrokerId) -> Option<u64> {
         let (status, health) = (*self.status.borrow(), self.shard.health());
         let may_answer = match health.has_begun(status.term) {
@@ -62,7 +60,6 @@ impl ShardReplica {
     }
 
     /// Returns the leading term if this broker also holds the lease, so that its reads are up to date.
-    #[inline]
     pub fn leased_term(&self, me: BrokerId) -> Option<u64> {
         self.leading_term(me).filter(|_| self.holds_lease())
     }

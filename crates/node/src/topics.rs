@@ -35,7 +35,6 @@ impl Topics {
     }
 
     /// Returns the settings of a topic from the cluster image.
-    #[inline]
     pub fn settings(&self, topic: &Arc<TopicImage>) -> Arc<TopicSettings> {
         let broker = self.broker.load();
         if let Some((of, by, settings)) = self.cache.read().get(&topic.id)

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use journal::EntryId;
-use model::CollectTree;
 use tokio::time::Instant;
 
 use crate::MemberId;
@@ -23,7 +22,7 @@ pub struct Members {
 impl Members {
     /// Returns all voters and learners.
     pub fn all(&self) -> BTreeSet<MemberId> {
-        self.voters.iter().flatten().chain(&self.learners).copied().collect_tree()
+        self.voters.iter().flatten().chain(&self.learners).copied().collect()
     }
 
     /// Returns true if no change of members is under way.
@@ -33,7 +32,7 @@ impl Members {
 
     /// Returns the voters, of both sets during a change.
     pub fn all_voters(&self) -> BTreeSet<MemberId> {
-        self.voters.iter().flatten().copied().collect_tree()
+        self.voters.iter().flatten().copied().collect()
     }
 }
 

@@ -4,7 +4,6 @@
 pub const PREFIX_BYTES: usize = 5;
 
 /// Splits a payload into the schema id and the encoded value. Returns `None` if it has no valid prefix.
-#[inline]
 pub fn split(bytes: &[u8]) -> Option<(i32, &[u8])> {
     let (id, value) = bytes.strip_prefix(&[0])?.split_first_chunk()?;
     Some((i32::from_be_bytes(*id), value)).filter(|(id, _)| *id >= 0)

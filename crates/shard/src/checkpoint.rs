@@ -11,7 +11,7 @@ use std::io;
 use bytes::Bytes;
 use log::{LogDescription, SyncJob};
 use manifest::ManifestError;
-use model::{CollectTree, TopicName};
+use model::TopicName;
 use raft::{Applied, EntryId};
 use serde::{Deserialize, Serialize};
 
@@ -111,7 +111,7 @@ impl Machine {
         }
         pending.edits.insert(Bytes::from_static(META_KEY), Some(self.meta(&applied)));
         self.applied = Some(applied);
-        self.unsaved().in_flight = pending.edits.keys().cloned().collect_tree();
+        self.unsaved().in_flight = pending.edits.keys().cloned().collect();
         let (unsaved, manifest, health) = (self.unsaved.clone(), self.manifest.clone(), self.health.clone());
         Box::new(move || {
             for sync in syncs {

@@ -122,5 +122,5 @@ pub(crate) fn partition_of(group: RaftGroupId, key: &[u8]) -> Result<PartitionId
 }
 
 pub(crate) fn unpack<T: DeserializeOwned>(group: RaftGroupId, value: &[u8]) -> Result<T, ShardError> {
-    msgpack::from_slice(value).map_err(|why| ShardError::malformed(group, why))
+    rmp_serde::from_slice(value).map_err(|why| ShardError::malformed(group, why))
 }

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use disk::Disk;
-use model::{CollectTree, Mutex};
+use model::Mutex;
 
 use crate::partition::Partition;
 use crate::pending_checkpoint::PendingCheckpoint;
@@ -22,7 +22,7 @@ pub fn sweep(disk: &dyn Disk, topics: &Path, in_use: impl FnOnce() -> Vec<Arc<Pa
     }
     // List the disk first and the partitions second: a partition is in its view before its directory exists.
     let dirs = partition_dirs(disk, topics)?;
-    let named: BTreeSet<PathBuf> = in_use().iter().map(|partition| partition.log.dir().to_owned()).collect_tree();
+    let named: BTreeSet<PathBuf> = in_use().iter().map(|partition| partition.log.dir().to_owned()).collect();
     let unnamed: Vec<PathBuf> = dirs.into_iter().filter(|dir| !named.contains(dir)).collect();
     unnamed.iter().try_for_each(|dir| log::delete_dir(disk, dir)).map_err(io::Error::other)?;
     Ok(unnamed)

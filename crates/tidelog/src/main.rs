@@ -37,6 +37,11 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
 
+/// A request's memory is often freed by a different thread than the one that allocated it, which mimalloc handles
+/// without locking.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// A Kafka-compatible distributed commit log.
 #[derive(Parser)]
 #[command(

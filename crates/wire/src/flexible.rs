@@ -152,7 +152,6 @@ macro_rules! structures {
         }
 
         impl $crate::flexible::Field for $name {
-            #[cfg_attr(not(debug_assertions), inline)]
             fn read(body: &mut ::bytes::Bytes, version: i16) -> Result<Self, String> {
                 let mut value = $name::default();
                 $(if $crate::flexible::structures!(@has version $($versions)?) {
@@ -161,8 +160,6 @@ macro_rules! structures {
                 $crate::primitive::get_tags(body)?;
                 Ok(value)
             }
-
-            #[cfg_attr(not(debug_assertions), inline)]
             fn write(&self, out: &mut ::bytes::BytesMut, version: i16) {
                 $(if $crate::flexible::structures!(@has version $($versions)?) {
                     $crate::flexible::Field::write(&self.$field, out, version);
@@ -172,15 +169,12 @@ macro_rules! structures {
         }
 
         impl $crate::flexible::Nullable for $name {
-            #[cfg_attr(not(debug_assertions), inline)]
             fn read(body: &mut ::bytes::Bytes, version: i16) -> Result<Option<Self>, String> {
                 match <i8 as $crate::flexible::Field>::read(body, version)? {
                     ..0 => Ok(None),
                     0.. => $crate::flexible::Field::read(body, version).map(Some),
                 }
             }
-
-            #[cfg_attr(not(debug_assertions), inline)]
             fn write(value: Option<&Self>, out: &mut ::bytes::BytesMut, version: i16) {
                 $crate::flexible::Field::write(&if value.is_some() { 1i8 } else { -1 }, out, version);
                 if let Some(value) = value {
@@ -197,20 +191,14 @@ macro_rules! flexible_apis {
         impl $crate::messages::Request for $request {
             const API: $crate::ApiKey = $crate::ApiKey::$api;
             type Response = $response;
-
-            #[cfg_attr(not(debug_assertions), inline)]
             fn read(body: &mut ::bytes::Bytes, version: i16) -> Result<Self, $crate::Malformed> {
                 let read = $crate::flexible::Field::read(body, version);
                 read.map_err(|reason| $crate::Malformed::Value { api: Self::API, version, reason })
             }
-
-            #[cfg_attr(not(debug_assertions), inline)]
             fn write(&self, out: &mut ::bytes::BytesMut, version: i16) -> Result<(), $crate::Unencodable> {
                 $crate::flexible::Field::write(self, out, version);
                 Ok(())
             }
-
-            #[cfg_attr(not(debug_assertions), inline)]
             fn read_response(body: &mut ::bytes::Bytes, version: i16) -> Result<$response, $crate::Malformed> {
                 let read = $crate::flexible::Field::read(body, version);
                 read.map_err(|reason| $crate::Malformed::Value { api: Self::API, version, reason })
@@ -226,8 +214,6 @@ macro_rules! flexible_apis {
             fn throttle_time_ms(&mut self) -> Option<&mut i32> {
                 Some(&mut self.throttle_time_ms)
             }
-
-            #[cfg_attr(not(debug_assertions), inline)]
             fn write(&self, out: &mut $crate::pieces::Pieces, version: i16) -> Result<(), $crate::Unencodable> {
                 $crate::flexible::Field::write(self, out.fields(), version);
                 Ok(())

@@ -70,10 +70,6 @@ pub const MIN_REPLICAS_TAG: i32 = 10_000;
 pub const CUT_OFF_TAG: i32 = 10_000;
 
 /// A request, which the broker decodes and clients encode.
-///
-/// The encode and decode methods are `#[inline]`, here and in [`Response`], so each is compiled only in the crate that
-/// uses it, at that crate's optimization level. With debug assertions they aren't inline, or every test binary would
-/// compile them again.
 pub trait Request: Sized {
     /// The API of the request.
     const API: ApiKey;

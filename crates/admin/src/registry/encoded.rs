@@ -32,16 +32,13 @@ pub struct Encoded<'a> {
     pub(super) bytes: &'a [u8],
 }
 
-// These run for each record of a search. They are inline, because the `release` profile does not optimize this crate.
 impl<'a> Encoded<'a> {
     /// Returns the key and the value of a record, if they have a schema id.
-    #[inline]
     pub fn in_record(record: &RecordView<'a>) -> [Option<Self>; 2] {
         Encoded::find(record.key, record.value, record.headers.iter())
     }
 
     /// Does the same as [`in_record`](Self::in_record) for the parts of a record.
-    #[inline]
     pub fn find(
         key: Option<&'a [u8]>,
         value: Option<&'a [u8]>,
@@ -59,7 +56,6 @@ impl<'a> Encoded<'a> {
             .map(|(part, bytes, header)| Encoded::new(part, bytes?, header))
     }
 
-    #[inline]
     fn new(part: &'static str, bytes: &'a [u8], header: Option<&'a [u8]>) -> Option<Self> {
         let (id, indexes, payload) = match header {
             None => payload::split(bytes).map(|(id, bytes)| (SchemaId::Number(id), &[][..], bytes))?,

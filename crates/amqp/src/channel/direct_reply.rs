@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use model::{BrokerId, CollectTree};
+use model::BrokerId;
 use queue::Message;
 
 use super::close::Phase;
@@ -83,7 +83,7 @@ impl Shared {
             let (broker, address) = suffix.strip_prefix('.')?.split_once('.')?;
             Some((BrokerId(broker.parse().ok()?), u64::from_str_radix(address, 16).ok()?))
         };
-        let addresses: BTreeSet<(BrokerId, u64)> = content.keys().filter_map(parse).collect_tree();
+        let addresses: BTreeSet<(BrokerId, u64)> = content.keys().filter_map(parse).collect();
         for &(broker, address) in &addresses {
             self.queues().send_direct(broker, address, content.to_message(self.now_ms, None));
         }

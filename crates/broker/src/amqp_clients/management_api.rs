@@ -21,7 +21,6 @@ use crate::request::context::Context;
 const REPORT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Answers a request with the permissions of a Kafka client.
-#[cfg_attr(not(debug_assertions), inline)] // see `cold`
 pub(crate) async fn answer(context: Context, request: ManagementRequest) -> ManagementResponse {
     let request = Request { method: request.method, target: request.target, body: request.body.into() };
     let Response { status, body } = management::answer(Arc::new(Connection::for_request(context)), request).await;

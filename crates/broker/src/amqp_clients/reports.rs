@@ -44,7 +44,6 @@ impl AmqpConnections {
 }
 
 impl Broker {
-    #[cfg_attr(not(debug_assertions), inline)] // see `cold`
     fn report(&self, wanted: Wanted) -> Report {
         let (broker, now_ms, mut report) = (self.id(), self.shares.now().wall_ms, Report::default());
         let closed = match wanted {
@@ -75,8 +74,6 @@ impl Broker {
 impl PeerRequest for Wanted {
     const KIND: u8 = kinds::AMQP_REPORT;
     type Answer = Report;
-
-    #[cfg_attr(not(debug_assertions), inline)] // see `cold`
     fn answer(self, broker: Arc<Broker>) -> BoxFuture<Report> {
         Box::pin(std::future::ready(broker.report(self)))
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use controller::Refusal;
 use coordinator::GroupType;
 use coordinator::schema::{Key, encode_share_group};
-use model::{CollectTree, ErrorCode, PartitionId, TopicName};
+use model::{ErrorCode, PartitionId, TopicName};
 use queue::QueueId;
 use security::Operation::Read;
 use share::ShareState;
@@ -82,8 +82,7 @@ async fn alter(
         named.extend(partitions.map(|partition| PartitionId { topic: topic.id, index: partition.partition_index }));
     }
     broker.close_shares(&request.group_id, named.iter().copied()).await;
-    let states: BTreeMap<PartitionId, ShareState> =
-        broker.share_states(&request.group_id).await?.into_iter().collect_tree();
+    let states: BTreeMap<PartitionId, ShareState> = broker.share_states(&request.group_id).await?.into_iter().collect();
     let now_ms = broker.env.clock.now_ms();
     let mut moved: Vec<(PartitionId, ShareState)> = Vec::new();
     let mut topics = Vec::with_capacity(request.topics.len());

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use controller::{ClusterImage, Refusal, SubmitError, UserChange};
-use model::{CollectTree, ErrorCode};
+use model::ErrorCode;
 use security::Operation::Alter;
 use security::{Credential, ENDS_TOKENS, Scram};
 use wire::StrBytes;
@@ -25,7 +25,7 @@ pub(crate) fn guard(
     Guard::require(access.cluster(Alter), |error| {
         let (deletions, upsertions) = (request.deletions.iter(), request.upsertions.iter());
         let users = deletions.map(|it| &it.name).chain(upsertions.map(|it| &it.name));
-        respond(users.map(|user| (user.clone(), Err((error, words(error).to_owned())))).collect_tree())
+        respond(users.map(|user| (user.clone(), Err((error, words(error).to_owned())))).collect())
     })
 }
 
@@ -95,7 +95,7 @@ async fn change(
     let controller = &context.broker.controller;
     if ends_tokens {
         let removed = changes.iter().filter(|change| change.credential.is_none());
-        let removed: BTreeSet<String> = removed.map(|change| format!("User:{}", change.user)).collect_tree();
+        let removed: BTreeSet<String> = removed.map(|change| format!("User:{}", change.user)).collect();
         controller.refresh().await?; // this broker may not have heard of a new token yet
         let image = context.broker.image();
         let tokens: Vec<_> = image.tokens().filter(|token| removed.contains(&token.owner)).collect();

@@ -10,7 +10,7 @@
 
 use config::Owner;
 use controller::{Layout, NewTopic, Refusal, Settings, TopicImage, TopicSpec, check_name};
-use model::{BrokerId, CollectTree, ErrorCode, TopicName};
+use model::{BrokerId, ErrorCode, TopicName};
 use security::Operation::{Create, DescribeConfigs};
 use wire::StrBytes;
 use wire::messages::create_topics_request::CreatableTopic;
@@ -91,7 +91,7 @@ fn layout_and_configs(context: &Context, topic: &CreatableTopic) -> Result<(Layo
     let defaults = context.broker.layout_defaults();
     let layout = Layout::from_request(topic.num_partitions, topic.replication_factor, assigned, defaults)?;
     let configs = configs(topic, context.broker.new_topic_settings())?;
-    let named = configs.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect_tree();
+    let named = configs.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
     Owner::Topic
         .check_change(&configs, &named, &context.broker.config())
         .map_err(|why| Refusal::new(why.code(), why.to_string()))?;

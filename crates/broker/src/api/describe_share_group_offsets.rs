@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::{CollectTree, ErrorCode, PartitionId};
+use model::{ErrorCode, PartitionId};
 use security::Operation::Describe;
 use share::ShareState;
 use uuid::Uuid;
@@ -89,16 +89,15 @@ async fn describe(
 ) -> Result<Vec<ShareTopicOffsets>, ErrorCode> {
     let broker = &context.broker;
     broker.check_share_version()?;
-    let states: BTreeMap<PartitionId, ShareState> =
-        broker.share_states(&group.group_id).await?.into_iter().collect_tree();
+    let states: BTreeMap<PartitionId, ShareState> = broker.share_states(&group.group_id).await?.into_iter().collect();
     let with_offset = states.iter().filter(|(_, state)| state.start_offset >= 0).map(|(id, _)| *id);
     // The topic of a queue may have partitions that no worker has asked for yet.
-    let begun: BTreeSet<PartitionId> = with_offset.chain(broker.partitions_of_queue(&group.group_id)).collect_tree();
+    let begun: BTreeSet<PartitionId> = with_offset.chain(broker.partitions_of_queue(&group.group_id)).collect();
     let described = broker.describe_shares(&group.group_id, begun.iter().copied()).await;
     let image = broker.image();
     let Some(topics) = &group.topics else {
         let mut topics: Vec<ShareTopicOffsets> = Vec::new();
-        for id in states.keys().copied().collect_tree::<BTreeSet<_>>().union(&begun) {
+        for id in states.keys().copied().collect::<BTreeSet<_>>().union(&begun) {
             let Some(topic) = image.topic_by_id(id.topic) else { continue };
             let partition = partition_offset(id.index, states.get(id), described.get(id));
             match topics.last_mut().filter(|last| last.topic_id == id.topic.0) {

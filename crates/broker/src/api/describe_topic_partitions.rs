@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use controller::{ClusterImage, TopicImage};
-use model::{CollectTree, ErrorCode, TopicName};
+use model::{ErrorCode, TopicName};
 use node::Leadership;
 use security::Operation::Describe;
 use security::ResourceType;
@@ -61,7 +61,7 @@ pub(crate) async fn handle(
     request: DescribeTopicPartitionsRequest,
 ) -> DescribeTopicPartitionsResponse {
     let image = context.broker.image();
-    let requested: BTreeSet<String> = request.topics.iter().map(|topic| string(&topic.name)).collect_tree();
+    let requested: BTreeSet<String> = request.topics.iter().map(|topic| string(&topic.name)).collect();
     let cursor = request.cursor.as_ref().map(|at| (string(&at.topic_name), usize::try_from(at.partition_index)));
     let (first, skipped) = match cursor {
         None => (String::new(), 0),

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use controller::{ClusterImage, Refusal, TopicImage};
 use futures::future::join_all;
-use model::{BrokerId, CollectTree, ErrorCode, PartitionId, RaftGroupId};
+use model::{BrokerId, ErrorCode, PartitionId, RaftGroupId};
 use security::Operation::Alter;
 use wire::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
 use wire::messages::{ElectLeadersRequest, ElectLeadersResponse, TopicName};
@@ -71,7 +71,7 @@ pub(crate) async fn handle(context: Context, request: ElectLeadersRequest) -> El
     };
     let plans: Vec<Vec<_>> = requested.iter().map(plan_topic).collect();
     let within = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0)).min(TRANSFER_TIMEOUT);
-    let elections: BTreeSet<Election> = plans.iter().flatten().flatten().copied().collect_tree();
+    let elections: BTreeSet<Election> = plans.iter().flatten().flatten().copied().collect();
     let held = hold(&context, elections, &lost, within).await;
     let topics = requested.into_iter().zip(plans).map(|((topic, indexes), elections)| {
         let partitions = indexes.into_iter().zip(elections).map(|(index, election)| result(index, election, &held));
@@ -102,7 +102,7 @@ async fn hold(
         let is_elected = broker.have_lead(shard, leader, within).await;
         (election, if is_elected { Ok(()) } else { Err(not_available()) })
     });
-    let mut held: BTreeMap<Election, Result<(), Refusal>> = join_all(preferred).await.into_iter().collect_tree();
+    let mut held: BTreeMap<Election, Result<(), Refusal>> = join_all(preferred).await.into_iter().collect();
     let unclean = elections.iter().filter_map(|election| match election {
         Election::Unclean(partition) => Some(*partition),
         Election::Preferred { .. } => None,

@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 use controller::{ClusterImage, Resource};
-use model::{CollectTree, ErrorCode};
+use model::ErrorCode;
 use security::Operation::DescribeConfigs;
 use wire::messages::list_config_resources_response::ConfigResource;
 use wire::messages::{ListConfigResourcesRequest, ListConfigResourcesResponse};
@@ -29,7 +29,7 @@ pub(crate) async fn handle(context: Context, request: ListConfigResourcesRequest
     let all = BTreeSet::from([TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP]);
     let requested: BTreeSet<i8> = match request.resource_types.is_empty() {
         true => all.clone(),
-        false => request.resource_types.into_iter().collect_tree(),
+        false => request.resource_types.into_iter().collect(),
     };
     let response = ListConfigResourcesResponse::default();
     if !requested.is_subset(&all) {

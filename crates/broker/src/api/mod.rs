@@ -89,103 +89,88 @@ pub(crate) mod unregister_broker;
 pub(crate) mod update_features;
 pub(crate) mod write_txn_markers;
 
-/// Passes a request to the guard and the handler in the file of its API. Other APIs go to the expression after `else`.
-macro_rules! answer_by_file {
-    ($request:ident: $($api:ident $file:ident)*; else $other:expr) => {
-        match $request.header.api {
-            $(ApiKey::$api => $request.answer($file::guard, $file::handle),)*
-            _ => $other,
+/// Defines `handle`, which passes a request to the guard and the handler in the file of its API.
+macro_rules! handlers {
+    ($($api:ident $file:ident)*) => {
+        /// Starts the handler of a request.
+        pub(crate) fn handle(request: RawRequest) -> Result<PendingResponse, Close> {
+            match request.header.api {
+                $(ApiKey::$api => request.answer($file::guard, $file::handle),)*
+                other => Err(Close::Malformed(Malformed::UnknownApi(other.code()))),
+            }
         }
     };
 }
 
-/// A function that starts the handler of a request.
-pub(crate) type Handler = fn(RawRequest) -> Result<PendingResponse, Close>;
-
-/// Starts the handler of a request. The APIs listed here are those that a client may call for every record. The others
-/// go to `fallback`, which is [`handle_cold`].
-pub(crate) fn handle(request: RawRequest, fallback: Handler) -> Result<PendingResponse, Close> {
-    answer_by_file! {
-        request:
-        AddOffsetsToTxn add_offsets_to_txn
-        AddPartitionsToTxn add_partitions_to_txn
-        EndTxn end_txn
-        Fetch fetch
-        Metadata metadata
-        OffsetCommit offset_commit
-        ShareAcknowledge share_acknowledge
-        ShareFetch share_fetch
-        TxnOffsetCommit txn_offset_commit;
-        else fallback(request)
-    }
-}
-
-/// Starts the handler of any other API.
-#[cfg_attr(not(debug_assertions), inline)] // see `cold`
-pub(crate) fn handle_cold(request: RawRequest) -> Result<PendingResponse, Close> {
-    answer_by_file! {
-        request:
-        AlterClientQuotas alter_client_quotas
-        AlterConfigs alter_configs
-        AlterPartitionReassignments alter_partition_reassignments
-        AlterReplicaLogDirs alter_replica_log_dirs
-        AlterShareGroupOffsets alter_share_group_offsets
-        AlterUserScramCredentials alter_user_scram_credentials
-        ApiVersions api_versions
-        ConsumerGroupDescribe consumer_group_describe
-        ConsumerGroupHeartbeat consumer_group_heartbeat
-        CreateAcls create_acls
-        CreateDelegationToken create_delegation_token
-        CreatePartitions create_partitions
-        CreateTopics create_topics
-        DeleteAcls delete_acls
-        DeleteGroups delete_groups
-        DeleteRecords delete_records
-        DeleteShareGroupOffsets delete_share_group_offsets
-        DeleteTopics delete_topics
-        DescribeAcls describe_acls
-        DescribeClientQuotas describe_client_quotas
-        DescribeCluster describe_cluster
-        DescribeConfigs describe_configs
-        DescribeDelegationToken describe_delegation_token
-        DescribeGroups describe_groups
-        DescribeLogDirs describe_log_dirs
-        DescribeProducers describe_producers
-        DescribeQuorum describe_quorum
-        DescribeShareGroupOffsets describe_share_group_offsets
-        DescribeTopicPartitions describe_topic_partitions
-        DescribeTransactions describe_transactions
-        DescribeUserScramCredentials describe_user_scram_credentials
-        ElectLeaders elect_leaders
-        ExpireDelegationToken expire_delegation_token
-        FindCoordinator find_coordinator
-        GetTelemetrySubscriptions get_telemetry_subscriptions
-        Heartbeat heartbeat
-        IncrementalAlterConfigs incremental_alter_configs
-        InitProducerId init_producer_id
-        JoinGroup join_group
-        LeaveGroup leave_group
-        ListConfigResources list_config_resources
-        ListGroups list_groups
-        ListOffsets list_offsets
-        ListPartitionReassignments list_partition_reassignments
-        ListTransactions list_transactions
-        OffsetDelete offset_delete
-        OffsetFetch offset_fetch
-        OffsetForLeaderEpoch offset_for_leader_epoch
-        PushTelemetry push_telemetry
-        RenewDelegationToken renew_delegation_token
-        SaslAuthenticate sasl_authenticate
-        SaslHandshake sasl_handshake
-        ShareGroupDescribe share_group_describe
-        ShareGroupHeartbeat share_group_heartbeat
-        StreamsGroupDescribe streams_group_describe
-        StreamsGroupHeartbeat streams_group_heartbeat
-        StreamsGroupTopologyDescriptionUpdate streams_group_topology_description_update
-        SyncGroup sync_group
-        UnregisterBroker unregister_broker
-        UpdateFeatures update_features
-        WriteTxnMarkers write_txn_markers;
-        else Err(Close::Malformed(Malformed::UnknownApi(request.header.api.code())))
-    }
+handlers! {
+    AddOffsetsToTxn add_offsets_to_txn
+    AddPartitionsToTxn add_partitions_to_txn
+    AlterClientQuotas alter_client_quotas
+    AlterConfigs alter_configs
+    AlterPartitionReassignments alter_partition_reassignments
+    AlterReplicaLogDirs alter_replica_log_dirs
+    AlterShareGroupOffsets alter_share_group_offsets
+    AlterUserScramCredentials alter_user_scram_credentials
+    ApiVersions api_versions
+    ConsumerGroupDescribe consumer_group_describe
+    ConsumerGroupHeartbeat consumer_group_heartbeat
+    CreateAcls create_acls
+    CreateDelegationToken create_delegation_token
+    CreatePartitions create_partitions
+    CreateTopics create_topics
+    DeleteAcls delete_acls
+    DeleteGroups delete_groups
+    DeleteRecords delete_records
+    DeleteShareGroupOffsets delete_share_group_offsets
+    DeleteTopics delete_topics
+    DescribeAcls describe_acls
+    DescribeClientQuotas describe_client_quotas
+    DescribeCluster describe_cluster
+    DescribeConfigs describe_configs
+    DescribeDelegationToken describe_delegation_token
+    DescribeGroups describe_groups
+    DescribeLogDirs describe_log_dirs
+    DescribeProducers describe_producers
+    DescribeQuorum describe_quorum
+    DescribeShareGroupOffsets describe_share_group_offsets
+    DescribeTopicPartitions describe_topic_partitions
+    DescribeTransactions describe_transactions
+    DescribeUserScramCredentials describe_user_scram_credentials
+    ElectLeaders elect_leaders
+    EndTxn end_txn
+    ExpireDelegationToken expire_delegation_token
+    Fetch fetch
+    FindCoordinator find_coordinator
+    GetTelemetrySubscriptions get_telemetry_subscriptions
+    Heartbeat heartbeat
+    IncrementalAlterConfigs incremental_alter_configs
+    InitProducerId init_producer_id
+    JoinGroup join_group
+    LeaveGroup leave_group
+    ListConfigResources list_config_resources
+    ListGroups list_groups
+    ListOffsets list_offsets
+    ListPartitionReassignments list_partition_reassignments
+    ListTransactions list_transactions
+    Metadata metadata
+    OffsetCommit offset_commit
+    OffsetDelete offset_delete
+    OffsetFetch offset_fetch
+    OffsetForLeaderEpoch offset_for_leader_epoch
+    PushTelemetry push_telemetry
+    RenewDelegationToken renew_delegation_token
+    SaslAuthenticate sasl_authenticate
+    SaslHandshake sasl_handshake
+    ShareAcknowledge share_acknowledge
+    ShareFetch share_fetch
+    ShareGroupDescribe share_group_describe
+    ShareGroupHeartbeat share_group_heartbeat
+    StreamsGroupDescribe streams_group_describe
+    StreamsGroupHeartbeat streams_group_heartbeat
+    StreamsGroupTopologyDescriptionUpdate streams_group_topology_description_update
+    SyncGroup sync_group
+    TxnOffsetCommit txn_offset_commit
+    UnregisterBroker unregister_broker
+    UpdateFeatures update_features
+    WriteTxnMarkers write_txn_markers
 }

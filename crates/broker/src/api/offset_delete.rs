@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use coordinator::{DeleteOffsetsReply, DeleteOffsetsRequest, Reply, Request};
-use model::{CollectTree, ErrorCode};
+use model::ErrorCode;
 use security::Operation::{Delete, Read};
 use wire::messages::offset_delete_request::OffsetDeleteRequestTopic;
 use wire::messages::offset_delete_response::{OffsetDeleteResponsePartition, OffsetDeleteResponseTopic};
@@ -44,7 +44,7 @@ pub(crate) async fn handle(context: Context, request: OffsetDeleteRequest) -> Of
     let names: Vec<String> = topics.iter().map(|(name, _)| name.clone()).collect();
     match delete(&context, DeleteOffsetsRequest { group: string(&request.group_id), topics }).await {
         Ok(deleted) => {
-            let mut deleted: BTreeMap<String, Outcomes> = deleted.into_iter().collect_tree();
+            let mut deleted: BTreeMap<String, Outcomes> = deleted.into_iter().collect();
             let outcomes = names.into_iter().map(|name| {
                 let mut outcomes = unknown.remove(&name).unwrap_or_default();
                 outcomes.extend(deleted.remove(&name).unwrap_or_default());

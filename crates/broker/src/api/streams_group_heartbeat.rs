@@ -13,7 +13,7 @@ use coordinator::{
     ConsumerHeartbeatReply, ConsumerHeartbeatRequest, GroupType, MemberPartitions, StreamsHeartbeat, StreamsReply,
     StreamsStatus, TaskOffsets,
 };
-use model::{CollectTree, ErrorCode, TopicName};
+use model::{ErrorCode, TopicName};
 use security::{Operation, ResourceType};
 use wire::StrBytes;
 use wire::messages::streams_groups::{self, Endpoint, EndpointToPartitions, Status, TaskIds, TopicPartition};
@@ -100,7 +100,7 @@ fn check_request(request: &StreamsGroupHeartbeatRequest) -> Result<(), (ErrorCod
         let why = "If one task-type is non-null, all must be non-null.";
         return Err((ErrorCode::InvalidRequest, why.to_owned()));
     }
-    let topics: BTreeSet<&str> = request.topology.iter().flat_map(|topology| topology.topics()).collect_tree();
+    let topics: BTreeSet<&str> = request.topology.iter().flat_map(|topology| topology.topics()).collect();
     let names_of = |matching: &dyn Fn(&str) -> bool| {
         let matching: Vec<&str> = topics.iter().copied().filter(|name| matching(name)).collect();
         matching.join(",")
@@ -120,10 +120,10 @@ fn check_request(request: &StreamsGroupHeartbeatRequest) -> Result<(), (ErrorCod
 
 fn heartbeat(context: &Context, request: StreamsGroupHeartbeatRequest) -> ConsumerHeartbeatRequest {
     let pairs = |pairs: Vec<streams_groups::KeyValue>| -> BTreeMap<String, String> {
-        pairs.iter().map(|pair| (string(&pair.key), string(&pair.value))).collect_tree()
+        pairs.iter().map(|pair| (string(&pair.key), string(&pair.value))).collect()
     };
     let offsets = |offsets: Vec<streams_groups::TaskOffset>| -> BTreeMap<(Arc<str>, i32), i64> {
-        offsets.iter().map(|at| ((at.subtopology_id.as_str().into(), at.partition), at.offset)).collect_tree()
+        offsets.iter().map(|at| ((at.subtopology_id.as_str().into(), at.partition), at.offset)).collect()
     };
     let lists = [
         (Role::Active, &request.active_tasks),
@@ -137,7 +137,7 @@ fn heartbeat(context: &Context, request: StreamsGroupHeartbeatRequest) -> Consum
         })
     });
     let streams = StreamsHeartbeat {
-        tasks: request.active_tasks.is_some().then(|| tasks.collect_tree()),
+        tasks: request.active_tasks.is_some().then(|| tasks.collect()),
         topology: request.topology.as_ref().map(topology),
         process_id: request.process_id.as_ref().map(string),
         endpoint: request.user_endpoint.map(|endpoint| (string(&endpoint.host), endpoint.port)),

@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 
 use controller::{ClusterImage, Command, FinalizedFeatures, METADATA_VERSION, MIRROR_VERSION, SetFeatures, feature};
-use model::{BrokerId, CollectTree, ErrorCode};
+use model::{BrokerId, ErrorCode};
 use security::Operation::Alter;
 use wire::messages::update_features_request::FeatureUpdateKey;
 use wire::messages::update_features_response::UpdatableFeatureResult;
@@ -46,7 +46,7 @@ pub(crate) async fn handle(context: Context, request: UpdateFeaturesRequest) -> 
         return failed(ErrorCode::InvalidUpdateVersion, &why);
     }
     let levels: BTreeMap<String, i16> =
-        updates.iter().map(|(name, update)| (name.clone(), update.max_version_level)).collect_tree();
+        updates.iter().map(|(name, update)| (name.clone(), update.max_version_level)).collect();
     let changes = levels.iter().any(|(name, level)| image.features().level(name) != *level);
     if changes
         && !request.validate_only

@@ -51,7 +51,6 @@ use crate::produce::backpressure;
 use crate::{groups, messaging, transactions};
 
 /// Starts all background tasks of a broker.
-#[cfg_attr(not(debug_assertions), inline)] // see `cold`
 pub(crate) fn start(broker: &Arc<Broker>) {
     let spawn = |name, task| drop(model::spawn(broker.crashes.clone().watch(name, task)));
     spawn("reconciliation of shards", reconcile::run(broker.clone()).boxed());

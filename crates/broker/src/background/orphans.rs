@@ -52,8 +52,6 @@ impl PeerRequest for ListKnownObjects {
     /// `None` until the broker has completed a new backup, because its backup from before the restore still needs the
     /// orphans.
     type Answer = Option<KnownObjects>;
-
-    #[cfg_attr(not(debug_assertions), inline)] // see `cold`
     fn answer(self, broker: Arc<Broker>) -> BoxFuture<Option<KnownObjects>> {
         Box::pin(async move {
             if broker.backups.is_first_upload_pending() {

@@ -11,7 +11,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use log::{LogError, SegmentCheck};
-use model::{CollectTree, PartitionId, TopicName};
+use model::{PartitionId, TopicName};
 use shard::Partition;
 use tokio::time::{Instant, timeout};
 
@@ -114,7 +114,7 @@ impl Scrub<'_> {
         }
         let shards = self.broker.shards.load_full();
         let all: BTreeSet<PartitionId> =
-            shards.values().flat_map(|here| here.shard.view().all()).map(|partition| partition.id).collect_tree();
+            shards.values().flat_map(|here| here.shard.view().all()).map(|partition| partition.id).collect();
         for id in all {
             if self.broker.config().log_scrub_interval_ms() < 0 {
                 return Ok(()); // somebody has turned the search off, and it continues from here later

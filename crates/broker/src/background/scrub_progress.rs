@@ -34,7 +34,7 @@ impl Progress {
     pub(super) async fn load(broker: &Broker) -> Progress {
         let (disk, path) = (broker.env.disk.clone(), path(broker));
         let read = broker.env.blocking(move || read_start(&*disk, &path, MAX_FILE_BYTES)).await;
-        match read.map(|bytes| msgpack::from_slice(&bytes)) {
+        match read.map(|bytes| rmp_serde::from_slice(&bytes)) {
             Ok(Ok(progress)) => return progress,
             Err(why) if why.kind() == ErrorKind::NotFound => {}
             Ok(Err(why)) => tracing::info!(%why, "the scrub restarts from the beginning"),

@@ -17,30 +17,16 @@ use crate::clients::connections::Counted;
 use crate::clients::listener::Listener;
 use crate::clients::threads::{ClientThreads, ThreadAssignment};
 use crate::clients::tls::check_client;
-use crate::cold::{COLD, Cold};
 
 /// The pause after a failed accept, for example if the process has no file descriptors left.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Starts a task that accepts connections until the broker stops. This function is not async, so that the code for
-/// connections is compiled with this crate (see [`crate::cold`]).
-pub(crate) fn start(
-    broker: Arc<Broker>,
-    listener: Arc<Listener>,
-    socket: TcpListener,
-    threads: Arc<ClientThreads>,
-    cold: Cold,
-) {
-    model::spawn(run(broker, listener, socket, threads, cold));
+/// Starts a task that accepts connections until the broker stops.
+pub(crate) fn start(broker: Arc<Broker>, listener: Arc<Listener>, socket: TcpListener, threads: Arc<ClientThreads>) {
+    model::spawn(run(broker, listener, socket, threads));
 }
 
-async fn run(
-    broker: Arc<Broker>,
-    listener: Arc<Listener>,
-    socket: TcpListener,
-    threads: Arc<ClientThreads>,
-    cold: Cold,
-) {
+async fn run(broker: Arc<Broker>, listener: Arc<Listener>, socket: TcpListener, threads: Arc<ClientThreads>) {
     loop {
         let accepted = tokio::select! {
             biased;
@@ -61,7 +47,7 @@ async fn run(
                 tokio::select! {
                     biased;
                     () = broker.stop.requested() => return,
-                    () = turn => take_in(&broker, &listener, address, stream, threads.assign(), cold),
+                    () = turn => take_in(&broker, &listener, address, stream, threads.assign()),
                 }
             }
             Err(why) => {
@@ -84,14 +70,13 @@ fn take_in(
     address: SocketAddr,
     stream: TcpStream,
     thread: ThreadAssignment,
-    cold: Cold,
 ) {
     if let Some(wait) = broker.quotas.refuse_connection(address.ip()) {
         let why = "exceeds its connection_creation_rate quota";
         broker.audit.refused_connection(address.ip(), &listener.name, why);
         return close_later(broker, address, stream, wait);
     }
-    if let Some(client) = Client::begin(broker, listener, address, thread, cold) {
+    if let Some(client) = Client::begin(broker, listener, address, thread) {
         client.serve_on_assigned_thread(stream);
     }
 }
@@ -113,14 +98,13 @@ fn close_later(broker: &Arc<Broker>, address: SocketAddr, stream: TcpStream, wai
 }
 
 /// Serves a new client that is connected by a stream other than a socket.
-#[cfg_attr(not(debug_assertions), inline)] // only tests need it
 pub(crate) fn admit(
     broker: &Arc<Broker>,
     listener: &Arc<Listener>,
     address: SocketAddr,
     mut stream: Box<dyn peer::Stream>,
 ) {
-    if let Some(mut client) = Client::begin(broker, listener, address, ThreadAssignment::fixed(), COLD) {
+    if let Some(mut client) = Client::begin(broker, listener, address, ThreadAssignment::fixed()) {
         model::spawn(async move {
             if client.connected.0.has_tls() {
                 client.serve_encrypted(stream).await;
@@ -163,7 +147,6 @@ impl Client {
         listener: &Arc<Listener>,
         address: SocketAddr,
         mut thread: ThreadAssignment,
-        cold: Cold,
     ) -> Option<Self> {
         let most = usize::try_from(limit(broker, listener, |config| config.max_connections)).unwrap_or(0);
         let is_full = listener.connected.load(Ordering::Relaxed) >= most;
@@ -172,7 +155,7 @@ impl Client {
             broker.warn_of_close(address, TOO_MANY_CONNECTIONS);
             return None;
         };
-        let connection = Connection::new(broker.clone(), Peer::new(address, listener.clone()), cold);
+        let connection = Connection::new(broker.clone(), Peer::new(address, listener.clone()));
         if listener.has_tls() {
             thread.pin(); // the state of TLS can't be moved with the socket
         }

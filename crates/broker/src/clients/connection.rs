@@ -24,7 +24,6 @@ use crate::clients::client_peer::Peer;
 use crate::clients::client_stream::ClientStream;
 use crate::clients::request_reader::{RequestReader, idle_time};
 use crate::clients::threads::ThreadAssignment;
-use crate::cold::Cold;
 use crate::login::{self, LoggedIn};
 use crate::request::dispatch;
 use crate::request::error::Close;
@@ -45,7 +44,6 @@ pub(crate) struct Connection {
     broker: Arc<Broker>,
     /// Shared with the requests in flight. A login changes a copy.
     peer: Arc<Peer>,
-    cold: Cold,
     inbox: RequestReader,
     in_work: VecDeque<InWork>,
     /// The time until which the client is throttled by a quota.
@@ -78,11 +76,11 @@ struct InWork {
 }
 
 impl Connection {
-    pub(crate) fn new(broker: Arc<Broker>, peer: Peer, cold: Cold) -> Self {
+    pub(crate) fn new(broker: Arc<Broker>, peer: Peer) -> Self {
         let inbox = RequestReader::new(&broker.config(), broker.budget.clone());
         broker.open_connections.add(&peer);
         let peer = Arc::new(peer);
-        Connection { broker, peer, cold, inbox, in_work: VecDeque::new(), muted_until: None, login: None }
+        Connection { broker, peer, inbox, in_work: VecDeque::new(), muted_until: None, login: None }
     }
 
     /// Sets the principal from the client's certificate. Has no effect on a listener with SASL, where the login decides
@@ -175,8 +173,7 @@ impl Connection {
         S: ClientStream,
     {
         self.peer.stats.count_request(frame.len());
-        let StartedRequest { response, may_overlap } =
-            dispatch::begin(&self.broker, &self.peer, frame, self.cold.handle_request).await?;
+        let StartedRequest { response, may_overlap } = dispatch::begin(&self.broker, &self.peer, frame).await?;
         if may_overlap {
             self.in_work.push_back(InWork { response, _share: share });
             return Ok(());
@@ -205,7 +202,7 @@ impl Connection {
         S: ClientStream,
     {
         let LoggedIn { principal, expires, is_by_token } =
-            login::log_in(&self.broker, &self.peer, &mut self.inbox, stream, first, self.cold).await?;
+            login::log_in(&self.broker, &self.peer, &mut self.inbox, stream, first).await?;
         let peer = Arc::make_mut(&mut self.peer);
         peer.set_principal(Some(principal));
         peer.is_by_token = is_by_token;

@@ -36,7 +36,6 @@ impl OpenConnections {
     }
 
     /// Describes the connections with the most traffic.
-    #[cfg_attr(not(debug_assertions), inline)] // see `cold`
     pub(crate) fn describe(&self, now: Instant) -> Connections {
         let mut all: Vec<Arc<ConnectionStats>> = self.0.lock().values().cloned().collect();
         // The keys must be cached, because the counters change during the sort.
@@ -97,8 +96,6 @@ impl ConnectionStats {
     fn age_ms(&self, now: Instant) -> i64 {
         i64::try_from(now.saturating_duration_since(self.opened).as_millis()).unwrap_or(i64::MAX)
     }
-
-    #[cfg_attr(not(debug_assertions), inline)] // see `cold`
     fn describe(&self, now: Instant) -> ClientConnection {
         let age_ms = self.age_ms(now);
         ClientConnection {

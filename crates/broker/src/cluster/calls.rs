@@ -60,7 +60,7 @@ impl Broker {
             return Ok(question.answer(self.clone()).await);
         }
         let answer = self.links.ask(to, Q::KIND, encode(&question)).await?;
-        msgpack::from_slice(&answer).map_err(|why| format!("a malformed response: {why}"))
+        rmp_serde::from_slice(&answer).map_err(|why| format!("a malformed response: {why}"))
     }
 }
 
@@ -69,12 +69,11 @@ pub(crate) fn encode(value: &impl Serialize) -> Bytes {
 }
 
 async fn answer_to<Q: PeerRequest>(broker: Arc<Broker>, body: Bytes) -> Result<Message, String> {
-    let question: Q = msgpack::from_slice(&body).map_err(|why| format!("a malformed request: {why}"))?;
+    let question: Q = rmp_serde::from_slice(&body).map_err(|why| format!("a malformed request: {why}"))?;
     Ok(Message::from(encode(&question.answer(broker).await)))
 }
 
 /// Answers a call, unless the broker has stopped.
-#[cfg_attr(not(debug_assertions), inline)] // see `cold`
 pub(crate) fn answer(broker: Option<Arc<Broker>>, kind: u8, body: Bytes) -> BoxFuture<Result<Message, String>> {
     let Some(broker) = broker else { return Box::pin(async { Err("this broker has stopped".to_owned()) }) };
     Box::pin(async move {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use controller::placement::internal_replicas;
 use controller::{Defaults, Growth, Layout, Refusal, Settings, SubmitError, TopicImage, TopicSpec};
-use model::{CollectTree, ErrorCode, TopicName};
+use model::{ErrorCode, TopicName};
 use tokio::time::{sleep, timeout};
 
 use crate::broker::Broker;
@@ -78,14 +78,14 @@ impl Broker {
     /// Returns the topic-level settings that a new topic gets, unless its creator overrides them.
     pub(crate) fn new_topic_settings(&self) -> Settings {
         let uses_bucket = self.config().default_remote_storage_enable();
-        uses_bucket.then(|| ("remote.storage.enable".to_owned(), "true".to_owned())).into_iter().collect_tree()
+        uses_bucket.then(|| ("remote.storage.enable".to_owned(), "true".to_owned())).into_iter().collect()
     }
 
     fn default_spec(&self, name: TopicName) -> TopicSpec {
         // A tool that copies schemas from another registry gets the topic that the registry would create.
         if name.as_str() == schemas::TOPIC {
             let replication_factor = internal_replicas(&self.image(), schemas::REPLICAS);
-            let configs = [("cleanup.policy".to_owned(), "compact".to_owned())].into_iter().collect_tree();
+            let configs = [("cleanup.policy".to_owned(), "compact".to_owned())].into_iter().collect();
             return TopicSpec { name, layout: Layout::Spread { partitions: 1, replication_factor }, configs };
         }
         if !name.is_internal() {

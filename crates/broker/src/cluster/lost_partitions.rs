@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use controller::{LostPartition, Refusal, SubmitError};
-use model::{CollectTree, PartitionId, RaftGroupId};
+use model::{PartitionId, RaftGroupId};
 use tokio::time::timeout;
 
 use crate::broker::Broker;
@@ -35,7 +35,7 @@ impl Broker {
             |id: &PartitionId| LostPartition { id: *id, epoch: last_epoch(id).unwrap_or(0).saturating_add(EPOCH_STEP) };
         let results = self.controller.begin_anew(&partitions.iter().map(begins).collect::<Vec<_>>()).await?;
         let image = self.image();
-        let topics: BTreeSet<_> = partitions.iter().map(|id| id.topic).collect_tree();
+        let topics: BTreeSet<_> = partitions.iter().map(|id| id.topic).collect();
         let topics: Vec<Arc<_>> = topics.into_iter().filter_map(|id| image.topic_by_id(id).cloned()).collect();
         if timeout(within, self.wait_until_open(&topics)).await.is_err() {
             tracing::warn!(partitions = partitions.len(), "recreated partitions are not open yet");

@@ -33,8 +33,6 @@ pub(crate) struct TieredReplica {
 impl PeerRequest for DescribeTiers {
     const KIND: u8 = kinds::TIERS;
     type Answer = Vec<TieredReplica>;
-
-    #[cfg_attr(not(debug_assertions), inline)] // see `cold`
     fn answer(self, broker: Arc<Broker>) -> BoxFuture<Vec<TieredReplica>> {
         let (image, shards) = (broker.image(), broker.shards.load_full());
         let find = |id: &PartitionId| shards.get(&image.partition(*id)?.shard)?.shard.view().get(*id);

@@ -130,7 +130,6 @@ impl Sessions {
                 break id;
             }
         };
-        // Not `collect_tree`: a session lives long, and `collect` needs about half the memory.
         let partitions = wanted.iter().map(|wanted| (wanted.key.clone(), Remembered::new(wanted.clone()))).collect();
         let session = Session { epoch: INITIAL_EPOCH + 1, used_ms: now_ms, by_id, partitions, last_served: None };
         sessions.insert(id, session);

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use config::Owner;
 use controller::{Layout, Refusal, STREAMS_VERSION, Settings, TopicSpec};
 use coordinator::store::InternalTopic;
-use model::{CollectTree, ErrorCode, TopicName};
+use model::{ErrorCode, TopicName};
 
 use crate::broker::Broker;
 
@@ -73,8 +73,8 @@ impl Broker {
         // 0 in a topology means the broker's default, which is -1 in CreateTopics.
         let replicas = if topic.replication_factor == 0 { -1 } else { topic.replication_factor };
         let layout = Layout::from_request(topic.partitions, replicas, Default::default(), self.layout_defaults())?;
-        let configs: Settings = topic.configs.iter().cloned().collect_tree();
-        let named = configs.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect_tree();
+        let configs: Settings = topic.configs.iter().cloned().collect();
+        let named = configs.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
         Owner::Topic
             .check_change(&configs, &named, &self.config())
             .map_err(|why| Refusal::new(why.code(), why.to_string()))?;

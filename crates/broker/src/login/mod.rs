@@ -20,7 +20,6 @@ use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use config::ListenerSecurity;
-use futures::future::BoxFuture;
 use model::ErrorCode;
 use security::{
     BEARER_GIVES_UP, Bearer, Credential, LoginError, Scram, ScramServer, TOKEN_REFUSED, Token, TokenError, read_plain,
@@ -36,7 +35,6 @@ use wire::{ApiKey, Incoming, RequestHeader};
 use crate::broker::Broker;
 use crate::clients::client_peer::Peer;
 use crate::clients::request_reader::RequestReader;
-use crate::cold::Cold;
 use crate::request::dispatch;
 use crate::request::error::Close;
 use crate::request::text::text;
@@ -124,7 +122,6 @@ pub(crate) async fn log_in<S>(
     inbox: &mut RequestReader,
     stream: &mut S,
     first: Option<Bytes>,
-    cold: Cold,
 ) -> Result<LoggedIn, Close>
 where
     S: AsyncRead + AsyncWrite + Unpin,
@@ -134,7 +131,7 @@ where
     inbox.limit(config.sasl_server_max_receive_size());
     let none = ListenerSecurity::NONE;
     let security = security.unwrap_or(&none);
-    let done = timeout(LOGIN_TIMEOUT, converse(broker, peer, security, inbox, stream, first, cold)).await;
+    let done = timeout(LOGIN_TIMEOUT, converse(broker, peer, security, inbox, stream, first)).await;
     inbox.limit(config.socket_request_max_bytes());
     done.unwrap_or(Err(Close::LoginTooSlow))
 }
@@ -147,12 +144,11 @@ async fn converse<S>(
     inbox: &mut RequestReader,
     stream: &mut S,
     first: Option<Bytes>,
-    cold: Cold,
 ) -> Result<LoggedIn, Close>
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
-    let (mechanism, wraps) = choose(broker, peer, security, inbox, stream, first, cold).await?;
+    let (mechanism, wraps) = choose(broker, peer, security, inbox, stream, first).await?;
     let mut login = Login { broker, peer, security, mechanism, challenged: None, refused: None };
     loop {
         // Some clients hang up as soon as they learn that their token is rejected.
@@ -167,7 +163,7 @@ where
             }
             false => (None, frame),
         };
-        match (cold.step_login)(&mut login, message).await.and_then(|step| login.same_user(step)) {
+        match login.step(message).await.and_then(|step| login.same_user(step)) {
             Ok(Step::Challenge(challenge)) => write(stream, answer(header.as_ref(), challenge, 0)?).await?,
             Ok(Step::Done(user, last)) => {
                 let lifetime_ms = login.lifetime_ms(&user);
@@ -219,7 +215,6 @@ async fn choose<S>(
     inbox: &mut RequestReader,
     stream: &mut S,
     mut first: Option<Bytes>,
-    cold: Cold,
 ) -> Result<(Mechanism, bool), Close>
 where
     S: AsyncRead + AsyncWrite + Unpin,
@@ -281,14 +276,6 @@ fn answer(header: Option<&RequestHeader>, message: Bytes, lifetime_ms: i64) -> R
 async fn write<S: AsyncWrite + Unpin>(stream: &mut S, mut response: impl Buf) -> Result<(), Close> {
     stream.write_all_buf(&mut response).await?;
     Ok(stream.flush().await?)
-}
-
-pub(crate) type PendingStep<'a> = BoxFuture<'a, Result<Step, LoginError>>;
-
-/// Starts to handle one message of the mechanism.
-#[cfg_attr(not(debug_assertions), inline)] // see `cold`
-pub(crate) fn step<'a>(login: &'a mut Login<'_>, message: Bytes) -> PendingStep<'a> {
-    Box::pin(login.step(message))
 }
 
 impl Login<'_> {

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::{BoxFuture, OptionFuture};
-use model::{BrokerId, CollectTree, ErrorCode};
+use model::{BrokerId, ErrorCode};
 use queue::{Batch, Command, DeadLetter, Envelope, Event, Queue, QueueError, Snapshot};
 use shard::Wait;
 use tokio::sync::mpsc::UnboundedReceiver;
@@ -117,7 +117,7 @@ impl Owner {
                     let recover = Event::Recover { epoch: led.leader_epoch };
                     broker.send_envelope(*gateway, Envelope::Event(definition.id, 0, recover));
                 }
-                let (gateways, now_ms) = (gateways.into_iter().collect_tree(), broker.shares.now().wall_ms);
+                let (gateways, now_ms) = (gateways.into_iter().collect(), broker.shares.now().wall_ms);
                 let mut queue = Queue::stored(options, progress, horizon, led.last_stable(), gateways, now_ms);
                 if stored.state.start_offset < 0 {
                     queue.request_snapshot(); // so that tools find the queue's share group

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use controller::{ClusterImage, TopicImage};
 use futures::future::join_all;
-use model::{CollectTree, TopicId};
+use model::TopicId;
 use queue::{Command, Consumer, ConsumerId, Delivery, Envelope, Event, QueueError, QueueId, Reply, Request};
 use share::Verdict;
 use tokio::sync::mpsc::UnboundedReceiver;
@@ -119,7 +119,7 @@ pub(super) async fn run(broker: Arc<Broker>, topic: Arc<TopicImage>, inputs: &mu
 impl Relay {
     async fn handle(&mut self, session: u64, command: Command) {
         match command {
-            Command::Attach { consumers, held } => self.attach(session, consumers, held.into_iter().collect_tree()),
+            Command::Attach { consumers, held } => self.attach(session, consumers, held.into_iter().collect()),
             _ if session != self.session => {}
             Command::Settle { id, offsets, verdict } => {
                 let verdict = match verdict {

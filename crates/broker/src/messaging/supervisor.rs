@@ -9,7 +9,7 @@ use std::time::Duration;
 use controller::SubmitError;
 use futures::FutureExt;
 use futures::future::{BoxFuture, OptionFuture};
-use model::{BrokerId, CollectTree, RaftGroupId};
+use model::{BrokerId, RaftGroupId};
 use queue::QueueId;
 use tokio::time::sleep;
 use topology::{Change, QueueDefinition, Storage};
@@ -27,7 +27,6 @@ type Leadership = (u64, Vec<(RaftGroupId, u64)>);
 type Presence = (Option<u64>, bool);
 
 /// Runs until the broker stops. It sleeps while nothing uses queues.
-#[cfg_attr(not(debug_assertions), inline)] // see `cold`
 pub(crate) async fn run(broker: Arc<Broker>) {
     let (messaging, mut images) = (&broker.messaging, broker.controller.watch());
     let (mut scanned, mut presences) = (Leadership::default(), BTreeMap::new());
@@ -94,7 +93,7 @@ impl Broker {
         let ids: Vec<BrokerId> = states.keys().chain(presences.keys()).copied().collect();
         let before = std::mem::take(presences);
         let mut has_lost = false;
-        for id in ids.into_iter().collect_tree::<std::collections::BTreeSet<BrokerId>>() {
+        for id in ids.into_iter().collect::<std::collections::BTreeSet<BrokerId>>() {
             let (last_process, was_gone) = before.get(&id).copied().unwrap_or_default();
             let process = states.get(&id).and_then(|state| Some(state.identity()?.incarnation));
             let is_gone = self.is_gone(id);

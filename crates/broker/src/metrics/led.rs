@@ -59,7 +59,7 @@ impl Broker {
     pub(super) async fn led_there(&self, id: BrokerId) -> Option<LeaderFacts> {
         let asked = timeout(ANSWER_TIMEOUT, self.links.ask(id, kinds::LED, Bytes::new())).await;
         let answer = asked.map_err(|_| "it does not respond".to_owned()).flatten();
-        let led = answer.and_then(|answer| msgpack::from_slice(&answer).map_err(|why| why.to_string()));
+        let led = answer.and_then(|answer| rmp_serde::from_slice(&answer).map_err(|why| why.to_string()));
         led.inspect_err(|why| tracing::info!(broker = id.0, %why, "the metrics omit the partitions and groups that another broker leads")).ok()
     }
 

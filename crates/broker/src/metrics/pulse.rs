@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures::future::join_all;
-use model::{BrokerId, CollectTree, Times};
+use model::{BrokerId, Times};
 
 use super::led::LeaderFacts;
 use super::{DiskRoom, Phase};
@@ -55,7 +55,7 @@ impl Broker {
         let partitions = facts.iter().flat_map(|facts| &facts.partitions);
         let ends: BTreeMap<_, _> = partitions
             .flat_map(|(topic, led)| led.iter().map(move |offsets| ((*topic, offsets.index), offsets.end)))
-            .collect_tree();
+            .collect();
         let groups = facts.iter().flat_map(|facts| &facts.groups);
         let behind = groups.map(|group| {
             let mut behind = GroupBehind { group: group.group.clone(), records: 0, offsets: Vec::new() };

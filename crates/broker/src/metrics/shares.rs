@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use config::redrive_group;
 use futures::future::join_all;
-use model::{CollectTree, PartitionId, TopicName};
+use model::{PartitionId, TopicName};
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
@@ -134,7 +134,7 @@ impl Broker {
         let redriven = groups.get(&redrive_group(&name)).into_iter().flat_map(|group| &group.topics);
         let redriven =
             redriven.filter(|(topic, _)| Some(topic) == dead_letters.as_ref()).flat_map(|(_, offsets)| offsets);
-        let redriven: BTreeMap<i32, i64> = redriven.copied().collect_tree();
+        let redriven: BTreeMap<i32, i64> = redriven.copied().collect();
         let left = |(index, offsets): (&i32, &Offsets)| {
             (offsets.end - redriven.get(index).copied().unwrap_or(0).max(offsets.start)).max(0)
         };

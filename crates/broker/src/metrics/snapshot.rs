@@ -1,6 +1,5 @@
 //! A snapshot of all metrics of a broker. `crates/httpd/src/series` exports it, so a new field must be added there too.
 
-use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -88,17 +87,12 @@ pub struct Work {
 impl Broker {
     /// Returns all metrics of this broker. This takes some milliseconds with thousands of partitions, so call it at
     /// most once a second.
-    #[cfg_attr(not(debug_assertions), inline)] // see `cold`
-    pub fn snapshot(self: &Arc<Self>) -> Pin<Box<dyn Future<Output = Snapshot> + Send>> {
+    pub async fn snapshot(self: &Arc<Self>) -> Snapshot {
+        let cluster = self.cluster().await;
         let broker = self.clone();
-        Box::pin(async move {
-            let cluster = broker.cluster().await;
-            let here = broker.clone();
-            broker.env.blocking(move || here.snapshot_with(cluster)).await
-        })
+        self.env.blocking(move || broker.snapshot_with(cluster)).await
     }
 
-    #[cfg_attr(not(debug_assertions), inline)] // see `cold`
     fn snapshot_with(&self, cluster: Option<Cluster>) -> Snapshot {
         let failed = self.shards.load().values().any(|here| here.shard.health().has_failed());
         let [compacted_bytes, removed_bytes] =

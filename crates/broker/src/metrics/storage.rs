@@ -6,7 +6,6 @@ use crate::broker::Broker;
 
 impl Broker {
     /// Returns the current status. Sends no request to the bucket.
-    #[cfg_attr(not(debug_assertions), inline)] // see `cold`
     pub(crate) fn storage_status(&self) -> StorageStatus {
         // Checked before the age is read, which counts from the broker's start until the first upload completes.
         let has_backup = !self.backups.is_first_upload_pending();

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::future::join_all;
-use model::{BrokerId, CollectTree, RaftGroupId};
+use model::{BrokerId, RaftGroupId};
 use node::kinds;
 use peer::BoxFuture;
 use serde::{Deserialize, Serialize};
@@ -56,15 +56,13 @@ pub(crate) struct Description {
 impl PeerRequest for Describe {
     const KIND: u8 = kinds::DESCRIBE;
     type Answer = Description;
-
-    #[cfg_attr(not(debug_assertions), inline)] // see `cold`
     fn answer(self, broker: Arc<Broker>) -> BoxFuture<Description> {
         Box::pin(async move {
             let settings = broker.config().shared();
             Description {
                 problems: broker.local_problems().await,
                 features: controller::initial_levels(),
-                settings: settings.into_iter().map(|(name, value)| (name.to_owned(), value)).collect_tree(),
+                settings: settings.into_iter().map(|(name, value)| (name.to_owned(), value)).collect(),
                 bucket: Some(broker.describe_bucket()),
                 links: broker.link_problems(),
                 clock_ms: Some(broker.env.clock.now_ms()),
@@ -84,14 +82,14 @@ impl Broker {
             let answer = timeout(ANSWER_TIMEOUT, self.ask(broker.id, Describe {})).await;
             (broker.id, answer.ok().and_then(Result::ok))
         });
-        join_all(asked).await.into_iter().collect_tree()
+        join_all(asked).await.into_iter().collect()
     }
 
     /// Returns the problems of all brokers that answer, and the settings in which they differ.
     pub(crate) async fn problems_of_all(self: &Arc<Self>) -> Vec<(Option<BrokerId>, Problem)> {
         let all = self.describe_all().await;
         let described = all.into_iter().filter_map(|(id, description)| Some((id, description?)));
-        let described: BTreeMap<BrokerId, Description> = described.collect_tree();
+        let described: BTreeMap<BrokerId, Description> = described.collect();
         let mut found = self.replaced_disks().await;
         for (id, description) in &described {
             found.extend(description.problems.iter().map(|problem| (Some(*id), problem.clone())));
@@ -150,7 +148,7 @@ fn clock_skew(described: &BTreeMap<BrokerId, Description>) -> Option<Problem> {
 /// Returns a notice for each setting that should be equal on all brokers, but differs. This is only a notice, because
 /// brokers differ temporarily when a setting is changed with a rolling restart.
 fn differences(described: &BTreeMap<BrokerId, Description>) -> Vec<Problem> {
-    let names: BTreeSet<&String> = described.values().flat_map(|it| it.settings.keys()).collect_tree();
+    let names: BTreeSet<&String> = described.values().flat_map(|it| it.settings.keys()).collect();
     names.into_iter().filter_map(|name| difference(name, described)).collect()
 }
 

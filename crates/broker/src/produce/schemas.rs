@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use config::TopicConfig;
-use model::{CollectTree, ErrorCode, PartitionId};
+use model::{ErrorCode, PartitionId};
 use node::kinds;
 use peer::BoxFuture;
 use record::{BatchView, MAX_DECOMPRESSED_BATCH_BYTES, Records};
@@ -83,7 +83,7 @@ impl Broker {
             let parts = parts.into_iter().filter_map(|(name, bytes, needs)| Some((name, bytes.filter(|_| needs)?)));
             found.extend(parts.map(|(name, bytes)| (place, name, payload::split(bytes).map(|(id, _)| id))));
         }
-        let ids: BTreeSet<i32> = found.iter().filter_map(|(_, _, id)| *id).collect_tree();
+        let ids: BTreeSet<i32> = found.iter().filter_map(|(_, _, id)| *id).collect();
         let unknown = self.unknown_schemas(&ids).await?;
         let refused = found.iter().filter(|(_, _, id)| id.is_none_or(|id| unknown.contains(&id)));
         let sentence = |(place, part, id): &(i32, &str, Option<i32>)| {
@@ -123,13 +123,13 @@ impl Broker {
     /// Asks the leader of `_schemas` for the unknown ids. Also returns the time for which the others may be cached.
     async fn look_up_schemas(self: &Arc<Self>, ids: &[i32]) -> Result<(BTreeSet<i32>, Duration), ErrorCode> {
         let Some(partition) = self.schemas_partition() else {
-            return Ok((ids.iter().copied().collect_tree(), Duration::ZERO));
+            return Ok((ids.iter().copied().collect(), Duration::ZERO));
         };
         let leader = self.leader_at(partition)?;
         let answer = self.ask(leader, FindUnknown { ids: ids.to_vec() }).await;
         let unknown = answer.map_err(|_| ErrorCode::LeaderNotAvailable)?.into_result()?;
         let valid_for = if leader == self.id() { Duration::ZERO } else { CACHE_TIME };
-        Ok((unknown.into_iter().collect_tree(), valid_for))
+        Ok((unknown.into_iter().collect(), valid_for))
     }
 
     fn schemas_partition(&self) -> Option<PartitionId> {

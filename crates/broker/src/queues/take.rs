@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use model::{CollectTree, ErrorCode, PartitionId};
+use model::{ErrorCode, PartitionId};
 use record::{BatchError, BatchView, Header, MAX_DECOMPRESSED_BATCH_BYTES, Records};
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
@@ -120,7 +120,7 @@ impl Broker {
 fn decode(partition: PartitionId, taken: &Taken) -> Decoded {
     let mut decoded = Decoded::default();
     let acquired = taken.acquired.iter().flat_map(|run| (run.first..=run.last).map(|at| (at, run.deliveries)));
-    let mut acquired: BTreeMap<i64, i16> = acquired.collect_tree();
+    let mut acquired: BTreeMap<i64, i16> = acquired.collect();
     let mut copies = Vec::with_capacity(taken.records.len());
     for chunk in &taken.records {
         match chunk.read() {

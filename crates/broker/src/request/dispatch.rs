@@ -15,12 +15,7 @@ use crate::request::error::Close;
 use crate::request::response::StartedRequest;
 
 /// Decodes a frame and starts the handler of its request.
-pub(crate) async fn begin(
-    broker: &Arc<Broker>,
-    peer: &Arc<Peer>,
-    frame: Bytes,
-    fallback: api::Handler,
-) -> Result<StartedRequest, Close> {
+pub(crate) async fn begin(broker: &Arc<Broker>, peer: &Arc<Peer>, frame: Bytes) -> Result<StartedRequest, Close> {
     let (header, body) = match wire::parse_request(frame)? {
         Incoming::Request(header, body) => (header, body),
         Incoming::UnsupportedApiVersions { correlation_id } => {
@@ -38,10 +33,7 @@ pub(crate) async fn begin(
     await_backup::check_fence(broker, api)?;
     let started = match api {
         ApiKey::Produce => api::produce::begin(context, &header, body).await?,
-        _ => StartedRequest {
-            response: api::handle(RawRequest { context, header, body }, fallback)?,
-            may_overlap: false,
-        },
+        _ => StartedRequest { response: api::handle(RawRequest { context, header, body })?, may_overlap: false },
     };
     Ok(await_backup::hold(broker, api, started, was_fenced))
 }

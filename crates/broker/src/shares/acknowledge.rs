@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures::future::join_all;
-use model::{CollectTree, ErrorCode, PartitionId};
+use model::{ErrorCode, PartitionId};
 use share::{AcknowledgedBatch, Acknowledgement};
 
 use super::{Member, ShareSettings};
@@ -50,6 +50,6 @@ impl Broker {
             };
             (id, acknowledge.await)
         });
-        join_all(results).await.into_iter().collect_tree()
+        join_all(results).await.into_iter().collect()
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use model::{BrokerId, CollectTree, ErrorCode, PartitionId};
+use model::{BrokerId, ErrorCode, PartitionId};
 use node::kinds;
 use peer::BoxFuture;
 use serde::{Deserialize, Serialize};
@@ -29,8 +29,6 @@ pub(crate) struct CloseShares {
 impl PeerRequest for CloseShares {
     const KIND: u8 = kinds::CLOSE_SHARES;
     type Answer = ();
-
-    #[cfg_attr(not(debug_assertions), inline)] // see `cold`
     fn answer(self, broker: Arc<Broker>) -> BoxFuture<()> {
         Box::pin(async move { broker.close_shares_here(&self.group).await })
     }
@@ -41,7 +39,7 @@ impl Broker {
     /// states, so that no leader changes them. Call it again after writing them, because a leader may have reopened the
     /// group meanwhile.
     pub(crate) async fn close_shares(self: &Arc<Self>, group: &str, partitions: impl Iterator<Item = PartitionId>) {
-        let leaders: BTreeSet<BrokerId> = partitions.filter_map(|id| self.leader_at(id).ok()).collect_tree();
+        let leaders: BTreeSet<BrokerId> = partitions.filter_map(|id| self.leader_at(id).ok()).collect();
         let told = leaders.into_iter().map(|leader| async move {
             let close = CloseShares { group: group.to_owned() };
             match timeout(ANSWER_TIMEOUT, self.ask(leader, close)).await {

@@ -10,7 +10,7 @@ use controller::Resource;
 use disk::ChunkReader;
 use futures::future::join_all;
 use log::ReadRange;
-use model::{CollectTree, PartitionId};
+use model::PartitionId;
 use node::kinds;
 use peer::BoxFuture;
 use record::{BatchHead, HEADER_BYTES};
@@ -49,8 +49,6 @@ pub(crate) struct DescribeShares {
 impl PeerRequest for DescribeShares {
     const KIND: u8 = kinds::DESCRIBE_SHARES;
     type Answer = Vec<Described>;
-
-    #[cfg_attr(not(debug_assertions), inline)] // see `cold`
     fn answer(self, broker: Arc<Broker>) -> BoxFuture<Vec<Described>> {
         Box::pin(async move { broker.describe_here(self).await })
     }
@@ -120,7 +118,7 @@ impl Broker {
             answer.ok().and_then(Result::ok).unwrap_or_default()
         });
         let described = join_all(asked).await.into_iter().flatten();
-        described.map(|described| (described.partition, described)).collect_tree()
+        described.map(|described| (described.partition, described)).collect()
     }
 
     /// Describes the groups in the partitions that this broker leads. Omits groups that nobody has used since this

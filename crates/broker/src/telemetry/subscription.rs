@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use config::ClientMetricsConfig;
 use controller::{ClusterImage, Resource};
-use model::CollectTree;
 use uuid::Uuid;
 
 use super::Client;
@@ -50,7 +49,7 @@ impl Subscriptions {
     pub(super) fn of(&mut self, image: &ClusterImage, instance: Uuid, client: &Client) -> Arc<Subscription> {
         let matching: Vec<_> = self.in_image(image).iter().filter(|one| is_meant(one, instance, client)).collect();
         let interval_ms = matching.iter().map(|one| one.interval_ms).min().unwrap_or(DEFAULT_INTERVAL_MS);
-        let metrics: BTreeSet<&str> = matching.iter().flat_map(|one| &one.metrics).map(String::as_str).collect_tree();
+        let metrics: BTreeSet<&str> = matching.iter().flat_map(|one| &one.metrics).map(String::as_str).collect();
         let metrics: Vec<String> = match metrics.contains(ALL) {
             true => vec![ALL.to_owned()],
             false => metrics.into_iter().map(str::to_owned).collect(),

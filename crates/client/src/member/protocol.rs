@@ -5,7 +5,6 @@
 use std::collections::BTreeMap;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use model::CollectTree;
 
 use crate::TopicPartition;
 
@@ -66,7 +65,7 @@ pub(crate) fn range<'m>(
     counts: &BTreeMap<String, usize>,
 ) -> BTreeMap<&'m str, Vec<TopicPartition>> {
     let mut dealt: BTreeMap<&str, Vec<TopicPartition>> =
-        members.keys().map(|member| (member.as_str(), Vec::new())).collect_tree();
+        members.keys().map(|member| (member.as_str(), Vec::new())).collect();
     for (topic, count) in counts {
         let wants = |(_, topics): &(&String, &Vec<String>)| topics.iter().any(|wanted| wanted == topic);
         let readers: Vec<&str> = members.iter().filter(wants).map(|(member, _)| member.as_str()).collect();

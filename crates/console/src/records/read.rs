@@ -11,7 +11,6 @@ use axum::response::IntoResponse;
 use client::{Client, ClientError, OffsetAt, Topic};
 use futures::stream;
 use jiff::civil::Time;
-use model::CollectTree;
 use serde::Deserialize;
 
 use super::stream::{End, RecordStream};
@@ -59,7 +58,7 @@ pub(crate) async fn read(
     let partitions = topic.choose(&wanted.partition.into_iter().collect::<Vec<_>>())?;
     let ends = client.list_offsets(&topic, &partitions, OffsetAt::End).await?;
     // Without permission to read, this fetch fails while the status can still be an error.
-    client.fetch_now(&topic, &ends.clone().into_iter().take(1).collect_tree()).await?;
+    client.fetch_now(&topic, &ends.clone().into_iter().take(1).collect()).await?;
     // A browser that reconnects sends the id of the last event that it received. If an offset in it is beyond the end,
     // the topic was created again, and the reader continues at the start.
     let positions = match parse_event_id(header("last-event-id")) {
@@ -117,7 +116,7 @@ async fn with_start_offsets(
     given: Offsets,
 ) -> Result<Offsets, ClientError> {
     let starts = client.list_offsets(topic, partitions, OffsetAt::Start).await?.into_iter();
-    Ok(starts.map(|(partition, start)| (partition, given.get(&partition).copied().unwrap_or(start))).collect_tree())
+    Ok(starts.map(|(partition, start)| (partition, given.get(&partition).copied().unwrap_or(start))).collect())
 }
 
 /// Returns the offset at which to start reading each partition in `ends`. No offset is beyond its end, because the

@@ -175,7 +175,6 @@ impl Controller {
     }
 
     /// Returns the newest image that this broker has applied. Takes no lock.
-    #[inline]
     pub fn image(&self) -> Arc<ClusterImage> {
         self.inner.published.image()
     }

@@ -74,7 +74,6 @@ pub struct ClusterImage {
 
 impl ClusterImage {
     /// Returns the index of the last applied command, or 0 before the first. The version only grows.
-    #[inline]
     pub fn version(&self) -> u64 {
         self.version
     }
@@ -90,13 +89,11 @@ impl ClusterImage {
     }
 
     /// Returns the topic with this name.
-    #[inline]
     pub fn topic(&self, name: &str) -> Option<&Arc<TopicImage>> {
         self.topics.get(name)
     }
 
     /// Returns the topic with this id.
-    #[inline]
     pub fn topic_by_id(&self, id: TopicId) -> Option<&Arc<TopicImage>> {
         self.topics_by_id.get(&id)
     }
@@ -126,19 +123,16 @@ impl ClusterImage {
     }
 
     /// Returns a partition, or `None` if it does not exist.
-    #[inline]
     pub fn partition(&self, id: PartitionId) -> Option<&PartitionImage> {
         self.topic_by_id(id.topic)?.partition(id.index)
     }
 
     /// Returns the shard of a partition.
-    #[inline]
     pub fn shard_of(&self, partition: &PartitionImage) -> Option<&Arc<ShardImage>> {
         self.shards.get(&partition.shard)
     }
 
     /// Returns the replicas of a partition, the preferred leader first. They are the members of its shard.
-    #[inline]
     pub fn replicas(&self, partition: &PartitionImage) -> &[BrokerId] {
         self.shard_of(partition).map_or(&[], |shard| &shard.members)
     }
@@ -159,7 +153,6 @@ impl ClusterImage {
     }
 
     /// Returns the shard with this id.
-    #[inline]
     pub fn shard(&self, id: RaftGroupId) -> Option<&Arc<ShardImage>> {
         self.shards.get(&id)
     }
@@ -193,7 +186,6 @@ impl ClusterImage {
     }
 
     /// Returns the brokers that are not fenced, sorted by id. Clients may be sent to them.
-    #[inline]
     pub fn live_brokers(&self) -> impl Iterator<Item = &Arc<BrokerImage>> {
         self.brokers().filter(|broker| !broker.fenced)
     }
@@ -253,7 +245,6 @@ impl ClusterImage {
     }
 
     /// Returns the exchanges, queues and bindings of AMQP.
-    #[inline]
     pub fn topology(&self) -> &Arc<Topology> {
         &self.topology
     }
@@ -279,7 +270,6 @@ impl ClusterImage {
     }
 
     /// Returns the finalized feature levels, with their epoch.
-    #[inline]
     pub fn features(&self) -> &FinalizedFeatures {
         &self.features
     }

@@ -129,19 +129,16 @@ pub struct MirrorImage {
 
 impl TopicImage {
     /// Returns the topic's tie to its mirror, as long as the topic is read-only.
-    #[inline]
     pub fn mirrored(&self) -> Option<&MirroredTopic> {
         self.mirror.as_ref().filter(|mirrored| mirrored.state != TopicState::Promoted)
     }
 
     /// Returns true if only the broker writes to this topic.
-    #[inline]
     pub fn is_internal(&self) -> bool {
         self.name.is_internal()
     }
 
     /// Returns the partition with this number.
-    #[inline]
     pub fn partition(&self, index: i32) -> Option<&PartitionImage> {
         usize::try_from(index).ok().and_then(|index| self.partitions.get(index))
     }
@@ -184,7 +181,6 @@ impl PartitionImage {
     }
 
     /// Returns the partition's leader epoch while its shard is in `term`.
-    #[inline]
     pub fn leader_epoch(&self, term: u64) -> i32 {
         model::leader_epoch(self.base_epoch, term)
     }

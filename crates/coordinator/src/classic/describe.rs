@@ -10,7 +10,6 @@ use super::group::Group;
 use crate::group_type::GroupType;
 use crate::store::GroupStore;
 use GroupState::{Empty, Stable};
-use model::CollectTree;
 
 /// The state of a classic group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -124,7 +123,7 @@ impl ClassicGroups {
         let stored =
             store.groups().map(|(name, group)| (name.to_owned(), group.map_or(0, |group| group.members.len())));
         let live = self.groups.iter().map(|(name, group)| (name.to_string(), group.members.len()));
-        stored.chain(live).collect_tree()
+        stored.chain(live).collect()
     }
 
     /// Returns the classic groups that match the filter, sorted by name. [`Groups::list`](crate::Groups::list) adds all

@@ -2,7 +2,7 @@
 //! streams group, and adopts a consumer group that becomes a classic group. `Groups` (`groups.rs`) decides when, and
 //! `consumer/migration.rs` writes the records.
 
-use model::{CollectTree, ErrorCode};
+use model::ErrorCode;
 
 use super::group::Group;
 use super::{ClassicGroups, GroupState, Outbox};
@@ -73,7 +73,7 @@ fn snapshot(group: &Group) -> Option<ClassicSnapshot> {
             rack_id: subscription.rack_id,
             client_id: member.client_id.clone(),
             client_host: member.client_host.clone(),
-            topics: subscription.topics.into_iter().collect_tree(),
+            topics: subscription.topics.into_iter().collect(),
             pattern: None,
             rebalance_timeout_ms: member.rebalance_timeout_ms,
             assignor: None,

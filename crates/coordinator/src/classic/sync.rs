@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use model::{CollectTree, ErrorCode};
+use model::ErrorCode;
 
 use super::group::Group;
 use super::request::SyncRequest;
@@ -124,5 +124,5 @@ fn sync_reply(group: &Group, assignment: Bytes) -> SyncReply {
 /// frame in memory.
 fn of_members(group: &Group, assignments: Vec<(String, Bytes)>) -> BTreeMap<String, Bytes> {
     let of_members = assignments.into_iter().filter(|(id, _)| group.members.contains_key(&**id));
-    of_members.map(|(id, bytes)| (id, Bytes::copy_from_slice(&bytes))).collect_tree()
+    of_members.map(|(id, bytes)| (id, Bytes::copy_from_slice(&bytes))).collect()
 }

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use model::{CollectTree, TopicId};
+use model::TopicId;
 
 use crate::store::{ConsumerGroup, TopicPartition};
 
@@ -147,7 +147,7 @@ fn better_place(
     let mut owners: Vec<usize> = (0..assigned.len()).filter(|&at| assigned[at].len() > least + 1).collect();
     owners.sort_by_key(|&at| std::cmp::Reverse(assigned[at].len()));
     owners.into_iter().find_map(|from| {
-        let topics: BTreeSet<TopicId> = assigned[from].iter().map(|(topic, _)| *topic).collect_tree();
+        let topics: BTreeSet<TopicId> = assigned[from].iter().map(|(topic, _)| *topic).collect();
         topics.into_iter().find_map(|topic| {
             let to = *of_topic.get(&topic)?.iter().min_by_key(|&&at| assigned[at].len())?;
             let last = *assigned[from].range((topic, 0)..=(topic, i32::MAX)).next_back()?;

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use model::{CollectTree, ErrorCode};
+use model::ErrorCode;
 
 use super::Migration;
 use super::draft::Draft;
@@ -99,7 +99,7 @@ fn profile(request: &JoinRequest, subscription: Subscription) -> MemberProfile {
         rack_id: subscription.rack_id,
         client_id: request.client_id.clone(),
         client_host: request.client_host.clone(),
-        topics: subscription.topics.into_iter().collect_tree(),
+        topics: subscription.topics.into_iter().collect(),
         pattern: None,
         rebalance_timeout_ms: match request.rebalance_timeout_ms {
             ..0 => request.session_timeout_ms,
@@ -184,7 +184,7 @@ pub(super) fn heartbeat(group: &ConsumerGroup, request: &HeartbeatRequest) -> Er
 fn has_free_partition(group: &ConsumerGroup, id: &str, member: &ConsumerMember) -> bool {
     let Some(target) = group.targets.get(id) else { return false };
     let mut missing: BTreeSet<&TopicPartition> =
-        target.iter().filter(|partition| !member.current.assigned.contains_key(partition)).collect_tree();
+        target.iter().filter(|partition| !member.current.assigned.contains_key(partition)).collect();
     for theirs in group.members.values().map(|other| &other.current) {
         for partition in theirs.assigned.keys().chain(theirs.revoking.keys()) {
             missing.remove(partition);
@@ -196,7 +196,7 @@ fn has_free_partition(group: &ConsumerGroup, id: &str, member: &ConsumerMember) 
 /// Converts partitions to topic ids. Unknown topics are omitted.
 pub(super) fn by_id(cluster: &dyn Cluster, partitions: &NamedPartitions) -> BTreeSet<TopicPartition> {
     let topics = partitions.iter().filter_map(|(name, partitions)| Some((cluster.topic(name)?.0, partitions)));
-    topics.flat_map(|(topic, partitions)| partitions.iter().map(move |&partition| (topic, partition))).collect_tree()
+    topics.flat_map(|(topic, partitions)| partitions.iter().map(move |&partition| (topic, partition))).collect()
 }
 
 /// Converts partitions to topic names. Deleted topics are omitted.

@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use ::bytes::Bytes;
 use internal_topic::KeyValue;
-use model::{CollectTree, ErrorCode, Random, TopicId};
+use model::{ErrorCode, Random, TopicId};
 use uuid::Builder;
 
 use super::assignor::Subscriber;
@@ -170,7 +170,7 @@ impl Draft<'_> {
     /// expressions that no member uses any more.
     pub(super) fn raise_epoch(&mut self) {
         let used: BTreeSet<&str> =
-            self.group.members.values().filter_map(|member| member.profile.pattern.as_deref()).collect_tree();
+            self.group.members.values().filter_map(|member| member.profile.pattern.as_deref()).collect();
         let unused = self.group.patterns.keys().filter(|pattern| !used.contains(&***pattern)).cloned();
         for pattern in unused.collect::<Vec<_>>() {
             self.group.patterns.remove(&pattern);
@@ -241,11 +241,11 @@ impl Draft<'_> {
         let mut topics: BTreeMap<TopicId, i32> = BTreeMap::new();
         let subscriber = |(id, member): (&Arc<str>, &Arc<ConsumerMember>)| {
             let found = self.group.topics_of(&member.profile).filter_map(|name| self.cluster.topic(name));
-            let found: BTreeMap<TopicId, i32> = found.collect_tree();
+            let found: BTreeMap<TopicId, i32> = found.collect();
             topics.extend(&found);
             Subscriber {
                 instance_id: member.profile.instance_id.clone(),
-                topics: found.into_keys().collect_tree(),
+                topics: found.into_keys().collect(),
                 previous: self.group.targets.get(id).cloned().unwrap_or_default(),
             }
         };
@@ -277,9 +277,9 @@ impl Draft<'_> {
             .topics_of(&member.profile)
             .filter_map(|name| self.cluster.topic(name))
             .map(|(id, _)| id)
-            .collect_tree();
+            .collect();
         let target = self.group.targets.get(id).cloned().unwrap_or_default();
-        let partitions = target.iter().filter(|(topic, _)| subscribed.contains(topic)).copied().collect_tree();
+        let partitions = target.iter().filter(|(topic, _)| subscribed.contains(topic)).copied().collect();
         let goal = Goal { epoch: self.group.target_epoch, partitions, has_changed };
         let owned_by_others = |wanted: &BTreeSet<TopicPartition>| self.owned_by_others(id, wanted);
         let next = reconcile(&member.current, &goal, owned, owned_by_others);
@@ -294,7 +294,7 @@ impl Draft<'_> {
         }
         let others = self.group.members.iter().filter(|(other, _)| ***other != *id).map(|(_, member)| &member.current);
         let theirs = others.flat_map(|current| current.assigned.keys().chain(current.revoking.keys()));
-        theirs.filter(|partition| wanted.contains(partition)).copied().collect_tree()
+        theirs.filter(|partition| wanted.contains(partition)).copied().collect()
     }
 
     /// Returns true if a member has all partitions of its target, and no new target is needed.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use internal_topic::MAX_STRING_BYTES;
-use model::{CollectTree, ErrorCode};
+use model::ErrorCode;
 
 use super::draft::{AWAY, Draft};
 use super::refusal::{Refusal, refuse};
@@ -38,7 +38,7 @@ impl Draft<'_> {
             id => id.into(),
         };
         let owned: Option<BTreeSet<TopicPartition>> =
-            request.owned.as_ref().map(|owned| owned.iter().copied().collect_tree());
+            request.owned.as_ref().map(|owned| owned.iter().copied().collect());
         if request.epoch == JOIN {
             self.admit(&id, request)?;
         } else {
@@ -120,7 +120,7 @@ impl Draft<'_> {
             rack_id: request.rack_id.clone().or(old.rack_id),
             client_id: request.client_id.clone(),
             client_host: request.client_host.clone(),
-            topics: request.topics.as_ref().map_or(old.topics, |topics| topics.iter().cloned().collect_tree()),
+            topics: request.topics.as_ref().map_or(old.topics, |topics| topics.iter().cloned().collect()),
             pattern: request.pattern.clone().or(old.pattern).filter(|pattern| !pattern.is_empty()),
             rebalance_timeout_ms: request.rebalance_timeout_ms.unwrap_or(old.rebalance_timeout_ms),
             assignor: request.assignor.clone().or(old.assignor),

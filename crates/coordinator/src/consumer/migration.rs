@@ -9,7 +9,6 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use internal_topic::KeyValue;
-use model::CollectTree;
 
 use super::{ConsumerGroups, Context, classic};
 use crate::group_type::GroupType;
@@ -42,7 +41,7 @@ impl ConsumerGroups {
             let current = CurrentAssignment {
                 epoch,
                 previous_epoch: epoch,
-                assigned: assigned.into_iter().map(|partition| (partition, epoch)).collect_tree(),
+                assigned: assigned.into_iter().map(|partition| (partition, epoch)).collect(),
                 ..CurrentAssignment::default()
             };
             group.members.insert(id, Arc::new(ConsumerMember { profile, current }));

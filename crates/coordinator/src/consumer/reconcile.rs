@@ -13,8 +13,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::CollectTree;
-
 use crate::store::{CurrentAssignment, MemberState, TopicPartition};
 
 /// The target of a member.
@@ -55,7 +53,7 @@ pub(super) fn reconcile(
         return next_assignment(current, epoch, MemberState::Unrevoked, assigned, revoking);
     }
     let wanted: BTreeSet<TopicPartition> =
-        goal.partitions.iter().filter(|partition| !assigned.contains_key(partition)).copied().collect_tree();
+        goal.partitions.iter().filter(|partition| !assigned.contains_key(partition)).copied().collect();
     let unreleased = if wanted.is_empty() { BTreeSet::new() } else { owned_by_others(&wanted) };
     assigned.extend(wanted.difference(&unreleased).map(|&partition| (partition, goal.epoch)));
     let state = if unreleased.is_empty() { MemberState::Stable } else { MemberState::Unreleased };

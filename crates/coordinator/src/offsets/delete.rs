@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::{CollectTree, ErrorCode, TopicId};
+use model::{ErrorCode, TopicId};
 
 use super::offset_tombstone;
 use crate::classic::{self, check_name};
@@ -61,7 +61,7 @@ impl Groups {
             Ok(subscribed) => subscribed,
             Err(error) => return self.outbox.reply(caller, Reply::DeleteOffsets(DeleteOffsetsReply::error(error))),
         };
-        let committed: BTreeSet<_> = self.committed(context.store, name).collect_tree();
+        let committed: BTreeSet<_> = self.committed(context.store, name).collect();
         let mut records = Vec::new();
         let mut topics = Vec::with_capacity(request.topics.len());
         for (topic, partitions) in &request.topics {
@@ -94,7 +94,7 @@ impl Groups {
         let mut of_groups: BTreeMap<String, BTreeSet<(String, i32)>> = BTreeMap::new();
         for (group, _) in context.store.groups() {
             let gone = context.store.offsets_of(group).filter(|(topic, _, offset)| is_gone(topic, offset.topic_id));
-            let gone: BTreeSet<_> = gone.map(|(topic, partition, _)| (topic.to_owned(), partition)).collect_tree();
+            let gone: BTreeSet<_> = gone.map(|(topic, partition, _)| (topic.to_owned(), partition)).collect();
             if !gone.is_empty() {
                 of_groups.insert(group.to_owned(), gone);
             }

@@ -19,7 +19,7 @@ mod tests;
 use std::collections::BTreeSet;
 
 use internal_topic::KeyValue;
-use model::{CollectTree, ErrorCode};
+use model::ErrorCode;
 
 use crate::groups::Groups;
 use crate::outbox::After;
@@ -43,7 +43,7 @@ impl Groups {
     /// NON_EMPTY_GROUP if the members are not consumers, because the broker then can't tell which topics they read.
     fn subscribed_topics(&self, store: &GroupStore, group: &str) -> Result<Option<BTreeSet<String>>, ErrorCode> {
         match store.consumer(group) {
-            Some(group) => Ok(Some(group.subscribed_topics().into_iter().map(str::to_owned).collect_tree())),
+            Some(group) => Ok(Some(group.subscribed_topics().into_iter().map(str::to_owned).collect())),
             None => self.classic.subscribed_topics(group),
         }
     }

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ::bytes::Bytes;
 use internal_topic::{Reader, RecordError, Writer};
-use model::CollectTree;
 
 use crate::request::Protocol;
 use crate::store::{ClassicMember, CurrentAssignment, MemberProfile, MemberState, ResolvedPattern, TopicPartition};
@@ -151,7 +150,7 @@ pub fn encode_target(target: &BTreeSet<TopicPartition>) -> Bytes {
 /// Decodes a member's target assignment.
 pub fn decode_target(value: &[u8]) -> Result<BTreeSet<TopicPartition>, RecordError> {
     let mut reader = open("the value of a target assignment", value)?;
-    let target = read_topics(&mut reader, 0)?.into_keys().collect_tree();
+    let target = read_topics(&mut reader, 0)?.into_keys().collect();
     reader.tagged(|_, _| Ok(()))?;
     Ok(target)
 }

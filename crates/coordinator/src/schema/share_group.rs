@@ -3,7 +3,6 @@
 
 use ::bytes::Bytes;
 use internal_topic::{RecordError, Writer};
-use model::CollectTree;
 
 use super::consumer_group::{VERSION, open, read_strings, read_topics, write_strings, write_topics};
 use crate::store::{CurrentAssignment, MemberProfile, MemberState};
@@ -69,7 +68,7 @@ pub fn decode_share_current(value: &[u8]) -> Result<CurrentAssignment, RecordErr
     let mut reader = open("the value of a share group's assignment", value)?;
     let (epoch, previous_epoch, state) = (reader.i32()?, reader.i32()?, MemberState::from_code(reader.i8()?));
     // Share groups do not keep when a partition was assigned.
-    let assigned = read_topics(&mut reader, epoch)?.into_keys().map(|partition| (partition, epoch)).collect_tree();
+    let assigned = read_topics(&mut reader, epoch)?.into_keys().map(|partition| (partition, epoch)).collect();
     let current = CurrentAssignment { epoch, previous_epoch, state, assigned, ..CurrentAssignment::default() };
     reader.tagged(|_, _| Ok(()))?;
     Ok(current)

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use internal_topic::{KeyValue, RecordError};
-use model::{CollectTree, ErrorCode, TopicId};
+use model::{ErrorCode, TopicId};
 
 use crate::group_type::GroupType;
 use crate::request::Protocol;
@@ -365,7 +365,7 @@ impl ConsumerGroup {
         let members = self.members.values().flat_map(|member| self.topics_of(&member.profile));
         let topology = self.streams.topology.iter().filter(|_| !self.members.is_empty());
         let sources = topology.flat_map(|topology| &topology.subtopologies).flat_map(Subtopology::sources);
-        members.chain(sources).collect_tree()
+        members.chain(sources).collect()
     }
 
     /// Returns the epoch since which a member has had a partition of a topic, or `None` if it does not have it.

@@ -62,7 +62,7 @@ fn files_written_by_the_first_version_are_read() {
         file.write_all_at(&[std::io::IoSlice::new(bytes)], 0).unwrap();
     }
     for description in [FIRST_DESCRIPTION, DESCRIPTION] {
-        let description: LogDescription = msgpack::from_slice(description).unwrap();
+        let description: LogDescription = rmp_serde::from_slice(description).unwrap();
         let log = PartitionLog::restore(files(&disk), DIR.into(), settings(), &description);
         assert_eq!((log.log_start(), log.log_end(), log.segments()), (0, 10, 2));
         assert_eq!(read(&log, 0, usize::MAX), [FILES[1].1, FILES[4].1].concat());
@@ -87,6 +87,6 @@ fn a_description_with_fields_of_a_later_version_is_read() {
         tier: u8,
     }
     let later = Later { start: 4, next: 9, location: "elsewhere", segs: vec![LaterSegment { b: 4, l: 77, tier: 1 }] };
-    let description: LogDescription = msgpack::from_slice(&rmp_serde::to_vec_named(&later).unwrap()).unwrap();
+    let description: LogDescription = rmp_serde::from_slice(&rmp_serde::to_vec_named(&later).unwrap()).unwrap();
     assert_eq!((description.log_start, description.next_offset, description.size_bytes()), (4, 9, 77));
 }

@@ -238,7 +238,7 @@ proptest! {
                     let (description, job) = log.begin_checkpoint();
                     job.run().unwrap();
                     let kept = rmp_serde::to_vec_named(&description).unwrap();
-                    let description = msgpack::from_slice(&kept).unwrap();
+                    let description = rmp_serde::from_slice(&kept).unwrap();
                     log = PartitionLog::restore(files(&disk), DIR.into(), settings.clone(), &description);
                 }
                 Step::Settings { segment_bytes, index_interval_bytes } => {

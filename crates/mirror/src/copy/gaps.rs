@@ -9,7 +9,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use bytes::{Bytes, BytesMut};
-use model::CollectTree;
 use record::{BatchHead, BatchView, HEADER_BYTES, Marker};
 
 use super::Cursor;
@@ -46,7 +45,7 @@ pub(super) async fn abort_vanished_transactions(
     if cursor.partition.log.log_end() != copy.end {
         return Err(Halt::changing());
     }
-    let gaps = find_gaps(open.map(|(id, it)| (id, (it.epoch, it.first_offset))).collect_tree(), copy.end, &batches);
+    let gaps = find_gaps(open.map(|(id, it)| (id, (it.epoch, it.first_offset))).collect(), copy.end, &batches);
     let first = gaps.iter().flat_map(|gap| gap.open.values()).map(|(_, first)| *first).min();
     let Some((first, last)) = first.zip(gaps.last()) else { return Ok(batches) };
     let committed = committed_batches(link, cursor, first.max(copy.start)..last.offsets.start).await?;
@@ -67,7 +66,7 @@ fn find_gaps(mut open: Open, mut end: i64, batches: &[u8]) -> Vec<Gap> {
                 offsets: base..base + 1,
                 bytes: at..at + size,
                 next,
-                open: [ended].into_iter().collect_tree(),
+                open: [ended].into_iter().collect(),
             })),
             (true, _) if Marker::commits_of(&batch).is_some() => drop(open.remove(&producer)),
             (false, 1..) if batch.attributes().is_transactional() => {
@@ -87,7 +86,7 @@ async fn committed_batches(link: &Link, cursor: &Cursor, mut offsets: Range<i64>
     let topic = catalog.topics.get(&**name).ok_or_else(undecided)?;
     let mut committed = CommittedBatches::new();
     while !offsets.is_empty() {
-        let positions = [(*index, offsets.start)].into_iter().collect_tree();
+        let positions = [(*index, offsets.start)].into_iter().collect();
         let fetched = link.source.client.fetch_once(topic, &positions, true).await;
         let fetched = fetched.map_err(|why| Halt::Retry(explain(why)))?;
         let fetched = fetched.first().filter(|it| it.next_offset() > offsets.start).ok_or_else(undecided)?;

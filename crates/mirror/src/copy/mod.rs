@@ -21,7 +21,7 @@ use std::time::Duration;
 
 use client::{Catalog, OffsetAt};
 use mirror_api::{MirroredTopic, TopicState};
-use model::{BrokerId, CollectTree, PartitionId};
+use model::{BrokerId, PartitionId};
 use node::Node;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -152,7 +152,7 @@ async fn measure_idle_partitions(node: &Node, link: &Link, catalog: &Catalog) {
     if idle.is_empty() {
         return;
     }
-    let keys: BTreeSet<(&str, i32)> = idle.iter().map(|cursor| (&*cursor.key.0, cursor.key.1)).collect_tree();
+    let keys: BTreeSet<(&str, i32)> = idle.iter().map(|cursor| (&*cursor.key.0, cursor.key.1)).collect();
     let ends = link.source.offsets(catalog, &|topic, index| keys.contains(&(topic, index)), OffsetAt::End).await;
     for cursor in &idle {
         // Only a fetch can confirm that an active partition has all records.

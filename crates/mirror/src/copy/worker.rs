@@ -9,7 +9,7 @@ use client::{FetchSession, OffsetAt, Position, RawFetched, SessionKey};
 use controller::MirrorChange;
 use futures::future::join_all;
 use mirror_api::Stop;
-use model::{BrokerId, CollectTree, ErrorCode, PartitionId, RaftGroupId, TopicId};
+use model::{BrokerId, ErrorCode, PartitionId, RaftGroupId, TopicId};
 use shard::entry::Copies;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -273,7 +273,7 @@ impl Worker {
     /// Returns the source's log start and high watermark for the partitions with OFFSET_OUT_OF_RANGE.
     async fn source_ranges(&self, fetched: &[RawFetched]) -> BTreeMap<SessionKey, (i64, i64)> {
         let outside = fetched.iter().filter(|part| part.error == ErrorCode::OffsetOutOfRange);
-        let keys: BTreeSet<(&str, i32)> = outside.map(|part| (&*part.key.0, part.key.1)).collect_tree();
+        let keys: BTreeSet<(&str, i32)> = outside.map(|part| (&*part.key.0, part.key.1)).collect();
         if keys.is_empty() {
             return BTreeMap::new();
         }
@@ -283,7 +283,7 @@ impl Worker {
         let ends = self.link.source.offsets(&catalog, &is_wanted, OffsetAt::End).await;
         let range =
             |(key, start): (&(String, i32), &i64)| Some(((key.0.as_str().into(), key.1), (*start, *ends.get(key)?)));
-        starts.iter().filter_map(range).collect_tree()
+        starts.iter().filter_map(range).collect()
     }
 
     /// Handles the partitions that a fetch session omits: they are up to date, or the source has no records for them.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use client::{FetchSession, OffsetAt, Position, Topic};
 use controller::{MIRROR_VERSION, MirrorChange};
 use mirror_api::{Definition, Plan, PlannedTopic};
-use model::{BrokerId, CollectTree, ErrorCode, TopicId, TopicName};
+use model::{BrokerId, ErrorCode, TopicId, TopicName};
 use node::Node;
 
 use super::not_changed;
@@ -108,7 +108,7 @@ async fn check(host: &dyn Host, link: &Link, reverse: bool) -> Result<(Plan, Str
 async fn reversible(node: &Node, link: &Link, survey: &Survey) -> Result<Reversed, String> {
     let (image, mirrors) = (node.image(), link.source.client.mirrors(None).await.map_err(explain)?);
     let copies = mirrors.iter().filter(|mirror| mirror.cluster_id == image.cluster_id()).flat_map(|it| &it.topics);
-    let copies: BTreeMap<TopicId, TopicId> = copies.map(|topic| (topic.id, topic.source_id)).collect_tree();
+    let copies: BTreeMap<TopicId, TopicId> = copies.map(|topic| (topic.id, topic.source_id)).collect();
     let pair = |(topic, _): &(Topic, _)| Some((image.topic_by_id(*copies.get(&topic.id)?)?, topic.id));
     let mut reversed = Reversed::new();
     for (local, source_id) in survey.topics.iter().filter_map(pair) {
@@ -133,7 +133,7 @@ async fn check_read(link: &Link, topics: Vec<&Topic>) -> Vec<String> {
     for topic in topics {
         // Every leader is contacted, so that an unreachable one is found.
         let led: BTreeMap<BrokerId, i32> =
-            topic.partitions.iter().filter_map(|it| Some((it.leader?, it.index))).collect_tree();
+            topic.partitions.iter().filter_map(|it| Some((it.leader?, it.index))).collect();
         for (leader, index) in led {
             let session =
                 sessions.entry(leader).or_insert_with(|| FetchSession::new(link.source.client.clone(), leader));

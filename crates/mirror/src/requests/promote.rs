@@ -10,7 +10,7 @@ use std::time::Duration;
 use client::OffsetAt;
 use controller::{MirrorChange, TopicImage};
 use mirror_api::{Progress, Promotion, Response, TopicState};
-use model::{CollectTree, PartitionId};
+use model::PartitionId;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::status::describe_stop;
@@ -89,7 +89,7 @@ pub(super) async fn promote(
     if let Some(ends) = &ends {
         switch.check_quiet(ends).await?;
     }
-    let ends_of = |topic: &TopicImage| topic.ids().filter_map(|id| Some((id.index, report.of(id)?.end))).collect_tree();
+    let ends_of = |topic: &TopicImage| topic.ids().filter_map(|id| Some((id.index, report.of(id)?.end))).collect();
     let change = MirrorChange::Promote(switch.topics.iter().map(|topic| (topic.id, ends_of(topic))).collect());
     host.node().controller.change_mirror(&link.definition, change).await.map_err(not_changed)?;
     if !all.wait_for(OPEN_TIMEOUT, &|_, progress| progress.is_writable).await.1 {
@@ -228,7 +228,7 @@ impl<'a> Switch<'a> {
         let active = "has members here, so its newer offsets at the source were not copied";
         concerns.extend(outcome.active.into_iter().map(|group| (group, active)));
         let (commits, _) = sync::read_commits(self.link, &concerns.keys().cloned().collect::<Vec<_>>()).await;
-        let names: BTreeSet<&str> = self.topics.iter().map(|topic| topic.name.as_str()).collect_tree();
+        let names: BTreeSet<&str> = self.topics.iter().map(|topic| topic.name.as_str()).collect();
         let readers = commits.iter().filter(|(_, offsets)| offsets.keys().any(|(topic, _)| names.contains(&**topic)));
         let warnings = readers.filter_map(|(group, _)| Some(format!("the group {group} {}", concerns.get(group)?)));
         Ok(shortened(warnings.collect(), MAX_LINES))

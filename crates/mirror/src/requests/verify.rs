@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use client::{Fetched, OffsetAt};
 use mirror_api::Comparison;
-use model::{CollectTree, PartitionId};
+use model::PartitionId;
 use node::Node;
 use record::{BatchError, BatchView, MAX_DECOMPRESSED_BATCH_BYTES, RecordView, Records};
 use shard::Partition;
@@ -53,7 +53,7 @@ pub(crate) async fn compare(node: &Node, link: &Link, id: PartitionId, from: i64
     let is_compacted = node.topics.settings(topic).config.cleanup_policy.compact || partition.log.cleaned_to() > 0;
     let mut range = from.max(start).max(copy.start)..end.min(copy.end);
     while !range.is_empty() && result.difference.is_none() && begun.elapsed() < STEP_TIME {
-        let positions = [(id.index, range.start)].into_iter().collect_tree();
+        let positions = [(id.index, range.start)].into_iter().collect();
         let theirs = client.fetch_now(source, &positions).await.map_err(explain)?.pop();
         let Some(theirs) = theirs.filter(|theirs| theirs.next_offset() > range.start) else {
             if offset(OffsetAt::Start).await? > range.start {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use client::ClientError;
 use controller::MirrorChange;
-use model::{CollectTree, ErrorCode};
+use model::ErrorCode;
 use node::Node;
 use security::{Acl, AclFilter, Pattern, ResourceType, is_host};
 
@@ -27,7 +27,7 @@ pub(crate) async fn source_acls(link: &Link) -> Result<BTreeSet<Acl>, String> {
         ResourceType::Group => link.selection.has_group(&acl.name),
         _ => true,
     };
-    Ok(all.into_iter().filter(is_copied).collect_tree())
+    Ok(all.into_iter().filter(is_copied).collect())
 }
 
 /// Adds the source's ACLs, and removes those that the mirror has added and the source has revoked. After the first
@@ -35,7 +35,7 @@ pub(crate) async fn source_acls(link: &Link) -> Result<BTreeSet<Acl>, String> {
 pub(super) async fn copy_acls(node: &Node, link: &Link) -> Result<(), String> {
     let (source, image, name) = (source_acls(link).await?, node.image(), &link.definition.name);
     let Some(mirror) = image.mirror(name) else { return Ok(()) };
-    let local: BTreeSet<Acl> = image.acls().iter().collect_tree();
+    let local: BTreeSet<Acl> = image.acls().iter().collect();
     let add: Vec<Acl> = source.difference(&local).take(MAX_CHANGES).cloned().collect();
     let has_promoted = image.mirrored_topics(name).any(|(topic, _)| topic.mirrored().is_none());
     let revoked = mirror.copied_acls.difference(&source).filter(|_| !has_promoted);

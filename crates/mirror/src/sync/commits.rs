@@ -11,7 +11,7 @@ use client::{Committed, GroupListing, TopicPartition};
 use controller::{ClusterImage, TopicImage};
 use futures::future::join_all;
 use mirror_api::TopicState;
-use model::{BrokerId, CollectTree, ErrorCode, PartitionId};
+use model::{BrokerId, ErrorCode, PartitionId};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -155,7 +155,7 @@ pub(crate) async fn copy_here(host: &dyn Host, link: &Link, groups: &[String]) -
         match host.commits(&group) {
             Ok(local) => {
                 let copied = source.iter().filter(|(key, _)| image.topic(&key.0).is_some());
-                let offsets = copied.map(|(key, it)| (key.clone(), it.offset)).collect_tree();
+                let offsets = copied.map(|(key, it)| (key.clone(), it.offset)).collect();
                 now_seen.insert(group.clone(), (Instant::now(), offsets));
                 let changes = changes(&image, link, source, local, seen.get(&group).map(|(_, offsets)| offsets));
                 changed.extend((!changes.is_empty()).then_some((group, changes)));
@@ -231,13 +231,13 @@ async fn copy_ends<'a>(
     if changes.is_empty() {
         return Ok(BTreeMap::new());
     }
-    let names: BTreeSet<&str> = changes.iter().map(|change| change.topic.name.as_str()).collect_tree();
+    let names: BTreeSet<&str> = changes.iter().map(|change| change.topic.name.as_str()).collect();
     let catalog = link.source.catalog(Some(&names.into_iter().collect::<Vec<_>>())).await?;
     changes
         .retain(|it| it.topic.mirror.as_ref().is_some_and(|of| origin(&catalog, it.topic.name.as_str(), of).is_ok()));
-    let topics: BTreeSet<_> = changes.iter().map(|change| change.id.topic).collect_tree();
+    let topics: BTreeSet<_> = changes.iter().map(|change| change.id.topic).collect();
     let report = report::gather(host, link, Some(topics.into_iter().collect())).await;
-    Ok(changes.iter().map(|change| (change.id, report.of(change.id).map(|it| it.end))).collect_tree())
+    Ok(changes.iter().map(|change| (change.id, report.of(change.id).map(|it| it.end))).collect())
 }
 
 impl Change {

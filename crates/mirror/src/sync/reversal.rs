@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use controller::MirrorChange;
 use mirror_api::{Stop, TopicState, TopicStatus};
-use model::{CollectTree, TopicId};
+use model::TopicId;
 
 use crate::link::Link;
 use crate::source::explain;
@@ -23,7 +23,7 @@ pub(super) async fn finish(host: &dyn Host, link: &Link) -> Result<(), String> {
     }
     let mirrors = link.source.client.mirrors(None).await.map_err(explain)?;
     let copies: BTreeMap<TopicId, &TopicStatus> =
-        mirrors.iter().flat_map(|mirror| &mirror.topics).map(|copy| (copy.source_id, copy)).collect_tree();
+        mirrors.iter().flat_map(|mirror| &mirror.topics).map(|copy| (copy.source_id, copy)).collect();
     let report = report::gather(host, link, Some(waiting.iter().map(|topic| topic.id).collect())).await;
     let has_ended = |id| report.of(id).is_some_and(|it| !it.is_writable && it.open_transactions == 0);
     let (mut ready, mut stops) = (Vec::new(), Vec::new());

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use client::{Setting, SettingSource};
 use config::{BrokerConfig, describe_topic, validate_topic_override};
 use controller::{SettingChange, Settings};
-use model::CollectTree;
 
 /// The topic settings that follow the source. The others depend on the cluster, such as those for replicas and tiering.
 pub const COPIED_SETTINGS: &[&str] = &[
@@ -49,7 +48,7 @@ pub(crate) struct Defaults(BTreeMap<String, Option<String>>);
 
 impl Defaults {
     pub(crate) fn of(config: &BrokerConfig) -> Self {
-        Defaults(describe_topic(&Settings::new(), config).into_iter().map(|it| (it.name, it.value)).collect_tree())
+        Defaults(describe_topic(&Settings::new(), config).into_iter().map(|it| (it.name, it.value)).collect())
     }
 
     /// Returns the changes that give a topic with the overrides `current` the source's values, and a message for each

@@ -166,7 +166,7 @@ pub(crate) async fn report_damage(links: &Arc<Links>, broker: BrokerId, place: (
 /// Handles another broker's message that batches are corrupt here.
 pub(crate) fn note_damage(node: &Node, body: &[u8]) -> Result<Message, String> {
     let (partition, offset): (PartitionId, i64) =
-        msgpack::from_slice(body).map_err(|why| format!("a malformed position: {why}"))?;
+        rmp_serde::from_slice(body).map_err(|why| format!("a malformed position: {why}"))?;
     node.repair_requests.add(partition, offset);
     Ok(Message::default())
 }
@@ -174,7 +174,7 @@ pub(crate) fn note_damage(node: &Node, body: &[u8]) -> Result<Message, String> {
 /// Handles [`kinds::BATCHES`]. The batches are verified before they are sent. This broker need not lead the shard.
 pub(crate) async fn serve(node: &Arc<Node>, body: Bytes) -> Result<Message, String> {
     let BatchesRequest { shard, partition, from, max_bytes } =
-        msgpack::from_slice(&body).map_err(|why| format!("a malformed request: {why}"))?;
+        rmp_serde::from_slice(&body).map_err(|why| format!("a malformed request: {why}"))?;
     let here = node.links.shard(shard)?;
     let partition = here.view().get(partition).ok_or("this broker does not have the partition")?;
     let max_bytes = max_bytes.min(MAX_HOLE_BYTES);

@@ -27,7 +27,7 @@ pub(crate) fn encode(brokers: &BTreeMap<BrokerId, Address>) -> Bytes {
 
 /// Decodes a list of addresses. Returns `None` if the bytes are in the format of another version.
 pub(crate) fn decode(bytes: &[u8]) -> Option<BTreeMap<BrokerId, Address>> {
-    let rows: Vec<Row> = msgpack::from_slice(bytes).ok()?;
+    let rows: Vec<Row> = rmp_serde::from_slice(bytes).ok()?;
     Some(rows.into_iter().map(|(id, host, port)| (BrokerId(id), Address { host, port })).collect())
 }
 

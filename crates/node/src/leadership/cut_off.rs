@@ -18,7 +18,6 @@ impl Node {
     ///
     /// Its knowledge of leaders is then stale, except for groups that it leads under a valid lease. The only brokers
     /// that it knows to be alive are those that it can still reach.
-    #[inline]
     pub fn is_cut_off(&self, image: &ClusterImage) -> bool {
         let controllers = image.voters(RaftGroupId::CONTROLLER);
         let reached = controllers.iter().filter(|voter| !self.has_lost(voter.broker())).count();

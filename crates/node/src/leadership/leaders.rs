@@ -50,14 +50,12 @@ struct InheritedInSync {
 
 impl Leaders {
     /// Returns the latest known leader of a group.
-    #[inline]
     pub(crate) fn of(&self, group: RaftGroupId) -> Option<Lead> {
         self.latest.read().get(&group).cloned()
     }
 
     /// Records a leader that the local member of the group has learned of. The previous leader's in-sync replicas are
     /// kept until the new leader reports its own.
-    #[inline]
     pub(crate) fn note_leader(&self, group: RaftGroupId, term: u64, leader: BrokerId) {
         if self.of(group).is_none_or(|known| known.term < term) {
             let mut latest = self.latest.write();
@@ -99,7 +97,7 @@ impl Leaders {
 
     /// Notes a broker's report about the groups that it leads. The broker may be this one.
     pub(crate) fn note_report(&self, from: BrokerId, gossip: &[u8]) {
-        let Ok(gossip) = msgpack::from_slice::<Gossip>(gossip) else { return };
+        let Ok(gossip) = rmp_serde::from_slice::<Gossip>(gossip) else { return };
         let readable = gossip.readable.iter().copied().map(RaftGroupId).collect();
         self.readable.write().insert(from, readable);
         let mut changed = false;

@@ -82,7 +82,6 @@ impl Replica<'_> {
 impl Node {
     /// Returns a partition that this broker leads. The partition must be open, and this broker must hold the shard's
     /// lease.
-    #[inline]
     pub fn led<'a>(
         &self,
         image: &'a ClusterImage,
@@ -93,7 +92,6 @@ impl Node {
     }
 
     /// Returns a partition that this broker leads, or follows closely enough for clients that may read from followers.
-    #[inline]
     pub fn led_or_followed<'a>(
         &self,
         image: &'a ClusterImage,
@@ -139,7 +137,6 @@ impl Node {
     }
 
     /// Returns the leadership of a partition as far as this broker knows, or `None` if there is no such partition.
-    #[inline]
     pub fn leadership(&self, image: &ClusterImage, topic: &TopicImage, index: i32) -> Option<Leadership> {
         let place = topic.partition(index)?;
         let replicas = image.replicas(place);
@@ -159,7 +156,6 @@ impl Node {
     /// Returns true if clients may be told that this broker leads a partition. The broker must have applied the entry
     /// that opens the partition, and hold the shard's lease, so that no other leader can have been elected. Without
     /// this check, clients would keep returning to a broker that has lost its connections.
-    #[inline]
     fn leads_here(&self, shard: RaftGroupId, partition: PartitionId) -> bool {
         let shards = self.shards.load();
         shards.get(&shard).is_some_and(|here| here.holds_lease() && here.shard.view().get(partition).is_some())
@@ -174,12 +170,10 @@ impl Node {
     ///
     /// # Errors
     /// UNKNOWN_TOPIC_ID, and LEADER_NOT_AVAILABLE if no leader is known.
-    #[inline]
     pub fn leader_at(&self, id: PartitionId) -> Result<BrokerId, ErrorCode> {
         self.leader_in(&self.image(), id)
     }
 
-    #[inline]
     fn leader_in(&self, image: &ClusterImage, id: PartitionId) -> Result<BrokerId, ErrorCode> {
         let topic = image.topic_by_id(id.topic).ok_or(ErrorCode::UnknownTopicId)?;
         self.leader_of(image, topic, id.index).ok_or(ErrorCode::LeaderNotAvailable)
@@ -204,7 +198,6 @@ impl Node {
 
     /// Returns the leader of a shard. The replica here and the other brokers' heartbeats may name different leaders:
     /// the greater term wins.
-    #[inline]
     pub fn lead_of(&self, shard: RaftGroupId) -> Option<Lead> {
         let shards = self.shards.load();
         let own = shards.get(&shard).and_then(|here| {

@@ -107,7 +107,7 @@ pub(crate) fn encode_reports(reports: &[(RaftGroupId, Report)]) -> Bytes {
 
 /// Decodes a response. The result is empty if another version has encoded it differently.
 pub(crate) fn decode_reports(answer: &[u8]) -> Vec<(RaftGroupId, Report)> {
-    let reports: Vec<(u32, Report)> = msgpack::from_slice(answer).unwrap_or_default();
+    let reports: Vec<(u32, Report)> = rmp_serde::from_slice(answer).unwrap_or_default();
     reports.into_iter().map(|(group, report)| (RaftGroupId(group), report)).collect()
 }
 

@@ -226,5 +226,5 @@ impl<'a> Carrier<'a> {
 }
 
 fn unpack<T: serde::de::DeserializeOwned>(answer: &[u8]) -> Result<T, String> {
-    msgpack::from_slice(answer).map_err(|why| format!("a malformed response: {why}"))
+    rmp_serde::from_slice(answer).map_err(|why| format!("a malformed response: {why}"))
 }

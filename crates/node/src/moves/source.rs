@@ -56,7 +56,7 @@ pub(super) struct Batches {
 impl Question {
     /// Answers another broker's request.
     pub(crate) async fn serve(node: &Arc<Node>, body: Bytes) -> Result<Message, String> {
-        let question: Question = msgpack::from_slice(&body).map_err(|why| format!("a malformed request: {why}"))?;
+        let question: Question = rmp_serde::from_slice(&body).map_err(|why| format!("a malformed request: {why}"))?;
         match question.ask {
             Ask::Extent => Ok(Message::from(pack(&question.extent(node)?))),
             Ask::Batches(from) => Ok(question.batches(node, from).await?.encode()),
@@ -129,7 +129,7 @@ impl Batches {
         if bytes > body.len() {
             return Err(malformed(&"it ends too early"));
         }
-        let extent = msgpack::from_slice(&body.split_to(bytes)).map_err(|why| malformed(&why))?;
+        let extent = rmp_serde::from_slice(&body.split_to(bytes)).map_err(|why| malformed(&why))?;
         let mut batches = Vec::new();
         while !body.is_empty() {
             let head = record::BatchHead::copy_of(&body).ok_or_else(|| malformed(&"a batch is truncated"))?;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::{BrokerId, CollectTree};
+use model::BrokerId;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
@@ -80,7 +80,7 @@ impl Table {
 
     /// Returns the state of the connection with each broker.
     pub(crate) fn states(&self) -> BTreeMap<BrokerId, PeerState> {
-        self.entries.iter().map(|(id, entry)| (*id, entry.state.clone())).collect_tree()
+        self.entries.iter().map(|(id, entry)| (*id, entry.state.clone())).collect()
     }
 
     /// Replaces the list of known brokers. Returns those that need a new task to keep their connection.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use model::{BrokerId, CollectTree};
+use model::BrokerId;
 use tokio::sync::oneshot;
 
 use super::{Client, Inbox, Notice};
@@ -189,7 +189,7 @@ impl Link {
                 for inbox in lost.iter().filter_map(|offset| self.held.remove(offset)) {
                     inbox.send(Notice::Lost).ok();
                 }
-                let lost: BTreeSet<i64> = lost.into_iter().collect_tree();
+                let lost: BTreeSet<i64> = lost.into_iter().collect();
                 self.unsaved.iter_mut().for_each(|(_, offsets, _)| offsets.retain(|offset| !lost.contains(offset)));
             }
             Event::Detached => self.lose_owner(owner),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use model::{BrokerId, CollectTree};
+use model::BrokerId;
 
 use super::{DeadReason, Origin, Queue};
 use crate::protocol::{Command, Consumer, Event, Request, Verdict};
@@ -66,7 +66,7 @@ impl Queue {
                 _ => lost.push(offset),
             }
         }
-        self.forget(gateway, &held.into_iter().collect_tree());
+        self.forget(gateway, &held.into_iter().collect());
         self.had_consumer |= !consumers.is_empty();
         consumers.into_iter().for_each(|consumer| self.consumers.insert(gateway, consumer));
         self.sessions.insert(gateway, Session { number: session, unsaved: None });

@@ -58,7 +58,6 @@ impl Running {
     }
 
     /// See [`Group::set_members`](crate::Group::set_members).
-    #[cfg_attr(not(debug_assertions), inline)] // needs no optimization
     pub(crate) fn set_members<'a>(
         &'a self,
         voters: &'a BTreeSet<MemberId>,
@@ -86,7 +85,6 @@ impl Running {
     }
 
     /// See [`Group::leader_died`](crate::Group::leader_died).
-    #[cfg_attr(not(debug_assertions), inline)] // needs no optimization
     pub(crate) fn leader_died(&self, broker: BrokerId, incarnation: u64) -> BoxFuture<'_, ()> {
         let stand =
             self.while_it_runs(leadership_transfer::leader_died(&self.raft, &self.shared, broker.0, incarnation));
@@ -94,7 +92,6 @@ impl Running {
     }
 
     /// See [`Group::checkpoint`](crate::Group::checkpoint).
-    #[cfg_attr(not(debug_assertions), inline)] // needs no optimization
     pub(crate) fn checkpoint<'a>(&'a self, journal: &'a Journal) -> BoxFuture<'a, Result<(), RaftError>> {
         let group = self.shared.group;
         let stopped = move || RaftError::Stopped { group };

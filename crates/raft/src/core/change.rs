@@ -6,7 +6,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use model::CollectTree;
 use openraft::ChangeMembers;
 use openraft::error::{ClientWriteError, RaftError};
 use tokio::time::{Instant, sleep, timeout};
@@ -39,7 +38,7 @@ pub(super) async fn set_members(
     if voters.is_empty() {
         return Err(ChangeError::NoVoters { group: shared.group });
     }
-    let all_members: BTreeSet<MemberId> = voters.union(learners).copied().collect_tree();
+    let all_members: BTreeSet<MemberId> = voters.union(learners).copied().collect();
     loop {
         ensure_leads(raft, shared)?;
         let now = members(raft);
@@ -70,14 +69,14 @@ fn next_step(now: &Members, voters: &BTreeSet<MemberId>, all_members: &BTreeSet<
         // empty change makes openraft write the final membership, with only the newer set of voters.
         return Some(Step::AddVoterIds(BTreeSet::new()));
     };
-    let missing: BTreeMap<MemberId, ()> = all_members.difference(&all).map(|voter| (*voter, ())).collect_tree();
+    let missing: BTreeMap<MemberId, ()> = all_members.difference(&all).map(|voter| (*voter, ())).collect();
     if !missing.is_empty() {
         return Some(Step::AddNodes(missing));
     }
     if current != voters {
         return Some(Step::ReplaceAllVoters(voters.clone()));
     }
-    let extra: BTreeSet<MemberId> = all.difference(all_members).copied().collect_tree();
+    let extra: BTreeSet<MemberId> = all.difference(all_members).copied().collect();
     (!extra.is_empty()).then_some(Step::RemoveNodes(extra))
 }
 
@@ -120,7 +119,7 @@ async fn wait_for_catch_up(raft: &Raft, shared: &SharedMember, new: &BTreeSet<Me
             .iter()
             .filter(|follower| new.contains(&follower.member))
             .map(|follower| (follower.member, follower.matched.map_or(0, |id| id.index + 1)))
-            .collect_tree();
+            .collect();
         let lacking = new.iter().find(|voter| has.get(voter).copied().unwrap_or(0) + MAX_NEW_VOTER_LAG < end);
         // Each new voter must have at least one entry. This proves that the voter responds, even if the whole log is
         // shorter than the tolerated lag.

@@ -13,7 +13,6 @@ use std::collections::BTreeSet;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use journal::EntryId;
-use model::CollectTree;
 use uuid::Uuid;
 
 use super::types::{Candidate, Membership, StoredMembership, Vote, entry_id, log_id};
@@ -89,7 +88,7 @@ fn put_membership(bytes: &mut BytesMut, membership: &Membership) {
     for voters in membership.get_joint_config() {
         put_voters(bytes, voters);
     }
-    put_voters(bytes, &membership.learner_ids().collect_tree());
+    put_voters(bytes, &membership.learner_ids().collect());
 }
 
 fn get_membership(bytes: &mut &[u8]) -> Option<Membership> {

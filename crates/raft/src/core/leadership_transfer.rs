@@ -4,7 +4,6 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use model::CollectTree;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::raft::TransferLeaderRequest;
 use tokio::time::{Instant, sleep, timeout};
@@ -184,7 +183,7 @@ pub(crate) fn members(raft: &Raft) -> Members {
     let membership = now.membership();
     Members {
         voters: membership.get_joint_config().clone(),
-        learners: membership.learner_ids().collect_tree(),
+        learners: membership.learner_ids().collect(),
         committed: now.log_id() == committed.log_id(),
     }
 }

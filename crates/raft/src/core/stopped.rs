@@ -5,7 +5,6 @@ use std::io;
 use std::sync::Arc;
 
 use journal::{EntryId, GroupLog};
-use model::CollectTree;
 
 use super::encoding::{decode_stored_membership, decode_vote, encode_vote};
 use super::log_store::{READ_BYTES, durable, from_journal, next_index, to_journal, unreadable};
@@ -43,7 +42,7 @@ pub fn stored_members(log: &GroupLog, checkpoint: Option<&Applied>) -> io::Resul
         }
         rest.start = next_index(&entries);
     }
-    let (voters, learners) = (newest.get_joint_config().clone(), newest.learner_ids().collect_tree());
+    let (voters, learners) = (newest.get_joint_config().clone(), newest.learner_ids().collect());
     Ok(Members { voters, learners, committed: false })
 }
 

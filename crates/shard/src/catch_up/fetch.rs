@@ -59,7 +59,7 @@ pub(crate) fn serve(
     request: &[u8],
     max_bytes: usize,
 ) -> io::Result<Bytes> {
-    let Request { pin, what } = msgpack::from_slice(request).map_err(io::Error::other)?;
+    let Request { pin, what } = rmp_serde::from_slice(request).map_err(io::Error::other)?;
     let state = unsaved.lock().garbage.use_pin(pin);
     let gone = || io::Error::new(io::ErrorKind::NotFound, "the offer is no longer valid: request another");
     let state = state.ok_or_else(gone)?;

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::io;
 
-use model::{CollectTree, PartitionId};
+use model::PartitionId;
 use raft::Applied;
 
 use super::offer::{Offer, Offered, OfferedState};
@@ -30,7 +30,7 @@ impl Machine {
         self.level = level;
         self.view.set_image_version(image_version);
         self.term = applied.id.term;
-        let offered: BTreeSet<PartitionId> = partitions.iter().map(|offered| offered.id).collect_tree();
+        let offered: BTreeSet<PartitionId> = partitions.iter().map(|offered| offered.id).collect();
         let gone = self.partitions.keys().filter(|id| !offered.contains(id)).copied().collect();
         self.close_partitions(gone);
         for offered in partitions {

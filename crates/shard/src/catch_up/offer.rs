@@ -80,7 +80,7 @@ impl OfferedState {
 
 fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
     match bytes.split_first() {
-        Some((&VERSION, body)) => msgpack::from_slice(body).map_err(|why| malformed(why.to_string())),
+        Some((&VERSION, body)) => rmp_serde::from_slice(body).map_err(|why| malformed(why.to_string())),
         Some((version, _)) => Err(malformed(format!("its version {version} is not known to this broker"))),
         None => Err(malformed("it is empty".to_owned())),
     }

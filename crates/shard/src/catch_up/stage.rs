@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use disk::{Disk, Entry};
-use model::{CollectTree, Mutex};
+use model::Mutex;
 use tokio::sync::OwnedMutexGuard;
 
 use super::offer::{OfferedState, Replica};
@@ -95,7 +95,7 @@ impl StagingDir {
         disk: &dyn Disk,
         offered: impl Iterator<Item = &'a Replica>,
     ) -> io::Result<()> {
-        let offered: BTreeSet<String> = offered.map(Replica::name).collect_tree();
+        let offered: BTreeSet<String> = offered.map(Replica::name).collect();
         for dir in list(disk, &self.fetching)?.into_iter().filter(|dir| !offered.contains(&dir.name)) {
             log::delete_dir(disk, &self.fetching.join(dir.name)).map_err(io::Error::other)?;
         }

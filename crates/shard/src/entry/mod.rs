@@ -263,7 +263,7 @@ fn pack(clock_ms: i64, kind: Kind, body: &impl Serialize) -> Bytes {
 }
 
 fn unpack<T: DeserializeOwned>(kind: Kind, body: &[u8]) -> Result<T, EntryError> {
-    msgpack::from_slice(body).map_err(|why| EntryError::malformed(kind, why))
+    rmp_serde::from_slice(body).map_err(|why| EntryError::malformed(kind, why))
 }
 
 #[cfg(test)]

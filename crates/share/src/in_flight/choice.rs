@@ -4,8 +4,6 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use model::CollectTree;
-
 use super::InFlight;
 use super::runs::State;
 
@@ -45,7 +43,7 @@ impl InFlight {
     fn by_key(&self, most: usize) -> Vec<i64> {
         let acquired = self.runs.iter().filter(|(_, run)| matches!(run.state, State::Acquired { .. }));
         let offsets = acquired.flat_map(|(first, run)| first..=run.last);
-        let busy: BTreeSet<u32> = offsets.map(|offset| self.rank(offset)).collect_tree();
+        let busy: BTreeSet<u32> = offsets.map(|offset| self.rank(offset)).collect();
         let is_busy = |key: u32| key != 0 && (busy.contains(&key) || self.later.due().has_acquired_rank(key));
         let is_free = |(offset, key): &(i64, u32)| !is_busy(*key) && !self.later.waits_before(*key, *offset);
         let mut free: Vec<i64> = self.available().filter(is_free).map(|(offset, _)| offset).collect();

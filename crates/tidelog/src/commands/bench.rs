@@ -7,6 +7,7 @@ use clap::{Args, Subcommand};
 use record::Compression;
 
 mod consume;
+mod load;
 mod produce;
 mod report;
 mod topic;

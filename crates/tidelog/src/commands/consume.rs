@@ -7,8 +7,8 @@ use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::commands::consume::print::{Halt, Printer};
 use clap::Args;
-use cli_records::print::{Halt, Printer};
 use client::{Client, ClientError, Fetched, OffsetAt, ReaderOptions, Readers, Topic, TopicPartition};
 use tokio::sync::watch;
 use tokio::task::block_in_place;
@@ -16,6 +16,7 @@ use tokio::time::timeout;
 
 mod format;
 mod member;
+mod print;
 mod queue;
 mod share;
 mod start;
@@ -26,7 +27,6 @@ use crate::commands::output::print_if_terminal;
 use crate::commands::stop::{Stop, output_closed};
 use admin::{TypedTime, parse_duration};
 use format::Format;
-use model::CollectTree;
 use start::Start;
 
 /// The timeout for a member to print its last records and to leave its group.
@@ -171,8 +171,7 @@ impl Consume {
                 "waiting for new records of {names}; --from-beginning prints the existing ones too"
             ));
         }
-        let mut at: Offsets =
-            topics.iter().flat_map(|(topic, positions)| by_partition(topic, positions)).collect_tree();
+        let mut at: Offsets = topics.iter().flat_map(|(topic, positions)| by_partition(topic, positions)).collect();
         let mut printer = self.printer(&client);
         let mut readers = Readers::start(&client, topics, self.reader_options());
         while !printer.is_done() && !self.has_reached(&at, &ends) {
@@ -226,7 +225,7 @@ impl Consume {
                 *end = found.get(partition).map_or(*end, |record| (*end).min(*record));
             }
         }
-        Ok((positions, if self.is_bounded() { by_partition(topic, &until).collect_tree() } else { Offsets::new() }))
+        Ok((positions, if self.is_bounded() { by_partition(topic, &until).collect() } else { Offsets::new() }))
     }
 
     /// Returns true if the command ends at an offset or a time, and not only after a number of records.

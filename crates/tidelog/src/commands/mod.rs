@@ -5,7 +5,7 @@
 //!
 //! | module | job |
 //! |---|---|
-//! | `produce`, `consume`, `bench` | writing and printing records, and a load test; their inner loops are in [`cli_records`] |
+//! | `produce`, `consume`, `bench` | writing and printing records, and a load test |
 //! | `topic`, `group`, `queue`, `schema`, `config`, `cluster` | administration |
 //! | `user`, `acl` | users, and what they may do |
 //! | `mirror` | copies of another cluster's topics |
@@ -56,4 +56,5 @@ pub(crate) use shell::{Completions, Man};
 pub(crate) use topic::Topic;
 pub(crate) use user::User;
 
-use cli_records::Failure;
+/// An error that aborts a command, with a one-line message for the user.
+pub(crate) type Failure = Box<dyn std::error::Error + Send + Sync>;

@@ -6,15 +6,16 @@
 use std::error::Error;
 use std::io::{self, IsTerminal};
 
+use crate::commands::produce::parse::{Encoder, InputFormat, Lines, Parser};
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
-use cli_records::parse::{Encoder, InputFormat, Lines, Parser};
 use client::{Acks, Client, Producer, ProducerOptions, Topic};
 use model::{Random, SystemRandom};
 use record::Compression;
 use tokio::io::AsyncBufReadExt;
 
 mod input;
+mod parse;
 mod progress;
 
 use crate::commands::Failure;

@@ -92,15 +92,11 @@ macro_rules! statuses {
     ($($type:ident $topic:literal;)*) => {$(
         impl BrokerStatus for $type {
             const TOPIC: &str = $topic;
-
-            #[cfg_attr(not(debug_assertions), inline)]
             fn to_response(&self) -> DescribeQuorumResponse {
                 let mut field = BytesMut::new();
                 self.write(&mut field, 0);
                 DescribeQuorumResponse::default().with_unknown_tagged_field(STATUS_TAG, field.freeze())
             }
-
-            #[cfg_attr(not(debug_assertions), inline)]
             fn from_response(response: &DescribeQuorumResponse) -> Result<Option<Self>, String> {
                 let Some(field) = response.unknown_tagged_fields.get(&STATUS_TAG) else { return Ok(None) };
                 // The validation pass skips tagged fields, so the count is still unchecked.

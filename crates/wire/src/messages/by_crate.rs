@@ -85,18 +85,12 @@ macro_rules! messages {
         impl Request for $request {
             const API: ApiKey = ApiKey::$api;
             type Response = $response;
-
-            #[cfg_attr(not(debug_assertions), inline)]
             fn read(body: &mut Bytes, version: i16) -> Result<Self, Malformed> {
                 read(Self::API, body, version)
             }
-
-            #[cfg_attr(not(debug_assertions), inline)]
             fn write(&self, out: &mut BytesMut, version: i16) -> Result<(), Unencodable> {
                 write_downgraded(Self::API, self, out, version)
             }
-
-            #[cfg_attr(not(debug_assertions), inline)]
             fn read_response(body: &mut Bytes, version: i16) -> Result<$response, Malformed> {
                 read(Self::API, body, version)
             }
@@ -127,8 +121,6 @@ macro_rules! responses {
             }
 
             responses!(@throttle_time $($unthrottled)?);
-
-            #[cfg_attr(not(debug_assertions), inline)]
             fn write(&self, out: &mut Pieces, version: i16) -> Result<(), Unencodable> {
                 write(Self::API, self, out.fields(), version)
             }

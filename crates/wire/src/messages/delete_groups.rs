@@ -39,18 +39,12 @@ pub struct DeletableGroupResult {
 impl Request for DeleteGroupsRequest {
     const API: ApiKey = ApiKey::DeleteGroups;
     type Response = DeleteGroupsResponse;
-
-    #[cfg_attr(not(debug_assertions), inline)]
     fn read(body: &mut Bytes, version: i16) -> Result<Self, Malformed> {
         decode(Self::API, body, version)
     }
-
-    #[cfg_attr(not(debug_assertions), inline)]
     fn write(&self, out: &mut BytesMut, version: i16) -> Result<(), Unencodable> {
         write(Self::API, self, out, version)
     }
-
-    #[cfg_attr(not(debug_assertions), inline)]
     fn read_response(body: &mut Bytes, version: i16) -> Result<DeleteGroupsResponse, Malformed> {
         if version <= WITHOUT_MESSAGE {
             return decode(Self::API, body, version).map(from_old);
@@ -71,8 +65,6 @@ impl Response for DeleteGroupsResponse {
     fn throttle_time_ms(&mut self) -> Option<&mut i32> {
         Some(&mut self.throttle_time_ms)
     }
-
-    #[cfg_attr(not(debug_assertions), inline)]
     fn write(&self, out: &mut Pieces, version: i16) -> Result<(), Unencodable> {
         if version <= WITHOUT_MESSAGE {
             return write(Self::API, &to_old(self), out.fields(), version);

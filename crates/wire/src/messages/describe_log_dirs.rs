@@ -52,18 +52,12 @@ pub struct DescribeLogDirsResult {
 impl Request for DescribeLogDirsRequest {
     const API: ApiKey = ApiKey::DescribeLogDirs;
     type Response = DescribeLogDirsResponse;
-
-    #[cfg_attr(not(debug_assertions), inline)]
     fn read(body: &mut Bytes, version: i16) -> Result<Self, Malformed> {
         decode(Self::API, body, version)
     }
-
-    #[cfg_attr(not(debug_assertions), inline)]
     fn write(&self, out: &mut BytesMut, version: i16) -> Result<(), Unencodable> {
         write(Self::API, self, out, version)
     }
-
-    #[cfg_attr(not(debug_assertions), inline)]
     fn read_response(body: &mut Bytes, version: i16) -> Result<DescribeLogDirsResponse, Malformed> {
         if version <= WITHOUT_CORDON {
             return decode(Self::API, body, version).map(from_old);
@@ -92,8 +86,6 @@ impl Response for DescribeLogDirsResponse {
     fn throttle_time_ms(&mut self) -> Option<&mut i32> {
         Some(&mut self.throttle_time_ms)
     }
-
-    #[cfg_attr(not(debug_assertions), inline)]
     fn write(&self, out: &mut Pieces, version: i16) -> Result<(), Unencodable> {
         if version <= WITHOUT_CORDON {
             return write(Self::API, &to_old(self), out.fields(), version);

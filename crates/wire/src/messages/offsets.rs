@@ -21,24 +21,18 @@ const BY_NAME: i16 = 9;
 impl Request for OffsetCommitRequest {
     const API: ApiKey = ApiKey::OffsetCommit;
     type Response = OffsetCommitResponse;
-
-    #[cfg_attr(not(debug_assertions), inline)]
     fn read(body: &mut Bytes, version: i16) -> Result<Self, Malformed> {
         if version <= BY_NAME {
             return decode(Self::API, body, version);
         }
         read_commit(body).map_err(|reason| Malformed::Value { api: Self::API, version, reason })
     }
-
-    #[cfg_attr(not(debug_assertions), inline)]
     fn write(&self, out: &mut BytesMut, version: i16) -> Result<(), Unencodable> {
         if version <= BY_NAME {
             return write(Self::API, self, out, version);
         }
         write_commit(out, self).map_err(|reason| unencodable(Self::API, version, reason))
     }
-
-    #[cfg_attr(not(debug_assertions), inline)]
     fn read_response(body: &mut Bytes, version: i16) -> Result<OffsetCommitResponse, Malformed> {
         read(Self::API, body, version)
     }
@@ -47,16 +41,12 @@ impl Request for OffsetCommitRequest {
 impl Request for OffsetFetchRequest {
     const API: ApiKey = ApiKey::OffsetFetch;
     type Response = OffsetFetchResponse;
-
-    #[cfg_attr(not(debug_assertions), inline)]
     fn read(body: &mut Bytes, version: i16) -> Result<Self, Malformed> {
         if version <= BY_NAME {
             return read(Self::API, body, version);
         }
         read_fetch(body).map_err(|reason| Malformed::Value { api: Self::API, version, reason })
     }
-
-    #[cfg_attr(not(debug_assertions), inline)]
     fn write(&self, out: &mut BytesMut, version: i16) -> Result<(), Unencodable> {
         if version <= BY_NAME {
             return write_downgraded(Self::API, self, out, version);
@@ -64,8 +54,6 @@ impl Request for OffsetFetchRequest {
         write_fetch(out, self);
         Ok(())
     }
-
-    #[cfg_attr(not(debug_assertions), inline)]
     fn read_response(body: &mut Bytes, version: i16) -> Result<OffsetFetchResponse, Malformed> {
         read(Self::API, body, version)
     }

@@ -55,18 +55,12 @@ pub struct ShareAcknowledgeResponse {
 impl Request for ShareAcknowledgeRequest {
     const API: ApiKey = ApiKey::ShareAcknowledge;
     type Response = ShareAcknowledgeResponse;
-
-    #[cfg_attr(not(debug_assertions), inline)]
     fn read(body: &mut Bytes, version: i16) -> Result<Self, Malformed> {
         read_request(body, version).map_err(|reason| Malformed::Value { api: Self::API, version, reason })
     }
-
-    #[cfg_attr(not(debug_assertions), inline)]
     fn write(&self, out: &mut BytesMut, version: i16) -> Result<(), Unencodable> {
         write_request(out, self, version).map_err(|reason| unencodable(Self::API, version, reason))
     }
-
-    #[cfg_attr(not(debug_assertions), inline)]
     fn read_response(body: &mut Bytes, version: i16) -> Result<ShareAcknowledgeResponse, Malformed> {
         read_response(body, version).map_err(|reason| Malformed::Value { api: Self::API, version, reason })
     }
@@ -81,8 +75,6 @@ impl Response for ShareAcknowledgeResponse {
     fn throttle_time_ms(&mut self) -> Option<&mut i32> {
         Some(&mut self.throttle_time_ms)
     }
-
-    #[cfg_attr(not(debug_assertions), inline)]
     fn write(&self, out: &mut Pieces, version: i16) -> Result<(), Unencodable> {
         write_response(out.fields(), self, version).map_err(|reason| unencodable(Self::API, version, reason))
     }

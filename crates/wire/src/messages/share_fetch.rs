@@ -95,18 +95,12 @@ pub struct ShareFetchPartition {
 impl Request for ShareFetchRequest {
     const API: ApiKey = ApiKey::ShareFetch;
     type Response = ShareFetchResponse;
-
-    #[cfg_attr(not(debug_assertions), inline)]
     fn read(body: &mut Bytes, version: i16) -> Result<Self, Malformed> {
         read_request(body, version).map_err(|reason| Malformed::Value { api: Self::API, version, reason })
     }
-
-    #[cfg_attr(not(debug_assertions), inline)]
     fn write(&self, out: &mut BytesMut, version: i16) -> Result<(), Unencodable> {
         write_request(out, self, version).map_err(|reason| unencodable(Self::API, version, reason))
     }
-
-    #[cfg_attr(not(debug_assertions), inline)]
     fn read_response(body: &mut Bytes, version: i16) -> Result<ShareFetchResponse, Malformed> {
         // `decode` reads version 2 as version 1, which has the same bytes.
         decode(Self::API, body, version).map(from_decoded)
@@ -122,8 +116,6 @@ impl Response for ShareFetchResponse {
     fn throttle_time_ms(&mut self) -> Option<&mut i32> {
         Some(&mut self.throttle_time_ms)
     }
-
-    #[cfg_attr(not(debug_assertions), inline)]
     fn write(&self, out: &mut Pieces, version: i16) -> Result<(), Unencodable> {
         write_response(out, self).map_err(|reason| unencodable(Self::API, version, reason))
     }

@@ -168,18 +168,12 @@ impl ShareLock {
 impl Request for DescribeShareGroupOffsetsRequest {
     const API: ApiKey = ApiKey::DescribeShareGroupOffsets;
     type Response = DescribeShareGroupOffsetsResponse;
-
-    #[cfg_attr(not(debug_assertions), inline)]
     fn read(body: &mut Bytes, version: i16) -> Result<Self, Malformed> {
         decode(Self::API, body, version)
     }
-
-    #[cfg_attr(not(debug_assertions), inline)]
     fn write(&self, out: &mut BytesMut, version: i16) -> Result<(), Unencodable> {
         write(Self::API, self, out, version)
     }
-
-    #[cfg_attr(not(debug_assertions), inline)]
     fn read_response(body: &mut Bytes, version: i16) -> Result<DescribeShareGroupOffsetsResponse, Malformed> {
         read_response(body, version).map_err(|reason| Malformed::Value { api: Self::API, version, reason })
     }
@@ -194,8 +188,6 @@ impl Response for DescribeShareGroupOffsetsResponse {
     fn throttle_time_ms(&mut self) -> Option<&mut i32> {
         Some(&mut self.throttle_time_ms)
     }
-
-    #[cfg_attr(not(debug_assertions), inline)]
     fn write(&self, out: &mut Pieces, version: i16) -> Result<(), Unencodable> {
         let out = out.fields();
         out.put_i32(self.throttle_time_ms);

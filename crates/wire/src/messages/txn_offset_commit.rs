@@ -68,24 +68,18 @@ pub struct TxnOffsetCommitResponse {
 impl Request for TxnOffsetCommitRequest {
     const API: ApiKey = ApiKey::TxnOffsetCommit;
     type Response = TxnOffsetCommitResponse;
-
-    #[cfg_attr(not(debug_assertions), inline)]
     fn read(body: &mut Bytes, version: i16) -> Result<Self, Malformed> {
         if version <= BY_NAME {
             return decode(Self::API, body, version).map(from_old);
         }
         read_request(body).map_err(|reason| Malformed::Value { api: Self::API, version, reason })
     }
-
-    #[cfg_attr(not(debug_assertions), inline)]
     fn write(&self, out: &mut BytesMut, version: i16) -> Result<(), Unencodable> {
         if version <= BY_NAME {
             return write(Self::API, &to_old(self), out, version);
         }
         write_request(out, self).map_err(|reason| unencodable(Self::API, version, reason))
     }
-
-    #[cfg_attr(not(debug_assertions), inline)]
     fn read_response(body: &mut Bytes, version: i16) -> Result<TxnOffsetCommitResponse, Malformed> {
         if version <= BY_NAME {
             return decode(Self::API, body, version).map(response_from_old);
@@ -103,8 +97,6 @@ impl Response for TxnOffsetCommitResponse {
     fn throttle_time_ms(&mut self) -> Option<&mut i32> {
         Some(&mut self.throttle_time_ms)
     }
-
-    #[cfg_attr(not(debug_assertions), inline)]
     fn write(&self, out: &mut Pieces, version: i16) -> Result<(), Unencodable> {
         if version <= BY_NAME {
             return write(Self::API, &response_to_old(self), out.fields(), version);

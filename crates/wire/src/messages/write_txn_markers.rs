@@ -38,8 +38,6 @@ pub struct TxnMarker {
 impl Request for WriteTxnMarkersRequest {
     const API: ApiKey = ApiKey::WriteTxnMarkers;
     type Response = WriteTxnMarkersResponse;
-
-    #[cfg_attr(not(debug_assertions), inline)]
     fn read(body: &mut Bytes, version: i16) -> Result<Self, Malformed> {
         if version > WITHOUT_VERSION {
             return read_request(body).map_err(|reason| Malformed::Value { api: Self::API, version, reason });
@@ -49,8 +47,6 @@ impl Request for WriteTxnMarkersRequest {
         let markers = old.markers.into_iter().map(marker).collect();
         Ok(WriteTxnMarkersRequest { markers, unknown_tagged_fields: old.unknown_tagged_fields })
     }
-
-    #[cfg_attr(not(debug_assertions), inline)]
     fn write(&self, out: &mut BytesMut, version: i16) -> Result<(), Unencodable> {
         if version > WITHOUT_VERSION {
             return write_request(out, self).map_err(|reason| unencodable(Self::API, version, reason));
@@ -59,8 +55,6 @@ impl Request for WriteTxnMarkersRequest {
         let old = OldRequest::default().with_markers(markers);
         write(Self::API, &old.with_unknown_tagged_fields(self.unknown_tagged_fields.clone()), out, version)
     }
-
-    #[cfg_attr(not(debug_assertions), inline)]
     fn read_response(body: &mut Bytes, version: i16) -> Result<WriteTxnMarkersResponse, Malformed> {
         read(Self::API, body, version)
     }

@@ -25,7 +25,7 @@ async fn start() -> (Running, Arc<ClientThreads>, SocketAddr) {
     let threads = ClientThreads::start_some(&broker, 2).await;
     let socket = sockets.remove(0);
     let address = socket.local_addr().unwrap();
-    accept::start(broker.clone(), listener, socket, threads.clone(), crate::cold::COLD);
+    accept::start(broker.clone(), listener, socket, threads.clone());
     (Running { broker, lock }, threads, address)
 }
 

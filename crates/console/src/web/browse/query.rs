@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use admin::{Target, check_offset};
 use client::OffsetAt;
-use model::CollectTree;
 use serde::Deserialize;
 
 use super::filter::Filter;
@@ -92,7 +91,7 @@ impl RecordQuery {
             }
             // A missing offset stands for the end.
             let offset = |offsets: &BTreeMap<i32, i64>, partition| offsets.get(partition).copied().unwrap_or(i64::MAX);
-            available.iter().map(|it| (*it, (offset(&from, it), offset(&until, it)))).collect_tree()
+            available.iter().map(|it| (*it, (offset(&from, it), offset(&until, it)))).collect()
         } else {
             RemainingRanges::parse(&self.left).ok_or_else(|| Failure::Invalid("the URL is truncated".to_owned()))?.0
         };
@@ -100,7 +99,7 @@ impl RecordQuery {
             let &(start, end) = reader.bounds.get(&partition)?;
             Some((partition, (from.clamp(start, end), until.clamp(start, end))))
         });
-        Ok(Selection { filter, ranges: RemainingRanges(existing.collect_tree()), unavailable, omits_late })
+        Ok(Selection { filter, ranges: RemainingRanges(existing.collect()), unavailable, omits_late })
     }
 
     /// Returns the URL of the same search under another path, with further parameters.
@@ -136,6 +135,6 @@ async fn resolve(
 ) -> Result<BTreeMap<i32, i64>, Failure> {
     Ok(match target {
         Target::Lookup(at) => context.client.list_offsets(&reader.topic, partitions, at).await?,
-        Target::Offset(offset) => partitions.iter().map(|partition| (*partition, offset)).collect_tree(),
+        Target::Offset(offset) => partitions.iter().map(|partition| (*partition, offset)).collect(),
     })
 }

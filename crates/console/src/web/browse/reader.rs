@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use admin::{Decoder, Encoded, SchemaUse};
 use client::{Client, ClientError, Fetched, OffsetAt, Outcome, Topic};
-use model::CollectTree;
 use tokio::time::{Instant, sleep};
 
 use super::row::{Decoded, Row};
@@ -45,7 +44,7 @@ impl TopicReader {
             let offsets = |at| client.known_offsets(std::slice::from_ref(&topic), at);
             let (starts, ends) = tokio::join!(offsets(OffsetAt::Start), offsets(OffsetAt::End));
             let bounds = starts.iter().filter_map(|(at, start)| Some((at.1, (*start, *ends.get(at)?.max(start)))));
-            let bounds: BTreeMap<_, _> = bounds.collect_tree();
+            let bounds: BTreeMap<_, _> = bounds.collect();
             if bounds.len() == topic.partitions.len() || started.elapsed() > LEADER_TIMEOUT {
                 // Fetches get the full timeout, because tiered storage may be slow.
                 let client = client.with_retry_timeout(client.options().timeout);
@@ -70,7 +69,7 @@ impl TopicReader {
 
     /// Fetches the first records of these offset ranges, and loads their schemas.
     pub(crate) async fn fetch(&mut self, ranges: &BTreeMap<i32, (i64, i64)>) -> Result<Vec<Fetched>, ClientError> {
-        let positions = ranges.iter().map(|(partition, (from, _))| (*partition, *from)).collect_tree();
+        let positions = ranges.iter().map(|(partition, (from, _))| (*partition, *from)).collect();
         let mut fetched = self.client.fetch_with_outcomes(&self.topic, &positions).await?;
         fetched.iter_mut().for_each(|it| it.truncate(ranges[&it.partition()].1));
         if self.schema_error.is_none() {

@@ -9,7 +9,6 @@ use std::fmt;
 use std::time::Duration;
 
 use client::{ClientError, Fetched};
-use model::CollectTree;
 use tokio::time::Instant;
 
 use super::filter::Filter;
@@ -95,7 +94,7 @@ impl Scan<'_> {
             .map(|(index, (low, high))| {
                 (index, Partition { low, high, step: first_step, edge: None, found: Vec::new() })
             })
-            .collect_tree();
+            .collect();
         let mut damage = Vec::new();
         loop {
             let shown = self.merge(&partitions);
@@ -202,7 +201,7 @@ impl Scan<'_> {
     /// Merges the matches of all partitions by timestamp, and returns the first `limit` as pairs of a partition and an
     /// index into its `found`. Records of one partition stay in their order, whatever their timestamps.
     fn merge(&self, partitions: &BTreeMap<i32, Partition>) -> Vec<(i32, usize)> {
-        let mut heads: BTreeMap<i32, usize> = partitions.keys().map(|index| (*index, 0)).collect_tree();
+        let mut heads: BTreeMap<i32, usize> = partitions.keys().map(|index| (*index, 0)).collect();
         let mut merged = Vec::new();
         while merged.len() < self.limit {
             let head = |(index, place): (&i32, &usize)| Some((partitions[index].found.get(*place)?.timestamp, *index));
@@ -228,7 +227,7 @@ impl Scan<'_> {
             };
             (*index, window)
         });
-        Found { rows, left: RemainingRanges(left.collect_tree()), damage }
+        Found { rows, left: RemainingRanges(left.collect()), damage }
     }
 }
 

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use client::{Client, ClientError, GroupListing, OffsetAt, Topic, TopicPartition};
-use model::CollectTree;
 
 use super::lag::{beyond_end, lost_records};
 use super::stuck::{NextRecords, Verdict, is_assigned};
@@ -48,7 +47,7 @@ pub(super) async fn check(
             .unchecked
             .push(format!("the offsets of {} could not be read", count(ids.len() - committed.len(), "group")));
     }
-    let names: BTreeSet<&String> = committed.values().flat_map(|it| it.keys().map(|(topic, _)| topic)).collect_tree();
+    let names: BTreeSet<&String> = committed.values().flat_map(|it| it.keys().map(|(topic, _)| topic)).collect();
     let mut topics = if names.is_empty() { Vec::new() } else { client.topics().await? };
     topics.retain(|topic| names.contains(&topic.name));
     let ends = client.known_offsets(&topics, OffsetAt::End).await;
@@ -65,9 +64,9 @@ pub(super) async fn check(
     behind.sort_by_key(|it| -it.lag);
     let row = |it: &GroupLag<'_>| Row::of(it.listing, committed.get(&it.listing.id), Some(it.lag));
     found.behind = behind.iter().take(MAX_LISTED).map(row).collect();
-    found.visible = Some(ids.into_iter().collect_tree());
+    found.visible = Some(ids.into_iter().collect());
 
-    let unread: BTreeSet<&String> = behind.iter().flat_map(|it| &it.offsets).map(|(at, _)| &at.0).collect_tree();
+    let unread: BTreeSet<&String> = behind.iter().flat_map(|it| &it.offsets).map(|(at, _)| &at.0).collect();
     topics.retain(|topic| unread.contains(&topic.name));
     let starts = client.known_offsets(&topics, OffsetAt::Start).await;
     let expiring = expiring(client, &topics, &ends, &mut found.unchecked).await?;

@@ -8,7 +8,6 @@ use admin::{
 };
 use axum::extract::Path;
 use maud::{Markup, html};
-use model::CollectTree;
 use serde::{Deserialize, Serialize};
 
 use super::topic::{Confirmed, confirm};
@@ -61,7 +60,7 @@ pub(super) async fn read(context: &RequestContext, queue: &str) -> Result<Option
         .iter()
         .filter(|(_, left)| left.count() > 0)
         .map(|((_, index), left)| (*index, (left.range.start, left.range.end)));
-    let ranges: BTreeMap<i32, (i64, i64)> = ranges.collect_tree();
+    let ranges: BTreeMap<i32, (i64, i64)> = ranges.collect();
     let mut letters = Vec::new();
     if !ranges.is_empty() {
         let mut reader = TopicReader::open(context, &topic).await?;

@@ -9,7 +9,6 @@ use axum::extract::Path;
 use client::{OffsetAt, Topic, TopicPartition};
 use futures::future::join_all;
 use maud::{Markup, html};
-use model::CollectTree;
 use serde::Serialize;
 
 use super::groups::state;
@@ -79,7 +78,7 @@ pub(crate) async fn show(
     let client = &context.client;
     let group = client.group(&name).await?;
     let mut progress = group_positions(client, &group).await?;
-    let names: BTreeSet<&String> = progress.keys().map(|(topic, _)| topic).collect_tree();
+    let names: BTreeSet<&String> = progress.keys().map(|(topic, _)| topic).collect();
     let topics = join_all(names.into_iter().map(|name| client.topic(name))).await;
     let topics: Vec<Topic> = topics.into_iter().flatten().collect();
     let ends = client.known_offsets(&topics, OffsetAt::End).await;

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use axum::extract::Query;
 use client::{GroupListing, OffsetAt, Topic, TopicPartition};
 use maud::{Markup, html};
-use model::CollectTree;
 use serde::Serialize;
 
 use crate::shared::context::{HttpResult, RequestContext};
@@ -34,7 +33,7 @@ pub(crate) struct Row {
 
 impl Row {
     pub(crate) fn of(group: &GroupListing, offsets: Option<&BTreeMap<TopicPartition, i64>>, lag: Option<i64>) -> Self {
-        let topics: BTreeSet<&str> = offsets.into_iter().flatten().map(|((topic, _), _)| topic.as_str()).collect_tree();
+        let topics: BTreeSet<&str> = offsets.into_iter().flatten().map(|((topic, _), _)| topic.as_str()).collect();
         Row {
             group: group.id.clone(),
             state: group.state.clone(),
@@ -67,7 +66,7 @@ async fn rows(context: &RequestContext, groups: &[GroupListing]) -> Result<Vec<R
     let ids: Vec<String> = groups.iter().map(|group| group.id.clone()).collect();
     let committed = context.client.committed_by(&ids, None).await?;
     let names: BTreeSet<&String> =
-        committed.values().flat_map(|offsets| offsets.keys().map(|(topic, _)| topic)).collect_tree();
+        committed.values().flat_map(|offsets| offsets.keys().map(|(topic, _)| topic)).collect();
     let topics: Vec<Topic> = match names.is_empty() {
         true => Vec::new(),
         false => context.client.topics().await?.into_iter().filter(|topic| names.contains(&topic.name)).collect(),

@@ -4,7 +4,6 @@ use admin::{Reset, Target, move_group, reset_offsets};
 use axum::extract::{Path, Query};
 use client::{OffsetAt, TopicPartition};
 use maud::{Markup, html};
-use model::CollectTree;
 use serde::{Deserialize, Serialize};
 
 use crate::shared::context::{HttpResult, RequestContext};
@@ -186,7 +185,7 @@ pub(crate) async fn commit(Path(Name(name)): Path<Name>, Change(context, params)
         let reason = "the group has committed offsets since this preview: stop its consumers, and preview again";
         return Err(Failure::Conflict(reason.to_owned()));
     }
-    let offsets = moves.into_iter().map(|it| ((it.topic, it.partition), it.to)).collect_tree();
+    let offsets = moves.into_iter().map(|it| ((it.topic, it.partition), it.to)).collect();
     move_group(&context.client, &name, &offsets).await?;
     context.done(&format!("/groups/{}", part(&name)))
 }

@@ -95,7 +95,6 @@ fn lines(registry: &Registry, version: &Version) -> Vec<String> {
     lines
 }
 
-#[inline] // so that the `release` profile does not spend time on optimizing the library's generic code
 fn diff(old: &[String], new: &[String]) -> Vec<String> {
     let (mut operations, deadline) = (Replace::new(Capture::new()), (Instant::now() + DIFF_TIMEOUT).into_std());
     let Ok(()) = myers::diff_deadline(&mut operations, old, 0..old.len(), new, 0..new.len(), Some(deadline));

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use model::{CollectTree, ErrorCode};
+use model::ErrorCode;
 
 use super::VolatileStreamsState;
 use super::assignor::{Worker, assign};
@@ -89,7 +89,7 @@ impl Draft<'_> {
             self.next_heartbeat_in_ms(&id)
         };
         let reply = StreamsReply {
-            tasks: (is_new || is_new_assignment || is_behind).then(|| tasks().cloned().collect_tree()),
+            tasks: (is_new || is_new_assignment || is_behind).then(|| tasks().cloned().collect()),
             status: self.status(&own, &topology, &mut configured, reported.knows_tags),
             endpoint_epoch: self.streams.endpoint_epoch,
             members: needs_endpoints.then(|| self.partitions_by_endpoint(&topology)),
@@ -187,7 +187,7 @@ impl Draft<'_> {
             Worker {
                 process: own.process_id,
                 previous: self.group.streams.targets.get(id).cloned().unwrap_or_default(),
-                on_disk: reported.into_iter().flat_map(BTreeMap::keys).cloned().collect_tree(),
+                on_disk: reported.into_iter().flat_map(BTreeMap::keys).cloned().collect(),
                 tags: self.streams.settings.rack_aware_tags.iter().map(|tag| own.tags.get(tag).cloned()).collect(),
             }
         };

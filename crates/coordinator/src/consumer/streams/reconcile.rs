@@ -11,8 +11,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::CollectTree;
-
 use crate::store::{CurrentAssignment, MemberState, Role, Task};
 
 /// The target of a member.
@@ -65,7 +63,7 @@ pub(super) fn reconcile(
 fn keep(current: &BTreeMap<Task, i32>, goal: &BTreeSet<Task>) -> (BTreeMap<Task, i32>, BTreeMap<Task, i32>) {
     let (mut kept, mut revoking) = (BTreeMap::new(), BTreeMap::new());
     let roles: BTreeMap<(&str, i32), Role> =
-        goal.iter().map(|task| ((&*task.subtopology, task.partition), task.role)).collect_tree();
+        goal.iter().map(|task| ((&*task.subtopology, task.partition), task.role)).collect();
     for (task, &since) in current {
         match (task.role, roles.get(&(&*task.subtopology, task.partition))) {
             (role, Some(&wanted)) if role == wanted => drop(kept.insert(task.clone(), since)),

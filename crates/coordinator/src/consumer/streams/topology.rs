@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use model::{CollectTree, ErrorCode};
+use model::ErrorCode;
 
 use crate::cluster::Cluster;
 use crate::consumer::refusal::{Refusal, refuse};
@@ -64,15 +64,14 @@ pub(super) fn configure(topology: &Topology, cluster: &dyn Cluster) -> Result<Co
     let problem =
         |status, detail| ConfiguredTopology { problem: Some((status, detail)), ..ConfiguredTopology::default() };
     let sources = topology.subtopologies.iter().flat_map(|subtopology| &subtopology.source_topics);
-    let missing: BTreeSet<&str> =
-        sources.map(String::as_str).filter(|name| cluster.topic(name).is_none()).collect_tree();
+    let missing: BTreeSet<&str> = sources.map(String::as_str).filter(|name| cluster.topic(name).is_none()).collect();
     if !missing.is_empty() {
         let detail = format!("Source topics {} are missing.", some_of(missing));
         return Ok(problem(StreamsStatus::MissingSourceTopics, detail));
     }
     match configure_sizes(topology, cluster) {
         Ok(mut configured) if !configured.missing.is_empty() => {
-            let names = some_of(configured.missing.iter().map(|topic| &*topic.name).collect_tree());
+            let names = some_of(configured.missing.iter().map(|topic| &*topic.name).collect());
             let detail = format!("Internal topics are missing: {names}");
             configured.problem = Some((StreamsStatus::MissingInternalTopics, detail));
             Ok(configured)
@@ -124,7 +123,7 @@ fn repartition_sizes<'a>(topology: &'a Topology, cluster: &dyn Cluster) -> Resul
                            source topic is never used as a sink topic.";
     let internal = || topology.subtopologies.iter().flat_map(|subtopology| &subtopology.repartition_sources);
     let given = internal().filter(|topic| topic.partitions != 0).map(|topic| (&*topic.name, topic.partitions));
-    let mut sizes: BTreeMap<&str, i32> = given.collect_tree();
+    let mut sizes: BTreeMap<&str, i32> = given.collect();
     loop {
         let (before, mut is_complete) = (sizes.len(), true);
         for writer in &topology.subtopologies {
@@ -182,7 +181,7 @@ impl<'a> Sizes<'a> {
             .map(|position| subtopology.repartition_sources.get(at(position)).ok_or_else(unknown));
         let internal: Vec<&InternalTopic> = internal.collect::<Result<_, _>>()?;
         let sizes_of = |topics: &[&'a InternalTopic]| -> BTreeMap<&'a str, i32> {
-            topics.iter().filter_map(|topic| Some((&*topic.name, self.of(&topic.name)?))).collect_tree()
+            topics.iter().filter_map(|topic| Some((&*topic.name, self.of(&topic.name)?))).collect()
         };
         let given: Vec<&InternalTopic> = internal.iter().copied().filter(|topic| topic.partitions != 0).collect();
         let may_differ = external.is_empty() && given.is_empty();

@@ -64,7 +64,7 @@ fn the_compacted_offset_survives_a_restart() {
     let (description, job) = log.begin_checkpoint();
     job.run().unwrap();
     let packed = rmp_serde::to_vec_named(&description).unwrap();
-    let description = msgpack::from_slice(&packed).unwrap();
+    let description = rmp_serde::from_slice(&packed).unwrap();
     let disk = disk.restart(1);
     let log = PartitionLog::restore(files(&disk), DIR.into(), small(), &description);
     assert_eq!(lines(&log), ["1 a=2", "2 b=gone", "3 end=0"]);

@@ -174,7 +174,7 @@ impl Links {
         let request = encode_groups(&groups.keys().copied().collect::<Vec<_>>());
         let asked = self.connected_brokers().into_keys().map(async |broker| {
             let response = timeout(REPORT_TIMEOUT, self.ask(broker, kinds::LOG_REPORTS, request.clone())).await;
-            msgpack::from_slice::<Vec<(u32, LogReport)>>(&response.ok()?.ok()?).ok()
+            rmp_serde::from_slice::<Vec<(u32, LogReport)>>(&response.ok()?.ok()?).ok()
         });
         let mut reports: BTreeMap<RaftGroupId, Vec<LogReport>> = BTreeMap::new();
         for (group, report) in join_all(asked).await.into_iter().flatten().flatten() {

@@ -37,7 +37,7 @@ impl Source for Leader<'_> {
         };
         let number = self.replies.fetch_add(1, Ordering::Relaxed);
         if let Ok(bytes) = &mut read {
-            if matches!(msgpack::from_slice::<Request>(&request).unwrap().what, Part::File { .. }) {
+            if matches!(rmp_serde::from_slice::<Request>(&request).unwrap().what, Part::File { .. }) {
                 self.sent.fetch_add(bytes.len() as u64 - 4, Ordering::Relaxed);
             }
             if number == self.damages {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-use cli_records::load::{Read, fill, read_to};
+use crate::commands::bench::load::{Read, fill, read_to};
 use client::{Client, OffsetAt, Producer, ProducerOptions, Reader, ReaderOptions};
 use tokio::task::JoinSet;
 

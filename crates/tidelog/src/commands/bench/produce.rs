@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use cli_records::load::{Latencies, Schedule, Writer};
+use crate::commands::bench::load::{Latencies, Schedule, Writer};
 use client::{Client, ProducerOptions};
 use tokio::task::JoinSet;
 

@@ -3,7 +3,7 @@
 use std::io;
 use std::time::Duration;
 
-use cli_records::load::Latencies;
+use crate::commands::bench::load::Latencies;
 
 use crate::commands::output::{Facts, Output, Table};
 

@@ -1,7 +1,7 @@
 //! The format of the printed records.
 
+use crate::commands::consume::print::{Parts, Pattern, Style};
 use clap::{Args, ValueEnum};
-use cli_records::print::{Parts, Pattern, Style};
 
 /// The arguments for the format.
 #[derive(Args)]

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use cli_records::print::{Halt, Printer};
+use crate::commands::consume::print::{Halt, Printer};
 use client::{Client, Member, MemberOptions, Readers, Topic, TopicPartition};
-use model::CollectTree;
 use tokio::sync::watch;
 
 use super::{Consume, Offsets, by_partition, print};
@@ -58,7 +57,7 @@ impl Consume {
             // Commit the start offsets before any record arrives. Otherwise the next run might start at a later log end
             // and skip records. A queue needs no start offset.
             let logs = topics.iter().filter(|(topic, _)| !self.queues.contains(&topic.name));
-            let begin = logs.flat_map(|(topic, positions)| by_partition(topic, positions)).collect_tree();
+            let begin = logs.flat_map(|(topic, positions)| by_partition(topic, positions)).collect();
             if !member.commit(&begin).await? {
                 continue; // the group has removed this member, which joins again
             }
@@ -104,8 +103,7 @@ impl Consume {
         printer: &mut Printer<'_>,
         stopping: &mut watch::Receiver<bool>,
     ) -> Result<AssignmentEnd, Halt> {
-        let mut at: Offsets =
-            topics.iter().flat_map(|(topic, positions)| by_partition(topic, positions)).collect_tree();
+        let mut at: Offsets = topics.iter().flat_map(|(topic, positions)| by_partition(topic, positions)).collect();
         let mut readers = Readers::start(client, topics, self.reader_options());
         while !printer.is_done() && !self.has_reached(&at, ends) {
             let fetched = tokio::select! {

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use crate::commands::consume::print::Halt;
 use admin::source_topic;
-use cli_records::print::Halt;
 use client::{Client, ClientError, OffsetAt, Topic};
 
 use super::{Consume, Offsets};

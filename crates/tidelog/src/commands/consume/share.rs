@@ -1,6 +1,6 @@
 //! Printing records as a member of a share group.
 
-use cli_records::print::Halt;
+use crate::commands::consume::print::Halt;
 use client::{Client, ShareMember};
 use tokio::sync::watch;
 

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use cli_records::parse::MAX_LINE_BYTES;
+use crate::commands::produce::parse::MAX_LINE_BYTES;
 use text_file::{Encoding, InvalidText, Utf16Decoder};
 use tokio::fs::File;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};

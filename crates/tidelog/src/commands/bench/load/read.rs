@@ -9,17 +9,17 @@ use super::Latencies;
 
 /// Statistics about the records that were read.
 #[derive(Default)]
-pub struct Read {
+pub(crate) struct Read {
     /// The number of records.
-    pub records: u64,
+    pub(crate) records: u64,
     /// The total size of their values.
-    pub bytes: u64,
+    pub(crate) bytes: u64,
     /// The latency of each response.
-    pub latencies: Latencies,
+    pub(crate) latencies: Latencies,
 }
 
 /// Reads each partition up to its end offset in `ends`.
-pub async fn read_to(mut reader: Reader, ends: BTreeMap<i32, i64>) -> Result<Read, ClientError> {
+pub(crate) async fn read_to(mut reader: Reader, ends: BTreeMap<i32, i64>) -> Result<Read, ClientError> {
     let mut read = Read::default();
     while reader.positions().iter().any(|(partition, position)| position < &ends[partition]) {
         let requested_at = Instant::now();

@@ -12,15 +12,15 @@ use futures::future::BoxFuture;
 use memchr::memmem::Finder;
 use record::Header;
 
-use crate::Failure;
-pub use encoder::Encoder;
+use crate::commands::Failure;
+pub(crate) use encoder::Encoder;
 use format::Format;
-pub use format::InputFormat;
+pub(crate) use format::InputFormat;
 use json::JsonRecord;
-pub use lines::{Lines, MAX_LINE_BYTES};
+pub(crate) use lines::{Lines, MAX_LINE_BYTES};
 
 /// Parses lines in the format that the command-line arguments specify.
-pub struct Parser<'a> {
+pub(crate) struct Parser<'a> {
     input_format: &'a InputFormat,
     key_separator: Option<Finder<'a>>,
     headers_separator: Option<Finder<'a>>,
@@ -46,7 +46,7 @@ struct Parsed<'l> {
 
 impl<'a> Parser<'a> {
     /// Creates a parser whose records go to `partition`. If that is `None`, the producer chooses the partition.
-    pub fn new(input_format: &'a InputFormat, partition: Option<i32>, encoder: Option<Encoder>) -> Self {
+    pub(crate) fn new(input_format: &'a InputFormat, partition: Option<i32>, encoder: Option<Encoder>) -> Self {
         let header = |(key, value): &'a (String, String)| Header { key: key.as_bytes(), value: Some(value.as_bytes()) };
         Parser {
             key_separator: input_format.key_separator.as_ref().map(Finder::new),
@@ -60,7 +60,7 @@ impl<'a> Parser<'a> {
 
     /// Sends the lines that end in `chunk`. An empty chunk marks the end of the input. Error messages about a line
     /// start with `prefix`.
-    pub fn send_lines<'s>(
+    pub(crate) fn send_lines<'s>(
         &'s self,
         prefix: &'s str,
         lines: &'s mut Lines,
@@ -83,7 +83,7 @@ impl<'a> Parser<'a> {
     }
 
     /// Sends the content of the file `name` as one record.
-    pub async fn send_whole(&self, name: &str, content: &[u8], producer: &mut Producer) -> Result<(), Failure> {
+    pub(crate) async fn send_whole(&self, name: &str, content: &[u8], producer: &mut Producer) -> Result<(), Failure> {
         let parsed = self.whole(content).map_err(|why| format!("{name} {why}"))?;
         let sent = producer.send(parsed.record(&self.headers(&parsed))).await;
         Ok(sent.map_err(|why| format!("{name}: {why}"))?)

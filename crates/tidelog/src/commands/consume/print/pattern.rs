@@ -8,7 +8,7 @@ use super::headers::write_headers;
 
 /// A parsed format string.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Pattern(Vec<Piece>);
+pub(crate) struct Pattern(Vec<Piece>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Piece {
@@ -33,7 +33,7 @@ enum Part {
 
 impl Pattern {
     /// Parses a format string.
-    pub fn parse(text: &str) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let (mut pieces, mut plain, mut chars) = (Vec::new(), Vec::new(), text.chars());
         while let Some(next) = chars.next() {
             match next {

@@ -4,17 +4,17 @@ use admin::Schemas;
 use client::Client;
 use schemas::{Json, Schema, Selector, Shown, payload};
 
-use crate::Failure;
+use crate::commands::Failure;
 
 /// A schema and its id, which is prefixed to each encoded value.
-pub struct Encoder {
+pub(crate) struct Encoder {
     id: i32,
     schema: Schema,
 }
 
 impl Encoder {
     /// Finds the latest schema of a subject.
-    pub async fn find(client: &Client, subject: &str) -> Result<Self, Failure> {
+    pub(crate) async fn find(client: &Client, subject: &str) -> Result<Self, Failure> {
         let registry = Schemas::default().now(client).await?;
         let version = registry.version(subject, Selector::Latest, Shown::Live);
         let version = version.map_err(|why| format!("{why} Add it with `tidelog schema register {subject} FILE`"))?;

@@ -13,17 +13,17 @@ use admin::{Decoder, Encoded, RecordJson, Schemas, print_moment};
 use client::{Client, ClientError, Fetched, TopicPartition};
 use record::RecordView;
 
-use crate::Failure;
+use crate::commands::Failure;
 use headers::{NULL, write_headers};
-pub use pattern::Pattern;
-pub use style::{Parts, Style};
+pub(crate) use pattern::Pattern;
+pub(crate) use style::{Parts, Style};
 
 /// The size of the output buffer. It is large enough to make the cost of system calls small.
 const BUFFER_BYTES: usize = 256 * 1024;
 
 /// The reason why printing ended.
 #[derive(Debug)]
-pub enum Halt {
+pub(crate) enum Halt {
     /// All requested records are printed.
     Done,
     /// Standard output cannot be written.
@@ -53,7 +53,7 @@ impl From<io::Error> for Halt {
 }
 
 /// Prints records.
-pub struct Printer<'a> {
+pub(crate) struct Printer<'a> {
     out: BufWriter<Box<dyn Write + Send + 'a>>,
     style: Style<'a>,
     /// The number of records left to print. `None` means no limit.
@@ -66,13 +66,13 @@ pub struct Printer<'a> {
 
 impl<'a> Printer<'a> {
     /// Creates a printer that prints at most `count` records.
-    pub fn new(out: Box<dyn Write + Send + 'a>, style: Style<'a>, count: Option<u64>) -> Self {
+    pub(crate) fn new(out: Box<dyn Write + Send + 'a>, style: Style<'a>, count: Option<u64>) -> Self {
         let out = BufWriter::with_capacity(BUFFER_BYTES, out);
         Printer { out, style, left: count, printed: BTreeMap::new(), decoder: None }
     }
 
     /// Enables decoding: keys and values that were serialized with a schema from this cluster are printed as JSON.
-    pub fn with_schemas_of(self, client: &Client) -> Self {
+    pub(crate) fn with_schemas_of(self, client: &Client) -> Self {
         Printer { decoder: Some(Decoder::new(client.clone(), Schemas::default())), ..self }
     }
 
@@ -81,7 +81,7 @@ impl<'a> Printer<'a> {
     /// # Errors
     /// Fails if the schemas can't be fetched, for example for lack of permission. All records are then printed
     /// undecoded.
-    pub async fn prepare(&mut self, fetched: &[Fetched]) -> Result<(), ClientError> {
+    pub(crate) async fn prepare(&mut self, fetched: &[Fetched]) -> Result<(), ClientError> {
         let Some(decoder) = &mut self.decoder else { return Ok(()) };
         let prepared = decoder.prepare(fetched).await;
         prepared.inspect_err(|_| self.decoder = None)
@@ -89,7 +89,7 @@ impl<'a> Printer<'a> {
 
     /// Prints the fetched records, up to the end offsets if there are any. Flushes the output even if a record causes
     /// an error.
-    pub fn print(&mut self, fetched: &[Fetched], ends: &BTreeMap<TopicPartition, i64>) -> Result<(), Halt> {
+    pub(crate) fn print(&mut self, fetched: &[Fetched], ends: &BTreeMap<TopicPartition, i64>) -> Result<(), Halt> {
         let printed = fetched.iter().try_for_each(|fetched| self.print_one(fetched, ends));
         self.out.flush()?;
         printed
@@ -118,18 +118,18 @@ impl<'a> Printer<'a> {
     }
 
     /// Returns true if the requested number of records is printed. It is always false without `--count`.
-    pub fn is_done(&self) -> bool {
+    pub(crate) fn is_done(&self) -> bool {
         self.left == Some(0)
     }
 
     /// Returns the offset after the last printed record of each partition.
-    pub fn printed(&self) -> &BTreeMap<TopicPartition, i64> {
+    pub(crate) fn printed(&self) -> &BTreeMap<TopicPartition, i64> {
         &self.printed
     }
 
     /// Clears the printed offsets. A group member calls this when it is assigned different partitions or acquires
     /// different records, so that it does not commit or acknowledge stale offsets.
-    pub fn clear_printed(&mut self) {
+    pub(crate) fn clear_printed(&mut self) {
         self.printed.clear();
     }
 

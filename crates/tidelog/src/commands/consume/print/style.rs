@@ -5,7 +5,7 @@ use clap::Args;
 use super::Pattern;
 
 /// The chosen format.
-pub enum Style<'a> {
+pub(crate) enum Style<'a> {
     /// One line per record: the selected parts, then the value.
     Text(&'a Parts),
     /// One JSON object per line.
@@ -18,7 +18,7 @@ pub enum Style<'a> {
 
 /// The parts of a record to print before its value.
 #[derive(Args, Default)]
-pub struct Parts {
+pub(crate) struct Parts {
     /// Print each record's topic
     #[arg(long)]
     pub(super) print_topic: bool,

@@ -18,7 +18,7 @@ use super::{Latencies, Schedule};
 const RECORDS_PER_TURN: u64 = 64;
 
 /// A benchmark connection that produces records.
-pub struct Writer {
+pub(crate) struct Writer {
     producer: Producer,
     measurements: Arc<Mutex<Measurements>>,
     order: PartitionOrder,
@@ -27,15 +27,15 @@ pub struct Writer {
 
 /// The results of one connection, excluding the warm-up.
 #[derive(Default)]
-pub struct Written {
+pub(crate) struct Written {
     /// The number of acknowledged records.
-    pub records: u64,
+    pub(crate) records: u64,
     /// The number of records that were scheduled but not sent.
-    pub missed: u64,
+    pub(crate) missed: u64,
     /// The time from the end of the warm-up to the last acknowledgement.
-    pub took: Duration,
+    pub(crate) took: Duration,
     /// The time from each record's scheduled time to its acknowledgement.
-    pub latencies: Latencies,
+    pub(crate) latencies: Latencies,
 }
 
 /// The measurements of one connection so far.
@@ -65,7 +65,7 @@ impl PartitionOrder {
 
 impl Writer {
     /// Starts the connection with index `place`. All its records will have this value.
-    pub async fn start(
+    pub(crate) async fn start(
         client: Client,
         topic: Topic,
         mut options: ProducerOptions,
@@ -81,7 +81,7 @@ impl Writer {
 
     /// Sends records until the schedule ends, and waits for all acknowledgements. This blocks: call it in
     /// `spawn_blocking`.
-    pub fn write(mut self, schedule: Schedule, stopped: &AtomicBool) -> Result<Written, ClientError> {
+    pub(crate) fn write(mut self, schedule: Schedule, stopped: &AtomicBool) -> Result<Written, ClientError> {
         self.measurements.lock().measure_from = schedule.measure_from;
         let missed = Handle::current().block_on(self.send_all(schedule, stopped))?;
         Ok(Written { missed, ..mem::take(&mut self.measurements.lock().written) })
@@ -132,7 +132,11 @@ impl Measurements {
 }
 
 /// Produces `records` records with this value, without measuring anything.
-pub fn fill(mut producer: Producer, records: u64, value: Vec<u8>) -> BoxFuture<'static, Result<(), ClientError>> {
+pub(crate) fn fill(
+    mut producer: Producer,
+    records: u64,
+    value: Vec<u8>,
+) -> BoxFuture<'static, Result<(), ClientError>> {
     Box::pin(async move {
         for _ in 0..records {
             producer.send(Record { value: Some(&value), ..Record::default() }).await?;
