@@ -11,7 +11,7 @@ use std::time::Instant;
 
 use disk::{Disk, RealDisk};
 use log::{CompactionOrder, CompactionReport, CompactionRules, CompactionStep, FileCache, LogSettings, PartitionLog};
-use record::{BatchBuilder, BatchHead, Compression, HEADER_BYTES};
+use record::{BatchBuilder, BatchHeader, Compression, HEADER_BYTES};
 
 const LOG_BYTES: u64 = 512 << 20;
 const SEGMENT_BYTES: u64 = 64 << 20;
@@ -85,7 +85,7 @@ fn fill(dir: PathBuf, row: &Row) -> PartitionLog {
             number += 1;
         }
         let batch = batch.build().unwrap();
-        log.append(&BatchHead::copy_of(&batch).unwrap(), &batch[HEADER_BYTES..], 0).unwrap();
+        log.append(&BatchHeader::copy_of(&batch).unwrap(), &batch[HEADER_BYTES..], 0).unwrap();
     }
     log
 }

@@ -11,7 +11,7 @@ use crate::{launch, with_timeout};
 fn byte_rates_delay_publishers_and_consumers() {
     // At 10,000 bytes per second, this message takes 4 s. A window of at most 2 s allows a burst of half of it.
     const BODY: &[u8] = &[b'x'; 40_000];
-    const MIN_PAUSE: Duration = Duration::from_secs(2);
+    const MIN_BACKOFF: Duration = Duration::from_secs(2);
     let mut broker = launch().set("quota.window.num", 2).start().unwrap();
     Program::from(jvm_of_tools())
         .args(["kafka.admin.ConfigCommand", "--bootstrap-server", &broker.address(), "--alter"])
@@ -25,7 +25,7 @@ fn byte_rates_delay_publishers_and_consumers() {
         for body in [BODY, b"next"] {
             assert!(publish_confirmed(&mut publisher, "", "jobs", body).await);
         }
-        assert!(start.elapsed() >= MIN_PAUSE, "the publisher was not throttled");
+        assert!(start.elapsed() >= MIN_BACKOFF, "the publisher was not throttled");
 
         let start = Instant::now();
         consumer.consume("jobs", 1, false).await.unwrap();
@@ -34,6 +34,6 @@ fn byte_rates_delay_publishers_and_consumers() {
             assert_eq!(delivery.body, body);
             consumer.ack(delivery.tag).await.unwrap();
         }
-        assert!(start.elapsed() >= MIN_PAUSE, "the consumer was not throttled");
+        assert!(start.elapsed() >= MIN_BACKOFF, "the consumer was not throttled");
     });
 }

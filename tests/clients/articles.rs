@@ -42,13 +42,13 @@ fn the_order_of_article_003_is_queued_and_processed() {
 /// The article sends a plain string. To kafkajs that is a message without a value, so it rejects the promise, and Node
 /// ends the program. A reader sees the same with any broker.
 #[test]
-fn the_string_of_article_004_is_refused_by_kafkajs_itself() {
+fn the_string_of_article_004_is_rejected_by_kafkajs_itself() {
     let broker = TestBroker::with_defaults();
     create_topic("my-topic", &broker);
     let finished = article("004/hello.js", &broker).finish();
     assert_eq!(finished.status.code(), Some(1));
-    let refused = r#"Invalid message without value for topic "my-topic": "Hello World!""#;
-    assert!(finished.stderr.contains(refused), "{}", finished.stderr);
+    let rejected = r#"Invalid message without value for topic "my-topic": "Hello World!""#;
+    assert!(finished.stderr.contains(rejected), "{}", finished.stderr);
     assert!(!finished.stdout.contains("Received message"), "{}", finished.stdout);
 }
 

@@ -180,8 +180,8 @@ fn one_broker_and_a_bucket_survive_the_loss_of_the_machine() {
     assert!(s3.remote("status").run().contains(&topic));
     assert!(s3.remote("verify").run().starts_with("all is well: "));
 
-    let refused = launch.clone().start().unwrap_err().to_string();
-    assert!(refused.contains("start with --restore s3://logs/a/prefix"), "{refused}");
+    let rejected = launch.clone().start().unwrap_err().to_string();
+    assert!(rejected.contains("start with --restore s3://logs/a/prefix"), "{rejected}");
     let restoring = launch.argument("--restore").argument("s3://logs/a/prefix");
     let mut restored = restoring.start().unwrap();
     assert!(restored.printed().contains("restored from s3://logs/a/prefix"), "{}", restored.printed());
@@ -224,12 +224,12 @@ fn a_bucket_that_gets_a_key_is_read_and_restored_only_with_it() {
     assert!(read.len() > 900_000 && lines.starts_with(&read), "other records in the bucket");
     assert!(!s3.reader("secret").finish().status.success(), "the records can be read without the key");
     assert!(s3.remote("verify").args(["--key-file", &key_file]).run().starts_with("all is well: "));
-    let refused = s3.remote("verify").finish().stderr;
-    assert!(refused.contains("--key-file") && !refused.contains("corrupt"), "{refused}");
+    let rejected = s3.remote("verify").finish().stderr;
+    assert!(rejected.contains("--key-file") && !rejected.contains("corrupt"), "{rejected}");
 
     let restoring = |launch: Launch| launch.argument("--restore").argument("s3://logs/a/prefix").start();
-    let refused = restoring(without_key).unwrap_err().to_string();
-    assert!(refused.contains("remote.storage.key.file"), "{refused}");
+    let rejected = restoring(without_key).unwrap_err().to_string();
+    assert!(rejected.contains("remote.storage.key.file"), "{rejected}");
     // The new machine has a disk for the journal, too.
     let restored = restoring(with_key.set("journal.dir", folder.path().display())).unwrap();
     for topic in ["plain", "secret"] {

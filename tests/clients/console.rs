@@ -18,7 +18,7 @@ const RECORDS: usize = 1_000_000;
 #[track_caller]
 fn address(process: &mut Child) -> String {
     let address = |line: &str| line.split_whitespace().find(|word| word.starts_with("http")).map(str::to_owned);
-    process.wait_for_line("name the console's address", LIMIT, address).unwrap_or_else(|why| panic!("{why}"))
+    process.wait_for_line("name the console's address", LIMIT, address).unwrap_or_else(|err| panic!("{err}"))
 }
 
 fn launch() -> Launch {
@@ -87,12 +87,12 @@ fn walk(script: &str, console: &str, environment: &[(&str, &str)]) {
     let mut browser = environment.iter().fold(program, |program, (name, value)| program.env(name, value)).spawn();
     // A walk prints the name of each step. The timeout detects a hang, so it applies to one step and not to their sum.
     for count in 1.. {
-        let lines = browser.wait_for_lines("", count, LIMIT).unwrap_or_else(|why| panic!("{why}"));
+        let lines = browser.wait_for_lines("", count, LIMIT).unwrap_or_else(|err| panic!("{err}"));
         if lines.last().is_some_and(|line| line == "done") {
             break;
         }
     }
-    browser.finish(LIMIT).and_then(Finished::success).unwrap_or_else(|why| panic!("{why}"));
+    browser.finish(LIMIT).and_then(Finished::success).unwrap_or_else(|err| panic!("{err}"));
 }
 
 #[test]

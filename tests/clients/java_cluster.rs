@@ -109,8 +109,8 @@ fn kafkas_tools_describe_a_cluster_elect_leaders_and_remove_brokers() {
     assert_eq!(tools.run("TopicCommand @ --describe --unavailable-partitions"), "", "a majority is there");
     let fenced = tools.run("ClusterTool list-endpoints @ --include-fenced-brokers");
     assert!(fenced.lines().any(|line| line.starts_with(&preferred.to_string()) && line.contains("fenced")), "{fenced}");
-    let (code, refused) = tools.finish(&format!("ClusterTool unregister @ --id {preferred}"));
-    assert!(code != 0 && refused.contains("tidelog cluster drain"), "{code} {refused}");
+    let (code, rejected) = tools.finish(&format!("ClusterTool unregister @ --id {preferred}"));
+    assert!(code != 0 && rejected.contains("tidelog cluster drain"), "{code} {rejected}");
 
     cluster.broker(preferred as usize).restart().unwrap();
     // The index of another broker. Indexes start at 0, and ids at 1.

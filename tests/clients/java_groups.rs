@@ -131,18 +131,18 @@ fn kafka_consumer_groups_describes_members_and_neither_moves_nor_deletes_a_group
     let row = &rows(&offsets, &group)[0];
     assert_eq!((&*row[1], &*row[2], &*row[4], &*row[5]), (&*topic, "0", "-", "11"), "{offsets}");
 
-    let refused = groups(&format!("--reset-offsets --group {group} --topic {topic} --to-earliest --execute"));
-    assert!(refused.contains("can only be reset if the group") && refused.contains("Stable"), "{refused}");
-    let refused = groups(&format!("--delete --group {group}"));
-    assert!(refused.contains("GroupNotEmptyException"), "{refused}");
+    let rejected = groups(&format!("--reset-offsets --group {group} --topic {topic} --to-earliest --execute"));
+    assert!(rejected.contains("can only be reset if the group") && rejected.contains("Stable"), "{rejected}");
+    let rejected = groups(&format!("--delete --group {group}"));
+    assert!(rejected.contains("GroupNotEmptyException"), "{rejected}");
     let listed = groups("--list --state Stable");
     assert_eq!(rows(&listed, &group), words(&format!("{group} Stable")), "{listed}");
     drop(one);
     let empty = words(&format!("{group} Empty"));
     let mut listings = (0..100).map(|_| groups("--list --state"));
     assert!(listings.any(|listed| rows(&listed, &group) == empty), "never empty");
-    let refused = groups("--describe --group nobodys");
-    assert!(refused.contains("GroupIdNotFoundException: Group nobodys not found."), "{refused}");
+    let rejected = groups("--describe --group nobodys");
+    assert!(rejected.contains("GroupIdNotFoundException: Group nobodys not found."), "{rejected}");
 }
 
 #[test]

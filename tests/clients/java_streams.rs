@@ -37,8 +37,8 @@ fn kafka_streams_groups_describes_an_application_and_moves_it_once_it_has_stoppe
     assert_eq!(rows(&members, group)[0][4..], words("ACTIVE: 0:[0]; 1:[0];")[0], "{members}");
 
     let reset = format!("--reset-offsets --group {group} --input-topic {from} --to-offset 1 --execute");
-    let refused = groups(&reset);
-    assert!(refused.contains("can only be reset if the group") && refused.contains("Stable"), "{refused}");
+    let rejected = groups(&reset);
+    assert!(rejected.contains("can only be reset if the group") && rejected.contains("Stable"), "{rejected}");
     application.terminate(LIMIT).unwrap();
     let moved = groups(&reset);
     assert_eq!(rows(&moved, group), words(&format!("{group} {from} 0 1")), "{moved}");

@@ -6,10 +6,10 @@ use testkit::process::{Broker, binary};
 /// Starts a broker, and runs a program that knows its addresses as BOOTSTRAP and REGISTRY.
 #[track_caller]
 fn walk(program: impl FnOnce() -> Program) -> Broker {
-    let mut broker = Broker::launch().http(Some("127.0.0.1:0")).start().unwrap_or_else(|why| panic!("{why}"));
+    let mut broker = Broker::launch().http(Some("127.0.0.1:0")).start().unwrap_or_else(|err| panic!("{err}"));
     let registry = |line: &str| line.split_whitespace().find(|word| word.starts_with("http")).map(str::to_owned);
     let registry =
-        broker.process().wait_for_line("name the HTTP port", LIMIT, registry).unwrap_or_else(|why| panic!("{why}"));
+        broker.process().wait_for_line("name the HTTP port", LIMIT, registry).unwrap_or_else(|err| panic!("{err}"));
     let printed = program().env("BOOTSTRAP", &broker.address()).env("REGISTRY", &registry).run();
     assert!(printed.ends_with("done\n"), "{printed}");
     // The command line sees the same schemas by the Kafka port.

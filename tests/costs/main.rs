@@ -10,7 +10,7 @@ use tracking_allocator::Allocator;
 #[path = "../../crates/broker/tests/in_process/mod.rs"]
 #[allow(dead_code, reason = "other tests use the rest of it")]
 mod in_process;
-#[path = "../../crates/wire/tests/measured/mod.rs"]
+#[path = "../../crates/clients/wire/tests/measured/mod.rs"]
 #[allow(dead_code, reason = "other tests use the rest of it")]
 mod measured;
 

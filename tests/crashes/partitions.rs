@@ -21,7 +21,7 @@ fn cut_in_turn(library: Library, ways: impl Fn(usize) -> Vec<(usize, usize)>) {
         1,
         cluster,
         |_, id| ways(id).into_iter().try_for_each(|(from, to)| network.cut(from, to)),
-        |_, id| ways(id).into_iter().try_for_each(|(from, to)| network.mend(from, to)),
+        |_, id| ways(id).into_iter().try_for_each(|(from, to)| network.repair(from, to)),
     );
 }
 
@@ -89,7 +89,7 @@ fn a_broken_link_to_the_controller_is_named_by_every_broker_and_takes_no_partiti
     (0..12).for_each(|partition| producer.send(record(partition)).unwrap());
     assert_eq!(acknowledged(&producer).len(), 12);
 
-    network.mend(controller, other).and_then(|()| network.mend(other, controller)).unwrap();
+    network.repair(controller, other).and_then(|()| network.repair(other, controller)).unwrap();
     status_until(&cluster.addresses(), |status| status.contains("healthy\tyes"));
 }
 

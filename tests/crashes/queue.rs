@@ -136,9 +136,9 @@ fn a_queue_whose_brokers_are_killed_in_turn_loses_no_message() {
     writes.store(false, Ordering::Relaxed);
     let all = writer.join().unwrap();
 
-    let dead = read_dead(&address, &letters, all, &handled).unwrap_or_else(|why| {
+    let dead = read_dead(&address, &letters, all, &handled).unwrap_or_else(|err| {
         let described = tidelog(&address, &["queue", "describe", &queue]).finish().stdout;
-        panic!("{why}\n{described}\n{}", broker_output(&cluster));
+        panic!("{err}\n{described}\n{}", broker_output(&cluster));
     });
     assert!((0..all).step_by(HOPELESS).all(|number| dead.contains(&number)), "{dead:?}");
     works.store(false, Ordering::Relaxed);

@@ -48,7 +48,7 @@ fn wait_for_progress(cluster: &Cluster, load: &Load, when: &str) {
 }
 
 #[test]
-fn a_broker_with_damage_in_its_journal_or_its_manifests_comes_back_by_itself_under_load() {
+fn a_broker_with_corruption_in_its_journal_or_its_manifests_comes_back_by_itself_under_load() {
     let _alone = alone();
     // The third broker takes no checkpoint, so the marked record stays in its journal.
     let small = launch().set("journal.file.bytes", 1 << 20).set("journal.checkpoint.bytes", CHECKPOINT_BYTES);
@@ -83,23 +83,23 @@ fn a_broker_with_damage_in_its_journal_or_its_manifests_comes_back_by_itself_und
 }
 
 #[test]
-fn a_majority_of_damaged_members_waits_and_says_so_until_one_is_whole_again() {
+fn a_majority_of_corrupt_members_waits_and_says_so_until_one_is_whole_again() {
     let _alone = alone();
     let mut cluster = Cluster::start_as(&vec![launch(); 3]).unwrap();
     let topic = unique("waiting");
     create_replicated_topic(&cluster.addresses(), &topic, 1, 3);
     write_marker(&cluster.addresses(), &topic);
-    let damaged = |cluster: &mut Cluster, id: usize| {
+    let corrupt = |cluster: &mut Cluster, id: usize| {
         let journal = files(&cluster.broker(id).data_dir().join("journal"));
-        let damaged = journal.into_iter().find(|file| flip_in(file, MARKER));
-        damaged.unwrap_or_else(|| panic!("the marker is not in broker {id}'s journal"))
+        let corrupt = journal.into_iter().find(|file| flip_in(file, MARKER));
+        corrupt.unwrap_or_else(|| panic!("the marker is not in broker {id}'s journal"))
     };
 
     for id in [2, 3] {
         cluster.broker(id).kill().unwrap();
     }
-    let file = damaged(&mut cluster, 2);
-    damaged(&mut cluster, 3);
+    let file = corrupt(&mut cluster, 2);
+    corrupt(&mut cluster, 3);
     // Both start at the same time: the controller's group is undamaged, and needs two members.
     let addresses = cluster.addresses();
     let [_, two, three] = cluster.brokers_mut() else { panic!("three brokers") };
@@ -210,7 +210,7 @@ fn the_newest_log_wins_if_two_relaxed_brokers_may_have_lost_records() {
 }
 
 #[test]
-fn damaged_batches_of_a_segment_are_replaced_by_another_replicas_when_they_are_read() {
+fn corrupt_batches_of_a_segment_are_replaced_by_another_replicas_when_they_are_read() {
     const RECORDS: usize = 8;
     let _alone = alone();
     let mut cluster = Cluster::start_as(&vec![launch(); 3]).unwrap();

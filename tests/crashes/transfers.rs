@@ -84,7 +84,7 @@ fn until_done(mut step: impl FnMut() -> Result<(), KafkaError>) -> Result<(), Ka
     let deadline = Instant::now() + LIMIT;
     loop {
         match step() {
-            Err(KafkaError::Transaction(why)) if why.is_retriable() && Instant::now() < deadline => {}
+            Err(KafkaError::Transaction(reason)) if reason.is_retriable() && Instant::now() < deadline => {}
             done => return done,
         }
     }
@@ -99,12 +99,12 @@ fn transfer_money(producer: &BaseProducer, topic: &str, transfer: &str, number: 
         let payload = amount.to_string();
         let account = i32::try_from(account).unwrap();
         let mut record = BaseRecord::to(topic).partition(account).key(transfer).payload(&payload);
-        while let Err((error, refused)) = producer.send(record) {
+        while let Err((error, rejected)) = producer.send(record) {
             if error != KafkaError::MessageProduction(RDKafkaErrorCode::QueueFull) {
                 return abort(producer); // the transaction has failed already
             }
             producer.poll(Duration::from_millis(10));
-            record = refused;
+            record = rejected;
         }
     }
     if number % 10 == 9 {
@@ -113,7 +113,7 @@ fn transfer_money(producer: &BaseProducer, topic: &str, transfer: &str, number: 
     }
     match until_done(|| producer.commit_transaction(Duration::from_secs(5))) {
         Ok(()) => Outcome::Committed,
-        Err(KafkaError::Transaction(why)) if why.txn_requires_abort() => abort(producer),
+        Err(KafkaError::Transaction(reason)) if reason.txn_requires_abort() => abort(producer),
         Err(_) => Outcome::Unknown,
     }
 }
@@ -219,11 +219,11 @@ fn count_words(protocol: &str, settings: &[(&str, &str)]) {
     let addresses = TestBroker::Elsewhere(cluster.addresses());
     let mut counting = java_client("CountWords", &addresses).args(["800", protocol]).spawn();
     let counted = counting.wait_for_lines("counted", 1, LIMIT);
-    counted.unwrap_or_else(|why| panic!("{why}\n{}", broker_output(&cluster)));
+    counted.unwrap_or_else(|err| panic!("{err}\n{}", broker_output(&cluster)));
     cluster.broker(1).kill().unwrap();
     let counted = counting.wait_for_lines("counted", 2, LIMIT);
-    counted.unwrap_or_else(|why| panic!("without a broker: {why}\n{}", broker_output(&cluster)));
+    counted.unwrap_or_else(|err| panic!("without a broker: {err}\n{}", broker_output(&cluster)));
     restart(&mut cluster, 1).unwrap();
     let done = counting.wait_for_lines("done", 1, LIMIT);
-    done.unwrap_or_else(|why| panic!("{why}\n{}", broker_output(&cluster)));
+    done.unwrap_or_else(|err| panic!("{err}\n{}", broker_output(&cluster)));
 }

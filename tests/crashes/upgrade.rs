@@ -66,11 +66,11 @@ fn brokers_are_replaced_under_load_and_the_cluster_then_gets_the_new_features() 
             status.contains("`tidelog cluster upgrade` enables these") && status.contains("share.version 2"),
             "{status}"
         );
-        let refused = tidelog(&addresses, &create).finish();
+        let rejected = tidelog(&addresses, &create).finish();
         assert!(
-            !refused.status.success() && refused.stderr.contains("`tidelog cluster upgrade`"),
+            !rejected.status.success() && rejected.stderr.contains("`tidelog cluster upgrade`"),
             "{}",
-            refused.stderr
+            rejected.stderr
         );
         tidelog(&addresses, &["cluster", "upgrade"]).run();
     }

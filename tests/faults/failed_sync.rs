@@ -28,16 +28,16 @@ fn after(fault: &Fault, broker: &mut Broker, mut kept: KeptRecords, words: &str)
     let launch = Broker::launch().set("journal.checkpoint.bytes", 1 << 20);
     broker.restart_as(&fault.fails(&launch)).unwrap();
     let producer = producer(&broker.address(), &[("retries", "0"), ("linger.ms", "0")]);
-    let mut refused = Vec::new();
-    while refused.is_empty() {
-        refused = kept.try_produce(&producer, 0, 1, 40_000);
+    let mut rejected = Vec::new();
+    while rejected.is_empty() {
+        rejected = kept.try_produce(&producer, 0, 1, 40_000);
         assert!(kept.count(0) < 1000, "nothing fails");
     }
     broker.process().wait_for_lines(words, 1, LIMIT).unwrap();
     let errors = kept.try_produce(&producer, 0, 20, 100);
     assert_eq!(errors.len(), 20, "nothing is acknowledged after a failed fsync");
-    refused.extend(errors);
-    assert!(refused.iter().all(is_retriable), "{refused:?}");
+    rejected.extend(errors);
+    assert!(rejected.iter().all(is_retriable), "{rejected:?}");
     kept.check(&broker.address(), 0);
 
     broker.restart().unwrap();

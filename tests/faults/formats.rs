@@ -78,8 +78,8 @@ fn the_directory_of_a_killed_broker_of_format_1_opens() {
 async fn amqp_waits_for_an_upgrade_of_the_cluster() {
     let mut broker = assert_opens("1-stopped");
     let stream = TcpStream::connect(broker.amqp_address().unwrap()).await.unwrap();
-    let refusal = AmqpClient::open(stream).await.unwrap_err().to_string();
-    assert!(refusal.contains("tidelog cluster upgrade"), "{refusal}");
+    let rejection = AmqpClient::open(stream).await.unwrap_err().to_string();
+    assert!(rejection.contains("tidelog cluster upgrade"), "{rejection}");
     run_tidelog(&broker, &["cluster", "upgrade"]);
     let mut client = amqp::connect(&mut broker).await;
     client.declare("jobs", &[]).await.unwrap();

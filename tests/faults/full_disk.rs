@@ -49,14 +49,14 @@ fn full_broker(disk: &Tmpfs) -> (Broker, KeptRecords) {
     let producer = producer(&broker.address(), &NO_RETRIES);
     // A checkpoint between the two writes may free files of the journal, and so make space again.
     let is_full = (0..5).any(|_| {
-        let mut refused = Vec::new();
-        while refused.is_empty() {
-            refused = kept.try_produce(&producer, 0, 100, 8000);
+        let mut rejected = Vec::new();
+        while rejected.is_empty() {
+            rejected = kept.try_produce(&producer, 0, 100, 8000);
             assert!(kept.count(0) * 8000 < DISK_MIB << 20, "nothing is refused");
         }
         let before = kept.count(1);
-        refused.extend(kept.try_produce(&producer, 1, 10, 10));
-        assert!(refused.iter().all(is_storage_error), "{refused:?}");
+        rejected.extend(kept.try_produce(&producer, 1, 10, 10));
+        assert!(rejected.iter().all(is_storage_error), "{rejected:?}");
         kept.count(1) == before
     });
     assert!(is_full, "produce to another partition is refused as well");
@@ -88,7 +88,7 @@ fn admin(address: &str) -> AdminClient<DefaultClientContext> {
 }
 
 #[test]
-fn on_a_full_disk_produce_is_refused_until_a_topic_is_deleted_and_reads_go_on() {
+fn on_a_full_disk_produce_is_rejected_until_a_topic_is_deleted_and_reads_go_on() {
     let disk = Tmpfs::of_mib(DISK_MIB);
     let (mut broker, mut kept) = full_broker(&disk);
     kept.check(&broker.address(), 0);

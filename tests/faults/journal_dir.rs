@@ -9,7 +9,7 @@ use testkit::process::{Broker, Launch};
 
 use crate::kit::mount::Tmpfs;
 use crate::kit::records::KeptRecords;
-use crate::kit::refusal::{refusal, run_to_end};
+use crate::kit::rejection::{rejection, run_to_end};
 
 fn launch_with(journal_dir: &Path) -> Launch {
     Broker::launch().set("journal.dir", journal_dir.display())
@@ -47,18 +47,18 @@ fn a_move_to_a_full_disk_changes_nothing() {
     let disk = Tmpfs::of_mib(8);
     let _ballast = disk.fill();
     let (mut broker, kept) = killed_broker(Broker::launch());
-    let words = refusal(&broker.data_dir(), &[&setting(disk.path())]);
+    let words = rejection(&broker.data_dir(), &[&setting(disk.path())]);
     assert!(words.contains("No space left") && words.contains("another journal.dir"), "{words}");
     broker.restart().unwrap();
     kept.check(&broker.address(), 0);
 }
 
 #[test]
-fn a_start_without_the_journals_disk_or_its_setting_is_refused() {
+fn a_start_without_the_journals_disk_or_its_setting_is_rejected() {
     let (disk, not_mounted) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let (mut broker, kept) = killed_broker(launch_with(disk.path()));
     for more in [&[setting(not_mounted.path()).as_str()][..], &[]] {
-        let words = refusal(&broker.data_dir(), more);
+        let words = rejection(&broker.data_dir(), more);
         assert!(words.contains("journal is missing") && words.contains("mount it and set journal.dir"), "{words}");
     }
     // The way back, as the manual has it.

@@ -5,7 +5,7 @@
 #![expect(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
 
 mod bucket;
-mod damage;
+mod corruption;
 mod failed_sync;
 mod formats;
 mod full_disk;
@@ -14,5 +14,5 @@ mod kills;
 mod kit;
 mod lost_directory;
 mod permissions;
-mod refusals;
+mod rejections;
 mod slow_disk;

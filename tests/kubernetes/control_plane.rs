@@ -93,7 +93,7 @@ impl Kubernetes {
     /// Runs `kubectl` or `helm` in the folder `deploy`, which must succeed. Returns its output.
     #[track_caller]
     pub(crate) fn run(&self, command: &str) -> String {
-        self.try_run(command).unwrap_or_else(|why| panic!("{command}: {why}"))
+        self.try_run(command).unwrap_or_else(|err| panic!("{command}: {err}"))
     }
 
     /// Does the same, but may fail: see [`execute`].
@@ -142,7 +142,7 @@ pub(crate) fn wait_for<T, E: Display>(what: &str, mut attempt: impl FnMut() -> R
     loop {
         match attempt() {
             Ok(value) => return value,
-            Err(why) => assert!(Instant::now() < deadline, "timeout while waiting for {what}: {why}"),
+            Err(err) => assert!(Instant::now() < deadline, "timeout while waiting for {what}: {err}"),
         }
         std::thread::sleep(Duration::from_millis(200));
     }
@@ -194,9 +194,9 @@ pub(crate) fn request(method: &str, path: &str, body: Option<Value>) -> Result<V
         body.len()
     );
     let mut answer = String::new();
-    let mut stream = TcpStream::connect(API).map_err(|why| why.to_string())?;
-    stream.write_all(request.as_bytes()).map_err(|why| why.to_string())?;
-    stream.read_to_string(&mut answer).map_err(|why| why.to_string())?;
+    let mut stream = TcpStream::connect(API).map_err(|err| err.to_string())?;
+    stream.write_all(request.as_bytes()).map_err(|err| err.to_string())?;
+    stream.read_to_string(&mut answer).map_err(|err| err.to_string())?;
     let (head, body) = answer.split_once("\r\n\r\n").ok_or("no answer")?;
     match head.split(' ').nth(1) {
         Some(status) if status.starts_with('2') => Ok(serde_json::from_str(body).unwrap_or(json!(null))),

@@ -18,10 +18,10 @@ use crate::pod::{self, list, text};
 use support::network::HOST;
 
 /// The pause between two looks at the wanted pods and at their health.
-const PAUSE: Duration = Duration::from_millis(100);
+const BACKOFF: Duration = Duration::from_millis(100);
 
 /// The pause between two probes of a pod that is not ready. It is shorter than the chart's, to save time.
-const UNREADY_PAUSE: Duration = Duration::from_millis(250);
+const UNREADY_BACKOFF: Duration = Duration::from_millis(250);
 
 /// The maximum pause before a stop. The chart asks for more, because the services of a real cluster are slower.
 const MAX_PRE_STOP: Duration = Duration::from_millis(500);
@@ -77,7 +77,7 @@ impl Kubelet {
         std::thread::spawn(move || {
             let worked = catch_unwind(AssertUnwindSafe(|| {
                 while !nodes.lock().unwrap().work() {
-                    std::thread::sleep(PAUSE);
+                    std::thread::sleep(BACKOFF);
                 }
             }));
             if worked.is_err() {
@@ -172,19 +172,19 @@ impl Nodes {
         }
         let container = &pod["spec"]["containers"][0];
         let seconds = |setting: &str| container["readinessProbe"][setting].as_u64().unwrap();
-        let why_not = probe(container, "readinessProbe", running.address).err();
-        if why_not.is_none() {
+        let obstacle = probe(container, "readinessProbe", running.address).err();
+        if obstacle.is_none() {
             if running.answered.replace(Instant::now()).is_none() {
                 probe(container, "livenessProbe", running.address).unwrap();
             }
             running.next_probe = Instant::now() + Duration::from_secs(seconds("periodSeconds"));
         } else {
-            running.next_probe = Instant::now() + UNREADY_PAUSE;
+            running.next_probe = Instant::now() + UNREADY_BACKOFF;
         }
-        let patience = Duration::from_secs(seconds("periodSeconds") * seconds("failureThreshold"));
-        let is_ready = running.answered.is_some_and(|at| at.elapsed() < patience);
+        let time_limit = Duration::from_secs(seconds("periodSeconds") * seconds("failureThreshold"));
+        let is_ready = running.answered.is_some_and(|at| at.elapsed() < time_limit);
         if running.is_ready.replace(is_ready) != Some(is_ready) {
-            eprintln!("{name}: {}", why_not.as_deref().unwrap_or("ready"));
+            eprintln!("{name}: {}", obstacle.as_deref().unwrap_or("ready"));
             let status = json!({ "status": {
                 "phase": "Running", "hostIP": HOST, "podIP": running.address, "podIPs": [{ "ip": running.address }],
                 "conditions": [{ "type": "Ready", "status": if is_ready { "True" } else { "False" } }],

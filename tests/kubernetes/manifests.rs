@@ -31,7 +31,7 @@ fn kubernetes_accepts_what_the_chart_makes_of_each_value() {
             kubernetes.run(&format!("helm install tidelog helm/tidelog --set {values}"));
             kubernetes.run("helm uninstall tidelog --wait");
         }
-        refuses_too_few_brokers(&kubernetes);
+        rejects_too_few_brokers(&kubernetes);
         spreads_pods_over_nodes_without_zones(&kubernetes);
         explains_upgrades_that_can_not_work(&kubernetes);
         accepts_all_additions(&kubernetes);
@@ -57,9 +57,9 @@ fn explains_upgrades_that_can_not_work(kubernetes: &Kubernetes) {
     let upgrade =
         |size: &str| kubernetes.try_run(&format!("helm upgrade tidelog helm/tidelog --set storage.size={size}"));
     upgrade("10240Mi").unwrap();
-    let refused = upgrade("1Ti").unwrap_err();
-    assert!(refused.contains("storage.size is 10Gi") && refused.contains(r#"{"storage":"1Ti"}"#), "{refused}");
-    kubernetes.run(refused.lines().find(|line| line.starts_with("kubectl delete")).unwrap());
+    let rejected = upgrade("1Ti").unwrap_err();
+    assert!(rejected.contains("storage.size is 10Gi") && rejected.contains(r#"{"storage":"1Ti"}"#), "{rejected}");
+    kubernetes.run(rejected.lines().find(|line| line.starts_with("kubectl delete")).unwrap());
     upgrade("1Ti").unwrap();
     assert!(upgrade("5Gi").unwrap_err().contains("volumes can't shrink"));
     assert!(upgrade("2TB").unwrap_err().contains("does not match pattern"));
@@ -80,32 +80,32 @@ fn accepts_all_additions(kubernetes: &Kubernetes) {
     kubernetes.run("kubectl wait --for=create pod/all-0 --timeout=60s");
 }
 
-fn refuses_too_few_brokers(kubernetes: &Kubernetes) {
+fn rejects_too_few_brokers(kubernetes: &Kubernetes) {
     kubernetes.run("helm install tidelog helm/tidelog --set refuseTooFewBrokers=true,replicas=4");
     let scale = |replicas: u8| kubernetes.try_run(&format!("kubectl scale statefulset/tidelog --replicas={replicas}"));
     // A new rule does not count at once.
     let deadline = Instant::now() + LIMIT;
-    let refused = loop {
+    let rejected = loop {
         match scale(2) {
-            Err(why) => break why,
+            Err(err) => break err,
             Ok(_) => drop(scale(4)),
         }
         assert!(Instant::now() < deadline, "nothing is refused");
     };
-    assert!(refused.contains("three replicas, which need three brokers"), "{refused}");
+    assert!(rejected.contains("three replicas, which need three brokers"), "{rejected}");
     for allowed in [3, 0, 3] {
-        scale(allowed).unwrap_or_else(|why| panic!("{allowed}: {why}"));
+        scale(allowed).unwrap_or_else(|err| panic!("{allowed}: {err}"));
     }
 }
 
 #[test]
-fn values_that_can_not_work_are_refused_with_the_remedy() {
+fn values_that_can_not_work_are_rejected_with_the_hint() {
     let home = tempfile::tempdir().unwrap();
-    let refused = |values: &str| execute(&format!("{TEMPLATE} --set {values}"), home.path()).unwrap_err();
-    assert!(refused("external.type=LoadBalancer").contains("external.domain is missing"));
-    assert!(refused("external.type=NodePort,replicas=11").contains("for 10 brokers at most"));
-    assert!(refused("external.type=Nodeport").contains("must be one of '', 'NodePort', 'LoadBalancer'"));
-    assert!(refused("replica=5").contains("'replica' not allowed"));
+    let rejected = |values: &str| execute(&format!("{TEMPLATE} --set {values}"), home.path()).unwrap_err();
+    assert!(rejected("external.type=LoadBalancer").contains("external.domain is missing"));
+    assert!(rejected("external.type=NodePort,replicas=11").contains("for 10 brokers at most"));
+    assert!(rejected("external.type=Nodeport").contains("must be one of '', 'NodePort', 'LoadBalancer'"));
+    assert!(rejected("replica=5").contains("'replica' not allowed"));
 }
 
 const SETTINGS: &str = r#"

@@ -23,8 +23,8 @@ fn by_default_clients_log_in_with_the_secret_which_upgrades_keep() {
         kubernetes.wait_until_ready();
         let admin = Admin::from_secret();
         admin.tidelog("topic create orders").run();
-        let refused = admin.tidelog("topic list").env("TIDELOG_PASSWORD", "a guess").finish();
-        assert!(refused.stderr.contains("password"), "{}", refused.stderr);
+        let rejected = admin.tidelog("topic list").env("TIDELOG_PASSWORD", "a guess").finish();
+        assert!(rejected.stderr.contains("password"), "{}", rejected.stderr);
         let described = admin.tidelog("cluster status").finish().stdout;
         assert!(["zone-a", "zone-b", "zone-c"].iter().all(|zone| described.contains(zone)), "{described}");
 

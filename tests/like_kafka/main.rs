@@ -163,15 +163,16 @@ fn play<F: Future<Output = api::support::Target>>(
     let transcript = target.transcript.clone();
     let play = (scenario.play)(target);
     let played = async {
-        match own {
-            true => play.await,
-            false => timeout(KAFKAS_LIMIT, play).await.unwrap_or_else(|_| panic!("no end after {KAFKAS_LIMIT:?}")),
+        if own {
+            play.await
+        } else {
+            timeout(KAFKAS_LIMIT, play).await.unwrap_or_else(|_| panic!("no end after {KAFKAS_LIMIT:?}"))
         }
     };
     let played = catch_unwind(AssertUnwindSafe(|| runtime.block_on(played)));
-    if let Err(why) = played {
-        let why = why.downcast_ref::<String>().cloned().or_else(|| why.downcast_ref::<&str>().map(|s| s.to_string()));
-        transcript.record(format!("{} {}", compare::FAILED, why.unwrap_or_default().replace('\n', " ")));
+    if let Err(err) = played {
+        let err = err.downcast_ref::<String>().cloned().or_else(|| err.downcast_ref::<&str>().map(|s| s.to_string()));
+        transcript.record(format!("{} {}", compare::FAILED, err.unwrap_or_default().replace('\n', " ")));
     }
     transcript.lines()
 }

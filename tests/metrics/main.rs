@@ -113,7 +113,7 @@ fn there_is_a_figure_for_each_metric_of_the_reference() {
     let names: Vec<&str> = page.lines().filter_map(|line| line.strip_prefix("| `")?.split('`').next()).collect();
     assert!(names.len() > 50, "{names:?}");
     let is_asked = |name: &str| METRICS.iter().any(|(query, _, _)| query.contains(name));
-    // Only clients that push have it: `crates/console` tests what becomes of that.
+    // Only clients that push have it: `crates/frontends/console` tests what becomes of that.
     let missing: Vec<_> =
         names.into_iter().filter(|name| !is_asked(name) && *name != "tidelog_client_metric").collect();
     assert!(missing.is_empty(), "{missing:?}");
@@ -174,14 +174,14 @@ fn health_says_in_words_what_is_missing() {
         assert!(begun.elapsed() < LIMIT, "{:?}", get(&http, "/health/ready"));
     }
     cluster.broker(2).kill().unwrap();
-    let (status, why) = loop {
+    let (status, reason) = loop {
         let answer = get(&http, "/health/ready");
         if answer.0 != 200 {
             break answer;
         }
         assert!(begun.elapsed() < LIMIT, "{answer:?}");
     };
-    assert!(status == 503 && why.starts_with("not ready\n- "), "{status} {why}");
+    assert!(status == 503 && reason.starts_with("not ready\n- "), "{status} {reason}");
     assert_eq!(get(&http, "/health/live").0, 200);
 }
 

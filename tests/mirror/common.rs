@@ -51,7 +51,7 @@ pub(crate) fn wait_for_copy(target: &str, name: &str) {
             .finish()
             .success()
             .map(drop)
-            .map_err(|why| why.to_string())
+            .map_err(|err| err.to_string())
     });
 }
 
@@ -73,8 +73,8 @@ pub(crate) fn wait_for_problem(target: &str, text: &str) {
 #[track_caller]
 pub(crate) fn eventually(mut check: impl FnMut() -> Result<(), String>) {
     let deadline = Instant::now() + LIMIT;
-    while let Err(why) = check() {
-        assert!(Instant::now() < deadline, "{why}");
+    while let Err(err) = check() {
+        assert!(Instant::now() < deadline, "{err}");
         std::thread::sleep(Duration::from_millis(100));
     }
 }

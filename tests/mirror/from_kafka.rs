@@ -31,7 +31,7 @@ fn write_load(address: &str, codec: &str, rounds: &AtomicUsize, is_over: &Atomic
     let plain = producer(address, &[("compression.type", codec), ("enable.idempotence", "true")]);
     let start = || {
         let producer = producer(address, &[("compression.type", codec), ("transactional.id", codec)]);
-        eventually(|| producer.init_transactions(LIMIT).map_err(|why| why.to_string()));
+        eventually(|| producer.init_transactions(LIMIT).map_err(|err| err.to_string()));
         producer
     };
     let mut transactions = start();

@@ -92,7 +92,7 @@ fn the_missing_permissions_in_kafka_are_named_and_its_acls_follow() {
     tidelog(source, "acl add reader --allow describe --group billing");
     tidelog(source, "acl add shop --allow write --topic orders");
     tidelog(source, "acl add shop --allow write --topic private");
-    eventually(|| create("top-secret").finish().success().map(drop).map_err(|why| why.to_string()));
+    eventually(|| create("top-secret").finish().success().map(drop).map_err(|err| err.to_string()));
 
     let expect_acls_of_shop = |count: usize| {
         eventually(|| {

@@ -94,9 +94,10 @@ impl Engine {
             format!("-S{user}"),
             format!("-G{group}"),
         ]);
-        let command = match service.command.is_empty() {
-            true => [words("Entrypoint"), words("Cmd")].concat(),
-            false => service.command.clone(),
+        let command = if service.command.is_empty() {
+            [words("Entrypoint"), words("Cmd")].concat()
+        } else {
+            service.command.clone()
         };
 
         let mut unshare = Command::new(require::program("unshare"));

@@ -102,7 +102,7 @@ fn packages() -> PathBuf {
 
 /// Returns the only package with this ending.
 fn package(ending: &str) -> PathBuf {
-    let entries = packages().read_dir().unwrap_or_else(|why| panic!("no packages ({why}): run deploy/package.sh"));
+    let entries = packages().read_dir().unwrap_or_else(|err| panic!("no packages ({err}): run deploy/package.sh"));
     let mut found =
         entries.map(|entry| entry.unwrap().path()).filter(|path| path.extension().is_some_and(|e| e == ending));
     let package =

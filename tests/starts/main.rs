@@ -16,7 +16,7 @@ use testkit::process::{Broker, Child, Finished, binary};
 /// Runs `tidelog serve` with arguments that it must reject. The exit code must be 1, and the error one line. Returns
 /// the error.
 #[track_caller]
-fn refusal(arguments: &[&str]) -> String {
+fn rejection(arguments: &[&str]) -> String {
     let mut command = Command::new(binary());
     let Finished { status, stdout, stderr } =
         Child::spawn(command.args(["serve", "--http", "off"]).args(arguments).stdin(Stdio::null()))
@@ -70,31 +70,31 @@ fn sigterm_and_ctrl_c_stop_it_with_exit_code_0_whoever_is_connected() {
 }
 
 #[test]
-fn a_second_broker_on_the_same_directory_is_refused() {
+fn a_second_broker_on_the_same_directory_is_rejected() {
     let _alone = alone();
     let broker = Broker::start().unwrap();
     let data = broker.data_dir().display().to_string();
-    let words = refusal(&["--data-dir", &data, "--listen", "127.0.0.1:0"]);
+    let words = rejection(&["--data-dir", &data, "--listen", "127.0.0.1:0"]);
     assert!(words.contains(&data) && words.contains("use"), "{words}");
 }
 
 #[test]
-fn a_port_in_use_is_refused() {
+fn a_port_in_use_is_rejected() {
     let _alone = alone();
     let broker = Broker::start().unwrap();
     let elsewhere = tempfile::tempdir().unwrap();
     let data = elsewhere.path().join("data").display().to_string();
-    let words = refusal(&["--data-dir", &data, "--listen", &broker.address()]);
+    let words = rejection(&["--data-dir", &data, "--listen", &broker.address()]);
     assert!(words.contains(&broker.address()) && words.contains("in use"), "{words}");
 }
 
 #[test]
-fn an_unknown_setting_is_refused_with_the_nearest_good_one() {
+fn an_unknown_setting_is_rejected_with_the_nearest_good_one() {
     let _alone = alone();
     let elsewhere = tempfile::tempdir().unwrap();
     let data = elsewhere.path().join("data").display().to_string();
-    let words = refusal(&["--data-dir", &data, "--listen", "127.0.0.1:0", "--set", "log.retenton.ms=1"]);
+    let words = rejection(&["--data-dir", &data, "--listen", "127.0.0.1:0", "--set", "log.retenton.ms=1"]);
     assert!(words.contains("log.retenton.ms") && words.contains("log.retention.ms"), "{words}");
-    let words = refusal(&["--data-dir", &data, "--listen", "127.0.0.1:0", "--set", "num.partitions=many"]);
+    let words = rejection(&["--data-dir", &data, "--listen", "127.0.0.1:0", "--set", "num.partitions=many"]);
     assert!(words.contains("num.partitions") && words.contains("many"), "{words}");
 }

@@ -9,7 +9,7 @@ use support::{alone, unique};
 use tempfile::TempDir;
 use testkit::process::{Broker, Cluster, Launch};
 
-use crate::refusal;
+use crate::rejection;
 
 /// A directory with the certificate of a CA, a broker's certificate, and the broker's key.
 struct Certificates(TempDir);
@@ -65,8 +65,8 @@ fn brokers_with_certificates_are_a_cluster_that_others_do_not_get_into() {
     // Both brokers know the secret.
     let stranger = cluster.join(&Broker::launch()).unwrap_err().to_string();
     assert!(stranger.contains("no broker of the cluster responds"), "{stranger}");
-    let refused = "a connection to the cluster port was rejected: it does not speak TLS; set the cluster.ssl settings";
-    assert!(cluster.brokers()[0].printed().contains(refused), "{}", cluster.brokers()[0].printed());
+    let rejected = "a connection to the cluster port was rejected: it does not speak TLS; set the cluster.ssl settings";
+    assert!(cluster.brokers()[0].printed().contains(rejected), "{}", cluster.brokers()[0].printed());
     let other = cluster.join(&Certificates::new().launch()).unwrap_err().to_string();
     assert!(other.contains("its certificate is not signed by a CA that this broker trusts"), "{other}");
 
@@ -74,7 +74,7 @@ fn brokers_with_certificates_are_a_cluster_that_others_do_not_get_into() {
 }
 
 #[test]
-fn certificates_that_cannot_be_used_stop_the_start_with_file_and_remedy() {
+fn certificates_that_cannot_be_used_stop_the_start_with_file_and_hint() {
     let _alone = alone();
     let (ours, theirs) = (Certificates::new(), Certificates::new());
     let data = ours.path("data").display().to_string();
@@ -89,7 +89,7 @@ fn certificates_that_cannot_be_used_stop_the_start_with_file_and_remedy() {
         {
             arguments.extend(["--set".to_owned(), setting]);
         }
-        refusal(&arguments.iter().map(String::as_str).collect::<Vec<&str>>())
+        rejection(&arguments.iter().map(String::as_str).collect::<Vec<&str>>())
     };
     let says = |words: &str, missing| {
         let said = start(missing);

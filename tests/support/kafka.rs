@@ -32,7 +32,7 @@ impl Kafka {
         require::tool("kafka");
         let port = free_port();
         let mut command = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("kafka/run.sh"));
-        let data = tempfile::tempdir().unwrap_or_else(|why| panic!("{why}"));
+        let data = tempfile::tempdir().unwrap_or_else(|err| panic!("{err}"));
         command.arg(port.to_string()).arg(data.path()).args(settings(port));
         command.env("KAFKA_HEAP", "512m").stdin(Stdio::null());
         command.env("JDK_JAVA_OPTIONS", "-XX:TieredStopAtLevel=1"); // no test runs long enough to gain from more
@@ -43,8 +43,8 @@ impl Kafka {
     pub fn kill_and_restart(&mut self) {
         let launcher = self.process.id();
         let java = std::fs::read_to_string(format!("/proc/{launcher}/task/{launcher}/children"));
-        Program::new("bash").args(["-c", &format!("kill -9 {}", java.unwrap_or_else(|why| panic!("{why}")))]).run();
-        self.process.wait(STOP_LIMIT).unwrap_or_else(|why| panic!("{why}"));
+        Program::new("bash").args(["-c", &format!("kill -9 {}", java.unwrap_or_else(|err| panic!("{err}")))]).run();
+        self.process.wait(STOP_LIMIT).unwrap_or_else(|err| panic!("{err}"));
         self.process = spawn(&mut self.command);
     }
 
@@ -55,17 +55,17 @@ impl Kafka {
 }
 
 fn spawn(command: &mut Command) -> Child {
-    let mut process = Child::spawn(command).unwrap_or_else(|why| panic!("{why}"));
+    let mut process = Child::spawn(command).unwrap_or_else(|err| panic!("{err}"));
     let started = |line: &str| line.contains("Kafka Server started").then_some(());
-    process.wait_for_line("start Kafka", START_LIMIT, started).unwrap_or_else(|why| panic!("{why}"));
+    process.wait_for_line("start Kafka", START_LIMIT, started).unwrap_or_else(|err| panic!("{err}"));
     process
 }
 
 impl Drop for Kafka {
     /// The launcher stops Kafka when it gets SIGTERM.
     fn drop(&mut self) {
-        if let Err(why) = self.process.terminate(STOP_LIMIT) {
-            eprintln!("{why}");
+        if let Err(err) = self.process.terminate(STOP_LIMIT) {
+            eprintln!("{err}");
         }
     }
 }

@@ -42,7 +42,7 @@ pub fn in_own_network(name: &str, test: impl FnOnce()) {
     // Java remembers an address for half a minute otherwise, and each restarted pod has another one.
     command.env(INSIDE, "yes").env("JAVA_TOOL_OPTIONS", "-Dsun.net.inetaddr.ttl=1");
     let inside = Child::spawn(command.stdin(Stdio::null())).unwrap();
-    let ended = inside.finish(WHOLE_TEST).and_then(|ended| ended.success()).unwrap_or_else(|why| panic!("{why}"));
+    let ended = inside.finish(WHOLE_TEST).and_then(|ended| ended.success()).unwrap_or_else(|err| panic!("{err}"));
     assert!(ended.stdout.contains("1 passed"), "there is no test {name}:\n{}", ended.stdout);
 }
 

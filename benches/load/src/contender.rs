@@ -79,9 +79,10 @@ impl Selection {
             Some(one) => std::slice::from_ref(one),
             None => &[Durability::Relaxed, Durability::Fsync],
         };
-        let (kafka, tidelog): (_, fn(_, _) -> _) = match self.cluster {
-            true => (Contender::KafkaCluster, Contender::TidelogCluster),
-            false => (Contender::Kafka(self.durability.unwrap_or(Durability::Relaxed)), Contender::Tidelog),
+        let (kafka, tidelog): (_, fn(_, _) -> _) = if self.cluster {
+            (Contender::KafkaCluster, Contender::TidelogCluster)
+        } else {
+            (Contender::Kafka(self.durability.unwrap_or(Durability::Relaxed)), Contender::Tidelog)
         };
         let tidelogs = durabilities
             .iter()

@@ -1,4 +1,4 @@
-//! A plain connection that sends and receives frames. It takes less CPU time than the client of `crates/client`.
+//! A plain connection that sends and receives frames. It takes less CPU time than the client of `crates/clients/client`.
 
 use std::collections::VecDeque;
 use std::time::Instant;

@@ -106,9 +106,10 @@ async fn exchange(stream: &mut BufReader<TcpStream>, request: &str) -> Result<()
     let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")).unwrap_or("0");
     let mut body = vec![0; length.parse()?];
     stream.read_exact(&mut body).await?;
-    match head.starts_with("HTTP/1.1 200") {
-        true => Ok(()),
-        false => Err(format!("{head}{}", String::from_utf8_lossy(&body)).into()),
+    if head.starts_with("HTTP/1.1 200") {
+        Ok(())
+    } else {
+        Err(format!("{head}{}", String::from_utf8_lossy(&body)).into())
     }
 }
 

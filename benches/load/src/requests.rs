@@ -85,23 +85,23 @@ pub(crate) fn value(seed: usize, bytes: usize) -> Vec<u8> {
 
 /// The error code of a batch that was not appended.
 #[derive(Debug)]
-pub(crate) struct Refused(i16);
+pub(crate) struct Rejected(i16);
 
-impl Refused {
+impl Rejected {
     /// Returns true if the partition has another leader now.
     pub(crate) fn is_led_elsewhere(error: &Failure) -> bool {
         const NOT_LEADER_OR_FOLLOWER: i16 = 6;
-        matches!(error.downcast_ref(), Some(Refused(NOT_LEADER_OR_FOLLOWER)))
+        matches!(error.downcast_ref(), Some(Rejected(NOT_LEADER_OR_FOLLOWER)))
     }
 }
 
-impl fmt::Display for Refused {
+impl fmt::Display for Rejected {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "produce was refused with error code {}", self.0)
     }
 }
 
-impl Error for Refused {}
+impl Error for Rejected {}
 
 /// Fails if a batch of the request was not appended.
 pub(crate) fn check_produced(answer: Bytes) -> Result<(), Failure> {
@@ -109,7 +109,7 @@ pub(crate) fn check_produced(answer: Bytes) -> Result<(), Failure> {
     let partitions = response.responses.iter().flat_map(|topic| &topic.partition_responses);
     match partitions.map(|partition| partition.error_code).find(|error| *error != 0) {
         None => Ok(()),
-        Some(error) => Err(Refused(error).into()),
+        Some(error) => Err(Rejected(error).into()),
     }
 }
 

@@ -98,7 +98,7 @@ impl Download<'_> {
 
 /// Resolves the location of a redirect. A redirect must not remove the protection of TLS.
 fn redirect_target(from: &Url, location: &str) -> io::Result<Url> {
-    let to = from.join(location).map_err(|why| io::Error::other(format!("the server's redirect is invalid: {why}")))?;
+    let to = from.join(location).map_err(|err| io::Error::other(format!("the server's redirect is invalid: {err}")))?;
     match (from.scheme(), to.scheme()) {
         (_, "https") | ("http", "http") => Ok(to),
         (from, to) => Err(io::Error::other(format!("the server redirected from {from} to {to}, which is not safe"))),
@@ -153,8 +153,8 @@ async fn tls(env: &Env, authorities: Option<TrustStore>, checks_host: bool) -> i
     let read = move || match authorities {
         Some(TrustStore { place: Pem::Text(_, text), passwords }) => open(text.as_bytes(), &passwords),
         Some(TrustStore { place: Pem::File(path), passwords }) => {
-            let file = read_certificate(&*disk, &path).map_err(|why| why.to_string())?;
-            open(&file.text, &passwords).map_err(|why| format!("{}: {why}", file.name))
+            let file = read_certificate(&*disk, &path).map_err(|err| err.to_string())?;
+            open(&file.text, &passwords).map_err(|err| format!("{}: {err}", file.name))
         }
         None => public_authorities(&*disk),
     };
@@ -169,7 +169,7 @@ async fn tls(env: &Env, authorities: Option<TrustStore>, checks_host: bool) -> i
 }
 
 fn open(store: &[u8], passwords: &StorePasswords) -> Result<Vec<u8>, String> {
-    read_trust_store(store, passwords).map_err(|why| why.to_string())
+    read_trust_store(store, passwords).map_err(|err| err.to_string())
 }
 
 #[cfg(test)]

@@ -34,7 +34,8 @@ impl Broker {
 
 /// Returns the reason why clients can't change a topic, if it is a mirror's copy.
 pub(crate) fn read_only_reason(topic: &TopicImage) -> Option<String> {
-    let (name, mirror) = (&topic.name, &topic.mirrored()?.mirror);
+    let name = &topic.name;
+    let mirror = &topic.mirrored()?.mirror;
     Some(format!(
         "{name} is a read-only copy in the mirror '{mirror}'; use the source cluster, or run `tidelog mirror promote \
          {mirror} --topic {name}`"
@@ -45,7 +46,7 @@ pub(crate) fn read_only_reason(topic: &TopicImage) -> Option<String> {
 pub(crate) async fn answer(context: &Context, body: &[u8]) -> Result<Bytes, ErrorCode> {
     let request = match mirror_api::decode::<Request>(body) {
         Ok(request) => request,
-        Err(why) => return Ok(mirror_api::encode(&Response::Failed(why)).into()),
+        Err(err) => return Ok(mirror_api::encode(&Response::Failed(err)).into()),
     };
     let is_status = matches!(request, Request::Status { .. });
     let operation = if is_status { Operation::Describe } else { Operation::Alter };
@@ -84,7 +85,7 @@ impl Host for MirrorHost {
                 return Err("another broker has taken over the backup".to_owned());
             }
             let admitted = self.0.disk_space.admit(shard.health(), self.0.journal.live_bytes(), bytes);
-            admitted.map_err(|refused| refused.message.unwrap_or_default())
+            admitted.map_err(|rejected| rejected.message.unwrap_or_default())
         };
         wait_for_disk(&self.0).map(admit).boxed()
     }

@@ -139,8 +139,9 @@ impl Running {
         broker.messaging.shut_down().await;
         // Transfer leadership first, so that the other brokers need not detect that this broker is gone.
         let config = broker.config();
-        let patience = if config.stateful_set().is_some() { TRANSFER_IN_POD } else { TRANSFER_AT_STOP };
-        if config.controlled_shutdown_enable() && timeout(patience, broker.links.transfer_leadership()).await.is_err() {
+        let time_limit = if config.stateful_set().is_some() { TRANSFER_IN_POD } else { TRANSFER_AT_STOP };
+        if config.controlled_shutdown_enable() && timeout(time_limit, broker.links.transfer_leadership()).await.is_err()
+        {
             tracing::info!("stopped before all leaderships were transferred; the other brokers elect new leaders");
         }
         broker.stop.stop();
@@ -221,7 +222,7 @@ pub(crate) async fn open(
     warn_of_settings_without_effect(&broker.config());
     warn_of_groups_out_of_bounds(&broker);
     if let Some(problem) = broker.open_access() {
-        tracing::warn!("{}; {}", problem.what, problem.remedy);
+        tracing::warn!("{}; {}", problem.what, problem.hint);
     }
     broker.disk_space.measure(&broker.journal);
     broker.node.start_shards().await?;
@@ -229,14 +230,15 @@ pub(crate) async fn open(
 }
 
 fn warn_of_settings_without_effect(config: &BrokerConfig) {
-    for (why, settings) in config.without_effect() {
-        tracing::warn!("these settings have no effect: {} ({why})", settings.join(", "));
+    for (reason, settings) in config.without_effect() {
+        tracing::warn!("these settings have no effect: {} ({reason})", settings.join(", "));
     }
 }
 
 /// Warns of group settings that an earlier broker configuration allowed, but that are now out of bounds.
 fn warn_of_groups_out_of_bounds(broker: &Broker) {
-    let (image, config) = (broker.image(), broker.config());
+    let image = broker.image();
+    let config = broker.config();
     for (resource, settings) in image.all_settings() {
         let Resource::Group(group) = resource else { continue };
         for problem in group_values_out_of_bounds(settings, &config) {

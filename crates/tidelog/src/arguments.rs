@@ -82,8 +82,8 @@ mod tests {
         assert!(parse_line("tidelog -o json --yes topic delete a").is_ok_and(|cli| cli.command.is_some()));
         assert!(parse_line("tidelog topic list --json").is_ok_and(|cli| cli.command.is_some()));
         assert!(parse_line("tidelog --data-dir topic").is_ok_and(|cli| cli.command.is_none()));
-        let why = parse_line("tidelog --bootstap a:1 topic list").err().unwrap().to_string();
-        assert!(why.contains("--bootstap"), "{why}");
+        let reason = parse_line("tidelog --bootstap a:1 topic list").err().unwrap().to_string();
+        assert!(reason.contains("--bootstap"), "{reason}");
     }
 
     #[test]

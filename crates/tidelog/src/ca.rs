@@ -19,7 +19,7 @@ use crate::{text, user_file};
 const CERTIFICATE: &str = "authority.pem";
 const KEY: &str = "authority.key";
 
-const REMEDY: &str = "set ssl.keystore.location to a PEM file with a certificate and its key";
+const HINT: &str = "set ssl.keystore.location to a PEM file with a certificate and its key";
 
 /// The years for which a certificate is valid. Each start of a broker makes a new one for it.
 const YEARS: i32 = 2;
@@ -66,24 +66,25 @@ fn sign(
 /// Reads the CA's certificate and its key. They are created if they are missing.
 fn certificate_and_key() -> Result<(String, KeyPair), Box<dyn Error>> {
     let (certificate, key) = user_file::path(CERTIFICATE).zip(user_file::path(KEY)).ok_or_else(|| {
-        format!("HOME is not set, so there is no directory for the CA that signs certificates; {REMEDY}")
+        format!("HOME is not set, so there is no directory for the CA that signs certificates; {HINT}")
     })?;
-    let failed = |path: &Path, why: &dyn std::fmt::Display| format!("cannot use {}: {why}; {REMEDY}", path.display());
-    let unusable_key = |why: std::io::Error| match why.kind() {
+    let failed =
+        |path: &Path, reason: &dyn std::fmt::Display| format!("cannot use {}: {reason}; {HINT}", path.display());
+    let unusable_key = |reason: std::io::Error| match reason.kind() {
         std::io::ErrorKind::PermissionDenied => {
-            failed(&key, &format!("{why}; if another user has created it, take over its directory with `chown -R`"))
+            failed(&key, &format!("{reason}; if another user has created it, take over its directory with `chown -R`"))
         }
-        _ => failed(&key, &why),
+        _ => failed(&key, &reason),
     };
     let new_key = KeyPair::generate()?;
     user_file::create_once(&key, 0o600, || new_key.serialize_pem()).map_err(unusable_key)?;
     // Another process may have created the file.
     let stored_key = text::read(&key).map_err(unusable_key)?;
     let stored_key = security::key_to_pkcs8(&stored_key).unwrap_or(stored_key);
-    let stored_key = KeyPair::from_pem(&stored_key).map_err(|why| failed(&key, &why))?;
+    let stored_key = KeyPair::from_pem(&stored_key).map_err(|reason| failed(&key, &reason))?;
     let signed = authority_params()?.self_signed(&stored_key)?.pem();
-    user_file::create_once(&certificate, 0o644, || signed).map_err(|why| failed(&certificate, &why))?;
-    Ok((text::read(&certificate).map_err(|why| failed(&certificate, &why))?, stored_key))
+    user_file::create_once(&certificate, 0o644, || signed).map_err(|reason| failed(&certificate, &reason))?;
+    Ok((text::read(&certificate).map_err(|reason| failed(&certificate, &reason))?, stored_key))
 }
 
 /// Returns the parameters of a new CA's certificate.

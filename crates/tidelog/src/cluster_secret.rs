@@ -10,7 +10,7 @@ use model::{Random, SystemRandom};
 
 use crate::{text, user_file};
 
-const REMEDY: &str = "set cluster.secret.file to a file with the cluster's secret, the same on each node";
+const HINT: &str = "set cluster.secret.file to a file with the cluster's secret, the same on each node";
 
 /// Returns the secret in the file `configured`, or in the user's file, which is created if it is missing.
 pub(crate) fn read_or_create(configured: Option<PathBuf>) -> Result<String, Box<dyn Error>> {
@@ -19,7 +19,7 @@ pub(crate) fn read_or_create(configured: Option<PathBuf>) -> Result<String, Box<
     let unchanged = std::fs::read_to_string(&path).ok().filter(|secret| !secret.contains('\0'));
     unchanged
         .map_or_else(|| text::read(&path), Ok)
-        .map_err(|why| format!("cannot read {}: {why}; {REMEDY}", path.display()).into())
+        .map_err(|err| format!("cannot read {}: {err}; {HINT}", path.display()).into())
 }
 
 /// Generates a secret.
@@ -30,8 +30,8 @@ pub(crate) fn random() -> String {
 fn of_user() -> Result<PathBuf, Box<dyn Error>> {
     let path = user_file::path("cluster.secret");
     let path =
-        path.ok_or_else(|| format!("HOME is not set, so there is no directory for the cluster's secret; {REMEDY}"))?;
+        path.ok_or_else(|| format!("HOME is not set, so there is no directory for the cluster's secret; {HINT}"))?;
     let made = user_file::create_once(&path, 0o600, || random() + "\n");
-    made.map_err(|why| format!("cannot create {}: {why}; {REMEDY}", path.display()))?;
+    made.map_err(|err| format!("cannot create {}: {err}; {HINT}", path.display()))?;
     Ok(path)
 }

@@ -101,8 +101,8 @@ impl Loggers for LogLevels {
             },
         }
         let targets = Targets::new().with_default(*root).with_targets(own.clone());
-        if let Err(why) = self.filter.reload(targets) {
-            eprintln!("log levels can't be changed: {why}");
+        if let Err(err) = self.filter.reload(targets) {
+            eprintln!("log levels can't be changed: {err}");
         }
     }
 }

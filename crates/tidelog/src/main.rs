@@ -109,7 +109,7 @@ enum Command {
 }
 
 fn main() -> ExitCode {
-    let cli = arguments::parse(&std::env::args_os().collect::<Vec<_>>()).unwrap_or_else(|why| why.exit());
+    let cli = arguments::parse(&std::env::args_os().collect::<Vec<_>>()).unwrap_or_else(|err| err.exit());
     let done = match cli.command.unwrap_or(Command::Serve(cli.serve)) {
         Command::Serve(serve) => serve.run(),
         Command::Produce(produce) => produce.run(),
@@ -132,8 +132,8 @@ fn main() -> ExitCode {
     };
     match done {
         Ok(()) => ExitCode::SUCCESS,
-        Err(why) => {
-            eprintln!("tidelog: {why}");
+        Err(err) => {
+            eprintln!("tidelog: {err}");
             ExitCode::FAILURE
         }
     }

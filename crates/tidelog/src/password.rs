@@ -10,7 +10,7 @@ use crate::text;
 
 /// Reads the first line of a file.
 pub(crate) fn read_file(path: &Path) -> Result<String, String> {
-    let text = text::read(path).map_err(|why| format!("cannot read {}: {why}", path.display()))?;
+    let text = text::read(path).map_err(|err| format!("cannot read {}: {err}", path.display()))?;
     match text.lines().next().unwrap_or_default() {
         "" => Err(format!("{} is empty; write the password into its first line", path.display())),
         password => Ok(password.to_owned()),
@@ -20,11 +20,11 @@ pub(crate) fn read_file(path: &Path) -> Result<String, String> {
 /// Asks the user at the terminal, without showing the response.
 ///
 /// # Errors
-/// Without a terminal, fails with `remedy`, which describes the alternatives.
-pub(crate) fn ask(question: &str, remedy: &str) -> Result<String, Box<dyn Error + Send + Sync>> {
+/// Without a terminal, fails with `hint`, which describes the alternatives.
+pub(crate) fn ask(question: &str, hint: &str) -> Result<String, Box<dyn Error + Send + Sync>> {
     let stdin = io::stdin();
     if !stdin.is_terminal() || !io::stderr().is_terminal() {
-        return Err(remedy.into());
+        return Err(hint.into());
     }
     write!(io::stderr(), "{question}: ")?;
     io::stderr().flush()?;

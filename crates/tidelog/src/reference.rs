@@ -79,8 +79,8 @@ fn the_page_of_the_reference_says_what_the_help_says() {
     }
     let found = std::fs::read_to_string(&path).unwrap_or_default();
     let difference = expected.lines().zip(found.lines()).position(|(one, other)| one != other);
-    let remedy = "run `UPDATE_DOCS=1 cargo test -p tidelog reference`";
-    assert!(expected == found, "docs/reference/command-line.md is not the help, from line {difference:?} on: {remedy}");
+    let hint = "run `UPDATE_DOCS=1 cargo test -p tidelog reference`";
+    assert!(expected == found, "docs/reference/command-line.md is not the help, from line {difference:?} on: {hint}");
 }
 
 #[test]

@@ -109,10 +109,8 @@ impl Settings {
         let mut sources = self.sources()?;
         let container = self.container.then(|| Container::configure(&mut sources, Path::new("/"))).transpose()?;
         let config = BrokerConfig::load(&sources)?;
-        let mut created = match config.is_secure() {
-            true => secure::missing_settings(&config, &sources.host_name)?,
-            false => Vec::new(),
-        };
+        let mut created =
+            if config.is_secure() { secure::missing_settings(&config, &sources.host_name)? } else { Vec::new() };
         if config.cluster_config().is_some() && config.cluster_secret().is_none() {
             let secret = cluster_secret::read_or_create(config.cluster_secret_file())?;
             created.push(format!("cluster.secret={}", secret.trim()));
@@ -161,7 +159,7 @@ impl Settings {
         let Some(path) = self.config_file() else { return Ok(None) };
         match text::read(path) {
             Ok(text) => Ok(Some((path.display().to_string(), text))),
-            Err(why) => Err(format!("cannot read {}: {why}", path.display())),
+            Err(err) => Err(format!("cannot read {}: {err}", path.display())),
         }
     }
 }
@@ -178,7 +176,7 @@ fn with_plain_value(setting: &str) -> String {
 fn with_file_content(setting: &str) -> Result<String, String> {
     let (key, path) = setting.split_once('=').ok_or("--set-file must be KEY=PATH")?;
     let value =
-        text::read(Path::new(path)).map_err(|why| format!("cannot read the file of --set-file {key}: {why}"))?;
+        text::read(Path::new(path)).map_err(|err| format!("cannot read the file of --set-file {key}: {err}"))?;
     Ok(format!("{key}={}", value.trim_end_matches('\n')))
 }
 
@@ -265,7 +263,7 @@ impl Serve {
 
 /// Does nothing if systemd has not started this process.
 fn tell_systemd(state: NotifyState<'_>) {
-    if let Err(why) = sd_notify::notify(&[state]) {
-        tracing::warn!("cannot notify systemd, which may then think that this broker hangs: {why}");
+    if let Err(err) = sd_notify::notify(&[state]) {
+        tracing::warn!("cannot notify systemd, which may then think that this broker hangs: {err}");
     }
 }

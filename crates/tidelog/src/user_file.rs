@@ -29,7 +29,7 @@ pub(crate) fn create_once(path: &Path, mode: u32, text: impl FnOnce() -> String)
     let linked = fs::hard_link(&unfinished, path);
     fs::remove_file(&unfinished)?;
     match linked {
-        Err(why) if why.kind() != ErrorKind::AlreadyExists => Err(why),
+        Err(err) if err.kind() != ErrorKind::AlreadyExists => Err(err),
         _ => Ok(()),
     }
 }

@@ -58,14 +58,14 @@ fn librdkafka_makes_widens_and_deletes_topics() {
     let wanted = NewTopic::new(&placed, 2, TopicReplication::Variable(&placement));
     only(admin.create_topics([&wanted], &options())).unwrap();
     let wanted = NewTopic::new("three-copies", 1, TopicReplication::Fixed(3));
-    let (_, refused) = only(admin.create_topics([&wanted], &options())).unwrap_err();
-    assert_eq!(refused, RDKafkaErrorCode::InvalidReplicationFactor);
+    let (_, rejected) = only(admin.create_topics([&wanted], &options())).unwrap_err();
+    assert_eq!(rejected, RDKafkaErrorCode::InvalidReplicationFactor);
 
     only(admin.create_partitions([&NewPartitions::new(&topic, 3)], &options())).unwrap();
     let placement: [&[i32]; 1] = [&[1]];
     only(admin.create_partitions([&NewPartitions::new(&topic, 4).assign(&placement)], &options())).unwrap();
-    let (_, refused) = only(admin.create_partitions([&NewPartitions::new(&topic, 4)], &options())).unwrap_err();
-    assert_eq!(refused, RDKafkaErrorCode::InvalidPartitions);
+    let (_, rejected) = only(admin.create_partitions([&NewPartitions::new(&topic, 4)], &options())).unwrap_err();
+    assert_eq!(rejected, RDKafkaErrorCode::InvalidPartitions);
     assert_eq!(partitions(&broker, &topic), 4);
 
     let answers = block_on(admin.delete_topics(&[&topic, "nobody", &placed], &options())).unwrap();
@@ -125,8 +125,8 @@ fn librdkafka_deletes_records_up_to_an_offset() {
 
     let mut beyond = TopicPartitionList::new();
     beyond.add_partition_offset(&topic, 0, Offset::Offset(6)).unwrap();
-    let refused = block_on(admin.delete_records(&beyond, &options())).unwrap();
-    let error = refused.find_partition(&topic, 0).unwrap().error().unwrap_err();
+    let rejected = block_on(admin.delete_records(&beyond, &options())).unwrap();
+    let error = rejected.find_partition(&topic, 0).unwrap().error().unwrap_err();
     assert_eq!(error.rdkafka_error_code(), Some(RDKafkaErrorCode::OffsetOutOfRange));
 }
 

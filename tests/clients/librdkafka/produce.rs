@@ -52,7 +52,7 @@ fn the_idempotent_producer_keeps_its_order_with_many_batches_in_flight() {
 }
 
 #[test]
-fn a_message_larger_than_the_topic_allows_is_refused_and_a_large_topic_takes_it() {
+fn a_message_larger_than_the_topic_allows_is_rejected_and_a_large_topic_takes_it() {
     let broker = TestBroker::new();
     let (small, large) = (unique("small"), unique("large"));
     create_topic(&broker.address(), &small, 1, &[]);
@@ -139,7 +139,7 @@ fn timestamps_are_the_producers_or_the_brokers_as_the_topic_says() {
 }
 
 #[test]
-fn a_timestamp_too_far_ahead_is_refused() {
+fn a_timestamp_too_far_ahead_is_rejected() {
     let broker = TestBroker::new();
     let topic = unique("ahead");
     create_topic(&broker.address(), &topic, 1, &[]);
@@ -150,20 +150,20 @@ fn a_timestamp_too_far_ahead_is_refused() {
 }
 
 #[test]
-fn a_topic_with_a_wrong_name_count_or_setting_is_refused_with_kafkas_error() {
+fn a_topic_with_a_wrong_name_count_or_setting_is_rejected_with_kafkas_error() {
     let broker = TestBroker::new();
-    let refused = |topic: &str, partitions, settings: &[(&str, &str)]| {
+    let rejected = |topic: &str, partitions, settings: &[(&str, &str)]| {
         try_create_topic(&broker.address(), topic, partitions, settings).unwrap_err()
     };
     let topic = unique("wrong");
-    assert_eq!(refused("no spaces", 1, &[]), RDKafkaErrorCode::InvalidTopic);
-    assert_eq!(refused(".", 1, &[]), RDKafkaErrorCode::InvalidTopic);
-    assert_eq!(refused(&topic, 1, &[("cleanup.policy", "shred")]), RDKafkaErrorCode::InvalidConfig);
-    assert_eq!(refused(&topic, 1, &[("segment.bytes", "1000")]), RDKafkaErrorCode::InvalidConfig);
+    assert_eq!(rejected("no spaces", 1, &[]), RDKafkaErrorCode::InvalidTopic);
+    assert_eq!(rejected(".", 1, &[]), RDKafkaErrorCode::InvalidTopic);
+    assert_eq!(rejected(&topic, 1, &[("cleanup.policy", "shred")]), RDKafkaErrorCode::InvalidConfig);
+    assert_eq!(rejected(&topic, 1, &[("segment.bytes", "1000")]), RDKafkaErrorCode::InvalidConfig);
     create_topic(&broker.address(), &topic, 1, &[]);
-    assert_eq!(refused(&topic, 1, &[]), RDKafkaErrorCode::TopicAlreadyExists);
+    assert_eq!(rejected(&topic, 1, &[]), RDKafkaErrorCode::TopicAlreadyExists);
     // Metric names have `_` for both `.` and `_`, so these topics collide.
     let (dotted, underlined) = (format!("{topic}.x_y"), format!("{topic}_x.y"));
     create_topic(&broker.address(), &dotted, 1, &[]);
-    assert_eq!(refused(&underlined, 1, &[]), RDKafkaErrorCode::InvalidTopic);
+    assert_eq!(rejected(&underlined, 1, &[]), RDKafkaErrorCode::InvalidTopic);
 }

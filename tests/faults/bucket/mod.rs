@@ -4,12 +4,12 @@
 //! |---|---|
 //! | `restores` | lost objects, drills, first starts, earlier times, backups of earlier versions |
 //! | `clusters` | restored brokers among running ones; brokers with different buckets or keys |
-//! | `damaged_batches` | batches that are corrupt on the disk before or after their upload |
+//! | `corrupt_batches` | batches that are corrupt on the disk before or after their upload |
 //! | `network` | a store that is slow, fails, denies requests, or is behind a proxy |
 //! | `minio`, `proxy` | a second S3 server; the proxy in front of it |
 
 mod clusters;
-mod damaged_batches;
+mod corrupt_batches;
 mod minio;
 mod network;
 mod proxy;

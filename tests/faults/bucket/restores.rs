@@ -20,7 +20,7 @@ fn filled(launch: Launch) -> Broker {
 }
 
 #[track_caller]
-fn assert_refused(launch: Launch, parts: &[&str]) {
+fn assert_rejected(launch: Launch, parts: &[&str]) {
     let error = launch.start().unwrap_err().to_string();
     assert!(parts.iter().all(|part| error.contains(part)), "{error}");
 }
@@ -37,7 +37,7 @@ fn a_lost_segment_fails_the_verification_and_stops_a_restore_until_its_loss_is_a
     fs::remove_file(&first).unwrap();
     assert!(matches!(nas.remote("verify", &[]), (false, printed) if printed.contains(name)));
     let before = Snapshot::of(nas.path());
-    assert_refused(nas.restoring(), &[name, "--accept-loss"]);
+    assert_rejected(nas.restoring(), &[name, "--accept-loss"]);
     before.assert_same(&Snapshot::of(nas.path()));
 
     let mut restored = nas.restoring().argument("--accept-loss").start().unwrap();
@@ -79,25 +79,25 @@ fn an_accepted_loss_of_segments_stops_neither_compaction_nor_a_later_restore() {
 
     // Another loss needs another decision.
     fs::remove_file(nas.segments().last().unwrap()).unwrap();
-    assert_refused(nas.restoring(), &["--accept-loss"]);
+    assert_rejected(nas.restoring(), &["--accept-loss"]);
 }
 
 #[test]
 fn compaction_is_rejected_for_a_topic_with_tiered_segments_that_no_longer_uploads() {
     let nas = Nas::new();
     let mut broker = filled(nas.launch());
-    let assert_rejected = |line: &str, why: &str| {
+    let assert_rejected = |line: &str, reason: &str| {
         let (is_accepted, printed) = outcome(command(&broker, line));
-        assert!(!is_accepted && printed.contains(why), "{line}: {printed}");
+        assert!(!is_accepted && printed.contains(reason), "{line}: {printed}");
     };
-    for (stop, why) in [
+    for (stop, reason) in [
         ("remote.log.copy.disable=true", "can't stop using the bucket"),
         ("remote.storage.enable=false", "tiered would never be compacted"),
     ] {
         command(&broker, &format!("config set topic tiered {stop}")).run();
-        assert_rejected("config set topic tiered cleanup.policy=compact", why);
-        assert_rejected("config set topic tiered cleanup.policy=compact,delete", why);
-        assert_rejected("config set broker all log.cleanup.policy=compact", why);
+        assert_rejected("config set topic tiered cleanup.policy=compact", reason);
+        assert_rejected("config set topic tiered cleanup.policy=compact,delete", reason);
+        assert_rejected("config set broker all log.cleanup.policy=compact", reason);
     }
     command(&broker, "topic create local").run();
     command(&broker, "config set topic local cleanup.policy=compact").run();
@@ -145,7 +145,7 @@ fn a_gap_in_a_backup_stops_a_restore_and_a_mistyped_url_is_no_success() {
     broker.kill().unwrap();
     fs::remove_file(&nas.backup_objects()[gap]).unwrap();
     assert!(matches!(nas.remote("verify", &[]), (false, printed) if printed.contains("is missing")));
-    assert_refused(nas.restoring().argument("--drill"), &["is missing", "--accept-loss"]);
+    assert_rejected(nas.restoring().argument("--drill"), &["is missing", "--accept-loss"]);
     let restored = nas.restoring().argument("--drill").argument("--accept-loss").start().unwrap();
     assert_eq!(consume(&restored, "local"), lines(0..40));
 
@@ -282,7 +282,7 @@ fn one_command_serves_the_first_start_a_restart_and_a_new_machine() {
     assert!(broker.printed().contains("starting empty"), "{}", broker.printed());
     broker.restart().unwrap();
     broker.stop().unwrap();
-    assert_refused(nas.restoring().argument("--node-id").argument("2"), &["only of 1", "--node-id"]);
+    assert_rejected(nas.restoring().argument("--node-id").argument("2"), &["only of 1", "--node-id"]);
 
     fs::remove_dir_all(broker.data_dir()).unwrap();
     for folder in ["lost+found/#12", ".config/tidelog"] {

@@ -6,10 +6,10 @@
 //! | `records` | records that must stay in the log |
 //! | `mount` | small file systems |
 //! | `strace` | system calls that fail or kill the process |
-//! | `refusal` | brokers that must refuse to start |
+//! | `rejection` | brokers that must refuse to start |
 
 pub(crate) mod files;
 pub(crate) mod mount;
 pub(crate) mod records;
-pub(crate) mod refusal;
+pub(crate) mod rejection;
 pub(crate) mod strace;

@@ -7,13 +7,13 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use amqp::{Backend, ClientInfo, ConsumerInfo, Exception, Permission, Traffic};
+use amqp_routing::{Change, Definition, Name, QueueDefinition, Storage, Topology};
 use futures::FutureExt;
 use futures::future::{BoxFuture, pending, ready};
 use libfuzzer_sys::fuzz_target;
 use model::{BrokerId, Mutex};
-use queue::{Client, Command, ConsumerId, Envelope, Options, Queue, QueueError, QueueId, Transport};
+use push_queue::{Client, Command, ConsumerId, Envelope, Options, Queue, QueueError, QueueId, Transport};
 use tokio::sync::mpsc;
-use topology::{Change, Definition, Name, QueueDefinition, Storage, Topology};
 
 const OPENING: &[u8] = b"AMQP\0\0\x09\x01\
     \x01\0\0\0\0\0\x17\0\x0a\0\x0b\0\0\0\0\x05PLAIN\0\0\0\x04\0a\0b\0\xce\

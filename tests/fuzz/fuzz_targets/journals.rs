@@ -40,7 +40,7 @@ fn number(bytes: &[u8], at: usize) -> usize {
 }
 
 /// Corrects the fields that mark a valid write: magic, position, lengths, checksums.
-fn mend(write: &mut [u8], position: u64) {
+fn repair(write: &mut [u8], position: u64) {
     let records = number(write, 40) % 8;
     write[..4].copy_from_slice(b"TJW1");
     write[8..16].copy_from_slice(&position.to_le_bytes());
@@ -67,7 +67,7 @@ fuzz_target!(|bytes: &[u8]| {
         file[at..at + write.len()].copy_from_slice(write);
         // The first byte decides if the page becomes a valid write, or the remains of a crash.
         if file[at] != 0 {
-            mend(&mut file[at..at + PAGE], 1 << 32 | at as u64);
+            repair(&mut file[at..at + PAGE], 1 << 32 | at as u64);
         }
     }
     let disk = disk_with(&[(FILE, &file)]);

@@ -14,7 +14,7 @@ const GENERATION: u64 = 1;
 const HEADER_BYTES: usize = 24;
 
 /// Corrects the checksums of the header and the commits, as described in `docs/architecture/manifest-format.md`.
-fn mend(file: &mut [u8]) {
+fn repair(file: &mut [u8]) {
     if file.len() < HEADER_BYTES {
         return;
     }
@@ -35,7 +35,7 @@ fn mend(file: &mut [u8]) {
 
 fuzz_target!(|bytes: &[u8]| {
     let mut file = bytes.to_vec();
-    mend(&mut file);
+    repair(&mut file);
     let disk = Arc::new(disk_with(&[(FILE, &file)]));
     let Ok((manifest, mut content)) = Manifest::open(disk.clone(), Path::new("groups/1")) else { return };
     let (key, value) = (Bytes::from_static(b"a new key"), Bytes::from_static(b"its value"));

@@ -1,7 +1,7 @@
 //! Frames from clients. The encoder must reproduce each request that the decoder accepts.
 #![no_main]
 
-#[path = "../../../crates/wire/tests/served_apis/mod.rs"]
+#[path = "../../../crates/clients/wire/tests/served_apis/mod.rs"]
 #[macro_use]
 mod served_apis;
 

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use disk::{Disk, Open, SimDisk};
 use libfuzzer_sys::fuzz_target;
 use log::{FileCache, LogError, LogSettings, PartitionLog, ReadRange};
-use record::{BatchBuilder, BatchHead, HEADER_BYTES};
+use record::{BatchBuilder, BatchHeader, HEADER_BYTES};
 use tidelog_fuzz::repair_batch;
 
 const DIR: &str = "topics/orders/0";
@@ -19,7 +19,7 @@ fn append(log: &PartitionLog, offset: i64) -> Result<(), LogError> {
     let batch =
         BatchBuilder::new().base_offset(offset).record(1_000 + offset, Some(b"key"), Some(&[offset as u8; 900]));
     let batch = batch.build().expect("one small record");
-    let head = BatchHead::copy_of(&batch).expect("a batch has a head");
+    let head = BatchHeader::copy_of(&batch).expect("a batch has a head");
     log.append(&head, &batch[HEADER_BYTES..], 1_000)
 }
 
@@ -30,7 +30,7 @@ fn files(disk: &SimDisk) -> Vec<PathBuf> {
 
 /// Overwrites a part of a file. The first three bytes of the piece choose the file and the position, and the rest is
 /// written. If the first byte is odd, the batches then get correct lengths and CRCs.
-fn damage(disk: &SimDisk, piece: &[u8]) {
+fn corruption(disk: &SimDisk, piece: &[u8]) {
     let [which, high, low, new @ ..] = piece else { return };
     let files = files(disk);
     let path = &files[usize::from(which / 2) % files.len()];
@@ -57,7 +57,7 @@ fuzz_target!(|bytes: &[u8]| {
     job.run().expect("a disk without faults");
     drop(log);
 
-    bytes.chunks(24).for_each(|piece| damage(&disk, piece));
+    bytes.chunks(24).for_each(|piece| corruption(&disk, piece));
 
     let log = PartitionLog::restore(cache(), DIR.into(), settings, &description);
     for offset in -1..=BATCHES {

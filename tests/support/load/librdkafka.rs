@@ -98,10 +98,10 @@ fn produce(producer: &BaseProducer<Acknowledge>, shared: &Shared, goes_on: &Atom
             shared.sent(value, partition);
             let payload = value.to_string();
             let mut record = BaseRecord::<(), _>::to(&shared.topic).partition(partition).payload(&payload);
-            while let Err((error, refused)) = producer.send(record) {
+            while let Err((error, rejected)) = producer.send(record) {
                 assert_eq!(error, KafkaError::MessageProduction(RDKafkaErrorCode::QueueFull));
                 producer.poll(Duration::from_millis(10));
-                record = refused;
+                record = rejected;
             }
             value += 1;
         }

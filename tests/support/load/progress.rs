@@ -38,12 +38,12 @@ pub(super) struct Progress {
 struct Pauses {
     last: [Option<Instant>; PARTITIONS],
     longest: Duration,
-    /// The sum of all pauses longer than [`NORMAL_PAUSE`], by partition.
+    /// The sum of all pauses longer than [`NORMAL_BACKOFF`], by partition.
     total: [Duration; PARTITIONS],
 }
 
 /// Shorter pauses are the clients' normal speed.
-const NORMAL_PAUSE: Duration = Duration::from_millis(200);
+const NORMAL_BACKOFF: Duration = Duration::from_millis(200);
 
 impl Shared {
     pub(super) fn new(topic: &str) -> Self {
@@ -151,7 +151,7 @@ impl Pauses {
         let now = Instant::now();
         let lasted = self.last[partition].replace(now).map_or(Duration::ZERO, |last| now - last);
         self.longest = self.longest.max(lasted);
-        if lasted > NORMAL_PAUSE {
+        if lasted > NORMAL_BACKOFF {
             self.total[partition] += lasted;
         }
     }

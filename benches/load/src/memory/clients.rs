@@ -28,7 +28,7 @@ const LARGE_REQUEST_MIB: usize = 96;
 const IN_FLIGHT: usize = 5;
 
 /// The backoff after an error, and the pause of a slow reader.
-const PAUSE: Duration = Duration::from_millis(500);
+const BACKOFF: Duration = Duration::from_millis(500);
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Role {
@@ -74,7 +74,7 @@ impl Clients {
             tokio::task::spawn_local(async move {
                 while let Err(error) = clients.run(role, partition).await {
                     *clients.errors.borrow_mut().entry(format!("{role:?}: {error}")).or_default() += 1;
-                    sleep(PAUSE).await;
+                    sleep(BACKOFF).await;
                 }
             });
         }
@@ -140,7 +140,7 @@ async fn read_slowly(address: &str, partitions: &[i32]) -> Result<(), Failure> {
     let from: Vec<(i32, i64)> = partitions.iter().map(|partition| (*partition, 0)).collect();
     stream.write_all(&fetch(TOPIC, &from, FETCH_BYTES)?).await?;
     while stream.read(&mut [0; 4096]).await? > 0 {
-        sleep(PAUSE).await;
+        sleep(BACKOFF).await;
     }
     Ok(())
 }

@@ -12,7 +12,7 @@ use crate::contender::Started;
 use crate::exchange::Exchange;
 use crate::figures::Figures;
 use crate::meter::{Latencies, Meter};
-use crate::requests::{Refused, check_produced, produce_to};
+use crate::requests::{Rejected, check_produced, produce_to};
 
 /// The shape of a load.
 #[derive(Clone, Copy)]
@@ -39,7 +39,7 @@ impl ClosedLoop {
     ) -> Result<Figures, Failure> {
         loop {
             match self.try_run(broker, topic, lead_in, measured).await {
-                Err(error) if Refused::is_led_elsewhere(&error) => {}
+                Err(error) if Rejected::is_led_elsewhere(&error) => {}
                 result => return result,
             }
         }

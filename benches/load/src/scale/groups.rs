@@ -137,12 +137,12 @@ impl Member {
 /// Asks for the coordinator until there is one. The first request creates the topic for the groups.
 async fn find_coordinator(address: &str) -> Result<(), Failure> {
     const LIMIT: Duration = Duration::from_secs(60);
-    const PAUSE: Duration = Duration::from_millis(10);
+    const BACKOFF: Duration = Duration::from_millis(10);
     let mut exchange = Exchange::connect(address).await?;
     let find = FindCoordinatorRequest::default().with_key(text("group-0".to_owned()));
     let asked = async {
         while call(&mut exchange, FIND, &find).await?.error_code != 0 {
-            sleep(PAUSE).await;
+            sleep(BACKOFF).await;
         }
         Ok(())
     };

@@ -16,7 +16,7 @@ const MAX_NAME_BYTES: usize = 249;
 
 /// The audit log.
 pub(crate) struct Audit {
-    refusals: LogLimit,
+    rejections: LogLimit,
     changes: LogLimit,
 }
 
@@ -24,31 +24,36 @@ impl Default for Audit {
     fn default() -> Self {
         let report =
             |lines: u64| tracing::info!(target: "audit", lines, "omitted as duplicates or over the rate limit");
-        Audit { refusals: LogLimit::reporting(report), changes: LogLimit::reporting(report) }
+        Audit { rejections: LogLimit::reporting(report), changes: LogLimit::reporting(report) }
     }
 }
 
 impl Audit {
     /// Logs that a client was denied an operation on a resource.
-    pub(crate) fn refused(&self, who: &Requester<'_>, operation: Operation, resource: ResourceType, name: &str) {
-        let (principal, host, name) = (who.principal, who.host, shortened(name));
-        let (operation, resource) = (operation.name(), resource.name());
-        if self.refusals.allows_once(format!("{principal} {host} {operation} {resource} {name}")) {
+    pub(crate) fn rejected(&self, who: &Requester<'_>, operation: Operation, resource: ResourceType, name: &str) {
+        let principal = who.principal;
+        let host = who.host;
+        let name = shortened(name);
+        let operation = operation.name();
+        let resource = resource.name();
+        if self.rejections.allows_once(format!("{principal} {host} {operation} {resource} {name}")) {
             tracing::info!(target: "audit", ?principal, %host, operation, resource, ?name, "denied");
         }
     }
 
     /// Logs that a client could not connect or log in.
-    pub(crate) fn refused_connection(&self, host: IpAddr, listener: &str, why: &str) {
-        let (host, why) = (host.to_canonical(), shortened(why));
-        if self.refusals.allows_once(format!("{host} {listener} {why}")) {
-            tracing::info!(target: "audit", %host, listener, ?why, "connection rejected");
+    pub(crate) fn refused_connection(&self, host: IpAddr, listener: &str, reason: &str) {
+        let host = host.to_canonical();
+        let reason = shortened(reason);
+        if self.rejections.allows_once(format!("{host} {listener} {reason}")) {
+            tracing::info!(target: "audit", %host, listener, ?reason, "connection rejected");
         }
     }
 
     /// Logs a change that a client has made.
     pub(crate) fn changed(&self, peer: &Peer, what: &str) {
-        let (principal, client) = (peer.principal.as_deref().unwrap_or(ANONYMOUS), peer.address);
+        let principal = peer.principal.as_deref().unwrap_or(ANONYMOUS);
+        let client = peer.address;
         if self.changes.allows() {
             tracing::info!(target: "audit", ?principal, %client, what = ?shortened(what), "changed");
         }

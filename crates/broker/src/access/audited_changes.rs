@@ -1,6 +1,6 @@
 //! Writes the changes that clients make to the audit log.
 
-use controller::Refusal;
+use controller::Rejection;
 
 use crate::request::context::Context;
 use crate::settings::ConfigChange;
@@ -20,7 +20,7 @@ impl Context {
         &self,
         changes: &[ConfigChange],
         validate_only: bool,
-    ) -> Vec<Result<(), Refusal>> {
+    ) -> Vec<Result<(), Rejection>> {
         let results = self.broker.alter_settings(changes, validate_only).await;
         let done = changes.iter().zip(&results).filter(|(_, result)| !validate_only && result.is_ok());
         done.for_each(|(change, _)| self.changed_settings(change));

@@ -10,7 +10,7 @@ pub(crate) enum Guard<R> {
     /// The handler answers what is left of the request.
     Pass,
     /// The request is rejected as a whole, with this response.
-    Refuse(R),
+    Reject(R),
     /// The handler answers what is left of the request, and then its response is changed.
     Change(Box<dyn FnOnce(&mut R) + Send>),
 }
@@ -21,23 +21,23 @@ pub(crate) fn everybody<Q, R>(_: &mut Q, _: &Access) -> Guard<R> {
 }
 
 impl<R> Guard<R> {
-    /// Rejects the whole request if the permission check `right` has failed. `refused` builds the response.
-    pub(crate) fn require(right: Result<(), ErrorCode>, refused: impl FnOnce(ErrorCode) -> R) -> Self {
+    /// Rejects the whole request if the permission check `right` has failed. `rejected` builds the response.
+    pub(crate) fn require(right: Result<(), ErrorCode>, rejected: impl FnOnce(ErrorCode) -> R) -> Self {
         match right {
             Ok(()) => Guard::Pass,
-            Err(error) => Guard::Refuse(refused(error)),
+            Err(error) => Guard::Reject(rejected(error)),
         }
     }
 }
 
 impl Access {
-    /// Removes the items of a request that fail the permission check `right`. `refused` builds an error result for
+    /// Removes the items of a request that fail the permission check `right`. `rejected` builds an error result for
     /// each. These are appended to the response's `results`, after the handler's results.
     pub(crate) fn remove<R: 'static, T, U: Send + 'static>(
         &self,
         items: &mut Vec<T>,
         right: impl Fn(&T) -> Result<(), ErrorCode>,
-        refused: impl Fn(T, ErrorCode) -> U,
+        rejected: impl Fn(T, ErrorCode) -> U,
         results: fn(&mut R) -> &mut Vec<U>,
     ) -> Guard<R> {
         let mut removed = Vec::new();
@@ -45,14 +45,15 @@ impl Access {
             match right(&item) {
                 Ok(()) => items.push(item),
                 Err(error) => {
-                    self.log_refusal();
-                    removed.push(refused(item, error));
+                    self.log_rejection();
+                    removed.push(rejected(item, error));
                 }
             }
         }
-        match removed.is_empty() {
-            true => Guard::Pass,
-            false => Guard::Change(Box::new(move |response| results(response).extend(removed))),
+        if removed.is_empty() {
+            Guard::Pass
+        } else {
+            Guard::Change(Box::new(move |response| results(response).extend(removed)))
         }
     }
 
@@ -65,7 +66,7 @@ impl Access {
     ) -> Guard<R> {
         let access = self.clone();
         match removed {
-            Guard::Refuse(response) => Guard::Refuse(response),
+            Guard::Reject(response) => Guard::Reject(response),
             Guard::Pass => Guard::Change(Box::new(move |response| hide(response, &access))),
             Guard::Change(add_results) => Guard::Change(Box::new(move |response| {
                 hide(response, &access);

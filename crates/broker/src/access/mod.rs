@@ -110,7 +110,7 @@ impl Context {
     ) -> bool {
         let may = self.may(image, operation, resource, name);
         if !may {
-            self.broker.audit.refused(&self.peer.who(), operation, resource, name);
+            self.broker.audit.rejected(&self.peer.who(), operation, resource, name);
         }
         may
     }
@@ -121,7 +121,8 @@ impl Context {
         if self.broker.authorizer.is_none() {
             return VisibleTopics::default();
         }
-        let (broker, caller) = (self.broker.clone(), self.peer.caller());
+        let broker = self.broker.clone();
+        let caller = self.peer.caller();
         VisibleTopics::new(move |topic| {
             broker.allows(&caller.who(), &broker.image(), Operation::Describe, ResourceType::Topic, topic)
         })
@@ -134,9 +135,10 @@ impl Context {
         }
         let image = self.broker.image();
         let may = |name| self.has_right(&image, Operation::Read, ResourceType::Topic, name);
-        match image.topic_by_id(topic).is_none_or(|topic| may(topic.name.as_str())) {
-            true => Ok(()),
-            false => Err(ErrorCode::TopicAuthorizationFailed),
+        if image.topic_by_id(topic).is_none_or(|topic| may(topic.name.as_str())) {
+            Ok(())
+        } else {
+            Err(ErrorCode::TopicAuthorizationFailed)
         }
     }
 
@@ -164,8 +166,10 @@ impl Access {
     /// Returns `None` if everybody may do everything.
     pub(crate) fn of(context: &Context) -> Option<Access> {
         context.broker.authorizer.as_ref()?;
-        let (caller, image) = (context.peer.caller(), context.broker.image());
-        let (broker, version) = (context.broker.clone(), context.version);
+        let caller = context.peer.caller();
+        let image = context.broker.image();
+        let broker = context.broker.clone();
+        let version = context.version;
         Some(Access { broker, caller, image, version, denied: RefCell::default() })
     }
 
@@ -184,9 +188,9 @@ impl Access {
 
     /// Logs the last missing permission as a denial. Call it only when the client is rejected. A failed check is not
     /// always a rejection: often another permission is enough, or the permission only decides what the response shows.
-    pub(crate) fn log_refusal(&self) {
+    pub(crate) fn log_rejection(&self) {
         if let Some((operation, resource, name)) = self.denied.take() {
-            self.broker.audit.refused(&self.caller.who(), operation, resource, &name);
+            self.broker.audit.rejected(&self.caller.who(), operation, resource, &name);
         }
     }
 

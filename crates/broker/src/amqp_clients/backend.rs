@@ -5,14 +5,14 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use amqp::{Backend, ClientInfo, Code, ConsumerInfo, Exception, Permission, Traffic};
+use amqp_routing::{Change, Definition, Destination, Name, QueueDefinition, Topology, Value};
 use controller::{AMQP_VERSION, SubmitError};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use model::BrokerId;
-use queue::{ConsumerId, QueueId};
+use push_queue::{ConsumerId, QueueId};
 use security::{Operation, QuotaKind, ResourceType};
 use tokio::time::Instant;
-use topology::{Change, Definition, Destination, Name, QueueDefinition, Topology, Value};
 
 use crate::access::CLUSTER;
 use crate::broker::Broker;
@@ -101,7 +101,7 @@ impl Drop for Connection {
 }
 
 impl Backend for Connection {
-    fn queues(&self) -> &queue::Client {
+    fn queues(&self) -> &push_queue::Client {
         &self.broker().messaging.client
     }
 
@@ -137,7 +137,8 @@ impl Backend for Connection {
 
     fn authenticate<'a>(&'a self, user: &'a str, password: Option<&'a str>) -> BoxFuture<'a, bool> {
         Box::pin(async move {
-            let (config, mut peer) = (self.broker().config(), Peer::clone(&self.anonymous.peer));
+            let config = self.broker().config();
+            let mut peer = Peer::clone(&self.anonymous.peer);
             if !peer.listener.has_login {
                 return true; // ACLs see the user of the certificate, or an anonymous one
             }
@@ -167,10 +168,11 @@ impl Backend for Connection {
                 let text = client.properties.fields().get(key).and_then(Value::as_str).unwrap_or_default();
                 text.chars().take(MAX_PRODUCT_CHARACTERS).collect::<String>()
             });
-            let (broker, peer) = (self.broker(), &self.anonymous.peer);
+            let broker = self.broker();
+            let peer = &self.anonymous.peer;
             peer.stats.software.set((format!("AMQP {name}"), version)).ok();
-            if let Some(why) = *broker.messaging.unavailable.borrow() {
-                return Err(forced(why));
+            if let Some(reason) = *broker.messaging.unavailable.borrow() {
+                return Err(forced(reason));
             }
             broker.refresh_topology().await.map_err(not_changed)?;
             self.check_enabled()?;
@@ -187,7 +189,8 @@ impl Backend for Connection {
         if self.broker().authorizer.is_none() {
             return true;
         }
-        let (context, image) = (self.context(), self.broker().image());
+        let context = self.context();
+        let image = self.broker().image();
         let operation = match permission {
             Permission::Create if context.may(&image, Operation::Create, ResourceType::Cluster, CLUSTER) => {
                 return true;
@@ -214,7 +217,8 @@ impl Backend for Connection {
     }
 
     fn may_use_any_topic(&self) -> bool {
-        let (image, caller) = (self.broker().image(), || self.context().peer.caller());
+        let image = self.broker().image();
+        let caller = || self.context().peer.caller();
         let allows = |operation| self.broker().allows_any_topic(&caller().who(), &image, operation);
         let may = self.permitted_version.load(Ordering::Relaxed) == image.version()
             || allows(Operation::Read)
@@ -228,9 +232,10 @@ impl Backend for Connection {
     fn create_queue(&self, queue: QueueDefinition, is_in_memory: bool) -> BoxFuture<'_, Result<(), Exception>> {
         Box::pin(async move {
             let name = queue.name.clone();
-            match is_in_memory {
-                true => self.create_in_memory(queue).await?,
-                false => self.create_on_topic(queue).await?,
+            if is_in_memory {
+                self.create_in_memory(queue).await?
+            } else {
+                self.create_on_topic(queue).await?
             }
             self.log_change(&|| format!("declared queue {name}"));
             Ok(())
@@ -288,21 +293,21 @@ impl Backend for Connection {
             let mut unavailable = self.broker().messaging.unavailable.subscribe();
             tokio::select! {
                 biased;
-                why = unavailable.wait_for(Option::is_some) => forced(why.ok().and_then(|why| *why).unwrap_or(Unavailable::Stopping)),
+                reason = unavailable.wait_for(Option::is_some) => forced(reason.ok().and_then(|reason| *reason).unwrap_or(Unavailable::Stopping)),
                 () = self.anonymous.peer.disconnected.requested() => Code::ConnectionForced.because("Closed via management API"),
             }
         })
     }
 }
 
-fn forced(why: Unavailable) -> Exception {
-    Code::ConnectionForced.because(match why {
+fn forced(reason: Unavailable) -> Exception {
+    Code::ConnectionForced.because(match reason {
         Unavailable::Isolated => "this broker can't reach a majority of its cluster; connect to another broker",
         Unavailable::Stopping => "broker forced connection closure with reason 'shutdown'",
     })
 }
 
 /// Returns the exception for a controller that is not available. Clients reconnect after it.
-pub(super) fn not_changed(why: SubmitError) -> Exception {
-    Code::InternalError.because(format!("{why}; see `tidelog cluster status`"))
+pub(super) fn not_changed(reason: SubmitError) -> Exception {
+    Code::InternalError.because(format!("{reason}; see `tidelog cluster status`"))
 }

@@ -16,7 +16,7 @@ use crate::clients::client_peer::Peer;
 use crate::clients::closed::TOO_MANY_CONNECTIONS;
 
 /// The pause after a failed accept, for example if the process has no file descriptors left.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
 /// The bound AMQP port, before connections are accepted.
 pub(crate) struct AmqpPort {
@@ -29,8 +29,8 @@ impl AmqpPort {
     pub(crate) async fn bind(config: &BrokerConfig, backlog: u32) -> Result<Option<Self>, StartError> {
         let Some(amqp) = config.amqp() else { return Ok(None) };
         let sockets = match bind_sockets(&amqp.bind, "--amqp", backlog).await {
-            Err(why) if amqp.is_optional => {
-                tracing::warn!("AMQP is not served: {why}, or disable it with --amqp off");
+            Err(err) if amqp.is_optional => {
+                tracing::warn!("AMQP is not served: {err}, or disable it with --amqp off");
                 return Ok(None);
             }
             sockets => sockets?,
@@ -63,9 +63,9 @@ async fn accept(broker: Arc<Broker>, socket: TcpListener) {
                     broker.accept_rate.wait_for_turn(|| broker.config().max_connection_creation_rate()).await;
                     serve(&broker, Box::new(stream), address);
                 }
-                Err(why) => {
-                    tracing::warn!(%why, "an AMQP connection could not be accepted");
-                    sleep(ACCEPT_PAUSE).await;
+                Err(err) => {
+                    tracing::warn!(%err, "an AMQP connection could not be accepted");
+                    sleep(ACCEPT_BACKOFF).await;
                 }
             }
         }
@@ -82,13 +82,14 @@ pub(crate) fn serve(broker: &Arc<Broker>, stream: Box<dyn Stream>, address: Sock
     let config = broker.config();
     let like = config.amqp().and_then(|amqp| broker.listeners.iter().find(|listener| listener.name == amqp.like));
     let Some(listener) = like else { return };
-    if broker.quotas.refuse_connection(address.ip()).is_some() {
+    if broker.quotas.reject_connection(address.ip()).is_some() {
         return broker.audit.refused_connection(address.ip(), "AMQP", "exceeds its connection_creation_rate quota");
     }
     let Some(counted) = broker.connections.admit(&config, address.ip()) else {
         return broker.warn_of_close(address, TOO_MANY_CONNECTIONS);
     };
-    let (broker, peer) = (broker.clone(), Peer::new(address, listener.clone()));
+    let broker = broker.clone();
+    let peer = Peer::new(address, listener.clone());
     model::spawn(async move {
         tokio::select! {
             biased;
@@ -100,27 +101,29 @@ pub(crate) fn serve(broker: &Arc<Broker>, stream: Box<dyn Stream>, address: Sock
 }
 
 async fn serve_client(broker: &Arc<Broker>, mut peer: Peer, mut stream: Box<dyn Stream>) {
-    let (listener, address, config) = (peer.listener.clone(), peer.address, broker.config());
+    let listener = peer.listener.clone();
+    let address = peer.address;
+    let config = broker.config();
     if let Some((tls, configured)) = listener.tls.as_ref().zip(config.listener(&listener.name)) {
         match Box::pin(tls.accept(&configured.security, stream)).await {
             Ok((encrypted, principal)) => {
                 peer.set_principal(principal.filter(|_| !listener.has_login));
                 stream = Box::new(encrypted);
             }
-            Err(why) => {
-                let why = format!("TLS failed with a client, which must use amqps://: {why}");
-                return broker.audit.refused_connection(address.ip(), "AMQP", &why);
+            Err(err) => {
+                let err = format!("TLS failed with a client, which must use amqps://: {err}");
+                return broker.audit.refused_connection(address.ip(), "AMQP", &err);
             }
         }
     }
     match amqp::serve(stream, Arc::new(Connection::new(broker.clone(), peer))).await {
-        Some(why) if why.code == Code::AccessRefused => {
-            broker.audit.refused_connection(address.ip(), "AMQP", &why.reason)
+        Some(err) if err.code == Code::AccessRefused => {
+            broker.audit.refused_connection(address.ip(), "AMQP", &err.reason)
         }
-        Some(why) if broker.stop.is_requested() => {
-            tracing::info!(client = %address, why = ?why.to_string(), "AMQP connection closed")
+        Some(err) if broker.stop.is_requested() => {
+            tracing::info!(client = %address, err = ?err.to_string(), "AMQP connection closed")
         }
-        Some(why) => broker.warn_of_close(address, &format!("AMQP: {why}")),
+        Some(err) => broker.warn_of_close(address, &format!("AMQP: {err}")),
         None => {}
     }
 }

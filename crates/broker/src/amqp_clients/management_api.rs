@@ -4,13 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use amqp::{Backend, Exception, GENERATED_PREFIX};
+use amqp_routing::Name;
 use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
-use management::{Cluster, Report, Request, Response, Wanted};
 use model::TopicId;
+use rabbitmq_api::{Cluster, Report, Request, Response, Wanted};
 use security::{ANONYMOUS, Operation, ResourceType};
 use tokio::time::timeout;
-use topology::Name;
 use wire::messages::management::{ManagementRequest, ManagementResponse};
 
 use super::backend::{Connection, not_changed};
@@ -23,7 +23,7 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Answers a request with the permissions of a Kafka client.
 pub(crate) async fn answer(context: Context, request: ManagementRequest) -> ManagementResponse {
     let request = Request { method: request.method, target: request.target, body: request.body.into() };
-    let Response { status, body } = management::answer(Arc::new(Connection::for_request(context)), request).await;
+    let Response { status, body } = rabbitmq_api::answer(Arc::new(Connection::for_request(context)), request).await;
     ManagementResponse { status, body: body.into() }
 }
 
@@ -45,11 +45,13 @@ impl Cluster for Connection {
             return true;
         }
         // Whoever knows a generated name can use its queue.
-        let needed: &[Operation] = match name.name.starts_with(GENERATED_PREFIX) {
-            true => &[Operation::Read, Operation::Write, Operation::Delete],
-            false => &[Operation::Describe],
+        let needed: &[Operation] = if name.name.starts_with(GENERATED_PREFIX) {
+            &[Operation::Read, Operation::Write, Operation::Delete]
+        } else {
+            &[Operation::Describe]
         };
-        let (image, topic) = (self.broker().image(), name.topic_name());
+        let image = self.broker().image();
+        let topic = name.topic_name();
         needed.iter().all(|operation| self.context().may(&image, *operation, ResourceType::Topic, topic.as_str()))
     }
 
@@ -77,7 +79,7 @@ impl Cluster for Connection {
             let report = timeout(REPORT_TIMEOUT, self.broker().ask(id, wanted.clone()));
             report.map(move |report| {
                 let report = report.unwrap_or_else(|timeout| Err(timeout.to_string()));
-                report.map_err(|why| format!("broker {id} does not respond ({why}); see `tidelog cluster status`"))
+                report.map_err(|err| format!("broker {id} does not respond ({err}); see `tidelog cluster status`"))
             })
         };
         join_all(self.broker().present_brokers().into_iter().map(ask)).boxed()

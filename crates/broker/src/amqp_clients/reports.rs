@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use amqp::{ClientInfo, ConsumerInfo};
-use management::{ConnectionReport, QueueReport, Report, Wanted};
 use model::Mutex;
 use node::kinds;
 use peer::BoxFuture;
-use queue::ConsumerId;
+use push_queue::ConsumerId;
+use rabbitmq_api::{ConnectionReport, QueueReport, Report, Wanted};
 
 use crate::broker::Broker;
 use crate::clients::client_peer::Peer;
@@ -45,7 +45,9 @@ impl AmqpConnections {
 
 impl Broker {
     fn report(&self, wanted: Wanted) -> Report {
-        let (broker, now_ms, mut report) = (self.id(), self.shares.now().wall_ms, Report::default());
+        let broker = self.id();
+        let now_ms = self.shares.now().wall_ms;
+        let mut report = Report::default();
         let closed = match wanted {
             Wanted::Queues(only) => {
                 for (id, meter) in self.messaging.meters(only) {
@@ -63,8 +65,10 @@ impl Broker {
                 Some(_) => continue,
                 None => {}
             }
-            let (peer, opened_ms) = ((peer.address.ip().to_canonical().to_string(), peer.address.port()), *opened_ms);
-            let (client, consumers) = (client.clone(), consumers.values().cloned().collect());
+            let peer = (peer.address.ip().to_canonical().to_string(), peer.address.port());
+            let opened_ms = *opened_ms;
+            let client = client.clone();
+            let consumers = consumers.values().cloned().collect();
             report.connections.push(ConnectionReport { name, broker, peer, opened_ms, client, consumers });
         }
         report

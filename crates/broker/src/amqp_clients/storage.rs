@@ -5,10 +5,10 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use amqp::{Backend, Code, Exception, MAX_RECORD_BYTES};
+use amqp_routing::{Change, Definition, Name, QueueDefinition, Storage};
 use controller::{Layout, SubmitError, TopicImage, TopicSpec};
 use model::{ErrorCode, TopicName};
 use tokio::time::sleep;
-use topology::{Change, Definition, Name, QueueDefinition, Storage};
 
 use super::backend::{Connection, not_changed};
 use crate::queues::is_queue;
@@ -32,7 +32,8 @@ impl Connection {
             sleep(Duration::from_millis(mutations.wait_ms.unsigned_abs().into())).await;
         }
         for _ in 0..MAX_ATTEMPTS {
-            let (image, name) = (broker.image(), queue.name.topic_name());
+            let image = broker.image();
+            let name = queue.name.topic_name();
             if image.topology().queue(&queue.name).is_some() {
                 return Ok(());
             }
@@ -54,9 +55,9 @@ impl Connection {
             let is_race = |code| matches!(code, ErrorCode::TopicAlreadyExists | ErrorCode::InvalidTopicException);
             match broker.change_topology(declare(queue.clone()), new_topic).await {
                 Ok(result) => return Ok(result?),
-                Err(SubmitError::Refused(refusal)) if refusal.is_stale() || is_race(refusal.code) => {}
-                Err(SubmitError::Refused(refusal)) => return Err(unsuitable(&queue.name, &refusal.message)),
-                Err(why) => return Err(not_changed(why)),
+                Err(SubmitError::Rejected(rejection)) if rejection.is_stale() || is_race(rejection.code) => {}
+                Err(SubmitError::Rejected(rejection)) => return Err(unsuitable(&queue.name, &rejection.message)),
+                Err(err) => return Err(not_changed(err)),
             }
         }
         Err(unsuitable(&queue.name, "the name of its topic is taken; choose another name"))
@@ -64,7 +65,8 @@ impl Connection {
 
     /// Checks that a queue can deliver the records of an existing topic.
     fn check_existing(&self, queue: &Name, topic: &Arc<TopicImage>) -> Result<(), Exception> {
-        let (name, partitions) = (&topic.name, topic.partitions.len());
+        let name = &topic.name;
+        let partitions = topic.partitions.len();
         if !self.may_read_topic(name.as_str()) {
             let reason =
                 format!("access to queue {queue} refused: it needs an ACL for Read on the existing topic {name}");
@@ -95,6 +97,6 @@ fn declare(queue: QueueDefinition) -> Change {
     Change::Declare(Definition::Queue(Arc::new(queue)))
 }
 
-fn unsuitable(queue: &Name, why: &str) -> Exception {
-    Code::PreconditionFailed.because(format!("cannot create queue {queue}: {why}"))
+fn unsuitable(queue: &Name, reason: &str) -> Exception {
+    Code::PreconditionFailed.because(format!("cannot create queue {queue}: {reason}"))
 }

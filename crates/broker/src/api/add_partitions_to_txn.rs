@@ -41,11 +41,11 @@ pub(crate) fn guard(request: &mut AddPartitionsToTxnRequest, access: &Access) ->
     if transactions.all(|it| is_own(it).is_ok() && it.topics.iter().all(|topic| may_write(topic).is_ok())) {
         return Guard::Pass;
     }
-    let refused = request.transactions.iter().map(|transaction| {
+    let rejected = request.transactions.iter().map(|transaction| {
         let is_own = is_own(transaction);
         results(transaction, |topic, _| is_own.and(may_write(topic)).err().unwrap_or(ErrorCode::OperationNotAttempted))
     });
-    Guard::Refuse(response.with_results_by_transaction(refused.collect()))
+    Guard::Reject(response.with_results_by_transaction(rejected.collect()))
 }
 
 /// Adds partitions to transactions, all of a transaction or none.
@@ -64,14 +64,12 @@ async fn enlist(context: &Context, requested: AddPartitionsToTxnTransaction) -> 
         requested.topics.iter().flat_map(|topic| topic.partitions.iter().map(|index| (string(&topic.name), *index)));
     let partitions: Vec<(String, i32)> = partitions.collect();
     let all_exist = partitions.iter().all(|(topic, index)| exists(topic, *index));
-    let error = match all_exist {
-        true => add_or_verify(context, &requested, partitions).await,
-        false => ErrorCode::OperationNotAttempted,
-    };
-    results(&requested, |topic, index| match exists(&topic.name, index) {
-        true => error,
-        false => ErrorCode::UnknownTopicOrPartition,
-    })
+    let error =
+        if all_exist { add_or_verify(context, &requested, partitions).await } else { ErrorCode::OperationNotAttempted };
+    results(
+        &requested,
+        |topic, index| if exists(&topic.name, index) { error } else { ErrorCode::UnknownTopicOrPartition },
+    )
 }
 
 /// Builds the results of a transaction from the error of each partition.
@@ -99,11 +97,13 @@ async fn add_or_verify(
 ) -> ErrorCode {
     let producer = Producer { id: requested.producer_id.0, epoch: requested.producer_epoch };
     let only_verifies = requested.verify_only;
-    let changed =
-        context.broker.change_transaction(&requested.transactional_id, move |current, now_ms| match only_verifies {
-            true => verify(current, producer, &partitions).map(|()| None),
-            false => add(current, producer, &partitions, CLIENT_VERSION, now_ms),
-        });
+    let changed = context.broker.change_transaction(&requested.transactional_id, move |current, now_ms| {
+        if only_verifies {
+            verify(current, producer, &partitions).map(|()| None)
+        } else {
+            add(current, producer, &partitions, CLIENT_VERSION, now_ms)
+        }
+    });
     let error = changed.await.err();
     error.map_or(ErrorCode::None, |error| error_for(error, context.version >= FENCED_SINCE))
 }

@@ -27,7 +27,8 @@ pub(crate) fn guard(request: &mut AlterClientQuotasRequest, access: &Access) -> 
 /// Sets and removes quotas. Each entity succeeds or fails by itself.
 pub(crate) async fn handle(context: Context, request: AlterClientQuotasRequest) -> AlterClientQuotasResponse {
     let broker = &context.broker;
-    let (mut seen, mut changes) = (BTreeSet::new(), Vec::new());
+    let mut seen = BTreeSet::new();
+    let mut changes = Vec::new();
     let mut plan = |entry: &EntryData| {
         let (entity, of_entity) = plan(entry)?;
         if !seen.insert(entity) {
@@ -41,9 +42,10 @@ pub(crate) async fn handle(context: Context, request: AlterClientQuotasRequest) 
     let hosts = parts.filter(|part| part.entity_type.as_str() == "ip");
     look_up_hosts(hosts.filter_map(|host| host.entity_name.as_mut())).await;
     let checked: Vec<Result<(), InvalidQuota>> = entries.iter().map(&mut plan).collect();
-    let done = match changes.is_empty() || request.validate_only {
-        true => Ok(()),
-        false => broker.controller.change_quotas(changes.clone()).await,
+    let done = if changes.is_empty() || request.validate_only {
+        Ok(())
+    } else {
+        broker.controller.change_quotas(changes.clone()).await
     };
     if done.is_ok() && !request.validate_only {
         changes.iter().for_each(|QuotaChange { entity, name, rate }| {
@@ -54,25 +56,25 @@ pub(crate) async fn handle(context: Context, request: AlterClientQuotasRequest) 
     broker.quotas.take(&broker.image());
     broker.spread_image().await; // the quotas count on all brokers at once
     let entries = request.entries.iter().zip(checked).map(|(entry, checked)| {
-        let refused = match (checked, &done) {
-            (Err(why), _) => Some((ErrorCode::InvalidRequest, why.to_string())),
-            (Ok(()), Err(why)) => Some((why.code(), why.to_string())),
+        let rejected = match (checked, &done) {
+            (Err(err), _) => Some((ErrorCode::InvalidRequest, err.to_string())),
+            (Ok(()), Err(err)) => Some((err.code(), err.to_string())),
             (Ok(()), Ok(())) => None,
         };
-        altered(entry, refused)
+        altered(entry, rejected)
     });
     AlterClientQuotasResponse::default().with_entries(entries.collect())
 }
 
 /// Builds the result for one entity.
-fn altered(entry: &EntryData, refused: Option<(ErrorCode, String)>) -> Altered {
+fn altered(entry: &EntryData, rejected: Option<(ErrorCode, String)>) -> Altered {
     let parts = entry.entity.iter().map(|part| {
         EntityData::default().with_entity_type(part.entity_type.clone()).with_entity_name(part.entity_name.clone())
     });
     let altered = Altered::default().with_entity(parts.collect());
-    match refused {
+    match rejected {
         None => altered.with_error_message(None),
-        Some((error, why)) => altered.with_error_code(error.code()).with_error_message(Some(text(why))),
+        Some((error, reason)) => altered.with_error_code(error.code()).with_error_message(Some(text(reason))),
     }
 }
 
@@ -83,7 +85,8 @@ fn plan(entry: &EntryData) -> Result<(QuotaEntity, Vec<QuotaChange>), InvalidQuo
         (string(&part.entity_type), name)
     });
     let entity = QuotaEntity::from_parts(parts)?;
-    let (mut names, mut changes) = (BTreeSet::new(), Vec::new());
+    let mut names = BTreeSet::new();
+    let mut changes = Vec::new();
     for change in &entry.ops {
         let name = string(&change.key);
         if !names.insert(name.clone()) {

@@ -3,7 +3,7 @@
 //!
 //! The versions differ only in their encoding.
 
-use controller::Refusal;
+use controller::Rejection;
 use security::Operation::AlterConfigs;
 use wire::messages::alter_configs_request::AlterConfigsResource;
 use wire::messages::alter_configs_response::AlterConfigsResourceResponse;
@@ -16,8 +16,8 @@ use crate::settings::{ConfigChange, Operation};
 
 pub(crate) fn guard(request: &mut AlterConfigsRequest, access: &Access) -> Guard<AlterConfigsResponse> {
     let right = |it: &AlterConfigsResource| access.settings(AlterConfigs, it.resource_type, &it.resource_name);
-    let refused = |it, error| answer(it, Err(Refusal::new(error, words(error))));
-    access.remove(&mut request.resources, right, refused, |response| &mut response.responses)
+    let rejected = |it, error| answer(it, Err(Rejection::new(error, words(error))));
+    access.remove(&mut request.resources, right, rejected, |response| &mut response.responses)
 }
 
 /// Replaces settings. Each resource succeeds or fails by itself.
@@ -38,12 +38,12 @@ pub(crate) async fn handle(context: Context, request: AlterConfigsRequest) -> Al
     AlterConfigsResponse::default().with_responses(responses.collect())
 }
 
-fn answer(resource: AlterConfigsResource, result: Result<(), Refusal>) -> AlterConfigsResourceResponse {
+fn answer(resource: AlterConfigsResource, result: Result<(), Rejection>) -> AlterConfigsResourceResponse {
     let response = AlterConfigsResourceResponse::default()
         .with_resource_type(resource.resource_type)
         .with_resource_name(resource.resource_name);
     match result {
         Ok(()) => response.with_error_message(None),
-        Err(why) => response.with_error_code(why.code.code()).with_error_message(Some(text(why.message))),
+        Err(err) => response.with_error_code(err.code.code()).with_error_message(Some(text(err.message))),
     }
 }

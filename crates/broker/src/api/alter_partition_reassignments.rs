@@ -6,7 +6,7 @@
 //! | 1 | the request can forbid that the number of replicas changes |
 
 use controller::placement::check_replicas;
-use controller::{ClusterImage, Reassignment, Refusal};
+use controller::{ClusterImage, Reassignment, Rejection};
 use model::{BrokerId, ErrorCode, PartitionId};
 use security::Operation::Alter;
 use wire::messages::alter_partition_reassignments_request::ReassignablePartition;
@@ -35,22 +35,22 @@ pub(crate) async fn handle(
     request: AlterPartitionReassignmentsRequest,
 ) -> AlterPartitionReassignmentsResponse {
     if let Some(&[factor]) = request.unknown_tagged_fields.get(&MIN_REPLICAS_TAG).map(|field| &field[..]) {
-        if let Err(why) = context.broker.raise_replication_factor(factor.into()).await {
-            let response = AlterPartitionReassignmentsResponse::default().with_error_code(why.code.code());
-            return response.with_error_message(Some(text(why.message)));
+        if let Err(err) = context.broker.raise_replication_factor(factor.into()).await {
+            let response = AlterPartitionReassignmentsResponse::default().with_error_code(err.code.code());
+            return response.with_error_message(Some(text(err.message)));
         }
         context.log_change(|| format!("raised the replication factor of all topics to {factor}"));
     }
     // A partition that this broker has not heard of may exist all the same.
-    let refreshed = context.broker.controller.refresh().await.map_err(Refusal::from);
+    let refreshed = context.broker.controller.refresh().await.map_err(Rejection::from);
     let image = context.broker.image();
     let may_change_factor = request.allow_replication_factor_change;
     let requested = request.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it)));
     let checked = requested.map(|(topic, request)| match &refreshed {
         Ok(()) => check(&image, &topic.name, request, may_change_factor),
-        Err(why) => Err(why.clone()),
+        Err(err) => Err(err.clone()),
     });
-    let checked: Vec<Result<Reassignment, Refusal>> = checked.collect();
+    let checked: Vec<Result<Reassignment, Rejection>> = checked.collect();
     let started = begin(&context, &checked).await;
     let mut results = checked.into_iter().zip(started).map(|(checked, started)| checked.and(started));
     let topics = request.topics.into_iter().map(|topic| {
@@ -75,26 +75,26 @@ pub(crate) async fn handle(
 }
 
 /// Starts the moves that passed their checks. Returns one result for each element of `checked`.
-async fn begin(context: &Context, checked: &[Result<Reassignment, Refusal>]) -> Vec<Result<(), Refusal>> {
+async fn begin(context: &Context, checked: &[Result<Reassignment, Rejection>]) -> Vec<Result<(), Rejection>> {
     let requested: Vec<Reassignment> = checked.iter().flatten().cloned().collect();
     let mut done = match context.broker.controller.reassign(&requested).await {
         Ok(done) => done.into_iter(),
-        Err(why) => vec![Err(why.into()); requested.len()].into_iter(),
+        Err(err) => vec![Err(err.into()); requested.len()].into_iter(),
     };
-    let result = |checked: &Result<Reassignment, Refusal>| match checked {
+    let result = |checked: &Result<Reassignment, Rejection>| match checked {
         Ok(_) => done.next().unwrap_or(Ok(())),
         Err(_) => Ok(()), // the error of the check is reported
     };
     checked.iter().map(result).collect()
 }
 
-fn answer(index: i32, result: Result<(), Refusal>) -> ReassignablePartitionResponse {
+fn answer(index: i32, result: Result<(), Rejection>) -> ReassignablePartitionResponse {
     let response = ReassignablePartitionResponse::default().with_partition_index(index);
     match result {
         Ok(()) => response.with_error_message(None),
-        Err(why) => {
-            let message = Some(why.message).filter(|message| !message.is_empty());
-            response.with_error_code(why.code.code()).with_error_message(message.map(text))
+        Err(err) => {
+            let message = Some(err.message).filter(|message| !message.is_empty());
+            response.with_error_code(err.code.code()).with_error_message(message.map(text))
         }
     }
 }
@@ -104,8 +104,8 @@ fn check(
     name: &str,
     request: &ReassignablePartition,
     may_change_factor: bool,
-) -> Result<Reassignment, Refusal> {
-    let unknown = |message: String| Refusal::new(ErrorCode::UnknownTopicOrPartition, message);
+) -> Result<Reassignment, Rejection> {
+    let unknown = |message: String| Rejection::new(ErrorCode::UnknownTopicOrPartition, message);
     let index = request.partition_index;
     let topic = image.topic(name).ok_or_else(|| unknown(format!("Unable to find a topic named {name}.")))?;
     let place = topic.partition(index).ok_or_else(|| unknown(format!("Unable to find partition {name}:{index}.")))?;
@@ -117,9 +117,10 @@ fn check(
     check_replicas(image, &replicas)?;
     let current = image.replicas(place);
     if !may_change_factor && replicas.len() != current.len() {
-        let (from, to) = (current.len(), replicas.len());
+        let from = current.len();
+        let to = replicas.len();
         let message = format!("The replication factor is changed from {from} to {to}");
-        return Err(Refusal::new(ErrorCode::InvalidReplicationFactor, message));
+        return Err(Rejection::new(ErrorCode::InvalidReplicationFactor, message));
     }
     Ok(Reassignment { partition, replicas: Some(replicas) })
 }

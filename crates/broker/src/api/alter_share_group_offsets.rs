@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use controller::Refusal;
+use controller::Rejection;
 use coordinator::GroupType;
 use coordinator::schema::{Key, encode_share_group};
 use model::{ErrorCode, PartitionId, TopicName};
-use queue::QueueId;
+use push_queue::QueueId;
 use security::Operation::Read;
 use share::ShareState;
 use wire::messages::alter_share_group_offsets_request::{
@@ -28,42 +28,42 @@ pub(crate) fn guard(
     access: &Access,
 ) -> Guard<AlterShareGroupOffsetsResponse> {
     if let Err(error) = access.group(Read, &request.group_id) {
-        return Guard::Refuse(failed(Refusal::new(error, words(error))));
+        return Guard::Reject(failed(Rejection::new(error, words(error))));
     }
     let right = |topic: &AlterShareGroupOffsetsRequestTopic| access.topic(Read, &topic.topic_name);
-    let refused = |topic: AlterShareGroupOffsetsRequestTopic, error| {
+    let rejected = |topic: AlterShareGroupOffsetsRequestTopic, error| {
         let partitions = topic.partitions.iter();
         let partitions = partitions.map(|it| result(it.partition_index, error, Some(words(error)))).collect();
         AlterShareGroupOffsetsResponseTopic::default().with_topic_name(topic.topic_name).with_partitions(partitions)
     };
-    access.remove(&mut request.topics, right, refused, |response| &mut response.responses)
+    access.remove(&mut request.topics, right, rejected, |response| &mut response.responses)
 }
 
 /// Sets the first offset that a group has not finished, in some partitions.
 pub(crate) async fn handle(context: Context, request: AlterShareGroupOffsetsRequest) -> AlterShareGroupOffsetsResponse {
     match alter(&context, request).await {
         Ok(topics) => AlterShareGroupOffsetsResponse::default().with_responses(topics),
-        Err(refusal) => failed(refusal),
+        Err(rejection) => failed(rejection),
     }
 }
 
-fn failed(refusal: Refusal) -> AlterShareGroupOffsetsResponse {
+fn failed(rejection: Rejection) -> AlterShareGroupOffsetsResponse {
     AlterShareGroupOffsetsResponse::default()
-        .with_error_code(refusal.code.code())
-        .with_error_message(Some(text(refusal.message)))
+        .with_error_code(rejection.code.code())
+        .with_error_message(Some(text(rejection.message)))
 }
 
-fn result(index: i32, error: ErrorCode, why: Option<&str>) -> AlterShareGroupOffsetsResponsePartition {
+fn result(index: i32, error: ErrorCode, reason: Option<&str>) -> AlterShareGroupOffsetsResponsePartition {
     AlterShareGroupOffsetsResponsePartition::default()
         .with_partition_index(index)
         .with_error_code(error.code())
-        .with_error_message(why.map(text))
+        .with_error_message(reason.map(text))
 }
 
 async fn alter(
     context: &Context,
     request: AlterShareGroupOffsetsRequest,
-) -> Result<Vec<AlterShareGroupOffsetsResponseTopic>, Refusal> {
+) -> Result<Vec<AlterShareGroupOffsetsResponseTopic>, Rejection> {
     let broker = &context.broker;
     if let Some((queue, partition)) = broker.queue_of_group(&request.group_id) {
         return Ok(seek_queue(context, request, queue, partition).await);
@@ -108,8 +108,8 @@ async fn alter(
                 };
                 moved.push((id, state));
             }
-            let (error, why) = if existing.is_some() { (ErrorCode::None, None) } else { UNKNOWN_PARTITION };
-            result(index, error, why)
+            let (error, reason) = if existing.is_some() { (ErrorCode::None, None) } else { UNKNOWN_PARTITION };
+            result(index, error, reason)
         };
         let partitions = requested.partitions.iter().map(&mut partition).collect();
         topics.push(
@@ -134,18 +134,18 @@ async fn seek_queue(
     queue: QueueId,
     partition: PartitionId,
 ) -> Vec<AlterShareGroupOffsetsResponseTopic> {
-    let (image, mut topics) = (context.broker.image(), Vec::new());
+    let image = context.broker.image();
+    let mut topics = Vec::new();
     for requested in request.topics {
         let topic = image.topic(&requested.topic_name).map(|topic| topic.id);
         let mut partitions = Vec::new();
         for wanted in requested.partitions {
-            let (error, why) = match topic == Some(partition.topic) && wanted.partition_index == partition.index {
-                true => {
-                    (context.broker.seek_queue(queue, wanted.start_offset).await.err().unwrap_or(ErrorCode::None), None)
-                }
-                false => UNKNOWN_PARTITION,
+            let (error, reason) = if topic == Some(partition.topic) && wanted.partition_index == partition.index {
+                (context.broker.seek_queue(queue, wanted.start_offset).await.err().unwrap_or(ErrorCode::None), None)
+            } else {
+                UNKNOWN_PARTITION
             };
-            partitions.push(result(wanted.partition_index, error, why));
+            partitions.push(result(wanted.partition_index, error, reason));
         }
         let response = AlterShareGroupOffsetsResponseTopic::default().with_topic_name(requested.topic_name);
         topics.push(response.with_topic_id(topic.map_or_else(uuid::Uuid::nil, |id| id.0)).with_partitions(partitions));

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use controller::{ClusterImage, Refusal, SubmitError, UserChange};
+use controller::{ClusterImage, Rejection, SubmitError, UserChange};
 use model::ErrorCode;
 use security::Operation::Alter;
 use security::{Credential, ENDS_TOKENS, Scram};
@@ -16,14 +16,15 @@ use crate::access::{Access, Guard, words};
 use crate::request::context::Context;
 use crate::request::text::{string, text};
 
-type Refused = (ErrorCode, String);
+type Rejected = (ErrorCode, String);
 
 pub(crate) fn guard(
     request: &mut AlterUserScramCredentialsRequest,
     access: &Access,
 ) -> Guard<AlterUserScramCredentialsResponse> {
     Guard::require(access.cluster(Alter), |error| {
-        let (deletions, upsertions) = (request.deletions.iter(), request.upsertions.iter());
+        let deletions = request.deletions.iter();
+        let upsertions = request.upsertions.iter();
         let users = deletions.map(|it| &it.name).chain(upsertions.map(|it| &it.name));
         respond(users.map(|user| (user.clone(), Err((error, words(error).to_owned())))).collect())
     })
@@ -36,21 +37,20 @@ pub(crate) async fn handle(
 ) -> AlterUserScramCredentialsResponse {
     let deletions = request.deletions.iter().map(|it| (&it.name, it.mechanism, None));
     let upsertions = request.upsertions.iter().map(|it| (&it.name, it.mechanism, Some(it)));
-    let (mut results, mut changes) = (BTreeMap::<StrBytes, Result<(), Refused>>::new(), Vec::new());
+    let (mut results, mut changes) = (BTreeMap::<StrBytes, Result<(), Rejected>>::new(), Vec::new());
     let mut seen = BTreeSet::new();
     for (user, mechanism, upsertion) in deletions.chain(upsertions) {
         // As in Kafka, not even two mechanisms of one user.
-        let planned = match seen.insert(user) {
-            true => plan(user, mechanism, upsertion),
-            false => {
-                let why = "A user credential cannot be altered twice in the same request";
-                Err((ErrorCode::DuplicateResource, why.to_owned()))
-            }
+        let planned = if seen.insert(user) {
+            plan(user, mechanism, upsertion)
+        } else {
+            let err = "A user credential cannot be altered twice in the same request";
+            Err((ErrorCode::DuplicateResource, err.to_owned()))
         };
         let result = results.entry(user.clone()).or_insert(Ok(()));
         match planned {
             Ok(change) => changes.push((user.clone(), change)),
-            Err(refused) => *result = Err(refused),
+            Err(rejected) => *result = Err(rejected),
         }
     }
     changes.retain(|(user, _)| results.get(user).is_some_and(Result::is_ok));
@@ -59,8 +59,8 @@ pub(crate) async fn handle(
         let before = context.broker.image();
         let ends_tokens = request.unknown_tagged_fields.contains_key(&ENDS_TOKENS);
         let done = match change(&context, changes.clone(), ends_tokens).await {
-            Ok(done) => done.into_iter().map(|it| it.map_err(|why| (why.code, why.message))).collect(),
-            Err(why) => vec![Err((why.code(), why.to_string())); users.len()],
+            Ok(done) => done.into_iter().map(|it| it.map_err(|err| (err.code, err.message))).collect(),
+            Err(err) => vec![Err((err.code(), err.to_string())); users.len()],
         };
         context.broker.spread_image().await; // a user may log in at any broker at once, or at none any more
         for ((user, done), change) in users.into_iter().zip(done).zip(&changes) {
@@ -74,12 +74,12 @@ pub(crate) async fn handle(
     respond(results)
 }
 
-fn respond(results: BTreeMap<StrBytes, Result<(), Refused>>) -> AlterUserScramCredentialsResponse {
+fn respond(results: BTreeMap<StrBytes, Result<(), Rejected>>) -> AlterUserScramCredentialsResponse {
     let results = results.into_iter().map(|(user, result)| {
         let response = AlterUserScramCredentialsResult::default().with_user(user);
         match result {
             Ok(()) => response.with_error_message(None),
-            Err((error, why)) => response.with_error_code(error.code()).with_error_message(Some(text(why))),
+            Err((error, reason)) => response.with_error_code(error.code()).with_error_message(Some(text(reason))),
         }
     });
     AlterUserScramCredentialsResponse::default().with_results(results.collect())
@@ -91,7 +91,7 @@ async fn change(
     context: &Context,
     changes: Vec<UserChange>,
     ends_tokens: bool,
-) -> Result<Vec<Result<(), Refusal>>, SubmitError> {
+) -> Result<Vec<Result<(), Rejection>>, SubmitError> {
     let controller = &context.broker.controller;
     if ends_tokens {
         let removed = changes.iter().filter(|change| change.credential.is_none());
@@ -124,8 +124,8 @@ fn in_words(change: &UserChange, before: &ClusterImage, after: &ClusterImage) ->
 
 /// Checks a change. Errors have Kafka's words, except that Kafka allows a user named `*`. ACLs for that user would be
 /// rules for everybody. Such a user can still be removed.
-fn plan(user: &StrBytes, mechanism: i8, new: Option<&ScramCredentialUpsertion>) -> Result<UserChange, Refused> {
-    let unacceptable = |why: &str| (ErrorCode::UnacceptableCredential, why.to_owned());
+fn plan(user: &StrBytes, mechanism: i8, new: Option<&ScramCredentialUpsertion>) -> Result<UserChange, Rejected> {
+    let unacceptable = |reason: &str| (ErrorCode::UnacceptableCredential, reason.to_owned());
     if user.is_empty() {
         return Err(unacceptable("Username must not be empty"));
     }

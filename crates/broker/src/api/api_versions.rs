@@ -41,7 +41,8 @@ pub(crate) async fn handle(context: Context, request: ApiVersionsRequest) -> Api
     });
     let features: Vec<Feature> = features.collect();
     let config = context.broker.config();
-    let (cluster_id, node_id) = (config.advertised_cluster_id(image.cluster_id()), context.broker.id().0);
+    let cluster_id = config.advertised_cluster_id(image.cluster_id());
+    let node_id = context.broker.id().0;
     let epoch = i64::try_from(finalized.epoch).unwrap_or(i64::MAX);
     let mut response = wire::api_versions_response(context.version, &request, cluster_id, node_id, &features, epoch);
     let (name, version) = (&request.client_software_name, &request.client_software_version);

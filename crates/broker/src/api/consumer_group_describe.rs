@@ -34,7 +34,7 @@ pub(crate) fn guard(
     access: &Access,
 ) -> Guard<ConsumerGroupDescribeResponse> {
     let right = |group: &GroupId| access.group(Describe, group);
-    let removed = |group, error| refused(group, error, words(error));
+    let removed = |group, error| rejected(group, error, words(error));
     let guard: Guard<ConsumerGroupDescribeResponse> =
         access.remove(&mut request.group_ids, right, removed, |response| &mut response.groups);
     access.mask(guard, |response, access| {
@@ -45,7 +45,7 @@ pub(crate) fn guard(
                 assigned.map(|it| &it.topic_name).all(|topic| access.sees_topic(topic))
             };
             if !group.members.iter().all(sees_topics) {
-                *group = refused(group.group_id.clone(), ErrorCode::TopicAuthorizationFailed, HIDDEN_TOPICS);
+                *group = rejected(group.group_id.clone(), ErrorCode::TopicAuthorizationFailed, HIDDEN_TOPICS);
             }
             access.limit_operations(&mut group.authorized_operations, ResourceType::Group, &group.group_id);
         }
@@ -63,8 +63,8 @@ pub(crate) async fn handle(context: Context, request: ConsumerGroupDescribeReque
                 describe(&context.broker.image(), response, described).with_authorized_operations(operations)
             }
             Ok(_) => {
-                let why = context.broker.explain_missing_group(&group, "consumer").await;
-                refused(group, ErrorCode::GroupIdNotFound, why)
+                let reason = context.broker.explain_missing_group(&group, "consumer").await;
+                rejected(group, ErrorCode::GroupIdNotFound, reason)
             }
             Err(error) => response.with_error_code(error.code()),
         });
@@ -72,8 +72,8 @@ pub(crate) async fn handle(context: Context, request: ConsumerGroupDescribeReque
     ConsumerGroupDescribeResponse::default().with_groups(groups)
 }
 
-fn refused(group: GroupId, error: ErrorCode, why: impl Into<String>) -> DescribedGroup {
-    DescribedGroup::default().with_group_id(group).with_error_code(error.code()).with_error_message(Some(text(why)))
+fn rejected(group: GroupId, error: ErrorCode, reason: impl Into<String>) -> DescribedGroup {
+    DescribedGroup::default().with_group_id(group).with_error_code(error.code()).with_error_message(Some(text(reason)))
 }
 
 fn describe(image: &ClusterImage, response: DescribedGroup, group: DescribedConsumerGroup) -> DescribedGroup {

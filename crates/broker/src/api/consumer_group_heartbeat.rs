@@ -49,9 +49,9 @@ pub(crate) async fn handle(context: Context, request: ConsumerGroupHeartbeatRequ
 }
 
 fn explain(error: ErrorCode) -> Option<String> {
-    let remedy = "Consumer groups of this protocol need the feature group.version at level 1. Enable it with \
+    let hint = "Consumer groups of this protocol need the feature group.version at level 1. Enable it with \
                   `kafka-features upgrade --feature group.version=1` once all brokers are upgraded.";
-    (error == ErrorCode::UnsupportedVersion).then(|| remedy.to_owned())
+    (error == ErrorCode::UnsupportedVersion).then(|| hint.to_owned())
 }
 
 fn heartbeat(context: &Context, request: ConsumerGroupHeartbeatRequest) -> ConsumerHeartbeatRequest {

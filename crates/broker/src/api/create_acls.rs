@@ -18,7 +18,7 @@ use crate::request::text::{string, text};
 
 pub(crate) fn guard(request: &mut CreateAclsRequest, access: &Access) -> Guard<CreateAclsResponse> {
     Guard::require(access.cluster(Alter), |error| {
-        let results = vec![refused(error, words(error)); request.creations.len()];
+        let results = vec![rejected(error, words(error)); request.creations.len()];
         CreateAclsResponse::default().with_results(results)
     })
 }
@@ -28,16 +28,15 @@ pub(crate) fn guard(request: &mut CreateAclsRequest, access: &Access) -> Guard<C
 pub(crate) async fn handle(context: Context, request: CreateAclsRequest) -> CreateAclsResponse {
     let broker = &context.broker;
     let parse = |creation| match broker.authorizer {
-        Some(_) => parse_acl(creation).map_err(|why| (ErrorCode::InvalidRequest, why)),
+        Some(_) => parse_acl(creation).map_err(|err| (ErrorCode::InvalidRequest, err)),
         None => Err((ErrorCode::SecurityDisabled, NO_AUTHORIZER.to_owned())),
     };
     let acls: Vec<Result<Acl, _>> = request.creations.iter().map(parse).collect();
     let valid: Vec<Acl> = acls.iter().filter_map(|acl| acl.as_ref().ok().cloned()).collect();
-    let added = match valid.is_empty() {
-        true => Ok(()),
-        false => {
-            broker.controller.change_acls(valid.clone(), Vec::new()).await.map_err(|why| (why.code(), why.to_string()))
-        }
+    let added = if valid.is_empty() {
+        Ok(())
+    } else {
+        broker.controller.change_acls(valid.clone(), Vec::new()).await.map_err(|err| (err.code(), err.to_string()))
     };
     if added.is_ok() {
         valid.iter().for_each(|acl| context.log_change(|| format!("added the ACL: {acl}")));
@@ -45,13 +44,13 @@ pub(crate) async fn handle(context: Context, request: CreateAclsRequest) -> Crea
     broker.spread_image().await; // a client may use its new permissions on any broker at once
     let results = acls.into_iter().map(|acl| match acl.and_then(|_| added.clone()) {
         Ok(()) => AclCreationResult::default().with_error_message(None),
-        Err((error, why)) => refused(error, why),
+        Err((error, err)) => rejected(error, err),
     });
     CreateAclsResponse::default().with_results(results.collect())
 }
 
-fn refused(error: ErrorCode, why: impl Into<String>) -> AclCreationResult {
-    AclCreationResult::default().with_error_code(error.code()).with_error_message(Some(text(why)))
+fn rejected(error: ErrorCode, reason: impl Into<String>) -> AclCreationResult {
+    AclCreationResult::default().with_error_code(error.code()).with_error_message(Some(text(reason)))
 }
 
 /// Checks a rule as Kafka does. Errors have Kafka's words.
@@ -64,8 +63,9 @@ fn parse_acl(requested: &AclCreation) -> Result<Acl, String> {
     let operation = operation.ok_or_else(|| format!("Invalid operation {}", requested.operation))?;
     let permission = Permission::from_code(requested.permission_type);
     let permission = permission.ok_or_else(|| format!("Invalid permissionType {}", requested.permission_type))?;
-    let (name, principal, host) =
-        (string(&requested.resource_name), string(&requested.principal), string(&requested.host));
+    let name = string(&requested.resource_name);
+    let principal = string(&requested.principal);
+    let host = string(&requested.host);
     if resource == ResourceType::Cluster && name != CLUSTER {
         return Err(format!("The only valid name for the CLUSTER resource is {CLUSTER}"));
     }

@@ -26,7 +26,8 @@ pub(crate) async fn handle(context: Context, request: CreateDelegationTokenReque
         (kind, Some(name)) if !name.is_empty() => format!("{}:{name}", kind.as_deref().unwrap_or(USER)),
         _ => requester.clone(),
     };
-    let ((owner_type, owner_name), (requester_type, requester_name)) = (parts(&owner), parts(&requester));
+    let (owner_type, owner_name) = parts(&owner);
+    let (requester_type, requester_name) = parts(&requester);
     let response = CreateDelegationTokenResponse::default()
         .with_principal_type(text(owner_type))
         .with_principal_name(text(owner_name))
@@ -67,7 +68,9 @@ async fn create(
     if request.renewers.iter().any(|renewer| renewer.principal_type.as_str() != USER) {
         return Err(ErrorCode::InvalidPrincipalType);
     }
-    let (secret, config, now_ms) = (secret?, broker.config(), broker.env.clock.now_ms());
+    let secret = secret?;
+    let config = broker.config();
+    let now_ms = broker.env.clock.now_ms();
     let ends_ms =
         now_ms.saturating_add(lifetime_ms(request.max_lifetime_ms, config.delegation_token_max_lifetime_ms()));
     let renewers = request.renewers.iter().map(|it| format!("{USER}:{}", it.principal_name.as_str()));
@@ -80,7 +83,7 @@ async fn create(
         expires_ms: now_ms.saturating_add(config.delegation_token_expiry_time_ms()).min(ends_ms),
         ends_ms,
     };
-    broker.controller.change_tokens(vec![token.clone()], Vec::new()).await.map_err(|why| why.code())?;
+    broker.controller.change_tokens(vec![token.clone()], Vec::new()).await.map_err(|err| err.code())?;
     broker.spread_image().await; // the token can be used on any broker at once
     context.log_change(|| format!("created delegation token {} of {owner}", token.id));
     let signature = sign_token(&secret, &token.id);

@@ -8,7 +8,7 @@
 use std::sync::Arc;
 
 use controller::placement::Planner;
-use controller::{ClusterImage, Growth, Refusal, TopicImage};
+use controller::{ClusterImage, Growth, Rejection, TopicImage};
 use model::{BrokerId, ErrorCode, TopicName};
 use security::Operation::Alter;
 use wire::messages::create_partitions_request::CreatePartitionsTopic;
@@ -27,23 +27,25 @@ const QUOTA_ERROR_SINCE: i16 = 3;
 
 pub(crate) fn guard(request: &mut CreatePartitionsRequest, access: &Access) -> Guard<CreatePartitionsResponse> {
     let right = |topic: &CreatePartitionsTopic| access.topic(Alter, &topic.name);
-    let refused = |topic: CreatePartitionsTopic, error| {
-        result(topic.name, Err(Refusal::new(error, "The topic authorization is failed.")))
+    let rejected = |topic: CreatePartitionsTopic, error| {
+        result(topic.name, Err(Rejection::new(error, "The topic authorization is failed.")))
     };
-    access.remove(&mut request.topics, right, refused, |response| &mut response.results)
+    access.remove(&mut request.topics, right, rejected, |response| &mut response.results)
 }
 
 /// Adds partitions to topics. Each topic succeeds or fails by itself. A topic that is named twice is rejected.
 pub(crate) async fn handle(context: Context, request: CreatePartitionsRequest) -> CreatePartitionsResponse {
     let topics = grouped(request.topics.into_iter().map(|topic| (topic.name.clone(), topic)));
     let mut results = Vec::with_capacity(topics.len());
-    let (mut names, mut growths) = (Vec::new(), Vec::new());
-    let (image, mut mutations) = (context.broker.image(), context.mutations(QUOTA_ERROR_SINCE));
+    let mut names = Vec::new();
+    let mut growths = Vec::new();
+    let image = context.broker.image();
+    let mut mutations = context.mutations(QUOTA_ERROR_SINCE);
     for (name, requested) in topics {
         let growth = match &requested[..] {
-            _ if request.timeout_ms <= 0 => Err(Refusal::new(ErrorCode::RequestTimedOut, "")),
+            _ if request.timeout_ms <= 0 => Err(Rejection::new(ErrorCode::RequestTimedOut, "")),
             [once] => growth(&image, once),
-            _ => Err(Refusal::invalid_request("Duplicate topic name.")),
+            _ => Err(Rejection::invalid_request("Duplicate topic name.")),
         };
         let mut is_allowed = |growth: &Growth| {
             let present = image.topic(growth.topic.as_str()).map(|topic| topic.partitions.len());
@@ -51,30 +53,28 @@ pub(crate) async fn handle(context: Context, request: CreatePartitionsRequest) -
             more == 0 || mutations.allow(more)
         };
         match growth.and_then(|growth| if is_allowed(&growth) { Ok(growth) } else { Err(over_quota()) }) {
-            Err(refusal) => results.push(result(name, Err(refusal))),
+            Err(rejection) => results.push(result(name, Err(rejection))),
             Ok(growth) => {
                 names.push(name);
                 growths.push(growth);
             }
         }
     }
-    let grown = match request.validate_only {
-        true => validate(&context, &growths),
-        false => grow(&context, growths).await,
-    };
+    let grown = if request.validate_only { validate(&context, &growths) } else { grow(&context, growths).await };
     results.extend(names.into_iter().zip(grown).map(|(name, outcome)| result(name, outcome)));
     CreatePartitionsResponse::default().with_results(results).with_throttle_time_ms(mutations.wait_ms)
 }
 
-fn growth(image: &ClusterImage, requested: &CreatePartitionsTopic) -> Result<Growth, Refusal> {
-    let topic = TopicName::parse(&requested.name).map_err(|_| Refusal::new(ErrorCode::UnknownTopicOrPartition, ""))?;
+fn growth(image: &ClusterImage, requested: &CreatePartitionsTopic) -> Result<Growth, Rejection> {
+    let topic =
+        TopicName::parse(&requested.name).map_err(|_| Rejection::new(ErrorCode::UnknownTopicOrPartition, ""))?;
     if topic.is_internal() {
         // The number of partitions decides which partition has a group's state, so it must not change.
         let message = "The number of partitions of an internal topic can't be changed.";
-        return Err(Refusal::new(ErrorCode::InvalidTopicException, message));
+        return Err(Rejection::new(ErrorCode::InvalidTopicException, message));
     }
-    if let Some(why) = image.topic(topic.as_str()).and_then(|topic| read_only_reason(topic)) {
-        return Err(Refusal::new(ErrorCode::PolicyViolation, why));
+    if let Some(reason) = image.topic(topic.as_str()).and_then(|topic| read_only_reason(topic)) {
+        return Err(Rejection::new(ErrorCode::PolicyViolation, reason));
     }
     let brokers = |ids: &[wire::messages::BrokerId]| ids.iter().map(|id| BrokerId(id.0)).collect();
     let assignments = requested.assignments.as_ref();
@@ -82,7 +82,7 @@ fn growth(image: &ClusterImage, requested: &CreatePartitionsTopic) -> Result<Gro
     Ok(Growth { topic, count: requested.count, assignments })
 }
 
-async fn grow(context: &Context, growths: Vec<Growth>) -> Vec<Result<(), Refusal>> {
+async fn grow(context: &Context, growths: Vec<Growth>) -> Vec<Result<(), Rejection>> {
     let count = growths.len();
     if count == 0 {
         return Vec::new();
@@ -95,26 +95,26 @@ async fn grow(context: &Context, growths: Vec<Growth>) -> Vec<Result<(), Refusal
             };
             grown.into_iter().map(|outcome| outcome.map(log)).collect()
         }
-        Err(why) => vec![Err(why.into()); count],
+        Err(err) => vec![Err(err.into()); count],
     }
 }
 
 /// Returns the results that adding the partitions would have, without changing anything.
-fn validate(context: &Context, growths: &[Growth]) -> Vec<Result<(), Refusal>> {
+fn validate(context: &Context, growths: &[Growth]) -> Vec<Result<(), Rejection>> {
     let image = context.broker.image();
     let mut planner = Planner::new(&image);
     growths.iter().map(|growth| planner.plan_growth(growth).map(drop)).collect()
 }
 
-fn result(name: wire::messages::TopicName, outcome: Result<(), Refusal>) -> CreatePartitionsTopicResult {
+fn result(name: wire::messages::TopicName, outcome: Result<(), Rejection>) -> CreatePartitionsTopicResult {
     let result = CreatePartitionsTopicResult::default().with_name(name).with_error_message(None);
     match outcome {
         Ok(()) => result,
-        Err(why) => {
+        Err(err) => {
             // As in Kafka, these two errors have no message.
-            let is_plain = matches!(why.code, ErrorCode::UnknownTopicOrPartition | ErrorCode::RequestTimedOut);
-            let message = Some(why.message).filter(|_| !is_plain);
-            result.with_error_code(why.code.code()).with_error_message(message.map(text))
+            let is_plain = matches!(err.code, ErrorCode::UnknownTopicOrPartition | ErrorCode::RequestTimedOut);
+            let message = Some(err.message).filter(|_| !is_plain);
+            result.with_error_code(err.code.code()).with_error_message(message.map(text))
         }
     }
 }

@@ -9,7 +9,7 @@
 //! | 7 | the response has the topic's id (KIP-516) |
 
 use config::Owner;
-use controller::{Layout, NewTopic, Refusal, Settings, TopicImage, TopicSpec, check_name};
+use controller::{Layout, NewTopic, Rejection, Settings, TopicImage, TopicSpec, check_name};
 use model::{BrokerId, ErrorCode, TopicName};
 use security::Operation::{Create, DescribeConfigs};
 use wire::StrBytes;
@@ -30,9 +30,9 @@ const QUOTA_ERROR_SINCE: i16 = 6;
 pub(crate) fn guard(request: &mut CreateTopicsRequest, access: &Access) -> Guard<CreateTopicsResponse> {
     let may_create_all = access.cluster(Create);
     let right = |topic: &CreatableTopic| may_create_all.or_else(|_| access.topic(Create, &topic.name));
-    let refused = |topic: CreatableTopic, error| refused(topic.name, Refusal::new(error, "Authorization failed."));
+    let rejected = |topic: CreatableTopic, error| rejected(topic.name, Rejection::new(error, "Authorization failed."));
     let guard: Guard<CreateTopicsResponse> =
-        access.remove(&mut request.topics, right, refused, |response| &mut response.topics);
+        access.remove(&mut request.topics, right, rejected, |response| &mut response.topics);
     access.mask(guard, |response, access| {
         for topic in response.topics.iter_mut().filter(|topic| topic.error_code == 0) {
             if let Err(error) = access.topic(DescribeConfigs, &topic.name) {
@@ -51,40 +51,38 @@ pub(crate) async fn handle(context: Context, request: CreateTopicsRequest) -> Cr
         return CreateTopicsResponse::default().with_topics(results);
     }
     let mut results = Vec::with_capacity(request.topics.len());
-    let (mut specs, mut mutations) = (Vec::new(), context.mutations(QUOTA_ERROR_SINCE));
+    let mut specs = Vec::new();
+    let mut mutations = context.mutations(QUOTA_ERROR_SINCE);
     for (name, topics) in grouped(request.topics.into_iter().map(|topic| (topic.name.clone(), topic))) {
         let spec = match &topics[..] {
             [once] => spec(&context, once),
-            _ => Err(Refusal::new(ErrorCode::InvalidRequest, "Duplicate topic name.")),
+            _ => Err(Rejection::new(ErrorCode::InvalidRequest, "Duplicate topic name.")),
         };
         // A topic whose name can't be used takes nothing from the client's quota. It is rejected below.
         let mut is_within_quota = |spec: &TopicSpec| {
             check_name(&context.broker.image(), &spec.name).is_err() || mutations.allow(spec.layout.partitions())
         };
         match spec.and_then(|spec| if is_within_quota(&spec) { Ok(spec) } else { Err(over_quota()) }) {
-            Err(refusal) => results.push(refused(name, refusal)),
+            Err(rejection) => results.push(rejected(name, rejection)),
             Ok(spec) => specs.push(spec),
         }
     }
-    results.extend(match request.validate_only {
-        true => validate(&context, specs),
-        false => create(&context, specs).await,
-    });
+    results.extend(if request.validate_only { validate(&context, specs) } else { create(&context, specs).await });
     CreateTopicsResponse::default().with_topics(results).with_throttle_time_ms(mutations.wait_ms)
 }
 
 /// Checks a requested topic. If the topic exists already, that error comes before all others, as in Kafka. Clients that
 /// create a topic only if it is missing rely on it.
-fn spec(context: &Context, topic: &CreatableTopic) -> Result<TopicSpec, Refusal> {
-    let name =
-        TopicName::parse(&topic.name).map_err(|why| Refusal::new(ErrorCode::InvalidTopicException, why.to_string()))?;
+fn spec(context: &Context, topic: &CreatableTopic) -> Result<TopicSpec, Rejection> {
+    let name = TopicName::parse(&topic.name)
+        .map_err(|err| Rejection::new(ErrorCode::InvalidTopicException, err.to_string()))?;
     match layout_and_configs(context, topic) {
         Ok((layout, configs)) => Ok(TopicSpec { name, layout, configs }),
-        Err(refusal) => Err(check_name(&context.broker.image(), &name).err().unwrap_or(refusal)),
+        Err(rejection) => Err(check_name(&context.broker.image(), &name).err().unwrap_or(rejection)),
     }
 }
 
-fn layout_and_configs(context: &Context, topic: &CreatableTopic) -> Result<(Layout, Settings), Refusal> {
+fn layout_and_configs(context: &Context, topic: &CreatableTopic) -> Result<(Layout, Settings), Rejection> {
     let assigned = topic.assignments.iter();
     let brokers = |ids: &[wire::messages::BrokerId]| ids.iter().map(|id| BrokerId(id.0)).collect();
     let assigned = assigned.map(|row| (row.partition_index, brokers(&row.broker_ids))).collect();
@@ -94,12 +92,12 @@ fn layout_and_configs(context: &Context, topic: &CreatableTopic) -> Result<(Layo
     let named = configs.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
     Owner::Topic
         .check_change(&configs, &named, &context.broker.config())
-        .map_err(|why| Refusal::new(why.code(), why.to_string()))?;
+        .map_err(|err| Rejection::new(err.code(), err.to_string()))?;
     Ok((layout, configs))
 }
 
 /// Adds the requested settings to `configs`. If a setting is named twice, the last value counts.
-fn configs(topic: &CreatableTopic, mut configs: Settings) -> Result<Settings, Refusal> {
+fn configs(topic: &CreatableTopic, mut configs: Settings) -> Result<Settings, Rejection> {
     let mut null = Vec::new();
     for setting in &topic.configs {
         match &setting.value {
@@ -110,8 +108,8 @@ fn configs(topic: &CreatableTopic, mut configs: Settings) -> Result<Settings, Re
     if null.is_empty() {
         return Ok(configs);
     }
-    let why = format!("Null value not supported for topic configs: {}", null.join(","));
-    Err(Refusal::new(ErrorCode::InvalidConfig, why))
+    let reason = format!("Null value not supported for topic configs: {}", null.join(","));
+    Err(Rejection::new(ErrorCode::InvalidConfig, reason))
 }
 
 async fn create(context: &Context, specs: Vec<TopicSpec>) -> Vec<CreatableTopicResult> {
@@ -127,13 +125,13 @@ async fn create(context: &Context, specs: Vec<TopicSpec>) -> Vec<CreatableTopicR
                     context.log_change(|| format!("created topic {name}"));
                     described(context, &topic)
                 }
-                Err(refusal) => refused(kafka_name(name), refusal),
+                Err(rejection) => rejected(kafka_name(name), rejection),
             });
             results.collect()
         }
-        Err(why) => {
-            let refusal = Refusal::from(why);
-            names.iter().map(|name| refused(kafka_name(name), refusal.clone())).collect()
+        Err(err) => {
+            let rejection = Rejection::from(err);
+            names.iter().map(|name| rejected(kafka_name(name), rejection.clone())).collect()
         }
     }
 }
@@ -148,7 +146,7 @@ fn validate(context: &Context, specs: Vec<TopicSpec>) -> Vec<CreatableTopicResul
             controller::placement::Planner::new(&image).plan_topic(&spec, id)
         });
         match planned {
-            Err(refusal) => refused(name, refusal),
+            Err(rejection) => rejected(name, rejection),
             Ok(NewTopic { id, name, partitions, configs }) => {
                 described(context, &TopicImage { id, name, partitions, configs, mirror: None })
             }
@@ -175,15 +173,15 @@ fn described(context: &Context, topic: &TopicImage) -> CreatableTopicResult {
         .with_configs(Some(configs.collect()))
 }
 
-fn refused(name: wire::messages::TopicName, refusal: Refusal) -> CreatableTopicResult {
-    result(name, refusal.code, Some(refusal.message))
+fn rejected(name: wire::messages::TopicName, rejection: Rejection) -> CreatableTopicResult {
+    result(name, rejection.code, Some(rejection.message))
 }
 
-fn result(name: wire::messages::TopicName, error: ErrorCode, why: Option<String>) -> CreatableTopicResult {
+fn result(name: wire::messages::TopicName, error: ErrorCode, reason: Option<String>) -> CreatableTopicResult {
     CreatableTopicResult::default()
         .with_name(name)
         .with_error_code(error.code())
-        .with_error_message(why.map(text))
+        .with_error_message(reason.map(text))
         .with_num_partitions(-1)
         .with_replication_factor(-1)
 }

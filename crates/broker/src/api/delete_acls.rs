@@ -18,7 +18,7 @@ use crate::request::text::text;
 
 pub(crate) fn guard(request: &mut DeleteAclsRequest, access: &Access) -> Guard<DeleteAclsResponse> {
     Guard::require(access.cluster(Alter), |error| {
-        let results = vec![refused(error, words(error)); request.filters.len()];
+        let results = vec![rejected(error, words(error)); request.filters.len()];
         DeleteAclsResponse::default().with_filter_results(results)
     })
 }
@@ -28,23 +28,22 @@ pub(crate) async fn handle(context: Context, request: DeleteAclsRequest) -> Dele
     let broker = &context.broker;
     // This broker may not have heard of a new rule yet, which would then stay.
     let ready = match &broker.authorizer {
-        Some(_) => broker.controller.refresh().await.map_err(|why| (why.code(), why.to_string())),
+        Some(_) => broker.controller.refresh().await.map_err(|err| (err.code(), err.to_string())),
         None => Err((ErrorCode::SecurityDisabled, NO_AUTHORIZER.to_owned())),
     };
     let image = broker.image();
     let chosen = request.filters.into_iter().map(|filter| {
         ready.clone()?;
-        let filter = raw(filter).read().map_err(|why| (ErrorCode::InvalidRequest, why))?;
+        let filter = raw(filter).read().map_err(|err| (ErrorCode::InvalidRequest, err))?;
         Ok(image.acls().iter().filter(|acl| filter.matches(acl)).collect::<Vec<Acl>>())
     });
     let chosen: Vec<Result<Vec<Acl>, (ErrorCode, String)>> = chosen.collect();
     let all: Vec<Acl> = chosen.iter().flatten().flatten().cloned().collect();
-    let removed = match all.is_empty() {
-        true => Ok(()),
-        false => {
-            let removed = broker.controller.change_acls(Vec::new(), all.clone()).await;
-            removed.map_err(|why| (why.code(), why.to_string()))
-        }
+    let removed = if all.is_empty() {
+        Ok(())
+    } else {
+        let removed = broker.controller.change_acls(Vec::new(), all.clone()).await;
+        removed.map_err(|err| (err.code(), err.to_string()))
     };
     if removed.is_ok() {
         all.iter().for_each(|acl| context.log_change(|| format!("removed the ACL: {acl}")));
@@ -55,13 +54,13 @@ pub(crate) async fn handle(context: Context, request: DeleteAclsRequest) -> Dele
             let result = DeleteAclsFilterResult::default().with_error_message(None);
             result.with_matching_acls(acls.into_iter().map(matching).collect())
         }
-        Err((error, why)) => refused(error, why),
+        Err((error, err)) => rejected(error, err),
     });
     DeleteAclsResponse::default().with_filter_results(results.collect())
 }
 
-fn refused(error: ErrorCode, why: impl Into<String>) -> DeleteAclsFilterResult {
-    DeleteAclsFilterResult::default().with_error_code(error.code()).with_error_message(Some(text(why)))
+fn rejected(error: ErrorCode, reason: impl Into<String>) -> DeleteAclsFilterResult {
+    DeleteAclsFilterResult::default().with_error_code(error.code()).with_error_message(Some(text(reason)))
 }
 
 fn raw(filter: DeleteAclsFilter) -> RawFilter {

@@ -27,9 +27,9 @@ pub(crate) async fn handle(context: Context, request: DeleteGroupsRequest) -> De
         if !seen.insert(group_id.clone()) {
             continue;
         }
-        if let Err(refusal) = context.broker.check_not_part_of_queue(&group_id) {
-            let error_message = Some(text(refusal.message));
-            results.push(DeletableGroupResult { error_message, ..result(group_id, refusal.code) });
+        if let Err(rejection) = context.broker.check_not_part_of_queue(&group_id) {
+            let error_message = Some(text(rejection.message));
+            results.push(DeletableGroupResult { error_message, ..result(group_id, rejection.code) });
             continue;
         }
         let error = delete(&context, string(&group_id)).await;

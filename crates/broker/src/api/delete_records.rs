@@ -42,11 +42,11 @@ struct Wanted {
 
 pub(crate) fn guard(request: &mut DeleteRecordsRequest, access: &Access) -> Guard<DeleteRecordsResponse> {
     let right = |topic: &DeleteRecordsTopic| access.topic(Delete, &topic.name);
-    let refused = |topic: DeleteRecordsTopic, error| {
+    let rejected = |topic: DeleteRecordsTopic, error| {
         let partitions = topic.partitions.iter().map(|it| result(it.partition_index, Err(error)));
         DeleteRecordsTopicResult::default().with_name(topic.name).with_partitions(partitions.collect())
     };
-    access.remove(&mut request.topics, right, refused, |response| &mut response.topics)
+    access.remove(&mut request.topics, right, rejected, |response| &mut response.topics)
 }
 
 /// Raises the log start offset of each partition. All shards' entries are queued before the first one is waited for.
@@ -124,13 +124,13 @@ async fn advance_starts(context: &Context, wanted: &mut [Result<Wanted, ErrorCod
             Some(Ok(proposal)) => {
                 deadline.wait(&context.broker, &shard, proposal).await.map(|done| done.map(|(_, outcome)| outcome))
             }
-            Some(Err(why)) => Some(Err(why)),
+            Some(Err(err)) => Some(Err(err)),
             None => None,
         };
         let error = match moved {
-            Some(Ok(Outcome::Refused(error))) => error,
+            Some(Ok(Outcome::Rejected(error))) => error,
             Some(Ok(_)) => continue,
-            Some(Err(why)) => why.code(),
+            Some(Err(err)) => err.code(),
             None => ErrorCode::RequestTimedOut,
         };
         positions.into_iter().for_each(|position| wanted[position] = Err(error));

@@ -1,7 +1,7 @@
 //! DeleteShareGroupOffsets (key 92), version 0 (KIP-932): deletes the offsets that a share group without members has in
 //! some topics.
 
-use controller::Refusal;
+use controller::Rejection;
 use model::{ErrorCode, PartitionId, TopicId};
 use security::Operation::{Delete, Read};
 use wire::messages::delete_share_group_offsets_request::DeleteShareGroupOffsetsRequestTopic;
@@ -21,12 +21,12 @@ pub(crate) fn guard(
     access: &Access,
 ) -> Guard<DeleteShareGroupOffsetsResponse> {
     if let Err(error) = access.group(Delete, &request.group_id) {
-        return Guard::Refuse(failed(Refusal::new(error, words(error))));
+        return Guard::Reject(failed(Rejection::new(error, words(error))));
     }
     let right = |topic: &DeleteShareGroupOffsetsRequestTopic| access.topic(Read, &topic.topic_name);
-    let refused =
+    let rejected =
         |topic: DeleteShareGroupOffsetsRequestTopic, error| result(topic.topic_name, None, error, Some(words(error)));
-    access.remove(&mut request.topics, right, refused, |response| &mut response.responses)
+    access.remove(&mut request.topics, right, rejected, |response| &mut response.responses)
 }
 
 /// Deletes a group's state in some topics. The group then begins there like a new one.
@@ -36,39 +36,39 @@ pub(crate) async fn handle(
 ) -> DeleteShareGroupOffsetsResponse {
     match delete(&context, request).await {
         Ok(topics) => DeleteShareGroupOffsetsResponse::default().with_responses(topics),
-        Err(refusal) => failed(refusal),
+        Err(rejection) => failed(rejection),
     }
 }
 
-fn failed(refusal: Refusal) -> DeleteShareGroupOffsetsResponse {
+fn failed(rejection: Rejection) -> DeleteShareGroupOffsetsResponse {
     DeleteShareGroupOffsetsResponse::default()
-        .with_error_code(refusal.code.code())
-        .with_error_message(Some(text(refusal.message)))
+        .with_error_code(rejection.code.code())
+        .with_error_message(Some(text(rejection.message)))
 }
 
 fn result(
     name: TopicName,
     id: Option<TopicId>,
     error: ErrorCode,
-    why: Option<&str>,
+    reason: Option<&str>,
 ) -> DeleteShareGroupOffsetsResponseTopic {
     DeleteShareGroupOffsetsResponseTopic::default()
         .with_topic_name(name)
         .with_topic_id(id.unwrap_or(TopicId::NIL).0)
         .with_error_code(error.code())
-        .with_error_message(why.map(text))
+        .with_error_message(reason.map(text))
 }
 
 async fn delete(
     context: &Context,
     request: DeleteShareGroupOffsetsRequest,
-) -> Result<Vec<DeleteShareGroupOffsetsResponseTopic>, Refusal> {
+) -> Result<Vec<DeleteShareGroupOffsetsResponseTopic>, Rejection> {
     let broker = &context.broker;
     broker.check_not_part_of_queue(&request.group_id)?;
     // A group with members is its own error.
     if !broker.idle_share_group_exists(&request.group_id).await? {
-        let why = format!("Group {} not found.", request.group_id.as_str());
-        return Err(Refusal::new(ErrorCode::GroupIdNotFound, why));
+        let reason = format!("Group {} not found.", request.group_id.as_str());
+        return Err(Rejection::new(ErrorCode::GroupIdNotFound, reason));
     }
     let states = broker.share_states(&request.group_id).await?;
     let image = broker.image();

@@ -22,11 +22,11 @@ pub(crate) fn guard(_: &mut DescribeAclsRequest, access: &Access) -> Guard<Descr
 
 /// Returns the rules that a filter chooses, by resource.
 pub(crate) async fn handle(context: Context, request: DescribeAclsRequest) -> DescribeAclsResponse {
-    let refuse = |error: ErrorCode, why: String| {
-        DescribeAclsResponse::default().with_error_code(error.code()).with_error_message(Some(text(why)))
+    let reject = |error: ErrorCode, reason: String| {
+        DescribeAclsResponse::default().with_error_code(error.code()).with_error_message(Some(text(reason)))
     };
     if context.broker.authorizer.is_none() {
-        return refuse(ErrorCode::SecurityDisabled, NO_AUTHORIZER.to_owned());
+        return reject(ErrorCode::SecurityDisabled, NO_AUTHORIZER.to_owned());
     }
     let filter = RawFilter {
         resource: request.resource_type_filter,
@@ -39,7 +39,7 @@ pub(crate) async fn handle(context: Context, request: DescribeAclsRequest) -> De
     };
     let filter = match filter.read() {
         Ok(filter) => filter,
-        Err(why) => return refuse(ErrorCode::InvalidRequest, why),
+        Err(reason) => return reject(ErrorCode::InvalidRequest, reason),
     };
     let mut resources: BTreeMap<_, Vec<AclDescription>> = BTreeMap::new();
     for acl in context.broker.image().acls().iter().filter(|acl| filter.matches(acl)) {

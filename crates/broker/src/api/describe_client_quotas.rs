@@ -25,7 +25,7 @@ const ANY: i8 = 2;
 type Filter = BTreeMap<String, Option<Named>>;
 
 pub(crate) fn guard(_: &mut DescribeClientQuotasRequest, access: &Access) -> Guard<DescribeClientQuotasResponse> {
-    Guard::require(access.cluster(DescribeConfigs), |error| refused(error, words(error)))
+    Guard::require(access.cluster(DescribeConfigs), |error| rejected(error, words(error)))
 }
 
 /// Returns the quotas that a filter chooses.
@@ -34,7 +34,7 @@ pub(crate) async fn handle(context: Context, mut request: DescribeClientQuotasRe
     look_up_hosts(hosts.filter_map(|host| host._match.as_mut())).await;
     let filter = match filter(&request.components) {
         Ok(filter) => filter,
-        Err((error, why)) => return refused(error, why),
+        Err((error, reason)) => return rejected(error, reason),
     };
     let image = context.broker.image();
     let chosen = image.quotas().iter().filter(|(entity, _)| matches(entity, &filter, request.strict));
@@ -53,14 +53,14 @@ pub(crate) async fn handle(context: Context, mut request: DescribeClientQuotasRe
     DescribeClientQuotasResponse::default().with_error_message(None).with_entries(Some(entries.collect()))
 }
 
-fn refused(error: ErrorCode, why: impl Into<String>) -> DescribeClientQuotasResponse {
-    let refused = DescribeClientQuotasResponse::default().with_error_code(error.code()).with_entries(None);
-    refused.with_error_message(Some(text(why)))
+fn rejected(error: ErrorCode, reason: impl Into<String>) -> DescribeClientQuotasResponse {
+    let rejected = DescribeClientQuotasResponse::default().with_error_code(error.code()).with_entries(None);
+    rejected.with_error_message(Some(text(reason)))
 }
 
 /// Reads the request's filter. Errors have Kafka's words.
 fn filter(components: &[ComponentData]) -> Result<Filter, (ErrorCode, String)> {
-    let invalid = |why: String| (ErrorCode::InvalidRequest, why);
+    let invalid = |reason: String| (ErrorCode::InvalidRequest, reason);
     let mut filter = Filter::new();
     for component in components {
         let kind = string(&component.entity_type);
@@ -91,9 +91,9 @@ fn filter(components: &[ComponentData]) -> Result<Filter, (ErrorCode, String)> {
         filter.insert(kind, wanted);
     }
     if filter.contains_key("ip") && filter.len() > 1 {
-        let why = "Invalid entity filter component combination. IP filter component should not be used with user or \
+        let reason = "Invalid entity filter component combination. IP filter component should not be used with user or \
                    clientId filter component.";
-        return Err(invalid(why.to_owned()));
+        return Err(invalid(reason.to_owned()));
     }
     Ok(filter)
 }

@@ -34,11 +34,11 @@ pub(crate) async fn handle(context: Context, request: DescribeClusterRequest) ->
     match request.endpoint_type {
         BROKERS => {}
         CONTROLLERS => {
-            let why =
+            let reason =
                 "The request was sent to an endpoint of type BROKER, but we wanted an endpoint of type CONTROLLER";
-            return refused(ErrorCode::MismatchedEndpointType, why.to_owned());
+            return rejected(ErrorCode::MismatchedEndpointType, reason.to_owned());
         }
-        other => return refused(ErrorCode::UnsupportedEndpointType, format!("Unsupported endpoint type {other}")),
+        other => return rejected(ErrorCode::UnsupportedEndpointType, format!("Unsupported endpoint type {other}")),
     }
     let image = context.broker.image();
     let is_cut_off = context.broker.is_cut_off(&image);
@@ -62,6 +62,6 @@ pub(crate) async fn handle(context: Context, request: DescribeClusterRequest) ->
         .with_cluster_authorized_operations(Operations::CLUSTER.if_asked(request.include_cluster_authorized_operations))
 }
 
-fn refused(error: ErrorCode, why: String) -> DescribeClusterResponse {
-    DescribeClusterResponse::default().with_error_code(error.code()).with_error_message(Some(text(why)))
+fn rejected(error: ErrorCode, reason: String) -> DescribeClusterResponse {
+    DescribeClusterResponse::default().with_error_code(error.code()).with_error_message(Some(text(reason)))
 }

@@ -9,7 +9,7 @@ use config::{
     BrokerConfig, Described, describe_broker, describe_client_metrics, describe_cluster_default, describe_group,
     describe_topic,
 };
-use controller::{ClusterImage, Refusal, Resource, Settings};
+use controller::{ClusterImage, Rejection, Resource, Settings};
 use model::{BrokerId, ErrorCode, TopicName};
 use security::Operation::{Describe, DescribeConfigs};
 use wire::messages::describe_configs_request::DescribeConfigsResource;
@@ -36,8 +36,8 @@ pub(crate) fn guard(request: &mut DescribeConfigsRequest, access: &Access) -> Gu
         let operation = if asks_for_queue { Describe } else { DescribeConfigs };
         access.settings(operation, it.resource_type, &it.resource_name)
     };
-    let refused = |it, error| result(it, error, words(error));
-    access.remove(&mut request.resources, right, refused, |response| &mut response.results)
+    let rejected = |it, error| result(it, error, words(error));
+    access.remove(&mut request.resources, right, rejected, |response| &mut response.results)
 }
 
 /// Returns the settings of resources. Each resource succeeds or fails by itself.
@@ -50,25 +50,27 @@ pub(crate) async fn handle(context: Context, request: DescribeConfigsRequest) ->
             let settings = settings.map(|setting| answer(setting, synonyms, documentation)).collect();
             result(resource, ErrorCode::None, "").with_configs(settings)
         }
-        Err(refusal) => result(resource, refusal.code, refusal.message),
+        Err(rejection) => result(resource, rejection.code, rejection.message),
     });
     DescribeConfigsResponse::default().with_results(results.collect())
 }
 
-fn result(resource: DescribeConfigsResource, error: ErrorCode, why: impl Into<String>) -> DescribeConfigsResult {
+fn result(resource: DescribeConfigsResource, error: ErrorCode, reason: impl Into<String>) -> DescribeConfigsResult {
     DescribeConfigsResult::default()
         .with_resource_type(resource.resource_type)
         .with_resource_name(resource.resource_name)
         .with_error_code(error.code())
-        .with_error_message(Some(text(why)))
+        .with_error_message(Some(text(reason)))
 }
 
 fn describe(
     context: &Context,
     image: &ClusterImage,
     requested: &DescribeConfigsResource,
-) -> Result<Vec<Described>, Refusal> {
-    let (config, me, name) = (context.broker.config(), context.broker.id(), requested.resource_name.as_str());
+) -> Result<Vec<Described>, Rejection> {
+    let config = context.broker.config();
+    let me = context.broker.id();
+    let name = requested.resource_name.as_str();
     let nothing = Settings::new();
     let set = |resource: Resource| image.settings(&resource).unwrap_or(&nothing).clone();
     match requested.resource_type {
@@ -76,37 +78,38 @@ fn describe(
         BROKER if name.is_empty() => Ok(describe_cluster_default(&config)),
         BROKER => match broker_id(name)? {
             id if id == me => Ok(describe_broker(&config)),
-            id => Err(Refusal::invalid_request(format!(
+            id => Err(Rejection::invalid_request(format!(
                 "Unexpected broker id, expected {me} or empty string, but received {id}"
             ))),
         },
-        BROKER_LOGGER if name.is_empty() => Err(Refusal::invalid_request("Broker id must not be empty")),
+        BROKER_LOGGER if name.is_empty() => Err(Rejection::invalid_request("Broker id must not be empty")),
         BROKER_LOGGER => match broker_id(name)? {
             id if id == me => Ok(context.broker.describe_loggers()),
-            id => Err(Refusal::invalid_request(format!("Unexpected broker id, expected {me} but received {id}"))),
+            id => Err(Rejection::invalid_request(format!("Unexpected broker id, expected {me} but received {id}"))),
         },
         CLIENT_METRICS if name.is_empty() => {
-            Err(Refusal::invalid_request("Client metrics subscription name must not be empty"))
+            Err(Rejection::invalid_request("Client metrics subscription name must not be empty"))
         }
         CLIENT_METRICS => Ok(describe_client_metrics(&set(Resource::ClientMetrics(name.to_owned())))),
-        GROUP if name.is_empty() => Err(Refusal::invalid_request("Group name must not be empty")),
+        GROUP if name.is_empty() => Err(Rejection::invalid_request("Group name must not be empty")),
         GROUP => Ok(describe_group(&set(Resource::Group(name.to_owned())), &config)),
-        _ => Err(Refusal::invalid_request(UNKNOWN_TYPE)),
+        _ => Err(Rejection::invalid_request(UNKNOWN_TYPE)),
     }
 }
 
-fn describe_topic_named(image: &ClusterImage, name: &str, config: &BrokerConfig) -> Result<Vec<Described>, Refusal> {
-    let name = TopicName::parse(name).map_err(|why| Refusal::new(ErrorCode::InvalidTopicException, why.to_string()))?;
+fn describe_topic_named(image: &ClusterImage, name: &str, config: &BrokerConfig) -> Result<Vec<Described>, Rejection> {
+    let name =
+        TopicName::parse(name).map_err(|err| Rejection::new(ErrorCode::InvalidTopicException, err.to_string()))?;
     match image.topic(name.as_str()) {
         Some(topic) => Ok(describe_topic(&topic.configs, config)),
         None => {
-            Err(Refusal::new(ErrorCode::UnknownTopicOrPartition, "This server does not host this topic-partition."))
+            Err(Rejection::new(ErrorCode::UnknownTopicOrPartition, "This server does not host this topic-partition."))
         }
     }
 }
 
-fn broker_id(name: &str) -> Result<BrokerId, Refusal> {
-    let no_number = |_| Refusal::invalid_request(format!("Broker id must be an integer, but it is: {name}"));
+fn broker_id(name: &str) -> Result<BrokerId, Rejection> {
+    let no_number = |_| Rejection::invalid_request(format!("Broker id must be an integer, but it is: {name}"));
     name.parse().map(BrokerId).map_err(no_number)
 }
 

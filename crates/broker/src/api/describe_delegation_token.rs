@@ -27,8 +27,8 @@ pub(crate) async fn handle(
         Err(error) => return DescribeDelegationTokenResponse::default().with_error_code(error.code()),
     };
     // This broker may not have heard of a new token yet.
-    if let Err(why) = context.broker.controller.refresh().await {
-        return DescribeDelegationTokenResponse::default().with_error_code(why.code().code());
+    if let Err(err) = context.broker.controller.refresh().await {
+        return DescribeDelegationTokenResponse::default().with_error_code(err.code().code());
     }
     let image = context.broker.image();
     let owners = request.owners.map(|owners| {
@@ -46,7 +46,8 @@ pub(crate) async fn handle(
 }
 
 fn described(secret: &str, token: &DelegationToken) -> DescribedDelegationToken {
-    let ((owner_type, owner), (requester_type, requester)) = (parts(&token.owner), parts(&token.requester));
+    let (owner_type, owner) = parts(&token.owner);
+    let (requester_type, requester) = parts(&token.requester);
     let renewers = token.renewers.iter().map(|renewer| {
         let (kind, name) = parts(renewer);
         DescribedDelegationTokenRenewer::default().with_principal_type(text(kind)).with_principal_name(text(name))

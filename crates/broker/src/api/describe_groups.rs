@@ -22,10 +22,10 @@ const NOT_FOUND_SINCE: i16 = 6;
 /// Rejects groups that the client may not describe, and names only the operations that it may do.
 pub(crate) fn guard(request: &mut DescribeGroupsRequest, access: &Access) -> Guard<DescribeGroupsResponse> {
     let right = |group: &GroupId| access.group(Describe, group);
-    let refused =
+    let rejected =
         |group, error: ErrorCode| DescribedGroup::default().with_group_id(group).with_error_code(error.code());
     let guard: Guard<DescribeGroupsResponse> =
-        access.remove(&mut request.groups, right, refused, |response| &mut response.groups);
+        access.remove(&mut request.groups, right, rejected, |response| &mut response.groups);
     access.mask(guard, |response, access| {
         for group in &mut response.groups {
             access.limit_operations(&mut group.authorized_operations, ResourceType::Group, &group.group_id);

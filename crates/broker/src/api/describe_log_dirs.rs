@@ -70,7 +70,8 @@ fn topics(broker: &Broker, requested: Option<&Requested>) -> Vec<DescribeLogDirs
     let mut found: BTreeMap<String, Vec<DescribeLogDirsPartition>> = BTreeMap::new();
     for here in broker.shards.load().values() {
         for partition in here.shard.view().all() {
-            let (name, index) = (partition.topic.as_str(), partition.id.index);
+            let name = partition.topic.as_str();
+            let index = partition.id.index;
             if requested.is_none_or(|requested| requested.get(name).is_some_and(|some| some.contains(&index))) {
                 let described = DescribeLogDirsPartition::default()
                     .with_partition_index(index)

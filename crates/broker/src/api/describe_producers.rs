@@ -1,6 +1,6 @@
 //! DescribeProducers (key 61), version 0 (KIP-664).
 
-use controller::{ClusterImage, Refusal};
+use controller::{ClusterImage, Rejection};
 use model::{ErrorCode, PartitionId, TopicName};
 use security::Operation::Read;
 use shard::ActiveProducer;
@@ -15,9 +15,9 @@ pub(crate) fn guard(_: &mut DescribeProducersRequest, access: &Access) -> Guard<
     access.mask(Guard::Pass, |response, access| {
         for topic in &mut response.topics {
             let Err(error) = access.topic(Read, &topic.name) else { continue };
-            access.log_refusal();
+            access.log_rejection();
             for partition in &mut topic.partitions {
-                *partition = refused(partition.partition_index, Refusal::new(error, words(error)));
+                *partition = rejected(partition.partition_index, Rejection::new(error, words(error)));
             }
         }
     })
@@ -36,7 +36,7 @@ pub(crate) async fn handle(context: Context, request: DescribeProducersRequest) 
                     let states = producers.into_iter().map(state);
                     response.with_error_message(None).with_active_producers(states.collect())
                 }
-                Err(why) => refused(index, why),
+                Err(err) => rejected(index, err),
             });
         }
         topics.push(TopicResponse::default().with_name(topic.name).with_partitions(partitions));
@@ -44,11 +44,11 @@ pub(crate) async fn handle(context: Context, request: DescribeProducersRequest) 
     DescribeProducersResponse::default().with_topics(topics)
 }
 
-fn refused(index: i32, why: Refusal) -> PartitionResponse {
-    let message = Some(why.message).filter(|message| !message.is_empty());
+fn rejected(index: i32, reason: Rejection) -> PartitionResponse {
+    let message = Some(reason.message).filter(|message| !message.is_empty());
     PartitionResponse::default()
         .with_partition_index(index)
-        .with_error_code(why.code.code())
+        .with_error_code(reason.code.code())
         .with_error_message(message.map(text))
 }
 
@@ -57,18 +57,18 @@ async fn producers(
     image: &ClusterImage,
     name: &str,
     index: i32,
-) -> Result<Vec<ActiveProducer>, Refusal> {
-    TopicName::parse(name).map_err(|why| Refusal::new(ErrorCode::InvalidTopicException, why.to_string()))?;
+) -> Result<Vec<ActiveProducer>, Rejection> {
+    TopicName::parse(name).map_err(|err| Rejection::new(ErrorCode::InvalidTopicException, err.to_string()))?;
     let unknown =
-        || Refusal::new(ErrorCode::UnknownTopicOrPartition, "This server does not host this topic-partition.");
+        || Rejection::new(ErrorCode::UnknownTopicOrPartition, "This server does not host this topic-partition.");
     let topic = image.topic(name).ok_or_else(unknown)?;
-    let silent = |error| Refusal::new(error, "");
+    let silent = |error| Rejection::new(error, "");
     let shard = context.broker.led(image, topic, index).map_err(silent)?.shard;
     let now_ms = context.broker.env.stable_clock.now_ms();
     match shard.producers(PartitionId { topic: topic.id, index }, now_ms).await {
         Ok(Some(producers)) => Ok(producers),
         Ok(None) => Err(silent(ErrorCode::NotLeaderOrFollower)),
-        Err(why) => Err(silent(why.code())),
+        Err(err) => Err(silent(err.code())),
     }
 }
 

@@ -89,10 +89,7 @@ pub(crate) async fn handle(context: Context, request: DescribeQuorumRequest) -> 
     if groups == [RaftGroupId::CONTROLLER] && reports.is_empty() {
         return DescribeQuorumResponse::default().with_error_code(ErrorCode::NotLeaderOrFollower.code());
     }
-    let lost = match reports.len() < groups.len() {
-        true => context.broker.lost_shards(&image).await,
-        false => BTreeSet::new(),
-    };
+    let lost = if reports.len() < groups.len() { context.broker.lost_shards(&image).await } else { BTreeSet::new() };
     let now_ms = context.broker.env.clock.now_ms();
     let partitions = groups.iter().map(|group| {
         let index = if topic == CLUSTER_METADATA { 0 } else { group.0.cast_signed() };
@@ -114,7 +111,9 @@ async fn local_status(
     topics: &[describe_quorum_request::TopicData],
 ) -> Option<DescribeQuorumResponse> {
     let [topic] = topics else { return None };
-    let (env, broker, now) = (&context.broker.env, context.broker.clone(), Instant::now());
+    let env = &context.broker.env;
+    let broker = context.broker.clone();
+    let now = Instant::now();
     match topic.topic_name.as_str() {
         Connections::TOPIC => Some(env.blocking(move || broker.open_connections.describe(now).to_response()).await),
         StorageStatus::TOPIC => Some(env.blocking(move || broker.storage_status().to_response()).await),
@@ -160,21 +159,22 @@ fn problem((broker, problem): (Option<model::BrokerId>, Problem)) -> PartitionDa
     PartitionData::default()
         .with_partition_index(broker.map_or(-1, |id| id.0))
         .with_error_code(error.code())
-        .with_error_message(Some(text(format!("{}\n{}", problem.what, problem.remedy))))
+        .with_error_message(Some(text(format!("{}\n{}", problem.what, problem.hint))))
 }
 
 /// Describes a group without a leader. Only its members are known then, from the cluster image.
 fn leaderless(partition: PartitionData, image: &ClusterImage, group: RaftGroupId, is_lost: bool) -> PartitionData {
     let members = image.shard(group).map_or(&[][..], |shard| &shard.members);
     let state = |id: &model::BrokerId| ReplicaState::default().with_replica_id(BrokerId(id.0)).with_log_end_offset(-1);
-    let (error, why) = match is_lost {
-        true => (ErrorCode::KafkaStorageError, partitions_of(image, group)),
-        false => (ErrorCode::LeaderNotAvailable, "It has no leader at this time.".to_owned()),
+    let (error, reason) = if is_lost {
+        (ErrorCode::KafkaStorageError, partitions_of(image, group))
+    } else {
+        (ErrorCode::LeaderNotAvailable, "It has no leader at this time.".to_owned())
     };
     partition
         .with_leader_id(BrokerId(-1))
         .with_error_code(error.code())
-        .with_error_message(Some(text(why)))
+        .with_error_message(Some(text(reason)))
         .with_current_voters(members.iter().map(state).collect())
 }
 

@@ -28,14 +28,14 @@ pub(crate) fn guard(
     access: &Access,
 ) -> Guard<DescribeShareGroupOffsetsResponse> {
     let right = |group: &DescribeShareGroupOffsetsRequestGroup| access.group(Describe, &group.group_id);
-    let refused = |group: DescribeShareGroupOffsetsRequestGroup, error: ErrorCode| ShareGroupOffsets {
+    let rejected = |group: DescribeShareGroupOffsetsRequestGroup, error: ErrorCode| ShareGroupOffsets {
         group_id: group.group_id.0,
         error_code: error.code(),
         error_message: Some(text(words(error))),
         ..ShareGroupOffsets::default()
     };
     let guard: Guard<DescribeShareGroupOffsetsResponse> =
-        access.remove(&mut request.groups, right, refused, |response| &mut response.groups);
+        access.remove(&mut request.groups, right, rejected, |response| &mut response.groups);
     let asks_for_all =
         request.groups.iter().filter(|group| group.topics.is_none()).map(|group| group.group_id.0.clone());
     let asks_for_all: Vec<StrBytes> = asks_for_all.collect();
@@ -46,7 +46,7 @@ pub(crate) fn guard(
             }
             for topic in &mut group.topics {
                 let Err(error) = access.topic(Describe, &topic.topic_name) else { continue };
-                access.log_refusal();
+                access.log_rejection();
                 topic.topic_id = Uuid::nil(); // it would tell whether there is a topic of this name
                 for partition in &mut topic.partitions {
                     *partition = SharePartitionOffset {

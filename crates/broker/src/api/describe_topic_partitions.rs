@@ -46,9 +46,9 @@ pub(crate) fn guard(
                     access.limit_operations(&mut topic.topic_authorized_operations, ResourceType::Topic, &name);
                 }
                 Err(error) => {
-                    access.log_refusal();
-                    let refused = DescribeTopicPartitionsResponseTopic::default().with_name(Some(name));
-                    *topic = refused.with_error_code(error.code());
+                    access.log_rejection();
+                    let rejected = DescribeTopicPartitionsResponseTopic::default().with_name(Some(name));
+                    *topic = rejected.with_error_code(error.code());
                 }
             }
         }
@@ -66,7 +66,7 @@ pub(crate) async fn handle(
     let (first, skipped) = match cursor {
         None => (String::new(), 0),
         Some((topic, Ok(index))) if requested.is_empty() || requested.contains(&topic) => (topic, index),
-        Some(_) => return refused(&request),
+        Some(_) => return rejected(&request),
     };
     let limit = request.response_partition_limit.min(context.broker.config().max_request_partition_size_limit());
     let mut page = Page { room: usize::try_from(limit).unwrap_or(0).max(1), topics: Vec::new(), next: None };
@@ -88,7 +88,7 @@ pub(crate) async fn handle(
 }
 
 /// Builds Kafka's response to an invalid cursor: its topic was not requested, or its partition is negative.
-fn refused(request: &DescribeTopicPartitionsRequest) -> DescribeTopicPartitionsResponse {
+fn rejected(request: &DescribeTopicPartitionsRequest) -> DescribeTopicPartitionsResponse {
     let topics = request.topics.iter().map(|topic| {
         DescribeTopicPartitionsResponseTopic::default()
             .with_name(Some(topic.name.clone()))

@@ -17,8 +17,8 @@ pub(crate) fn guard(_: &mut DescribeTransactionsRequest, access: &Access) -> Gua
             match access.transactional_id(Describe, &id) {
                 Ok(()) => state.topics.retain(|topic| access.sees_topic(&topic.topic)),
                 Err(error) => {
-                    access.log_refusal();
-                    *state = refused(error).with_transactional_id(id);
+                    access.log_rejection();
+                    *state = rejected(error).with_transactional_id(id);
                 }
             }
         }
@@ -31,14 +31,14 @@ pub(crate) async fn handle(context: Context, request: DescribeTransactionsReques
         let found = context.broker.transaction(&id);
         let state = match found.and_then(|found| found.ok_or(ErrorCode::TransactionalIdNotFound)) {
             Ok(transaction) => state(transaction),
-            Err(error) => refused(error),
+            Err(error) => rejected(error),
         };
         state.with_transactional_id(id)
     });
     DescribeTransactionsResponse::default().with_transaction_states(states.collect())
 }
 
-fn refused(error: ErrorCode) -> TransactionState {
+fn rejected(error: ErrorCode) -> TransactionState {
     TransactionState::default().with_error_code(error.code())
 }
 

@@ -22,7 +22,7 @@ pub(crate) fn guard(
         DescribeUserScramCredentialsResponse::default()
             .with_error_code(error.code())
             .with_error_message(Some(text(words(error))))
-            .with_results(users.map(|user| refused(user.name.clone(), error, words(error))).collect())
+            .with_results(users.map(|user| rejected(user.name.clone(), error, words(error))).collect())
     })
 }
 
@@ -42,23 +42,24 @@ pub(crate) async fn handle(
     }
     let results = requested.into_iter().map(|(user, times)| match image.user(&user) {
         _ if times > 1 => {
-            let why = format!("Cannot describe SCRAM credentials for the same user twice in a single request: {user}");
-            refused(user, ErrorCode::DuplicateResource, why)
+            let reason =
+                format!("Cannot describe SCRAM credentials for the same user twice in a single request: {user}");
+            rejected(user, ErrorCode::DuplicateResource, reason)
         }
         Some(credentials) => described(user, credentials),
         None => {
-            let why = format!("Attempt to describe a user credential that does not exist: {user}");
-            refused(user, ErrorCode::ResourceNotFound, why)
+            let reason = format!("Attempt to describe a user credential that does not exist: {user}");
+            rejected(user, ErrorCode::ResourceNotFound, reason)
         }
     });
     DescribeUserScramCredentialsResponse::default().with_results(results.collect())
 }
 
-fn refused(user: StrBytes, error: ErrorCode, why: impl Into<String>) -> DescribeUserScramCredentialsResult {
+fn rejected(user: StrBytes, error: ErrorCode, reason: impl Into<String>) -> DescribeUserScramCredentialsResult {
     DescribeUserScramCredentialsResult::default()
         .with_user(user)
         .with_error_code(error.code())
-        .with_error_message(Some(text(why)))
+        .with_error_message(Some(text(reason)))
 }
 
 fn described(user: StrBytes, credentials: &Credentials) -> DescribeUserScramCredentialsResult {

@@ -11,7 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use controller::{ClusterImage, Refusal, TopicImage};
+use controller::{ClusterImage, Rejection, TopicImage};
 use futures::future::join_all;
 use model::{BrokerId, ErrorCode, PartitionId, RaftGroupId};
 use security::Operation::Alter;
@@ -66,7 +66,7 @@ pub(crate) async fn handle(context: Context, request: ElectLeadersRequest) -> El
         UNCLEAN => context.broker.lost_shards(&image).await,
         _ => BTreeSet::new(),
     };
-    let plan_topic = |(name, indexes): &(TopicName, Vec<i32>)| -> Vec<Result<Election, Refusal>> {
+    let plan_topic = |(name, indexes): &(TopicName, Vec<i32>)| -> Vec<Result<Election, Rejection>> {
         indexes.iter().map(|index| plan(&context, &image, kind, &lost, name, *index)).collect()
     };
     let plans: Vec<Vec<_>> = requested.iter().map(plan_topic).collect();
@@ -92,7 +92,7 @@ async fn hold(
     elections: BTreeSet<Election>,
     lost: &BTreeSet<RaftGroupId>,
     within: Duration,
-) -> BTreeMap<Election, Result<(), Refusal>> {
+) -> BTreeMap<Election, Result<(), Rejection>> {
     let broker = &context.broker;
     let preferred = elections.iter().filter_map(|election| match election {
         Election::Preferred { shard, leader } => Some((*election, *shard, *leader)),
@@ -102,7 +102,7 @@ async fn hold(
         let is_elected = broker.have_lead(shard, leader, within).await;
         (election, if is_elected { Ok(()) } else { Err(not_available()) })
     });
-    let mut held: BTreeMap<Election, Result<(), Refusal>> = join_all(preferred).await.into_iter().collect();
+    let mut held: BTreeMap<Election, Result<(), Rejection>> = join_all(preferred).await.into_iter().collect();
     let unclean = elections.iter().filter_map(|election| match election {
         Election::Unclean(partition) => Some(*partition),
         Election::Preferred { .. } => None,
@@ -110,7 +110,7 @@ async fn hold(
     let unclean: Vec<PartitionId> = unclean.collect();
     if !unclean.is_empty() {
         let results = broker.begin_anew(&unclean, lost, within).await;
-        let results = results.unwrap_or_else(|why| vec![Err(Refusal::from(why)); unclean.len()]);
+        let results = results.unwrap_or_else(|err| vec![Err(Rejection::from(err)); unclean.len()]);
         for (partition, result) in unclean.into_iter().zip(results) {
             if result.is_ok() {
                 context.log_change(|| format!("accepted the loss of all records of partition {partition}"));
@@ -123,19 +123,19 @@ async fn hold(
 
 fn result(
     index: i32,
-    election: Result<Election, Refusal>,
-    held: &BTreeMap<Election, Result<(), Refusal>>,
+    election: Result<Election, Rejection>,
+    held: &BTreeMap<Election, Result<(), Rejection>>,
 ) -> PartitionResult {
     let outcome = election.and_then(|election| held.get(&election).cloned().unwrap_or_else(|| Err(not_available())));
     let (code, message) = match outcome {
         Ok(()) => (ErrorCode::None, None),
-        Err(refusal) => (refusal.code, Some(text(refusal.message))),
+        Err(rejection) => (rejection.code, Some(text(rejection.message))),
     };
     PartitionResult::default().with_partition_id(index).with_error_code(code.code()).with_error_message(message)
 }
 
-fn not_available() -> Refusal {
-    Refusal::new(ErrorCode::PreferredLeaderNotAvailable, "The preferred leader was not available.")
+fn not_available() -> Rejection {
+    Rejection::new(ErrorCode::PreferredLeaderNotAvailable, "The preferred leader was not available.")
 }
 
 fn is_known(kind: i8) -> bool {
@@ -155,10 +155,10 @@ fn plan(
     lost: &BTreeSet<RaftGroupId>,
     topic: &str,
     index: i32,
-) -> Result<Election, Refusal> {
-    let unknown = |message: String| Refusal::new(ErrorCode::UnknownTopicOrPartition, message);
+) -> Result<Election, Rejection> {
+    let unknown = |message: String| Rejection::new(ErrorCode::UnknownTopicOrPartition, message);
     if !is_known(kind) {
-        return Err(Refusal::invalid_request(format!("Unknown election type {kind}")));
+        return Err(Rejection::invalid_request(format!("Unknown election type {kind}")));
     }
     let found = image.topic(topic).ok_or_else(|| unknown(format!("No such topic as {topic}")))?;
     let place = found.partition(index).ok_or_else(|| unknown(format!("No such partition as {topic}-{index}")))?;
@@ -169,13 +169,13 @@ fn plan(
     let (leader, in_sync) = leadership.map_or((None, Vec::new()), |known| (known.leader, known.in_sync));
     let not_needed = || {
         let message = "Leader election not needed for topic partition.";
-        Err(Refusal::new(ErrorCode::ElectionNotNeeded, message))
+        Err(Rejection::new(ErrorCode::ElectionNotNeeded, message))
     };
     match (kind, leader, image.replicas(place).first()) {
         (UNCLEAN, Some(_), _) => not_needed(),
         (UNCLEAN, None, _) => {
             let message = "Eligible topic partition leaders are not available.";
-            Err(Refusal::new(ErrorCode::EligibleLeadersNotAvailable, message))
+            Err(Rejection::new(ErrorCode::EligibleLeadersNotAvailable, message))
         }
         (_, Some(leader), Some(preferred)) if leader == *preferred => not_needed(),
         (_, Some(_), Some(preferred)) if in_sync.contains(preferred) => {

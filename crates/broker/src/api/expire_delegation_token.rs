@@ -18,8 +18,10 @@ pub(crate) async fn handle(context: Context, request: ExpireDelegationTokenReque
 }
 
 async fn expire(context: &Context, request: &ExpireDelegationTokenRequest) -> Result<i64, ErrorCode> {
-    let (broker, mut token) = (&context.broker, context.own_token(&request.hmac).await?);
-    let (now_ms, id) = (broker.env.clock.now_ms(), token.id.clone());
+    let broker = &context.broker;
+    let mut token = context.own_token(&request.hmac).await?;
+    let now_ms = broker.env.clock.now_ms();
+    let id = token.id.clone();
     let (changed, remove, expires_ms) = if request.expiry_time_period_ms < 0 {
         (Vec::new(), vec![id.clone()], now_ms)
     } else if token.is_valid(now_ms) {
@@ -29,7 +31,7 @@ async fn expire(context: &Context, request: &ExpireDelegationTokenRequest) -> Re
     } else {
         return Err(ErrorCode::DelegationTokenExpired);
     };
-    broker.controller.change_tokens(changed, remove).await.map_err(|why| why.code())?;
+    broker.controller.change_tokens(changed, remove).await.map_err(|err| err.code())?;
     broker.spread_image().await; // the new end of the token must count on all brokers at once
     context.log_change(|| format!("expired delegation token {id}"));
     Ok(expires_ms)

@@ -63,9 +63,10 @@ pub(crate) async fn handle(context: Context, request: FetchRequest) -> FetchRepl
         return read_queue(&context, planned, &reader, arrived, deadline).await;
     }
     let min_bytes = usize::try_from(request.min_bytes).unwrap_or(0).min(max_bytes);
-    let read = match planned.wanted.is_empty() {
-        true => Vec::new(),
-        false => read_enough(broker, &planned.wanted, &reader, min_bytes, deadline).await,
+    let read = if planned.wanted.is_empty() {
+        Vec::new()
+    } else {
+        read_enough(broker, &planned.wanted, &reader, min_bytes, deadline).await
     };
     let bytes: usize = if broker.quotas.are_set() { read.iter().map(Read::bytes).sum() } else { 0 };
     if let Err(throttle_time_ms) = context.charge_within(QuotaKind::Fetched, bytes as f64) {

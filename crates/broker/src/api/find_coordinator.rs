@@ -40,8 +40,8 @@ pub(crate) fn guard(request: &mut FindCoordinatorRequest, access: &Access) -> Gu
         TRANSACTION => access.transactional_id(Describe, key),
         _ => access.cluster(ClusterAction),
     };
-    let refused = |key, error| refused(key, error, "");
-    access.remove(&mut request.coordinator_keys, right, refused, |response| &mut response.coordinators)
+    let rejected = |key, error| rejected(key, error, "");
+    access.remove(&mut request.coordinator_keys, right, rejected, |response| &mut response.coordinators)
 }
 
 /// Returns the coordinator of each key.
@@ -101,11 +101,11 @@ fn find(context: &Context, key_type: i8, key: StrBytes) -> Coordinator {
             .with_host(StrBytes::from_string(endpoint.host))
             .with_port(i32::from(endpoint.port))
             .with_error_message(Some(StrBytes::from_static_str(success))),
-        Err((error, message)) => refused(key, error, message),
+        Err((error, message)) => rejected(key, error, message),
     }
 }
 
-fn refused(key: StrBytes, error: ErrorCode, message: &'static str) -> Coordinator {
+fn rejected(key: StrBytes, error: ErrorCode, message: &'static str) -> Coordinator {
     Coordinator::default()
         .with_key(key)
         .with_node_id(BrokerId(-1))

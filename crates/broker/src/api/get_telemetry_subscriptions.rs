@@ -22,7 +22,8 @@ pub(crate) async fn handle(
         none if none.is_nil() => Builder::from_random_bytes(broker.env.random.bytes()).into_uuid(),
         known => known,
     };
-    let (client, now_ms) = (client(&context), broker.env.clock.now_ms());
+    let client = client(&context);
+    let now_ms = broker.env.clock.now_ms();
     let response = GetTelemetrySubscriptionsResponse::default();
     match broker.telemetry.subscribe(&broker.image(), instance, &client, now_ms) {
         Err(error) => response.with_error_code(error.code()),

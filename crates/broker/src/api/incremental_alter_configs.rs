@@ -3,7 +3,7 @@
 //!
 //! The versions differ only in their encoding.
 
-use controller::Refusal;
+use controller::Rejection;
 use security::Operation::AlterConfigs;
 use wire::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use wire::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
@@ -19,8 +19,8 @@ pub(crate) fn guard(
     access: &Access,
 ) -> Guard<IncrementalAlterConfigsResponse> {
     let right = |it: &AlterConfigsResource| access.settings(AlterConfigs, it.resource_type, &it.resource_name);
-    let refused = |it, error| answer(it, Err(Refusal::new(error, words(error))));
-    access.remove(&mut request.resources, right, refused, |response| &mut response.responses)
+    let rejected = |it, error| answer(it, Err(Rejection::new(error, words(error))));
+    access.remove(&mut request.resources, right, rejected, |response| &mut response.responses)
 }
 
 /// Changes settings. Each resource succeeds or fails by itself.
@@ -34,13 +34,13 @@ pub(crate) async fn handle(
     IncrementalAlterConfigsResponse::default().with_responses(responses.collect())
 }
 
-fn answer(resource: AlterConfigsResource, result: Result<(), Refusal>) -> AlterConfigsResourceResponse {
+fn answer(resource: AlterConfigsResource, result: Result<(), Rejection>) -> AlterConfigsResourceResponse {
     let response = AlterConfigsResourceResponse::default()
         .with_resource_type(resource.resource_type)
         .with_resource_name(resource.resource_name);
     match result {
         Ok(()) => response.with_error_message(None),
-        Err(why) => response.with_error_code(why.code.code()).with_error_message(Some(text(why.message))),
+        Err(err) => response.with_error_code(err.code.code()).with_error_message(Some(text(err.message))),
     }
 }
 

@@ -28,7 +28,7 @@ pub(crate) fn guard(request: &mut InitProducerIdRequest, access: &Access) -> Gua
             access.cluster(IdempotentWrite).or_else(|error| if access.any_topic(Write) { Ok(()) } else { Err(error) })
         }
     };
-    Guard::require(right, refused)
+    Guard::require(right, rejected)
 }
 
 /// Returns the producer's id and epoch. A producer without a transactional id always gets a new id.
@@ -50,7 +50,7 @@ pub(crate) async fn handle(context: Context, request: InitProducerIdRequest) -> 
         Ok(Producer { id, epoch }) => {
             InitProducerIdResponse::default().with_producer_id(ProducerId(id)).with_producer_epoch(epoch)
         }
-        Err(error) => refused(error_for(error, context.version >= FENCED_SINCE)),
+        Err(error) => rejected(error_for(error, context.version >= FENCED_SINCE)),
     }
 }
 
@@ -59,14 +59,14 @@ pub(crate) async fn handle(context: Context, request: InitProducerIdRequest) -> 
 async fn new_producer_id(context: &Context) -> Result<i64, ErrorCode> {
     tokio::select! {
         biased;
-        id = context.broker.controller.allocate_producer_id() => id.map_err(|why| why.code()),
+        id = context.broker.controller.allocate_producer_id() => id.map_err(|err| err.code()),
         () = context.broker.until_stale() => Err(ErrorCode::CoordinatorLoadInProgress),
     }
 }
 
-fn refused(error: ErrorCode) -> InitProducerIdResponse {
-    let refused = InitProducerIdResponse::default().with_error_code(error.code());
-    refused.with_producer_id(ProducerId(-1)).with_producer_epoch(-1)
+fn rejected(error: ErrorCode) -> InitProducerIdResponse {
+    let rejected = InitProducerIdResponse::default().with_error_code(error.code());
+    rejected.with_producer_id(ProducerId(-1)).with_producer_epoch(-1)
 }
 
 async fn transactional(
@@ -83,9 +83,10 @@ async fn transactional(
         return Err(ErrorCode::InvalidTransactionTimeout);
     }
     loop {
-        let new_id = match needs_producer_id(broker.transaction(&id)?.as_ref()) {
-            true => Some(new_producer_id(context).await?),
-            false => None,
+        let new_id = if needs_producer_id(broker.transaction(&id)?.as_ref()) {
+            Some(new_producer_id(context).await?)
+        } else {
+            None
         };
         let state = broker.change_transaction(&id, move |current, now_ms| {
             // Another producer may have been here since, and have used up the epochs.

@@ -32,7 +32,8 @@ pub(crate) fn guard(request: &mut JoinGroupRequest, access: &Access) -> Guard<Jo
 
 /// Adds a member to a group.
 pub(crate) async fn handle(context: Context, request: JoinGroupRequest) -> JoinGroupResponse {
-    let (group, member_id) = (request.group_id.to_string(), request.member_id.to_string());
+    let group = request.group_id.to_string();
+    let member_id = request.member_id.to_string();
     let is_dynamic = request.group_instance_id.is_none();
     context.broker.heard_from(&context.peer, &group, Some(&*member_id).filter(|_| is_dynamic), false);
     let join = Request::Join(JoinRequest {

@@ -27,10 +27,8 @@ pub(crate) fn guard(_: &mut ListConfigResourcesRequest, access: &Access) -> Guar
 /// all types. A request of version 0 comes here with the type of client metrics.
 pub(crate) async fn handle(context: Context, request: ListConfigResourcesRequest) -> ListConfigResourcesResponse {
     let all = BTreeSet::from([TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP]);
-    let requested: BTreeSet<i8> = match request.resource_types.is_empty() {
-        true => all.clone(),
-        false => request.resource_types.into_iter().collect(),
-    };
+    let requested: BTreeSet<i8> =
+        if request.resource_types.is_empty() { all.clone() } else { request.resource_types.into_iter().collect() };
     let response = ListConfigResourcesResponse::default();
     if !requested.is_subset(&all) {
         return response.with_error_code(ErrorCode::UnsupportedVersion.code());

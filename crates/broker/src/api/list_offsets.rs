@@ -58,7 +58,7 @@ pub(crate) fn guard(_: &mut ListOffsetsRequest, access: &Access) -> Guard<ListOf
     access.mask(Guard::Pass, |response, access| {
         for topic in &mut response.topics {
             let Err(error) = access.topic(Describe, &topic.name) else { continue };
-            access.log_refusal();
+            access.log_rejection();
             topic.partitions.iter_mut().for_each(|it| *it = result(it.partition_index, Err(error)));
         }
     })
@@ -70,15 +70,17 @@ pub(crate) async fn handle(context: Context, request: ListOffsetsRequest) -> Lis
     let lane_ends = lane_ends(&context, &request).await;
     let by_time = |timestamp| timestamp >= 0 || timestamp == special::MAX_TIMESTAMP;
     let mut requested = request.topics.iter().flat_map(|topic| &topic.partitions);
-    match requested.any(|partition| by_time(partition.timestamp)) {
-        true => broker.env.blocking(move || answer(&context, request, &lane_ends)).await,
-        false => answer(&context, request, &lane_ends),
+    if requested.any(|partition| by_time(partition.timestamp)) {
+        broker.env.blocking(move || answer(&context, request, &lane_ends)).await
+    } else {
+        answer(&context, request, &lane_ends)
     }
 }
 
 /// Returns the end offsets of the requested partitions of queues. They [depend on the client](crate::Broker::end_of_lane).
 async fn lane_ends(context: &Context, request: &ListOffsetsRequest) -> LaneEnds {
-    let (broker, client_id) = (&context.broker, context.client_id.as_deref());
+    let broker = &context.broker;
+    let client_id = context.client_id.as_deref();
     let image = broker.image();
     let mut ends = LaneEnds::new();
     for requested in &request.topics {
@@ -144,9 +146,10 @@ fn find(
     let broker = &context.broker;
     let image = broker.image();
     let topic = image.topic(topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    let replica = match any_replica {
-        true => broker.led_or_followed(&image, topic, requested.partition_index),
-        false => broker.led(&image, topic, requested.partition_index),
+    let replica = if any_replica {
+        broker.led_or_followed(&image, topic, requested.partition_index)
+    } else {
+        broker.led(&image, topic, requested.partition_index)
     };
     let replica = replica.inspect_err(|error| note_redirect(context, *error, topic, requested.partition_index))?;
     check_epoch(requested.current_leader_epoch, replica.leader_epoch)?;
@@ -164,9 +167,9 @@ fn find(
         Some(found) => Found { timestamp: found.timestamp, ..at(found.offset) },
         None => NOTHING,
     };
-    let failed = |why: log::LogError| {
-        tracing::error!(topic = %topic.name, partition = requested.partition_index, %why, "an offset was not found");
-        log_error_code(&why)
+    let failed = |reason: log::LogError| {
+        tracing::error!(topic = %topic.name, partition = requested.partition_index, %reason, "an offset was not found");
+        log_error_code(&reason)
     };
     match requested.timestamp {
         special::LATEST => Ok(Found { leader_epoch: replica.leader_epoch, ..at(end) }),

@@ -55,7 +55,7 @@ pub(crate) fn guard(request: &mut MetadataRequest, access: &Access) -> Guard<Met
             None => Ok(()),
         },
     };
-    let refused = |topic: MetadataRequestTopic, error: ErrorCode| {
+    let rejected = |topic: MetadataRequestTopic, error: ErrorCode| {
         // The id is no secret, but the name that belongs to it is.
         MetadataResponseTopic::default()
             .with_error_code(error.code())
@@ -63,7 +63,7 @@ pub(crate) fn guard(request: &mut MetadataRequest, access: &Access) -> Guard<Met
             .with_topic_id(topic.topic_id)
     };
     let guard: Guard<MetadataResponse> = match &mut request.topics {
-        Some(topics) => access.remove(topics, right, refused, |response| &mut response.topics),
+        Some(topics) => access.remove(topics, right, rejected, |response| &mut response.topics),
         None => Guard::Pass,
     };
     access.mask(guard, |response, access| {
@@ -85,7 +85,7 @@ pub(crate) async fn handle(context: Context, request: MetadataRequest) -> Metada
         && let Some(topics) = &requested
         && topics.iter().any(|topic| topic.name.is_none() || topic.topic_id != TopicId::NIL.0)
     {
-        return refused(topics);
+        return rejected(topics);
     }
     if let Some(topics) = &mut requested {
         prefer_ids(topics);
@@ -137,7 +137,7 @@ fn may_be_stale(context: &Context, topic: &MetadataResponseTopic) -> bool {
 
 /// Builds Kafka's response to a topic with an id, or without a name, before [`IDS_SINCE`]: the error for all topics,
 /// and nothing else.
-fn refused(requested: &[MetadataRequestTopic]) -> MetadataResponse {
+fn rejected(requested: &[MetadataRequestTopic]) -> MetadataResponse {
     let topics = requested.iter().map(|topic| {
         MetadataResponseTopic::default()
             .with_error_code(ErrorCode::InvalidRequest.code())

@@ -46,7 +46,7 @@ pub(super) struct CommitOptions {
 pub(crate) fn guard(request: &mut OffsetCommitRequest, access: &Access) -> Guard<OffsetCommitResponse> {
     match access.group(Read, &request.group_id) {
         Ok(()) => remove_topics(access, &mut request.topics, |response| &mut response.topics),
-        Err(error) => Guard::Refuse(OffsetCommitResponse::default().with_topics(refuse_all(&request.topics, error))),
+        Err(error) => Guard::Reject(OffsetCommitResponse::default().with_topics(reject_all(&request.topics, error))),
     }
 }
 
@@ -61,7 +61,7 @@ pub(super) fn remove_topics<R: 'static>(
 }
 
 /// Returns the same error for all partitions.
-pub(super) fn refuse_all(topics: &[OffsetCommitRequestTopic], error: ErrorCode) -> Vec<OffsetCommitResponseTopic> {
+pub(super) fn reject_all(topics: &[OffsetCommitRequestTopic], error: ErrorCode) -> Vec<OffsetCommitResponseTopic> {
     topics.iter().map(|topic| answer(topic, |_| error)).collect()
 }
 
@@ -72,7 +72,7 @@ pub(crate) async fn handle(context: Context, request: OffsetCommitRequest) -> Of
     // A consumer in a queue's own group would mark dead letters as redriven.
     if request.generation_id_or_member_epoch >= 0 && context.broker.check_not_part_of_queue(&request.group_id).is_err()
     {
-        return OffsetCommitResponse::default().with_topics(refuse_all(&request.topics, ErrorCode::InvalidGroupId));
+        return OffsetCommitResponse::default().with_topics(reject_all(&request.topics, ErrorCode::InvalidGroupId));
     }
     let options = CommitOptions {
         by_id: context.version >= BY_ID_SINCE,
@@ -159,9 +159,10 @@ fn existing_partitions(
     requested: &OffsetCommitRequestTopic,
     errors: &mut Results,
 ) -> Option<CommitTopic> {
-    let (topic, unknown) = match by_id {
-        false => (image.topic(&requested.name), ErrorCode::UnknownTopicOrPartition),
-        true => (image.topic_by_id(TopicId(requested.topic_id)), ErrorCode::UnknownTopicId),
+    let (topic, unknown) = if by_id {
+        (image.topic_by_id(TopicId(requested.topic_id)), ErrorCode::UnknownTopicId)
+    } else {
+        (image.topic(&requested.name), ErrorCode::UnknownTopicOrPartition)
     };
     let Some(topic) = topic else {
         errors.extend(requested.partitions.iter().map(|partition| ((position, partition.partition_index), unknown)));

@@ -19,13 +19,13 @@ type Outcomes = Vec<(i32, ErrorCode)>;
 
 pub(crate) fn guard(request: &mut OffsetDeleteRequest, access: &Access) -> Guard<OffsetDeleteResponse> {
     if let Err(error) = access.group(Delete, &request.group_id) {
-        return Guard::Refuse(OffsetDeleteResponse::default().with_error_code(error.code()));
+        return Guard::Reject(OffsetDeleteResponse::default().with_error_code(error.code()));
     }
     let right = |topic: &OffsetDeleteRequestTopic| access.topic(Read, &topic.name);
-    let refused = |topic: OffsetDeleteRequestTopic, error| {
+    let rejected = |topic: OffsetDeleteRequestTopic, error| {
         answer(&topic.name, topic.partitions.iter().map(|partition| (partition.partition_index, error)).collect())
     };
-    access.remove(&mut request.topics, right, refused, |response| &mut response.topics)
+    access.remove(&mut request.topics, right, rejected, |response| &mut response.topics)
 }
 
 /// Deletes committed offsets of topics that no member of the group is subscribed to.
@@ -62,7 +62,7 @@ async fn delete(context: &Context, request: DeleteOffsetsRequest) -> Result<Vec<
     if request.group.is_empty() {
         return Err(ErrorCode::InvalidGroupId);
     }
-    context.broker.check_not_part_of_queue(&request.group).map_err(|refusal| refusal.code)?;
+    context.broker.check_not_part_of_queue(&request.group).map_err(|rejection| rejection.code)?;
     match context.broker.ask_group_to_write(Request::DeleteOffsets(request)).await? {
         Reply::DeleteOffsets(DeleteOffsetsReply { error: ErrorCode::None, topics }) => Ok(topics),
         Reply::DeleteOffsets(DeleteOffsetsReply { error, .. }) => Err(error),

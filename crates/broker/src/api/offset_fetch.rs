@@ -57,9 +57,8 @@ pub(crate) fn guard(request: &mut OffsetFetchRequest, access: &Access) -> Guard<
     let right = |group: &OffsetFetchRequestGroup| access.group(Describe, &group.group_id);
     // Version 1 has no error for the whole group, so each partition has it.
     let names_partitions = access.version == 1;
-    let removed = |group: OffsetFetchRequestGroup, error| match names_partitions {
-        true => refused(group, error),
-        false => refused(group.with_topics(None), error),
+    let removed = |group: OffsetFetchRequestGroup, error| {
+        if names_partitions { rejected(group, error) } else { rejected(group.with_topics(None), error) }
     };
     let guard: Guard<OffsetFetchResponse> =
         access.remove(&mut request.groups, right, removed, |response| &mut response.groups);
@@ -73,7 +72,7 @@ pub(crate) fn guard(request: &mut OffsetFetchRequest, access: &Access) -> Guard<
             }
             for topic in &mut group.topics {
                 let Err(error) = right(topic) else { continue };
-                access.log_refusal();
+                access.log_rejection();
                 topic.partitions.iter_mut().for_each(|it| *it = failed_partition(it.partition_index, error));
             }
         }
@@ -93,15 +92,15 @@ pub(crate) fn serve(broker: &Broker, frame: Bytes) -> Result<Message, String> {
     let Ok(Incoming::Request(header, body)) = wire::parse_request(frame) else {
         return Err("a request of another version".to_owned());
     };
-    let request: OffsetFetchRequest = wire::decode(header.version, body).map_err(|why| why.to_string())?;
+    let request: OffsetFetchRequest = wire::decode(header.version, body).map_err(|err| err.to_string())?;
     let image = broker.image();
     let groups = request.groups.into_iter().map(|requested| match coordinated_partition(broker, &requested.group_id) {
         Ok(partition) => fetch_here(broker, &image, &partition, header.version, requested, request.require_stable),
-        Err(error) => refused(requested, error),
+        Err(error) => rejected(requested, error),
     });
     let response = OffsetFetchResponse::default().with_groups(groups.collect());
     let frame =
-        wire::encode_response(header.version, header.correlation_id, response).map_err(|why| why.to_string())?;
+        wire::encode_response(header.version, header.correlation_id, response).map_err(|err| err.to_string())?;
     Ok(Message::from(frame.to_bytes().slice(LENGTH_BYTES..)))
 }
 
@@ -118,9 +117,9 @@ async fn fetch(
         Ok(partition) => fetch_here(broker, &image, &partition, version, requested, require_stable),
         Err(ErrorCode::NotCoordinator) => {
             let found = ask_coordinator(broker, &image, version.max(BY_NAME), &requested, require_stable).await;
-            found.unwrap_or_else(|| refused(requested, ErrorCode::CoordinatorLoadInProgress))
+            found.unwrap_or_else(|| rejected(requested, ErrorCode::CoordinatorLoadInProgress))
         }
-        Err(error) => refused(requested, error),
+        Err(error) => rejected(requested, error),
     }
 }
 
@@ -146,7 +145,7 @@ async fn ask_coordinator(
     response.groups.into_iter().next().filter(|found| found.error_code == ErrorCode::None.code())
 }
 
-fn refused(requested: OffsetFetchRequestGroup, error: ErrorCode) -> OffsetFetchResponseGroup {
+fn rejected(requested: OffsetFetchRequestGroup, error: ErrorCode) -> OffsetFetchResponseGroup {
     let topics = requested.topics.unwrap_or_default().into_iter().map(|topic| failed_topic(topic, error));
     let response = OffsetFetchResponseGroup::default().with_group_id(requested.group_id);
     response.with_error_code(error.code()).with_topics(topics.collect())
@@ -161,9 +160,9 @@ fn fetch_here(
     require_stable: bool,
 ) -> OffsetFetchResponseGroup {
     let store = broker.committed(partition).filter(|store| store.is_certain(&requested.group_id));
-    let Some(store) = store else { return refused(requested, ErrorCode::CoordinatorLoadInProgress) };
+    let Some(store) = store else { return rejected(requested, ErrorCode::CoordinatorLoadInProgress) };
     if let Err(error) = store.check_fetch(&requested.group_id, requested.member_id.as_deref(), requested.member_epoch) {
-        return refused(requested, error);
+        return rejected(requested, error);
     }
     let by_id = version >= BY_ID;
     let response = OffsetFetchResponseGroup::default().with_group_id(requested.group_id.clone());
@@ -215,10 +214,7 @@ fn requested_offsets(
     by_id: bool,
     require_stable: bool,
 ) -> OffsetFetchResponseTopics {
-    let topic = match by_id {
-        false => image.topic(&requested.name),
-        true => image.topic_by_id(TopicId(requested.topic_id)),
-    };
+    let topic = if by_id { image.topic_by_id(TopicId(requested.topic_id)) } else { image.topic(&requested.name) };
     let name = match topic {
         Some(topic) => topic.name.to_string(),
         None if by_id => return failed_topic(requested, ErrorCode::UnknownTopicId),
@@ -245,9 +241,10 @@ fn partition_offset(
     index: i32,
     require_stable: bool,
 ) -> OffsetFetchResponsePartitions {
-    match require_stable && store.is_unstable(group, topic, index) {
-        true => failed_partition(index, ErrorCode::UnstableOffsetCommit),
-        false => partition_response(index, store.offset(group, topic, index)),
+    if require_stable && store.is_unstable(group, topic, index) {
+        failed_partition(index, ErrorCode::UnstableOffsetCommit)
+    } else {
+        partition_response(index, store.offset(group, topic, index))
     }
 }
 

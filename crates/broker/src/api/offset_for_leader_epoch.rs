@@ -18,7 +18,7 @@ pub(crate) fn guard(_: &mut OffsetForLeaderEpochRequest, access: &Access) -> Gua
     access.mask(Guard::Pass, |response, access| {
         for topic in &mut response.topics {
             let Err(error) = access.topic(Describe, &topic.topic) else { continue };
-            access.log_refusal();
+            access.log_rejection();
             topic.partitions.iter_mut().for_each(|it| *it = result(it.partition, Err(error)));
         }
     })

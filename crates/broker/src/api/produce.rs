@@ -38,7 +38,7 @@ use crate::clients::budget::Share;
 use crate::produce::admission::{Admitted, admit};
 use crate::produce::backpressure::wait_for_disk;
 use crate::produce::deadline::Deadline;
-use crate::produce::produced::{Part, Refused};
+use crate::produce::produced::{Part, Rejected};
 use crate::produce::response::respond;
 use crate::request::context::Context;
 use crate::request::distinct::{grouped, last_of_each};
@@ -96,7 +96,7 @@ pub(crate) async fn begin(context: Context, header: &RequestHeader, body: Bytes)
             return Ok(EncodedResponse::new(response, throttle_time_ms));
         }
         match parts.into_iter().find_map(|part| part.result?.err()) {
-            Some(refused) => Err(Close::Unacknowledged(refused.code)),
+            Some(rejected) => Err(Close::Unacknowledged(rejected.code)),
             None => Ok(EncodedResponse::new(Frame::default(), throttle_time_ms)),
         }
     };
@@ -136,20 +136,20 @@ fn check(context: &Context, request: &ProduceRequest, parts: &mut [Part]) -> Vec
     let image = context.broker.controller.image();
     let mut batches = Vec::with_capacity(parts.len());
     let mut records_to_name = MAX_RECORDS_NAMED;
-    let refused_batches = &context.peer.refused_batches;
-    refused_batches.next_request();
+    let rejected_batches = &context.peer.rejected_batches;
+    rejected_batches.next_request();
     for (position, Part { topic, data, result }) in parts.iter_mut().enumerate() {
         // A batch after a rejected one of the same producer is rejected, too, or records would change their order.
-        let admitted = match refused_batches.before(topic, data) {
-            Some(code) => Err(Refused::from(code)),
+        let admitted = match rejected_batches.before(topic, data) {
+            Some(code) => Err(Rejected::from(code)),
             None => admit(context, &image, request, topic, data, records_to_name)
-                .inspect_err(|refused| refused_batches.refused(topic, data, refused.code)),
+                .inspect_err(|rejected| rejected_batches.rejected(topic, data, rejected.code)),
         };
         match admitted {
             Ok((shard, admitted)) => batches.push(Batch { part: position, shard, admitted }),
-            Err(refused) => {
-                records_to_name = records_to_name.saturating_sub(refused.records.len());
-                *result = Some(Err(refused));
+            Err(rejected) => {
+                records_to_name = records_to_name.saturating_sub(rejected.records.len());
+                *result = Some(Err(rejected));
             }
         }
     }
@@ -158,17 +158,17 @@ fn check(context: &Context, request: &ProduceRequest, parts: &mut [Part]) -> Vec
 
 /// Rejects the batches whose records lack a schema that their topic asks for.
 async fn check_schemas(context: &Context, batches: &mut Vec<Batch>, parts: &mut [Part]) {
-    let mut refused = Vec::new();
+    let mut rejected = Vec::new();
     for Batch { part, admitted, .. } in &*batches {
         let Some(needs) = admitted.needs_schema else { continue };
-        if let Err(why) = context.broker.check_schemas(&admitted.batch, needs).await {
+        if let Err(err) = context.broker.check_schemas(&admitted.batch, needs).await {
             let Part { topic, data, result } = &mut parts[*part];
-            context.peer.refused_batches.refused(topic, data, why.code);
-            *result = Some(Err(why));
-            refused.push(*part);
+            context.peer.rejected_batches.rejected(topic, data, err.code);
+            *result = Some(Err(err));
+            rejected.push(*part);
         }
     }
-    batches.retain(|batch| !refused.contains(&batch.part));
+    batches.retain(|batch| !rejected.contains(&batch.part));
 }
 
 /// The resources that a request holds while its batches are recompressed, besides those that it got when it arrived.
@@ -197,13 +197,13 @@ async fn recompress(context: &Context, batches: &mut Vec<Batch>, parts: &mut [Pa
         }
         let recompressed = done.next().expect("there is one for each that was to be done");
         let more_bytes = |recompressed: &Bytes| recompressed.len().saturating_sub(admitted.batch.len());
-        let check_room = |recompressed: &Bytes| {
+        let check_space = |recompressed: &Bytes| {
             broker.disk_space.admit(shard.health(), broker.journal.live_bytes(), more_bytes(recompressed))
         };
-        match recompressed.and_then(|recompressed| check_room(&recompressed).map(|()| recompressed)) {
+        match recompressed.and_then(|recompressed| check_space(&recompressed).map(|()| recompressed)) {
             Ok(recompressed) => admitted.batch = recompressed,
-            Err(refused) => {
-                parts[*part].result = Some(Err(refused));
+            Err(rejected) => {
+                parts[*part].result = Some(Err(rejected));
                 return false;
             }
         }
@@ -224,7 +224,8 @@ async fn enlist(
 ) -> Option<i64> {
     let producer = batches.iter().find_map(|batch| batch.admitted.transactional)?;
     // A transaction's number is the same in all its partitions, and greater than those of earlier ones.
-    let (mut number, mut new) = (-1, Vec::new());
+    let mut number = -1;
+    let mut new = Vec::new();
     for Batch { admitted: Admitted { partition, .. }, .. } in &*batches {
         match partition.open_transaction(producer.id).filter(|open| open.epoch == producer.epoch) {
             Some(open) => number = open.number.max(number),
@@ -244,11 +245,11 @@ async fn enlist(
     match context.broker.enlist(wanted).await {
         Ok(transaction) => Some(transaction.number.max(number)),
         Err(error) => {
-            let refused = Refused::from(producer_error(error, context.version));
+            let rejected = Rejected::from(producer_error(error, context.version));
             for Batch { part, .. } in batches.drain(..) {
                 let Part { topic, data, result } = &mut parts[part];
-                context.peer.refused_batches.refused(topic, data, refused.code);
-                *result = Some(Err(refused.clone()));
+                context.peer.rejected_batches.rejected(topic, data, rejected.code);
+                *result = Some(Err(rejected.clone()));
             }
             None
         }
@@ -277,14 +278,15 @@ async fn propose_appends(
     parts: &mut [Part],
 ) -> Vec<Append> {
     batches.sort_by_key(|batch| batch.shard.id());
-    let (mut appends, mut end) = (Vec::with_capacity(1), 0);
+    let mut appends = Vec::with_capacity(1);
+    let mut end = 0;
     for batches in batches.chunk_by_mut(|it, next| it.shard.id() == next.shard.id()) {
         let range = end..end + batches.len();
         end = range.end;
         let entry = take_entry(batches, transaction, context.broker.env.stable_clock.now_ms());
         match batches[0].shard.propose(entry).await {
             Ok(proposal) => appends.push(Append { batches: range, proposal }),
-            Err(why) => store_error(parts, batches, why.code()),
+            Err(err) => store_error(parts, batches, err.code()),
         }
     }
     appends
@@ -316,9 +318,9 @@ impl Append {
         let shard = &batches[0].shard;
         let (id, results) = match deadline.wait(node, shard, self.proposal).await {
             Some(Ok((id, Outcome::Appended(results)))) => (id, results),
-            Some(Ok((_, Outcome::Refused(code)))) => return store_error(parts, batches, code),
+            Some(Ok((_, Outcome::Rejected(code)))) => return store_error(parts, batches, code),
             Some(Ok(_)) => return store_error(parts, batches, ErrorCode::UnknownServerError),
-            Some(Err(why)) => return store_error(parts, batches, why.code()),
+            Some(Err(err)) => return store_error(parts, batches, err.code()),
             None => return store_error(parts, batches, ErrorCode::RequestTimedOut),
         };
         if let Some(count) = batches.iter().filter_map(|batch| batch.admitted.min_replicas).max() {
@@ -329,8 +331,8 @@ impl Append {
             }
         }
         for (Batch { part, admitted, .. }, result) in batches.iter().zip(results) {
-            let refused = |code| Refused::from(code).with_log_start(admitted.partition.log.log_start());
-            parts[*part].result = Some(result.map_err(refused));
+            let rejected = |code| Rejected::from(code).with_log_start(admitted.partition.log.log_start());
+            parts[*part].result = Some(result.map_err(rejected));
         }
     }
 }

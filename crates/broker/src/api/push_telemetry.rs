@@ -13,7 +13,7 @@ pub(crate) use crate::access::everybody as guard;
 pub(crate) async fn handle(context: Context, request: PushTelemetryRequest) -> PushTelemetryResponse {
     let broker = &context.broker;
     if request.client_instance_id.is_nil() {
-        return refused(ErrorCode::InvalidRequest);
+        return rejected(ErrorCode::InvalidRequest);
     }
     let push = Push {
         instance: request.client_instance_id,
@@ -26,10 +26,10 @@ pub(crate) async fn handle(context: Context, request: PushTelemetryRequest) -> P
     let now_ms = broker.env.clock.now_ms();
     match broker.telemetry.push(&broker.image(), push, &client(&context), now_ms, max_bytes) {
         Ok(()) => PushTelemetryResponse::default(),
-        Err(error) => refused(error),
+        Err(error) => rejected(error),
     }
 }
 
-fn refused(error: ErrorCode) -> PushTelemetryResponse {
+fn rejected(error: ErrorCode) -> PushTelemetryResponse {
     PushTelemetryResponse::default().with_error_code(error.code())
 }

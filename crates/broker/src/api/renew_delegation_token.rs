@@ -18,15 +18,17 @@ pub(crate) async fn handle(context: Context, request: RenewDelegationTokenReques
 }
 
 async fn renew(context: &Context, request: &RenewDelegationTokenRequest) -> Result<i64, ErrorCode> {
-    let (broker, mut token) = (&context.broker, context.own_token(&request.hmac).await?);
+    let broker = &context.broker;
+    let mut token = context.own_token(&request.hmac).await?;
     let now_ms = broker.env.clock.now_ms();
     if !token.is_valid(now_ms) {
         return Err(ErrorCode::DelegationTokenExpired);
     }
     let lifetime_ms = lifetime_ms(request.renew_period_ms, broker.config().delegation_token_expiry_time_ms());
     token.expires_ms = token.renewed_until(now_ms, lifetime_ms);
-    let (expires_ms, id) = (token.expires_ms, token.id.clone());
-    broker.controller.change_tokens(vec![token], Vec::new()).await.map_err(|why| why.code())?;
+    let expires_ms = token.expires_ms;
+    let id = token.id.clone();
+    broker.controller.change_tokens(vec![token], Vec::new()).await.map_err(|err| err.code())?;
     broker.spread_image().await; // the new end of the token must count on all brokers at once
     context.log_change(|| format!("renewed delegation token {id}"));
     Ok(expires_ms)

@@ -59,7 +59,8 @@ async fn answer(context: &Context, request: ShareFetchRequest) -> Result<ShareFe
         return Err(ErrorCode::InvalidRequest);
     }
     let max_sessions = usize::try_from(broker.config().group_share_max_share_sessions()).unwrap_or(usize::MAX);
-    let (wanted, forgotten) = (wanted(&request), forgotten(&request));
+    let wanted = wanted(&request);
+    let forgotten = forgotten(&request);
     let session = broker.shares.session(&member, &context.peer, epoch, &wanted, &forgotten, max_sessions);
     if session == Err(ErrorCode::ShareSessionLimitReached) {
         // The client asks again at once.

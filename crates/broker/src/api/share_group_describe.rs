@@ -17,7 +17,7 @@ use crate::request::text::text;
 /// A group that reads topics which the client may not see is hidden.
 pub(crate) fn guard(request: &mut ShareGroupDescribeRequest, access: &Access) -> Guard<ShareGroupDescribeResponse> {
     let right = |group: &GroupId| access.group(Describe, group);
-    let removed = |group, error| refused(group, error, words(error));
+    let removed = |group, error| rejected(group, error, words(error));
     let guard: Guard<ShareGroupDescribeResponse> =
         access.remove(&mut request.group_ids, right, removed, |response| &mut response.groups);
     access.mask(guard, |response, access| {
@@ -25,7 +25,7 @@ pub(crate) fn guard(request: &mut ShareGroupDescribeRequest, access: &Access) ->
             let sees_topics =
                 |member: &Member| member.assignment.topic_partitions.iter().all(|it| access.sees_topic(&it.topic_name));
             if !group.members.iter().all(sees_topics) {
-                *group = refused(group.group_id.clone(), ErrorCode::TopicAuthorizationFailed, HIDDEN_TOPICS);
+                *group = rejected(group.group_id.clone(), ErrorCode::TopicAuthorizationFailed, HIDDEN_TOPICS);
             }
             access.limit_operations(&mut group.authorized_operations, ResourceType::Group, &group.group_id);
         }
@@ -47,8 +47,8 @@ pub(crate) async fn handle(context: Context, request: ShareGroupDescribeRequest)
                 describe(&context.broker.image(), response, described).with_authorized_operations(operations)
             }
             Ok(_) => {
-                let why = context.broker.explain_missing_group(&group, "share").await;
-                refused(group, ErrorCode::GroupIdNotFound, why)
+                let reason = context.broker.explain_missing_group(&group, "share").await;
+                rejected(group, ErrorCode::GroupIdNotFound, reason)
             }
             Err(error) => response.with_error_code(error.code()),
         });
@@ -56,8 +56,8 @@ pub(crate) async fn handle(context: Context, request: ShareGroupDescribeRequest)
     ShareGroupDescribeResponse::default().with_groups(groups)
 }
 
-fn refused(group: GroupId, error: ErrorCode, why: impl Into<String>) -> DescribedGroup {
-    DescribedGroup::default().with_group_id(group).with_error_code(error.code()).with_error_message(Some(text(why)))
+fn rejected(group: GroupId, error: ErrorCode, reason: impl Into<String>) -> DescribedGroup {
+    DescribedGroup::default().with_group_id(group).with_error_code(error.code()).with_error_message(Some(text(reason)))
 }
 
 fn describe(image: &ClusterImage, response: DescribedGroup, group: DescribedConsumerGroup) -> DescribedGroup {

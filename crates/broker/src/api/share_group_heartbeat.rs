@@ -37,9 +37,9 @@ pub(crate) async fn handle(context: Context, request: ShareGroupHeartbeatRequest
 }
 
 fn explain(error: ErrorCode) -> Option<String> {
-    let remedy = "Share groups need the feature share.version at level 1. Enable it with `kafka-features upgrade --feature \
+    let hint = "Share groups need the feature share.version at level 1. Enable it with `kafka-features upgrade --feature \
                   share.version=1` once all brokers are upgraded.";
-    (error == ErrorCode::UnsupportedVersion).then(|| remedy.to_owned())
+    (error == ErrorCode::UnsupportedVersion).then(|| hint.to_owned())
 }
 
 fn heartbeat(context: &Context, request: ShareGroupHeartbeatRequest) -> ConsumerHeartbeatRequest {

@@ -37,7 +37,7 @@ const HIDDEN_TOPICS: &str = "The described group uses topics that the client is 
 /// A group whose application uses topics that the client may not see is hidden.
 pub(crate) fn guard(request: &mut StreamsGroupDescribeRequest, access: &Access) -> Guard<StreamsGroupDescribeResponse> {
     let right = |group: &StrBytes| access.group(Describe, group);
-    let removed = |group, error| refused(group, error, Some(words(error)));
+    let removed = |group, error| rejected(group, error, Some(words(error)));
     let guard: Guard<StreamsGroupDescribeResponse> =
         access.remove(&mut request.group_ids, right, removed, |response| &mut response.groups);
     access.mask(guard, |response, access| {
@@ -45,7 +45,7 @@ pub(crate) fn guard(request: &mut StreamsGroupDescribeRequest, access: &Access) 
             let sees_topics = |topology: &DescribedTopology| topology.topics().all(|topic| access.sees_topic(topic));
             if !group.topology.iter().all(sees_topics) {
                 let error = ErrorCode::TopicAuthorizationFailed;
-                *group = refused(group.group_id.clone(), error, Some(HIDDEN_TOPICS));
+                *group = rejected(group.group_id.clone(), error, Some(HIDDEN_TOPICS));
             }
             access.limit_operations(&mut group.authorized_operations, ResourceType::Group, &group.group_id);
         }
@@ -59,7 +59,7 @@ pub(crate) async fn handle(context: Context, request: StreamsGroupDescribeReques
     for group_id in request.group_ids {
         let described = match context.broker.check_streams_version() {
             Ok(()) => context.broker.describe_consumer_group(&group_id).await.map_err(|error| (error, None)),
-            Err((error, why)) => Err((error, Some(why))),
+            Err((error, reason)) => Err((error, Some(reason))),
         };
         groups.push(match described {
             Ok(Some(group)) if group.group_type == GroupType::Streams => {
@@ -67,19 +67,19 @@ pub(crate) async fn handle(context: Context, request: StreamsGroupDescribeReques
                 DescribedGroup { group_id, authorized_operations, ..described }
             }
             Ok(_) => {
-                let why = context.broker.explain_missing_group(&group_id, "streams").await;
-                refused(group_id, ErrorCode::GroupIdNotFound, Some(why))
+                let reason = context.broker.explain_missing_group(&group_id, "streams").await;
+                rejected(group_id, ErrorCode::GroupIdNotFound, Some(reason))
             }
-            Err((error, why)) => refused(group_id, error, why),
+            Err((error, reason)) => rejected(group_id, error, reason),
         });
     }
     StreamsGroupDescribeResponse { groups, ..StreamsGroupDescribeResponse::default() }
 }
 
-fn refused(group_id: StrBytes, error: ErrorCode, why: Option<impl Into<String>>) -> DescribedGroup {
+fn rejected(group_id: StrBytes, error: ErrorCode, reason: Option<impl Into<String>>) -> DescribedGroup {
     DescribedGroup {
         error_code: error.code(),
-        error_message: why.map(text),
+        error_message: reason.map(text),
         group_id,
         authorized_operations: Operations::NOT_ASKED,
         ..DescribedGroup::default()

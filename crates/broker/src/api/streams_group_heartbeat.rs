@@ -42,9 +42,9 @@ pub(crate) fn guard(
 pub(crate) async fn handle(context: Context, request: StreamsGroupHeartbeatRequest) -> StreamsGroupHeartbeatResponse {
     let reply = match context.broker.check_streams_version().and_then(|()| check_request(&request)) {
         Ok(()) => context.broker.consumer_heartbeat(heartbeat(&context, request)).await.map_err(|error| (error, None)),
-        Err((error, why)) => Err((error, Some(why))),
+        Err((error, reason)) => Err((error, Some(reason))),
     };
-    let reply = reply.unwrap_or_else(|(error, why)| ConsumerHeartbeatReply::error(error, why));
+    let reply = reply.unwrap_or_else(|(error, reason)| ConsumerHeartbeatReply::error(error, reason));
     let nothing = StreamsReply { acceptable_recovery_lag: -1, ..StreamsReply::default() };
     let mut streams = reply.streams.map_or(nothing, |streams| *streams);
     let missing = std::mem::take(&mut streams.missing_topics);
@@ -83,10 +83,10 @@ async fn create(context: &Context, topics: Vec<InternalTopic>) -> Option<String>
     let image = context.broker.image();
     let may = |resource, name: &str| context.may(&image, Operation::Create, resource, name);
     if !may(ResourceType::Cluster, CLUSTER) {
-        let refused = topics.iter().map(|topic| &*topic.name).filter(|name| !may(ResourceType::Topic, name));
-        let refused: Vec<&str> = refused.collect();
-        if !refused.is_empty() {
-            return Some(format!("; Unauthorized to CREATE on topics {}.", refused.join(", ")));
+        let rejected = topics.iter().map(|topic| &*topic.name).filter(|name| !may(ResourceType::Topic, name));
+        let rejected: Vec<&str> = rejected.collect();
+        if !rejected.is_empty() {
+            return Some(format!("; Unauthorized to CREATE on topics {}.", rejected.join(", ")));
         }
     }
     let failures = context.broker.create_internal_topics(topics).await;
@@ -97,8 +97,8 @@ async fn create(context: &Context, topics: Vec<InternalTopic>) -> Option<String>
 fn check_request(request: &StreamsGroupHeartbeatRequest) -> Result<(), (ErrorCode, String)> {
     let lists = [&request.active_tasks, &request.standby_tasks, &request.warmup_tasks];
     if lists.iter().any(|tasks| tasks.is_some()) && lists.iter().any(|tasks| tasks.is_none()) {
-        let why = "If one task-type is non-null, all must be non-null.";
-        return Err((ErrorCode::InvalidRequest, why.to_owned()));
+        let reason = "If one task-type is non-null, all must be non-null.";
+        return Err((ErrorCode::InvalidRequest, reason.to_owned()));
     }
     let topics: BTreeSet<&str> = request.topology.iter().flat_map(|topology| topology.topics()).collect();
     let names_of = |matching: &dyn Fn(&str) -> bool| {
@@ -107,8 +107,8 @@ fn check_request(request: &StreamsGroupHeartbeatRequest) -> Result<(), (ErrorCod
     };
     let internal = names_of(&|name| TopicName::parse(name).is_ok_and(|name| name.is_internal()));
     if !internal.is_empty() {
-        let why = format!("Use of Kafka internal topics {internal} in a Kafka Streams topology is prohibited.");
-        return Err((ErrorCode::StreamsInvalidTopology, why));
+        let reason = format!("Use of Kafka internal topics {internal} in a Kafka Streams topology is prohibited.");
+        return Err((ErrorCode::StreamsInvalidTopology, reason));
     }
     match &*names_of(&|name| TopicName::parse(name).is_err()) {
         "" => Ok(()),

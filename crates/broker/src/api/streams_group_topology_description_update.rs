@@ -29,10 +29,10 @@ pub(crate) async fn handle(context: Context, request: Request) -> Response {
         let description = request.topology_description.to_bytes();
         context.broker.describe_topology((&request.group_id, &request.member_id), request.topology_epoch, description)
     });
-    let (error, why) = described.err().unzip();
+    let (error, reason) = described.err().unzip();
     Response {
         error_code: error.unwrap_or(ErrorCode::None).code(),
-        error_message: why.map(text),
+        error_message: reason.map(text),
         ..Response::default()
     }
 }

@@ -13,7 +13,7 @@ use model::{ErrorCode, TopicName};
 use security::Operation::{Read, Write};
 use wire::messages::{OffsetCommitRequest, TxnOffsetCommitRequest, TxnOffsetCommitResponse};
 
-use super::offset_commit::{CommitOptions, commit, refuse_all, remove_topics};
+use super::offset_commit::{CommitOptions, commit, reject_all, remove_topics};
 use crate::access::{Access, Guard};
 use crate::request::context::Context;
 use crate::request::text::string;
@@ -29,8 +29,8 @@ pub(crate) fn guard(request: &mut TxnOffsetCommitRequest, access: &Access) -> Gu
     let right = access.transactional_id(Write, &request.transactional_id);
     match right.and_then(|()| access.group(Read, &request.group_id)) {
         Ok(()) => remove_topics(access, &mut request.topics, |response| &mut response.topics),
-        Err(error) => Guard::Refuse(TxnOffsetCommitResponse {
-            topics: refuse_all(&request.topics, error),
+        Err(error) => Guard::Reject(TxnOffsetCommitResponse {
+            topics: reject_all(&request.topics, error),
             ..TxnOffsetCommitResponse::default()
         }),
     }
@@ -55,7 +55,7 @@ pub(crate) async fn handle(context: Context, request: TxnOffsetCommitRequest) ->
             };
             commit(&context, offsets, options).await.topics
         }
-        Err(error) => refuse_all(&offsets.topics, error),
+        Err(error) => reject_all(&offsets.topics, error),
     };
     let mut response = TxnOffsetCommitResponse { throttle_time_ms: 0, topics };
     if context.version < BY_ID_SINCE {

@@ -24,8 +24,8 @@ pub(crate) async fn handle(context: Context, request: UnregisterBrokerRequest) -
             context.log_change(|| format!("removed broker {}", request.broker_id.0));
             (ErrorCode::None, None)
         }
-        Err(controller::SubmitError::Refused(refusal)) => (refusal.code, Some(text(refusal.message))),
-        Err(why) => (why.code(), Some(text(why.to_string()))),
+        Err(controller::SubmitError::Rejected(rejection)) => (rejection.code, Some(text(rejection.message))),
+        Err(err) => (err.code(), Some(text(err.to_string()))),
     };
     UnregisterBrokerResponse::default().with_error_code(code.code()).with_error_message(message)
 }

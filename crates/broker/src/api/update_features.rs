@@ -34,25 +34,25 @@ pub(crate) async fn handle(context: Context, request: UpdateFeaturesRequest) -> 
     let updates = request.feature_updates.iter().map(|update| (string(&update.feature), update));
     let updates = last_of_each(updates);
     for (name, update) in &updates {
-        if let Err(why) = check(image.features(), name, update, context.broker.id()) {
-            return failed(ErrorCode::InvalidUpdateVersion, &why);
+        if let Err(err) = check(image.features(), name, update, context.broker.id()) {
+            return failed(ErrorCode::InvalidUpdateVersion, &err);
         }
     }
     let disables_mirrors = updates.iter().any(|(name, update)| name == MIRROR_VERSION && update.max_version_level < 1);
     if disables_mirrors && image.mirrors().next().is_some() {
         return failed(ErrorCode::InvalidUpdateVersion, "The cluster has mirrors: delete them first.");
     }
-    if let Err(why) = check_others(&context, &image, &updates).await {
-        return failed(ErrorCode::InvalidUpdateVersion, &why);
+    if let Err(err) = check_others(&context, &image, &updates).await {
+        return failed(ErrorCode::InvalidUpdateVersion, &err);
     }
     let levels: BTreeMap<String, i16> =
         updates.iter().map(|(name, update)| (name.clone(), update.max_version_level)).collect();
     let changes = levels.iter().any(|(name, level)| image.features().level(name) != *level);
     if changes
         && !request.validate_only
-        && let Err(why) = context.broker.controller.submit(Command::SetFeatures(SetFeatures { levels })).await
+        && let Err(err) = context.broker.controller.submit(Command::SetFeatures(SetFeatures { levels })).await
     {
-        return failed(why.code(), &why.to_string());
+        return failed(err.code(), &err.to_string());
     }
     if changes && !request.validate_only {
         updates.iter().for_each(|(name, update)| {
@@ -80,16 +80,16 @@ async fn check_others(
     }
     let all = context.broker.describe_all().await;
     for (name, level) in raised {
-        let refuse = |why: String| Err(format!("Invalid update version {level} for feature {name}. {why}"));
+        let reject = |reason: String| Err(format!("Invalid update version {level} for feature {name}. {reason}"));
         for (id, description) in &all {
             match description {
                 None => {
-                    return refuse(format!(
+                    return reject(format!(
                         "Broker {id} is offline, or has an earlier version: start or upgrade it first."
                     ));
                 }
                 Some(it) if it.features.get(name).is_none_or(|most| *most < level) => {
-                    return refuse(format!("Broker {id} does not support it: upgrade that broker first."));
+                    return reject(format!("Broker {id} does not support it: upgrade that broker first."));
                 }
                 Some(_) => {}
             }
@@ -98,40 +98,40 @@ async fn check_others(
     Ok(())
 }
 
-fn failed(error: ErrorCode, why: &str) -> UpdateFeaturesResponse {
-    let message = format!("The update failed for all features since the following feature had an error: {why}");
+fn failed(error: ErrorCode, reason: &str) -> UpdateFeaturesResponse {
+    let message = format!("The update failed for all features since the following feature had an error: {reason}");
     UpdateFeaturesResponse::default().with_error_code(error.code()).with_error_message(Some(text(message)))
 }
 
 /// Checks a feature level. The rules and the messages are those of Kafka's controller.
 fn check(now: &FinalizedFeatures, name: &str, update: &FeatureUpdateKey, me: BrokerId) -> Result<(), String> {
     let (level, kind) = (update.max_version_level, update.upgrade_type);
-    let refuse = |why: String| Err(format!("Invalid update version {level} for feature {name}. {why}"));
+    let reject = |reason: String| Err(format!("Invalid update version {level} for feature {name}. {reason}"));
     if !matches!(kind, UPGRADE | SAFE_DOWNGRADE | UNSAFE_DOWNGRADE) {
-        return refuse("The controller does not support the given upgrade type.".to_owned());
+        return reject("The controller does not support the given upgrade type.".to_owned());
     }
     if level < 0 {
-        return refuse("A feature version cannot be less than 0.".to_owned());
+        return reject("A feature version cannot be less than 0.".to_owned());
     }
     let Some(known) = feature(name) else {
-        return refuse(format!("Local controller {me} does not support this feature."));
+        return reject(format!("Local controller {me} does not support this feature."));
     };
     if !(known.min..=known.max).contains(&level) {
-        return refuse(format!("Local controller {me} only supports versions {}-{}", known.min, known.max));
+        return reject(format!("Local controller {me} only supports versions {}-{}", known.min, known.max));
     }
     let current = now.level(name);
     if level < current && kind == UPGRADE {
         let how = "without setting the upgrade type to either safe or unsafe downgrade.";
-        return refuse(format!("Can't downgrade the version of this feature {how}"));
+        return reject(format!("Can't downgrade the version of this feature {how}"));
     }
     if level < current && name == METADATA_VERSION {
-        let why = match kind {
+        let reason = match kind {
             SAFE_DOWNGRADE => {
                 "Refusing to perform the requested downgrade because it might delete metadata information."
             }
             _ => "Unsafe metadata downgrade is not supported in this version.",
         };
-        return Err(format!("Unsupported {name} downgrade from {current} to {level}. {why}"));
+        return Err(format!("Unsupported {name} downgrade from {current} to {level}. {reason}"));
     }
     Ok(())
 }

@@ -94,9 +94,10 @@ impl Backups {
 
     /// Returns the reason why the backup is behind: the last step has failed, or takes too long.
     pub(crate) fn failure(&self, now_ms: i64) -> Option<Failure> {
-        let (age_ms, period) = (self.age_ms(now_ms)?, self.active.as_ref()?.period);
+        let age_ms = self.age_ms(now_ms)?;
+        let period = self.active.as_ref()?.period;
         let is_overdue = Duration::from_millis(age_ms.max(0) as u64) > period.saturating_add(MAX_STEP_TIME);
-        let overdue = || Failure { since_ms: now_ms - age_ms, why: "an upload has not finished".to_owned() };
+        let overdue = || Failure { since_ms: now_ms - age_ms, reason: "an upload has not finished".to_owned() };
         self.done.failure().or_else(|| is_overdue.then(overdue))
     }
 
@@ -106,8 +107,8 @@ impl Backups {
     }
 
     /// Returns the segment files that were backed up with a corrupt batch.
-    pub(crate) fn damaged_files(&self) -> Arc<BTreeSet<String>> {
-        self.active.as_ref().map(|active| active.last_step.lock().damaged_files.clone()).unwrap_or_default()
+    pub(crate) fn corrupt_files(&self) -> Arc<BTreeSet<String>> {
+        self.active.as_ref().map(|active| active.last_step.lock().corrupt_files.clone()).unwrap_or_default()
     }
 
     /// Returns the backup. A step holds its lock while it uploads, so take it only on a thread that may block.

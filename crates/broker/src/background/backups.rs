@@ -37,7 +37,8 @@ impl Broker {
     /// the next step. Returns false if the broker is fenced, so that the upload will never happen.
     pub(crate) async fn backed_up(&self) -> bool {
         let Some(active) = &self.backups.active else { return true };
-        let (end, mut uploaded) = (self.journal.end(), active.uploaded_end.subscribe());
+        let end = self.journal.end();
+        let mut uploaded = active.uploaded_end.subscribe();
         while *uploaded.borrow_and_update() < end {
             if self.bucket_access.is_fenced() {
                 return false;
@@ -53,7 +54,8 @@ impl Broker {
         let Some(active) = self.backups.active.as_ref().filter(|_| !self.bucket_access.is_fenced()) else {
             return true;
         };
-        let (now_ms, end) = (self.env.clock.now_ms(), self.journal.end());
+        let now_ms = self.env.clock.now_ms();
+        let end = self.journal.end();
         let failure = match self.step(active, is_last).await {
             Ok(step) => {
                 self.backups.done.bytes.fetch_add(step.bytes, Ordering::Relaxed);
@@ -61,7 +63,7 @@ impl Broker {
                 if let (None, Some(error)) = (&last_step.undeletable, &step.undeletable) {
                     tracing::warn!(error, "an expired object of the backup can't be deleted; the broker retries");
                 }
-                step.damaged_files.difference(&last_step.damaged_files).for_each(|file| self.request_repair_of(file));
+                step.corrupt_files.difference(&last_step.corrupt_files).for_each(|file| self.request_repair_of(file));
                 *last_step = step;
                 active.uploaded_ms.store(now_ms, Ordering::Release);
                 active.uploaded_end.send_replace(end);
@@ -76,7 +78,7 @@ impl Broker {
         };
         let has_succeeded = failure.is_none();
         if self.backups.done.note(failure.clone(), now_ms) {
-            tracing::warn!(why = failure, "the backup can't be uploaded to the bucket; the broker retries");
+            tracing::warn!(reason = failure, "the backup can't be uploaded to the bucket; the broker retries");
         }
         has_succeeded
     }
@@ -101,7 +103,8 @@ impl Broker {
         if active.uploaded_ms.load(Ordering::Relaxed) == 0 || self.backups.done.failure().is_some() {
             self.check_bucket_access().await.map_err(io::Error::other)?;
         }
-        let (backup, history_ms) = (active.backup.clone(), self.config().remote_history_ms());
+        let backup = active.backup.clone();
+        let history_ms = self.config().remote_history_ms();
         let brokers = self.image().brokers().map(|broker| broker.id.0).collect();
         let step = move || {
             let mut backup = backup.lock();

@@ -38,7 +38,9 @@ impl Broker {
 /// Checks the bucket every `remote.check.interval.ms`, until the broker stops.
 pub(crate) async fn run(broker: Arc<Broker>) {
     let Some(bucket) = broker.bucket.clone() else { return };
-    let (mut has_access, mut checked_at, mut max_pause) = (false, Instant::now(), FIRST_CHECK_AFTER);
+    let mut has_access = false;
+    let mut checked_at = Instant::now();
+    let mut max_pause = FIRST_CHECK_AFTER;
     // The objects whose loss was accepted. `None` if they must be listed.
     let mut accepted: Option<BTreeSet<String>> = None;
     while !bucket.is_read_only() {
@@ -61,7 +63,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
                 FIRST_CHECK_AFTER
             });
             checked_at = Instant::now();
-            if !broker.bucket_checks.segment_damage.lock().is_empty() {
+            if !broker.bucket_checks.segment_corruption.lock().is_empty() {
                 accepted = None; // the restore of another broker may have accepted their loss
             }
         }
@@ -76,9 +78,10 @@ pub(crate) async fn run(broker: Arc<Broker>) {
 /// Checks everything once. Returns the maximum time until the next check.
 async fn check(broker: &Arc<Broker>, bucket: &Bucket) -> io::Result<Duration> {
     broker.check_bucket_access().await?;
-    let (checks, begun_ms) = (&broker.bucket_checks, broker.env.clock.now_ms());
+    let checks = &broker.bucket_checks;
+    let begun_ms = broker.env.clock.now_ms();
     let lost_segments = check_segments(broker, bucket).await?;
-    if let Some(error) = lost_segments.first().filter(|_| checks.segment_damage.lock().is_empty()) {
+    if let Some(error) = lost_segments.first().filter(|_| checks.segment_corruption.lock().is_empty()) {
         tracing::error!(
             error,
             objects = lost_segments.len(),
@@ -86,18 +89,18 @@ async fn check(broker: &Arc<Broker>, bucket: &Bucket) -> io::Result<Duration> {
         );
     }
     let has_all_segments = lost_segments.is_empty();
-    *checks.segment_damage.lock() = lost_segments;
+    *checks.segment_corruption.lock() = lost_segments;
     // Without a complete backup there is nothing to check yet. That is reported as a problem of the backup.
-    let Some(backup_damage) = check_backup(broker).await? else { return Ok(TICK) };
-    if let Some(error) = backup_damage.first() {
+    let Some(backup_corruption) = check_backup(broker).await? else { return Ok(TICK) };
+    if let Some(error) = backup_corruption.first() {
         tracing::error!(
             error,
-            objects = backup_damage.len(),
+            objects = backup_corruption.len(),
             "the backup is corrupt; the broker uploads these parts again"
         );
     }
-    let is_backup_whole = backup_damage.is_empty();
-    *checks.backup_damage.lock() = backup_damage;
+    let is_backup_whole = backup_corruption.is_empty();
+    *checks.backup_corruption.lock() = backup_corruption;
     if is_backup_whole && has_all_segments {
         checks.good_ms.store(begun_ms, Ordering::Relaxed);
     }
@@ -151,11 +154,13 @@ pub(super) async fn verify_segments(
             unreadable.push((object, None));
             continue;
         }
-        let (labels, bucket, partition, lost) =
-            (labels(broker, partition), bucket.clone(), partition.clone(), object.clone());
+        let labels = labels(broker, partition);
+        let bucket = bucket.clone();
+        let partition = partition.clone();
+        let lost = object.clone();
         let upload =
             move || partition.log.upload_again(&lost, &bucket, labels)?.then(|| lost.probe(&bucket)()).transpose();
-        match if backup::is_damage(&error) { broker.env.blocking(upload).await } else { Ok(None) } {
+        match if backup::is_corruption(&error) { broker.env.blocking(upload).await } else { Ok(None) } {
             Ok(Some(())) => tracing::warn!(%error, "a tiered segment was lost, and was uploaded again from the disk"),
             Ok(None) => unreadable.push((object, Some(error.to_string()))),
             Err(second) => unreadable.push((object, Some(format!("{error}, and can't be uploaded again: {second}")))),

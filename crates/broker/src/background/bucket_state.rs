@@ -29,12 +29,16 @@ pub(crate) struct BucketChecks {
     /// The time of the last check that found no problem, or the broker's start time before such a check.
     pub(super) good_ms: AtomicI64,
     /// The objects that the last check could not read: those of the backup, and those of tiered segments.
-    pub(crate) backup_damage: Mutex<Vec<String>>,
-    pub(crate) segment_damage: Mutex<Vec<String>>,
+    pub(crate) backup_corruption: Mutex<Vec<String>>,
+    pub(crate) segment_corruption: Mutex<Vec<String>>,
 }
 
 impl BucketChecks {
     pub(crate) fn new(now_ms: i64) -> Self {
-        BucketChecks { good_ms: now_ms.into(), backup_damage: Mutex::default(), segment_damage: Mutex::default() }
+        BucketChecks {
+            good_ms: now_ms.into(),
+            backup_corruption: Mutex::default(),
+            segment_corruption: Mutex::default(),
+        }
     }
 }

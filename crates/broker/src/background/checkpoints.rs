@@ -20,7 +20,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// The pause between checkpoints while produce requests are rejected because the last checkpoint freed too little of
 /// the journal. The entries that it had to keep may since have been applied, or replicated to a slow follower. This
 /// needs a timer, because no new records arrive to trigger the next checkpoint.
-const RETRY_PAUSE: Duration = Duration::from_secs(1);
+const RETRY_BACKOFF: Duration = Duration::from_secs(1);
 
 /// The maximum number of shards that take a checkpoint concurrently. Each needs a thread.
 const MAX_CONCURRENT: usize = 8;
@@ -40,7 +40,8 @@ pub(crate) async fn run(broker: Arc<Broker>) {
 async fn take_checkpoints(broker: &Broker) {
     let mut troubles = Troubles::default();
     let mut taken = Instant::now();
-    let (started, mut written) = (Instant::now(), Instant::now());
+    let started = Instant::now();
+    let mut written = Instant::now();
     let mut renewed = Renewal { at: Instant::now(), requests: u64::MAX };
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
@@ -51,7 +52,7 @@ async fn take_checkpoints(broker: &Broker) {
         }
         let live_bytes = broker.journal.live_bytes();
         let mut held_bytes = broker.backpressure.held_bytes(live_bytes);
-        let is_stuck = taken.elapsed() >= RETRY_PAUSE && broker.disk_space.is_behind(live_bytes);
+        let is_stuck = taken.elapsed() >= RETRY_BACKOFF && broker.disk_space.is_behind(live_bytes);
         if is_stuck || is_due(broker, held_bytes, taken) {
             let written_before = broker.journal.stats().bytes;
             checkpoint_all(broker, &mut troubles).await;
@@ -93,7 +94,7 @@ fn is_due(broker: &Broker, held_bytes: u64, last: Instant) -> bool {
         last.elapsed() < Sizes::BURST_DURATION && !broker.disk_space.awaits_checkpoint(live_bytes, held_bytes);
     let limit = if is_burst { broker.sizes.burst_bytes } else { broker.sizes.checkpoint_bytes };
     let freed_bytes = live_bytes.saturating_sub(held_bytes);
-    freed_bytes > limit || (freed_bytes > 0 && broker.journal.out_of_room())
+    freed_bytes > limit || (freed_bytes > 0 && broker.journal.out_of_space())
 }
 
 /// Takes a checkpoint of each Raft group, so that the journal can free all earlier entries. Shards that can't write are
@@ -137,14 +138,14 @@ pub(crate) struct Troubles(BTreeMap<RaftGroupId, String>);
 
 impl Troubles {
     fn note<E: std::fmt::Display>(&mut self, group: RaftGroupId, result: Result<(), E>) {
-        let Err(why) = result else {
+        let Err(err) = result else {
             self.0.remove(&group);
             return;
         };
-        let why = why.to_string();
-        if self.0.get(&group) != Some(&why) {
-            tracing::warn!(raft_group = %group, why, "a checkpoint failed; the broker retries");
-            self.0.insert(group, why);
+        let err = err.to_string();
+        if self.0.get(&group) != Some(&err) {
+            tracing::warn!(raft_group = %group, err, "a checkpoint failed; the broker retries");
+            self.0.insert(group, err);
         }
     }
 }

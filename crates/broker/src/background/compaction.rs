@@ -34,7 +34,7 @@ const REPLACED_BYTES: u64 = 256 * 1024 * 1024;
 const RETRY_AFTER_MS: i64 = 5 * 60 * 1000;
 
 /// The minimum pause between two checks of all logs, whatever `log.cleaner.backoff.ms` says.
-const MIN_PAUSE: Duration = Duration::from_millis(10);
+const MIN_BACKOFF: Duration = Duration::from_millis(10);
 
 /// A log that is due for compaction, and reserved for one task.
 struct Candidate {
@@ -62,7 +62,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
             biased;
             () = broker.stop.requested() => {}
             Some(_) = passes.join_next() => {}
-            () = tokio::time::sleep(pause.max(MIN_PAUSE)) => {}
+            () = tokio::time::sleep(pause.max(MIN_BACKOFF)) => {}
         }
     }
     // No pass is cancelled during a step, because the step's thread would continue.
@@ -80,7 +80,8 @@ async fn work_on(candidate: Candidate) {
         return;
     }
     // The compaction counts as failed until it succeeds, so that a pass that panics is not tried again at once.
-    let (id, clock) = (candidate.partition.id, broker.env.stable_clock.clone());
+    let id = candidate.partition.id;
+    let clock = broker.env.stable_clock.clone();
     let fail = || {
         let retry_ms = clock.now_ms().saturating_add(RETRY_AFTER_MS);
         broker.compactions.failed().insert(id, retry_ms);
@@ -90,9 +91,9 @@ async fn work_on(candidate: Candidate) {
         Ok(()) => {
             broker.compactions.failed().remove(&id);
         }
-        Err(why) => {
-            report(&candidate.partition, &why);
-            if let GivenUp::Log(LogError::Damaged { from, .. }) = why {
+        Err(err) => {
+            report(&candidate.partition, &err);
+            if let GivenUp::Log(LogError::Corrupt { from, .. }) = err {
                 broker.repair_requests.add(id, from);
             }
             fail();
@@ -116,7 +117,8 @@ fn pick(broker: &Arc<Broker>) -> Option<Candidate> {
     }
     let now_ms = broker.env.stable_clock.now_ms();
     broker.compactions.failed().retain(|_, retry_ms| *retry_ms > now_ms);
-    let (image, shards) = (broker.image(), broker.shards.load_full());
+    let image = broker.image();
+    let shards = broker.shards.load_full();
     let mut neediest: Option<Candidate> = None;
     for topic in image.topics() {
         let settings = broker.topics.settings(topic);
@@ -184,7 +186,7 @@ async fn compact(broker: &Broker, candidate: &Candidate) -> Result<(), GivenUp> 
     let allowed_need = || partition.log.compaction_need(rules, partition.known_producers().below, now_ms);
     if allowed_need() != Some(*need) {
         // Segments that were closed since the last checkpoint may not be compacted before the next one.
-        here.shard.checkpoint().await.map_err(|why| GivenUp::Checkpoint(why.to_string()))?;
+        here.shard.checkpoint().await.map_err(|err| GivenUp::Checkpoint(err.to_string()))?;
     }
     if allowed_need().is_none() {
         return Err(GivenUp::Checkpoint("entries still wait for the disk".to_owned()));
@@ -254,7 +256,7 @@ async fn pass(
             match (Uploader { broker, here, partition, term }).run(upload).await {
                 Ok(()) => {}
                 Err(UploadError::Overtaken) => return Ok(None),
-                Err(why) => return Err(GivenUp::Upload(why)),
+                Err(err) => return Err(GivenUp::Upload(err)),
             }
         }
         let bytes = match step? {
@@ -303,12 +305,12 @@ impl Replaced<'_> {
     }
 }
 
-fn report(partition: &Partition, why: &GivenUp) {
+fn report(partition: &Partition, reason: &GivenUp) {
     let (topic, index) = (&partition.topic, partition.id.index);
-    match why {
-        GivenUp::Log(LogError::Damaged { .. }) => {
-            tracing::error!(%topic, index, %why, "a log can't be compacted, and grows until it is repaired");
+    match reason {
+        GivenUp::Log(LogError::Corrupt { .. }) => {
+            tracing::error!(%topic, index, %reason, "a log can't be compacted, and grows until it is repaired");
         }
-        _ => tracing::warn!(%topic, index, %why, "a compaction failed; the broker retries later"),
+        _ => tracing::warn!(%topic, index, %reason, "a compaction failed; the broker retries later"),
     }
 }

@@ -58,8 +58,8 @@ impl Broker {
             return;
         }
         for (group, partitions) in self.share_states_of_unknown_topics() {
-            if let Err(why) = self.put_share_states(&group, partitions.into_iter().map(|id| (id, None))).await {
-                tracing::debug!(group, why = why.name(), "the group state of a deleted topic could not be removed yet");
+            if let Err(err) = self.put_share_states(&group, partitions.into_iter().map(|id| (id, None))).await {
+                tracing::debug!(group, err = err.name(), "the group state of a deleted topic could not be removed yet");
             }
         }
     }

@@ -20,7 +20,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         }
         let hung = broker.hung_disk();
         match (std::mem::replace(&mut was_hung, hung.is_some()), hung) {
-            (false, Some(problem)) => tracing::error!("{}; {}", problem.what, problem.remedy),
+            (false, Some(problem)) => tracing::error!("{}; {}", problem.what, problem.hint),
             (true, None) => tracing::info!("the disk responds again"),
             _ => {}
         }

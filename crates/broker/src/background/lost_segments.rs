@@ -49,7 +49,7 @@ async fn replace_one(uploader: &Uploader<'_>, bucket: &Bucket, object: &SegmentO
     // The object may have been put back, or may only lack its key or a permission.
     let (reader, lost) = (bucket.clone(), object.clone());
     let probed = broker.env.blocking(move || lost.probe(&reader)()).await;
-    if !probed.is_err_and(|error| backup::is_damage(&error) && !bucket::MissingKey::is_cause_of(&error)) {
+    if !probed.is_err_and(|error| backup::is_corruption(&error) && !bucket::MissingKey::is_cause_of(&error)) {
         return Ok(false);
     }
     let Some(_reservation) = broker.compactions.reserve(partition.id) else { return Ok(false) };

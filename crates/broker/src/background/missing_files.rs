@@ -13,7 +13,7 @@ use crate::problems::Problem;
 const INTERVAL: Duration = Duration::from_secs(2);
 
 /// With many partitions, the pause is this many times as long as the check.
-const PAUSE_FACTOR: u32 = 500;
+const BACKOFF_FACTOR: u32 = 500;
 
 /// Checks the directories until the broker stops.
 pub(crate) async fn run(broker: Arc<Broker>) {
@@ -27,10 +27,10 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         let began = Instant::now();
         let checker = broker.clone();
         let problem = broker.env.blocking(move || check(&checker)).await;
-        pause = INTERVAL.max(began.elapsed().min(Duration::from_millis(100)) * PAUSE_FACTOR);
+        pause = INTERVAL.max(began.elapsed().min(Duration::from_millis(100)) * BACKOFF_FACTOR);
         let before = std::mem::replace(&mut *broker.missing_files.lock(), problem.clone());
         if let (None, Some(problem)) = (before, problem) {
-            tracing::error!("{}; {}", problem.what, problem.remedy);
+            tracing::error!("{}; {}", problem.what, problem.hint);
         }
     }
 }

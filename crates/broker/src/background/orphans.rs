@@ -86,7 +86,8 @@ pub(super) async fn schedule_deletion(broker: &Arc<Broker>, bucket: &Bucket) -> 
     let hashes = BTreeSet::from_iter(known.hashes);
     listed.retain(|(name, _)| !hashes.contains(&crc32fast::hash(name.as_bytes())));
 
-    let (reader, cluster) = (bucket.clone(), broker.image().cluster_id().to_string());
+    let reader = bucket.clone();
+    let cluster = broker.image().cluster_id().to_string();
     let until_ms = until_ms.max(known.until_ms.unwrap_or(until_ms));
     let Some(orphans) = broker.env.blocking(move || own_orphans(&reader, listed, &cluster, until_ms)).await? else {
         tracing::warn!(
@@ -141,7 +142,7 @@ fn own_orphans(
     let mut orphans = Vec::new();
     for (name, bytes) in listed {
         match Trailer::read(bucket, &name, bytes) {
-            Err(error) if !backup::is_damage(&error) => return Err(error),
+            Err(error) if !backup::is_corruption(&error) => return Err(error),
             Ok(trailer) if trailer.cluster == cluster && trailer.appended_ms() > until_ms => return Ok(None),
             Ok(trailer) if trailer.cluster == cluster => orphans.push(name),
             _ => {}

@@ -33,7 +33,9 @@ type Reconciled = BTreeMap<RaftGroupId, Arc<ClusterImage>>;
 /// Keeps the shards that this broker leads in line with the cluster image, until the broker stops.
 pub(crate) async fn run(broker: Arc<Broker>) {
     let mut image = broker.controller.watch();
-    let (mut done, mut settings, mut before) = (Reconciled::new(), broker.config(), broker.image());
+    let mut done = Reconciled::new();
+    let mut settings = broker.config();
+    let mut before = broker.image();
     loop {
         let current = image.borrow_and_update().clone();
         broker.take_settings();
@@ -109,12 +111,14 @@ fn new_and_changed_partitions(
     group: RaftGroupId,
     topics: &[Arc<TopicImage>],
 ) -> Todo {
-    let (mut todo, has_mirrors) = (Todo::default(), broker.image().features().level(MIRROR_VERSION) > 0);
+    let mut todo = Todo::default();
+    let has_mirrors = broker.image().features().level(MIRROR_VERSION) > 0;
     for topic in topics {
         let settings = &broker.topics.settings(topic).partition;
         for (index, place) in topic.numbered().filter(|(_, place)| place.shard == group) {
             let id = PartitionId { topic: topic.id, index };
-            let (open, is_mirror) = (here.shard.view().get(id), topic.mirrored().is_some());
+            let open = here.shard.view().get(id);
+            let is_mirror = topic.mirrored().is_some();
             if let Some(open) = &open
                 && (open.mirror().is_some() != is_mirror || (has_mirrors && open.epoch_base().epoch < place.base_epoch))
             {
@@ -181,10 +185,10 @@ async fn propose(broker: &Broker, here: &ShardReplica, as_of: u64, todo: Todo) -
         opens.chain(changes).chain(closes).chain(todo.stays.iter().map(stay)).chain(roles).collect();
     for entry in entries {
         match here.shard.submit(entry).await {
-            Ok(Outcome::Refused(_)) => return false, // an earlier leader had a newer image
+            Ok(Outcome::Rejected(_)) => return false, // an earlier leader had a newer image
             Ok(_) => {}
-            Err(why) => {
-                tracing::warn!(shard = %here.shard.id(), %why, "partitions could not be changed; the broker retries");
+            Err(err) => {
+                tracing::warn!(shard = %here.shard.id(), %err, "partitions could not be changed; the broker retries");
                 return false;
             }
         }

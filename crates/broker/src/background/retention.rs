@@ -58,7 +58,7 @@ async fn enforce(broker: &Broker, here: &ShardReplica) {
         return;
     }
     let moves = entry::advance_start(stable_ms, &AdvanceStart { partitions });
-    if let Err(why) = here.shard.submit(moves).await {
-        tracing::warn!(shard = %here.shard.id(), %why, "old records could not be deleted; the broker retries");
+    if let Err(err) = here.shard.submit(moves).await {
+        tracing::warn!(shard = %here.shard.id(), %err, "old records could not be deleted; the broker retries");
     }
 }

@@ -22,7 +22,7 @@ use crate::broker::Broker;
 const STEP_BYTES: u64 = 512 * 1024;
 
 /// The pause after a step, as a multiple of the step's duration. So a slow or busy disk gets longer pauses.
-const PAUSE_FACTOR: u32 = 9;
+const BACKOFF_FACTOR: u32 = 9;
 
 /// The time without appends after which the active segment is checked.
 const IDLE_MS: i64 = 60_000;
@@ -36,7 +36,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     broker.metrics.scrubbed_ms.store(progress.finished_ms, Ordering::Relaxed);
     let _at_work = broker.compactions.at_work.read().await; // a stop waits until the progress is saved
     let mut scrub = Scrub { broker: &broker, saved: progress.clone(), saved_at: Instant::now(), progress };
-    if scrub.refuse_known_damage().await.is_err() {
+    if scrub.reject_known_corruption().await.is_err() {
         return;
     }
     while let Ok(()) = scrub.pause(scrub.until_next_look()).await {
@@ -56,7 +56,7 @@ struct Stopped;
 struct Searched {
     /// The offset with which the next segment begins.
     next: Option<i64>,
-    damage: Option<LogError>,
+    corruption: Option<LogError>,
 }
 
 struct Scrub<'a> {
@@ -79,7 +79,8 @@ impl Scrub<'_> {
     /// Returns true if a search was interrupted, or the next one should begin.
     fn is_due(&self) -> bool {
         let interval_ms = self.broker.config().log_scrub_interval_ms();
-        let (now_ms, started_ms) = (self.broker.env.stable_clock.now_ms(), self.progress.started_ms);
+        let now_ms = self.broker.env.stable_clock.now_ms();
+        let started_ms = self.progress.started_ms;
         // The clock may have been wrong when the last search began.
         let is_over = now_ms >= started_ms.saturating_add(interval_ms) || now_ms < started_ms;
         interval_ms >= 0 && (self.progress.next.is_some() || is_over)
@@ -87,11 +88,11 @@ impl Scrub<'_> {
 
     /// Tries to repair the corruption that was known before the restart. Records that can't be repaired are withheld
     /// from readers again.
-    async fn refuse_known_damage(&self) -> Result<(), Stopped> {
-        for (id, offset) in &self.progress.damaged {
+    async fn reject_known_corruption(&self) -> Result<(), Stopped> {
+        for (id, offset) in &self.progress.corrupt {
             // One repair finds all corruption in a segment.
-            let is_refused = self.broker.damaged().any(|(at, range)| at.id == *id && range.contains(offset));
-            if !is_refused {
+            let is_rejected = self.broker.corrupt().any(|(at, range)| at.id == *id && range.contains(offset));
+            if !is_rejected {
                 self.repair(*id, *offset).await?;
             }
         }
@@ -138,10 +139,10 @@ impl Scrub<'_> {
             if self.saved_at.elapsed() >= CHECK_INTERVAL {
                 self.save().await;
             }
-            let Searched { next, damage } = self.search_segment(id, offset).await?;
-            if let Some(why) = damage {
-                tracing::warn!(partition = %id, %why, "the scrub found corruption");
-                let from = if let LogError::Damaged { from, .. } = why { from } else { offset };
+            let Searched { next, corruption } = self.search_segment(id, offset).await?;
+            if let Some(reason) = corruption {
+                tracing::warn!(partition = %id, %reason, "the scrub found corruption");
+                let from = if let LogError::Corrupt { from, .. } = reason { from } else { offset };
                 self.repair(id, from).await?;
             }
             match next {
@@ -159,16 +160,17 @@ impl Scrub<'_> {
         let Some((here, partition)) = here.filter(|(_, partition)| partition.is_open()) else {
             return Ok(Searched::default());
         };
-        let (mut began, now_ms) = (Instant::now(), self.broker.env.stable_clock.now_ms());
+        let mut began = Instant::now();
+        let now_ms = self.broker.env.stable_clock.now_ms();
         let of = partition.clone();
         let mut check = match self.broker.env.blocking(move || of.log.check_segment(offset, now_ms - IDLE_MS)).await {
             Ok(Some(check)) => check,
             // The records may have been deleted meanwhile.
             Ok(None) | Err(LogError::OffsetOutOfRange { .. }) => return Ok(Searched::default()),
-            Err(why) => {
+            Err(err) => {
                 // The whole segment is missing.
-                let next = if let LogError::Damaged { to, .. } = why { Some(to) } else { None };
-                return Ok(Searched { next, damage: Some(why) });
+                let next = if let LogError::Corrupt { to, .. } = err { Some(to) } else { None };
+                return Ok(Searched { next, corruption: Some(err) });
             }
         };
         loop {
@@ -176,12 +178,12 @@ impl Scrub<'_> {
             (check, step) = self.broker.env.blocking(move || step_of(check)).await;
             let bytes = match step {
                 Ok(bytes) => bytes,
-                Err(why) => return Ok(Searched { next: check.next_offset(), damage: Some(why) }),
+                Err(err) => return Ok(Searched { next: check.next_offset(), corruption: Some(err) }),
             };
             let rate = self.broker.config().log_scrub_io_max_bytes_per_second();
             let by_rate = Duration::from_secs_f64(bytes.unwrap_or(0) as f64 / rate as f64);
             self.broker.metrics.scrubbed_bytes.fetch_add(bytes.unwrap_or(0), Ordering::Relaxed);
-            self.pause(by_rate.max(began.elapsed() * PAUSE_FACTOR)).await?;
+            self.pause(by_rate.max(began.elapsed() * BACKOFF_FACTOR)).await?;
             if bytes.is_none() {
                 break;
             }
@@ -190,13 +192,13 @@ impl Scrub<'_> {
         if check.has_new_sum {
             here.shard.compacted(&partition); // the next checkpoint stores the sum
         }
-        Ok(Searched { next: check.next_offset(), damage: None })
+        Ok(Searched { next: check.next_offset(), corruption: None })
     }
 
     /// Saves the progress if it has changed.
     async fn save(&mut self) {
-        let damaged = self.broker.damaged().map(|(partition, range)| (partition.id, range.start));
-        self.progress.damaged = damaged.collect();
+        let corrupt = self.broker.corrupt().map(|(partition, range)| (partition.id, range.start));
+        self.progress.corrupt = corrupt.collect();
         if self.progress != self.saved {
             self.progress.save(self.broker).await;
             self.saved = self.progress.clone();
@@ -220,15 +222,15 @@ fn step_of(mut check: SegmentCheck) -> (SegmentCheck, Result<Option<u64>, LogErr
 impl Broker {
     /// Returns the records on this broker that are corrupt and could not be repaired: the topic, the partition's index,
     /// and a range of offsets. They are not served.
-    pub fn damaged_records(&self) -> Vec<(TopicName, i32, Range<i64>)> {
-        self.damaged().map(|(partition, range)| (partition.topic.clone(), partition.id.index, range)).collect()
+    pub fn corrupt_records(&self) -> Vec<(TopicName, i32, Range<i64>)> {
+        self.corrupt().map(|(partition, range)| (partition.topic.clone(), partition.id.index, range)).collect()
     }
 
-    fn damaged(&self) -> impl Iterator<Item = (Arc<Partition>, Range<i64>)> {
+    fn corrupt(&self) -> impl Iterator<Item = (Arc<Partition>, Range<i64>)> {
         let shards = self.shards.load_full();
         let partitions: Vec<_> = shards.values().flat_map(|here| here.shard.view().all()).collect();
         partitions.into_iter().flat_map(|partition| {
-            let ranges = partition.log.damaged_ranges();
+            let ranges = partition.log.corrupt_ranges();
             ranges.into_iter().map(move |range| (partition.clone(), range))
         })
     }

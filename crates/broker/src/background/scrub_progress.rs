@@ -27,27 +27,30 @@ pub(super) struct Progress {
     /// The partition and the offset to continue with, or `None` between two scrubs.
     pub(super) next: Option<(PartitionId, i64)>,
     /// Offsets that could not be repaired. They must not be served after a restart, either.
-    pub(super) damaged: Vec<(PartitionId, i64)>,
+    #[serde(rename = "damaged")]
+    pub(super) corrupt: Vec<(PartitionId, i64)>,
 }
 
 impl Progress {
     pub(super) async fn load(broker: &Broker) -> Progress {
-        let (disk, path) = (broker.env.disk.clone(), path(broker));
+        let disk = broker.env.disk.clone();
+        let path = path(broker);
         let read = broker.env.blocking(move || read_start(&*disk, &path, MAX_FILE_BYTES)).await;
         match read.map(|bytes| rmp_serde::from_slice(&bytes)) {
             Ok(Ok(progress)) => return progress,
-            Err(why) if why.kind() == ErrorKind::NotFound => {}
-            Ok(Err(why)) => tracing::info!(%why, "the scrub restarts from the beginning"),
-            Err(why) => tracing::info!(%why, "the scrub restarts from the beginning"),
+            Err(err) if err.kind() == ErrorKind::NotFound => {}
+            Ok(Err(err)) => tracing::info!(%err, "the scrub restarts from the beginning"),
+            Err(err) => tracing::info!(%err, "the scrub restarts from the beginning"),
         }
         Progress::default()
     }
 
     pub(super) async fn save(&self, broker: &Broker) {
         let bytes = rmp_serde::to_vec_named(self).expect("writing numbers to memory cannot fail");
-        let (disk, path) = (broker.env.disk.clone(), path(broker));
-        if let Err(why) = broker.env.blocking(move || replace(&*disk, &path, &bytes)).await {
-            tracing::debug!(%why, "the scrub's progress could not be saved");
+        let disk = broker.env.disk.clone();
+        let path = path(broker);
+        if let Err(err) = broker.env.blocking(move || replace(&*disk, &path, &bytes)).await {
+            tracing::debug!(%err, "the scrub's progress could not be saved");
         }
     }
 }

@@ -35,8 +35,8 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         for here in broker.shards.load_full().values() {
             if clock_lead_ms(&broker, here) > MAX_IDLE_LEAD_MS && here.leading_term(broker.id()).is_some() {
                 let no_change = entry::configure(here.shard.view().clock_ms().saturating_add(STEP_MS), &[]);
-                if let Err(why) = here.shard.submit(no_change).await {
-                    tracing::debug!(shard = %here.shard.id(), %why, "a shard's clock could not be advanced");
+                if let Err(err) = here.shard.submit(no_change).await {
+                    tracing::debug!(shard = %here.shard.id(), %err, "a shard's clock could not be advanced");
                 }
             }
         }

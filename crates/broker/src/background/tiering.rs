@@ -56,7 +56,8 @@ impl Broker {
         if is_compared || self.image().brokers().count() < 2 {
             return Ok(());
         }
-        let (described, bucket) = (self.describe_all().await, self.describe_bucket());
+        let described = self.describe_all().await;
+        let bucket = self.describe_bucket();
         let mut readers = self.tiering.readers.lock();
         for (id, description) in &described {
             readers.extend(description.as_ref().map(|description| (*id, bucket.unreadable_for(*id, description))));
@@ -88,10 +89,13 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         if bucket.is_read_only() {
             continue;
         }
-        let failure = round(&broker, &bucket).await.map(|why| why.to_string());
+        let failure = round(&broker, &bucket).await.map(|reason| reason.to_string());
         if broker.uploads.note(failure.clone(), broker.env.clock.now_ms()) {
-            let why = failure.unwrap_or_default();
-            tracing::warn!(why, "old segments can't be moved to the bucket, and stay on the disk; the broker retries");
+            let reason = failure.unwrap_or_default();
+            tracing::warn!(
+                reason,
+                "old segments can't be moved to the bucket, and stay on the disk; the broker retries"
+            );
         }
     }
 }
@@ -99,7 +103,8 @@ pub(crate) async fn run(broker: Arc<Broker>) {
 /// Runs one round of tiering for all shards, and returns a failure if there was one. Ends the round early if the bucket
 /// is unreachable.
 async fn round(broker: &Arc<Broker>, bucket: &Bucket) -> Option<UploadError> {
-    let (mut failure, mut spare) = (None, BTreeSet::new());
+    let mut failure = None;
+    let mut spare = BTreeSet::new();
     for here in broker.shards.load_full().values() {
         let mut results = Vec::new();
         if let Some(term) = here.leading_term(broker.id()) {
@@ -167,8 +172,8 @@ async fn upload_due(uploader: &Uploader<'_>, config: &TopicConfig) -> Result<(),
         let now_ms = broker.env.stable_clock.now_ms();
         let next = partition.log.next_upload(now_ms, LocalRetention { ms, bytes }, config.cleanup_policy.compact);
         let Some(upload) = next else { return Ok(()) };
-        uploader.run(upload).await.inspect_err(|why| {
-            if let UploadError::Log(LogError::Damaged { from, .. }) = why {
+        uploader.run(upload).await.inspect_err(|err| {
+            if let UploadError::Log(LogError::Corrupt { from, .. }) = err {
                 broker.repair_requests.add(partition.id, *from);
             }
         })?;
@@ -186,7 +191,8 @@ async fn delete_spare(
     let (before_ms, in_backup) = broker.deletable_segments();
     // A broker with a wrong clock may have set the shard's clock far ahead. Objects dropped since then have due times
     // based on that clock, so subtract its lead from due times far in the future.
-    let (now_ms, lead_ms) = (broker.env.stable_clock.now_ms(), clock_lead_ms(broker, here));
+    let now_ms = broker.env.stable_clock.now_ms();
+    let lead_ms = clock_lead_ms(broker, here);
     let is_far = |due_ms: i64| due_ms.saturating_sub(now_ms) > 2 * SPARE_MS;
     let mut due = here.shard.due_objects(|due_ms| due_ms - if is_far(due_ms) { lead_ms } else { 0 } <= before_ms);
     spare.extend(due.iter().cloned());
@@ -199,7 +205,8 @@ async fn delete_spare(
     broker.check_bucket_access().await.map_err(UploadError::Bucket)?;
     let bucket = bucket.clone();
     let delete = move || {
-        let (mut deleted, mut denied) = (Vec::new(), Vec::new());
+        let mut deleted = Vec::new();
+        let mut denied = Vec::new();
         for name in due {
             match bucket.delete(&name) {
                 Ok(()) => deleted.push(name),
@@ -256,13 +263,14 @@ async fn release(broker: &Broker, here: &ShardReplica, bucket: &Bucket) -> Resul
         return Ok(());
     }
     broker.check_bucket_access().await.map_err(UploadError::Bucket)?;
-    if let Err(why) = here.shard.checkpoint().await {
-        tracing::warn!(shard = %here.shard.id(), %why, "uploaded segments stay on the disk until a checkpoint succeeds");
+    if let Err(err) = here.shard.checkpoint().await {
+        tracing::warn!(shard = %here.shard.id(), %err, "uploaded segments stay on the disk until a checkpoint succeeds");
         return Ok(());
     }
     let mut result = Ok(());
     for (partition, config) in due {
-        let (log, kept) = (partition.clone(), kept(&config));
+        let log = partition.clone();
+        let kept = kept(&config);
         let objects = broker.env.blocking(move || log.log.releasable(now_ms, kept)).await.unwrap_or_else(|error| {
             result = Err(UploadError::Log(error));
             Vec::new()

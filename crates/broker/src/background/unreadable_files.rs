@@ -24,13 +24,14 @@ pub(crate) async fn run(broker: Arc<Broker>) {
             () = broker.stop.requested() => return,
             () = sleep(pause) => pause = RECHECK_INTERVAL,
         }
-        let (disk, config) = (broker.env.disk.clone(), broker.config());
+        let disk = broker.env.disk.clone();
+        let config = broker.config();
         let found = broker.env.blocking(move || node::first_denied(&*disk, &config, usize::MAX)).await;
         let before = std::mem::replace(&mut *broker.denied_file.lock(), found.clone());
         let Some(path) = found else { return };
         if before.is_none() {
-            let remedy = node::remedy_for_denied(&broker.config());
-            tracing::error!(path = %path.display(), "this user may not read or write a file; {remedy}");
+            let hint = node::hint_for_denied(&broker.config());
+            tracing::error!(path = %path.display(), "this user may not read or write a file; {hint}");
         }
     }
 }

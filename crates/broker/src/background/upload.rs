@@ -51,8 +51,9 @@ impl Uploader<'_> {
         let env = &self.broker.env;
         while let Some(object) = upload.next_object(Uuid::from_bytes(env.random.bytes())) {
             let bucket = self.broker.bucket.clone().filter(|_| !self.broker.stop.is_requested());
-            let (bucket, name, labels) =
-                (bucket.ok_or(UploadError::Overtaken)?, object.name.clone(), labels(self.broker, self.partition));
+            let bucket = bucket.ok_or(UploadError::Overtaken)?;
+            let name = object.name.clone();
+            let labels = labels(self.broker, self.partition);
             self.broker.check_upload().await?;
             self.set_spare(&name, SPARE_MS).await?;
             let put = move || (upload.put(object, &bucket, labels), upload);
@@ -60,9 +61,9 @@ impl Uploader<'_> {
             (bytes, upload) = env.blocking(put).await;
             match bytes {
                 Ok(bytes) => self.broker.uploads.bytes.fetch_add(bytes, Ordering::Relaxed),
-                Err(why) => {
+                Err(err) => {
                     self.set_spare(&name, 0).await?; // a part may have arrived
-                    return Err(why.downcast().map_or_else(UploadError::Bucket, UploadError::Log));
+                    return Err(err.downcast().map_or_else(UploadError::Bucket, UploadError::Log));
                 }
             };
         }
@@ -79,7 +80,7 @@ impl Uploader<'_> {
 
     async fn submit(&self, change: Objects) -> Result<(), UploadError> {
         match self.here.shard.submit(entry::objects(self.broker.env.stable_clock.now_ms(), &change)).await? {
-            Outcome::Refused(_) => Err(UploadError::Overtaken),
+            Outcome::Rejected(_) => Err(UploadError::Overtaken),
             _ => Ok(()),
         }
     }

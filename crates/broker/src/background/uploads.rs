@@ -17,7 +17,7 @@ pub(crate) struct Uploads {
 #[derive(Clone)]
 pub(crate) struct Failure {
     pub(crate) since_ms: i64,
-    pub(crate) why: String,
+    pub(crate) reason: String,
 }
 
 impl Uploads {
@@ -25,7 +25,7 @@ impl Uploads {
     pub(crate) fn note(&self, failure: Option<String>, now_ms: i64) -> bool {
         let mut last = self.failure.lock();
         let since_ms = last.as_ref().map(|last| last.since_ms);
-        *last = failure.map(|why| Failure { since_ms: since_ms.unwrap_or(now_ms), why });
+        *last = failure.map(|reason| Failure { since_ms: since_ms.unwrap_or(now_ms), reason });
         last.is_some() && since_ms.is_none()
     }
 

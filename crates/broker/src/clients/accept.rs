@@ -19,7 +19,7 @@ use crate::clients::threads::{ClientThreads, ThreadAssignment};
 use crate::clients::tls::check_client;
 
 /// The pause after a failed accept, for example if the process has no file descriptors left.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
 /// Starts a task that accepts connections until the broker stops.
 pub(crate) fn start(broker: Arc<Broker>, listener: Arc<Listener>, socket: TcpListener, threads: Arc<ClientThreads>) {
@@ -35,8 +35,8 @@ async fn run(broker: Arc<Broker>, listener: Arc<Listener>, socket: TcpListener, 
         };
         match accepted {
             Ok((stream, address)) => {
-                if let Err(why) = stream.set_nodelay(true) {
-                    tracing::debug!(%why, "a client closed its connection immediately");
+                if let Err(err) = stream.set_nodelay(true) {
+                    tracing::debug!(%err, "a client closed its connection immediately");
                     continue;
                 }
                 let turn = async {
@@ -50,9 +50,9 @@ async fn run(broker: Arc<Broker>, listener: Arc<Listener>, socket: TcpListener, 
                     () = turn => take_in(&broker, &listener, address, stream, threads.assign()),
                 }
             }
-            Err(why) => {
-                tracing::warn!(%why, "a connection could not be accepted");
-                tokio::time::sleep(ACCEPT_PAUSE).await;
+            Err(err) => {
+                tracing::warn!(%err, "a connection could not be accepted");
+                tokio::time::sleep(ACCEPT_BACKOFF).await;
             }
         }
     }
@@ -71,9 +71,9 @@ fn take_in(
     stream: TcpStream,
     thread: ThreadAssignment,
 ) {
-    if let Some(wait) = broker.quotas.refuse_connection(address.ip()) {
-        let why = "exceeds its connection_creation_rate quota";
-        broker.audit.refused_connection(address.ip(), &listener.name, why);
+    if let Some(wait) = broker.quotas.reject_connection(address.ip()) {
+        let reason = "exceeds its connection_creation_rate quota";
+        broker.audit.refused_connection(address.ip(), &listener.name, reason);
         return close_later(broker, address, stream, wait);
     }
     if let Some(client) = Client::begin(broker, listener, address, thread) {
@@ -167,7 +167,7 @@ impl Client {
     fn serve_on_assigned_thread(self, stream: TcpStream) {
         match self.thread.register(stream) {
             Ok(stream) => drop(model::spawn_in(&self.thread.runtime(), self.serve_on_this_thread(stream))),
-            Err(why) => tracing::warn!(%why, "a connection could not be moved to another thread, and was closed"),
+            Err(err) => tracing::warn!(%err, "a connection could not be moved to another thread, and was closed"),
         }
     }
 
@@ -181,7 +181,7 @@ impl Client {
             };
             return match checked {
                 Ok(()) => self.serve_encrypted(stream).await,
-                Err(why) => self.connection.log_failed_handshake(&why),
+                Err(err) => self.connection.log_failed_handshake(&err),
             };
         }
         if let Some(End::Moves) = self.serve(&mut stream).await {
@@ -208,7 +208,7 @@ impl Client {
                 self.connection.set_certificate_principal(principal);
                 self.serve(&mut stream).await;
             }
-            Err(why) => self.connection.log_failed_handshake(&why),
+            Err(err) => self.connection.log_failed_handshake(&err),
         }
     }
 

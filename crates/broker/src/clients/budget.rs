@@ -97,11 +97,11 @@ impl Budget {
         }
         let mut left = idle;
         loop {
-            let patience = if holds_share { left.min(STALLED_AFTER) } else { left };
-            match timeout(patience, done.as_mut()).await {
+            let time_limit = if holds_share { left.min(STALLED_AFTER) } else { left };
+            match timeout(time_limit, done.as_mut()).await {
                 Ok(result) => return result.map_err(Into::into),
                 Err(_) if holds_share && self.is_short() => return Err(Close::Stalled),
-                Err(_) => left = left.saturating_sub(patience),
+                Err(_) => left = left.saturating_sub(time_limit),
             }
             if left.is_zero() {
                 return Err(Close::Idle);

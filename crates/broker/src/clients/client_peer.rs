@@ -10,7 +10,7 @@ use crate::clients::listener::Listener;
 use crate::clients::redirects::Redirects;
 use crate::clients::stats::ConnectionStats;
 use crate::groups::Memberships;
-use crate::produce::refused_batches::RefusedBatches;
+use crate::produce::rejected_batches::RejectedBatches;
 
 /// The client at the other end of a connection, and the listener that accepted it.
 #[derive(Clone)]
@@ -33,7 +33,7 @@ pub(crate) struct Peer {
     pub(crate) memberships: Arc<Memberships>,
     /// The idempotent batches that were rejected on this connection. Later batches of the same producer are rejected
     /// too.
-    pub(crate) refused_batches: Arc<RefusedBatches>,
+    pub(crate) rejected_batches: Arc<RejectedBatches>,
     /// Tracks the requests on this connection that should have gone to another broker.
     pub(crate) redirects: Arc<Redirects>,
 }
@@ -52,7 +52,7 @@ impl Peer {
             has_committed: Arc::default(),
             disconnected: Arc::default(),
             memberships: Arc::default(),
-            refused_batches: Arc::default(),
+            rejected_batches: Arc::default(),
             redirects: Arc::default(),
         }
     }

@@ -13,12 +13,12 @@ const MAX_REASON_BYTES: usize = 500;
 
 impl Broker {
     /// Logs a closed connection, once a minute for each host and reason.
-    pub(crate) fn warn_of_close(&self, client: SocketAddr, why: &str) {
-        let why = &why[..why.floor_char_boundary(MAX_REASON_BYTES)];
+    pub(crate) fn warn_of_close(&self, client: SocketAddr, reason: &str) {
+        let reason = &reason[..reason.floor_char_boundary(MAX_REASON_BYTES)];
         // Reasons that differ only in a size or a version are the same.
-        let kind = why.replace(|character: char| character.is_ascii_digit(), "");
+        let kind = reason.replace(|character: char| character.is_ascii_digit(), "");
         if self.connection_warnings.allows_once(format!("{} {kind}", client.ip())) {
-            tracing::warn!(%client, ?why, "connection closed");
+            tracing::warn!(%client, ?reason, "connection closed");
         }
     }
 }

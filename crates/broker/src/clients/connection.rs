@@ -92,12 +92,12 @@ impl Connection {
     }
 
     /// Logs the reason why a client's TLS handshake failed.
-    pub(crate) fn log_failed_handshake(&self, why: &std::io::Error) {
-        self.log_refusal(&format!("TLS failed with a client, which must use SSL or SASL_SSL: {why}"));
+    pub(crate) fn log_failed_handshake(&self, reason: &std::io::Error) {
+        self.log_rejection(&format!("TLS failed with a client, which must use SSL or SASL_SSL: {reason}"));
     }
 
-    fn log_refusal(&self, why: &str) {
-        self.broker.audit.refused_connection(self.peer.address.ip(), &self.peer.listener.name, why);
+    fn log_rejection(&self, reason: &str) {
+        self.broker.audit.refused_connection(self.peer.address.ip(), &self.peer.listener.name, reason);
     }
 
     /// Serves the client until the connection ends, or until it must move to another thread. It moves between two
@@ -109,11 +109,11 @@ impl Connection {
         match self.run(stream, thread).await {
             Ok(end) => return end,
             Err(Close::Gone) => {}
-            Err(why @ (Close::Login(_) | Close::LoginTooSlow | Close::LoginExpired | Close::NotLoggedIn(_))) => {
-                self.log_refusal(&why.to_string())
+            Err(err @ (Close::Login(_) | Close::LoginTooSlow | Close::LoginExpired | Close::NotLoggedIn(_))) => {
+                self.log_rejection(&err.to_string())
             }
-            Err(why @ Close::Idle) => tracing::info!(client = %self.peer.address, %why, "connection closed"),
-            Err(why) => self.broker.warn_of_close(self.peer.address, &why.to_string()),
+            Err(err @ Close::Idle) => tracing::info!(client = %self.peer.address, %err, "connection closed"),
+            Err(err) => self.broker.warn_of_close(self.peer.address, &err.to_string()),
         }
         End::Over
     }
@@ -132,11 +132,12 @@ impl Connection {
             if thread.must_move() && self.in_work.is_empty() {
                 return Ok(End::Moves);
             }
-            if let Some(why) = self.peer.redirects.reason_to_close() {
+            if let Some(err) = self.peer.redirects.reason_to_close() {
                 self.answer_all(stream).await?;
-                return Err(why);
+                return Err(err);
             }
-            let (is_busy, is_full) = (!self.in_work.is_empty(), self.in_work.len() >= MAX_IN_FLIGHT);
+            let is_busy = !self.in_work.is_empty();
+            let is_full = self.in_work.len() >= MAX_IN_FLIGHT;
             tokio::select! {
                 biased;
                 response = first(&mut self.in_work) => self.respond(stream, response?).await?,
@@ -148,7 +149,7 @@ impl Connection {
                     Ok((frame, share)) => self.begin(stream, frame, share).await?,
                     // The requests in flight are answered first, and the idle time starts again.
                     Err(Close::Idle) if is_busy => {}
-                    Err(why) => return Err(why),
+                    Err(err) => return Err(err),
                 },
             }
         }
@@ -217,10 +218,7 @@ impl Connection {
             // If it comes too early, its handler rejects it.
             return Ok(renewed.is_none_or(|at| at.elapsed() >= MIN_LOGIN_INTERVAL));
         }
-        match expires.is_some_and(|expires| Instant::now() >= expires) {
-            true => Err(Close::LoginExpired),
-            false => Ok(false),
-        }
+        if expires.is_some_and(|expires| Instant::now() >= expires) { Err(Close::LoginExpired) } else { Ok(false) }
     }
 
     /// Writes a response, together with the next ones that are ready.
@@ -261,7 +259,7 @@ impl Connection {
                 Ok(1..) => {}
                 Ok(0) => return Err(Close::Gone),
                 Err(Close::Idle) => return Err(Close::Unread),
-                Err(why) => return Err(why),
+                Err(err) => return Err(err),
             }
         }
         // The TLS layer may still have the end of the response in its buffer.

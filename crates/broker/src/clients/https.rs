@@ -33,9 +33,9 @@ impl Https {
             }
         }
         let address = config.http().map(ToString::to_string).unwrap_or_default();
-        let why =
+        let reason =
             "http.tls.enable is true, and no listener has a certificate; set ssl.keystore.location, or use --secure";
-        Err(StartError::Listen { address, why: why.to_owned() })
+        Err(StartError::Listen { address, reason: reason.to_owned() })
     }
 
     /// Does the handshake with a browser.

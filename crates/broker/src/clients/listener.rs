@@ -49,7 +49,8 @@ impl Listener {
             None => None,
         };
         let has_login = configured.security.protocol.has_login();
-        let (connected, accept_rate) = (AtomicUsize::new(0), AcceptRate::default());
+        let connected = AtomicUsize::new(0);
+        let accept_rate = AcceptRate::default();
         Ok(Listener {
             name: configured.name.clone(),
             advertised,

@@ -18,7 +18,7 @@ use crate::request::error::Close;
 const MAX_DURATION: Duration = Duration::from_secs(10);
 
 /// A client that is not redirected again for this long is assumed to have followed the redirect.
-const MAX_PAUSE: Duration = Duration::from_secs(5);
+const MAX_BACKOFF: Duration = Duration::from_secs(5);
 
 /// The number of stale responses after which a connection is closed. The first one tells the client of the other
 /// brokers, and is all that many tools need.
@@ -43,8 +43,9 @@ pub(crate) struct Redirects {
 impl Redirects {
     /// Records that the client was sent to another broker.
     pub(crate) fn add(&self, subject: Redirect) {
-        let (now, mut tracked) = (Instant::now(), self.tracked.lock());
-        tracked.take_if(|(_, _, last)| now - *last > MAX_PAUSE);
+        let now = Instant::now();
+        let mut tracked = self.tracked.lock();
+        tracked.take_if(|(_, _, last)| now - *last > MAX_BACKOFF);
         let (known, first, last) = tracked.get_or_insert((subject, now, now));
         if *known == subject {
             *last = now;

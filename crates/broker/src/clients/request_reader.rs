@@ -69,7 +69,8 @@ impl RequestReader {
     }
 
     async fn read<S: AsyncRead + Unpin>(&mut self, stream: &mut S, is_busy: bool) -> Result<(), Close> {
-        let (holds_share, read) = (self.share.is_some(), stream.read_buf(self.frames.buffer()));
+        let holds_share = self.share.is_some();
+        let read = stream.read_buf(self.frames.buffer());
         // A client that waits for a response is not idle, so it needs no timer.
         let bytes =
             if is_busy && !holds_share { read.await? } else { self.budget.wait(self.idle, holds_share, read).await? };

@@ -113,14 +113,17 @@ impl ClientThreads {
         let busy = || -> Vec<Duration> {
             others().map(|thread| thread.metrics().worker_total_busy_duration(0)).chain([own_time()]).collect()
         };
-        let (mut busy_before, mut then, mut idle_cores) = (busy(), Instant::now(), IdleCores::default());
+        let mut busy_before = busy();
+        let mut then = Instant::now();
+        let mut idle_cores = IdleCores::default();
         loop {
             tokio::select! {
                 biased;
                 () = broker.stop.requested() => return,
                 () = sleep(MEASURE_INTERVAL) => {}
             }
-            let (busy, now) = (busy(), Instant::now());
+            let busy = busy();
+            let now = Instant::now();
             let load = |(busy, before): (&Duration, &Duration)| (*busy - *before).div_duration_f64(now - then);
             let loads: Vec<f64> = busy.iter().zip(&busy_before).map(load).collect();
             let load: f64 = loads.iter().sum();
@@ -151,7 +154,8 @@ impl Thresholds {
     /// Returns the number of threads to spread over, given the load of each thread. With more threads, each wake-up
     /// handles fewer requests, so a machine with many cores uses only as many as it needs.
     fn threads(&self, in_use: usize, loads: &[f64]) -> usize {
-        let (all, busiest) = (loads.iter().sum::<f64>(), loads.iter().copied().fold(0.0, f64::max));
+        let all = loads.iter().sum::<f64>();
+        let busiest = loads.iter().copied().fold(0.0, f64::max);
         match in_use {
             0 if all > self.spread_above => 2,
             0 => 0,

@@ -135,7 +135,9 @@ async fn read_all(
     certificate: &Certificate,
     clients: Option<&ClientCertificates>,
 ) -> Result<Files, TlsError> {
-    let (disk, own, clients) = (env.disk.clone(), certificate.clone(), clients.cloned());
+    let disk = env.disk.clone();
+    let own = certificate.clone();
+    let clients = clients.cloned();
     let trusted = clients.as_ref().and_then(|clients| clients.trusted.as_ref());
     let is_file = |place: &Pem| matches!(place, Pem::File(_));
     let are_files = is_file(&own.chain) || is_file(&own.key) || trusted.is_some_and(is_file);
@@ -160,15 +162,15 @@ fn to_pem(
 ) -> Result<PemFile, TlsError> {
     match open(&text) {
         Ok(text) => Ok(PemFile { name, text }),
-        Err(why) => Err(TlsError::Store { file: name, why: why.to_string() }),
+        Err(reason) => Err(TlsError::Store { file: name, reason: reason.to_string() }),
     }
 }
 
 fn acceptor(files: &Files, security: &ListenerSecurity) -> Result<TlsAcceptor, TlsError> {
     let Files { chain, key, trusted } = files;
-    let unusable = |why| match why {
+    let unusable = |reason| match reason {
         rustls::Error::InconsistentKeys(_) => TlsError::Mismatch { chain: chain.name.clone(), key: key.name.clone() },
-        why => TlsError::Unusable { chain: chain.name.clone(), why },
+        reason => TlsError::Unusable { chain: chain.name.clone(), reason },
     };
     let mut provider = tls_provider();
     provider.cipher_suites.retain(|suite| security.suites.0.contains(&name_of(*suite).as_str()));
@@ -182,8 +184,10 @@ fn acceptor(files: &Files, security: &ListenerSecurity) -> Result<TlsAcceptor, T
         None => config.with_no_client_auth(),
         Some((trusted, clients)) => {
             let store = Trusted::new(trusted.certificates()?);
-            let bad =
-                |why: TrustStoreError| TlsError::BadAuthority { file: trusted.name.clone(), why: why.to_string() };
+            let bad = |reason: TrustStoreError| TlsError::BadAuthority {
+                file: trusted.name.clone(),
+                reason: reason.to_string(),
+            };
             let store = store.map_err(bad)?;
             warn_of_ambiguous_certificates(&store, &trusted.name);
             let verifier = ClientVerifier::new(store, clients.are_required);

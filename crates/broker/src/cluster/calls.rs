@@ -60,7 +60,7 @@ impl Broker {
             return Ok(question.answer(self.clone()).await);
         }
         let answer = self.links.ask(to, Q::KIND, encode(&question)).await?;
-        rmp_serde::from_slice(&answer).map_err(|why| format!("a malformed response: {why}"))
+        rmp_serde::from_slice(&answer).map_err(|err| format!("a malformed response: {err}"))
     }
 }
 
@@ -69,7 +69,7 @@ pub(crate) fn encode(value: &impl Serialize) -> Bytes {
 }
 
 async fn answer_to<Q: PeerRequest>(broker: Arc<Broker>, body: Bytes) -> Result<Message, String> {
-    let question: Q = rmp_serde::from_slice(&body).map_err(|why| format!("a malformed request: {why}"))?;
+    let question: Q = rmp_serde::from_slice(&body).map_err(|err| format!("a malformed request: {err}"))?;
     Ok(Message::from(encode(&question.answer(broker).await)))
 }
 
@@ -92,7 +92,7 @@ pub(crate) fn answer(broker: Option<Arc<Broker>>, kind: u8, body: Bytes) -> BoxF
             kinds::KNOWN_OBJECTS => answer_to::<ListKnownObjects>(broker, body).await,
             kinds::TIERS => answer_to::<DescribeTiers>(broker, body).await,
             kinds::ENVELOPES => answer_to::<messaging::Envelopes>(broker, body).await,
-            kinds::AMQP_REPORT => answer_to::<management::Wanted>(broker, body).await,
+            kinds::AMQP_REPORT => answer_to::<rabbitmq_api::Wanted>(broker, body).await,
             kinds::MIRROR => mirror::answer_call(broker.mirror_host(), &body).await.map(|it| Bytes::from(it).into()),
             kinds::LED => metrics::serve(broker).await,
             other => Err(format!("calls of kind {other} are not known to this version")),
@@ -106,8 +106,8 @@ mod tests {
 
     #[test]
     fn an_outcome_is_a_pair_on_the_wire_as_in_all_versions() {
-        let (taken, refused): (Outcome<i64>, Outcome<i64>) = (Ok(7).into(), Err(ErrorCode::NotCoordinator).into());
+        let (taken, rejected): (Outcome<i64>, Outcome<i64>) = (Ok(7).into(), Err(ErrorCode::NotCoordinator).into());
         assert_eq!(encode(&taken), [0x92, 0, 7][..]);
-        assert_eq!(encode(&refused), [0x92, 16, 0][..]);
+        assert_eq!(encode(&rejected), [0x92, 16, 0][..]);
     }
 }

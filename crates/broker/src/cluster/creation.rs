@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use controller::placement::internal_replicas;
-use controller::{Defaults, Growth, Layout, Refusal, Settings, SubmitError, TopicImage, TopicSpec};
+use controller::{Defaults, Growth, Layout, Rejection, Settings, SubmitError, TopicImage, TopicSpec};
 use model::{ErrorCode, TopicName};
 use tokio::time::{sleep, timeout};
 
@@ -21,7 +21,7 @@ impl Broker {
     pub(crate) async fn create(
         &self,
         specs: Vec<TopicSpec>,
-    ) -> Result<Vec<Result<Arc<TopicImage>, Refusal>>, SubmitError> {
+    ) -> Result<Vec<Result<Arc<TopicImage>, Rejection>>, SubmitError> {
         let created = self.controller.create_topics(specs).await?;
         let topics: Vec<Arc<TopicImage>> = created.iter().flatten().cloned().collect();
         if timeout(OPENING_TIMEOUT, self.wait_until_open(&topics)).await.is_err() {
@@ -34,7 +34,7 @@ impl Broker {
     pub(crate) async fn grow(
         &self,
         growths: Vec<Growth>,
-    ) -> Result<Vec<Result<Arc<TopicImage>, Refusal>>, SubmitError> {
+    ) -> Result<Vec<Result<Arc<TopicImage>, Rejection>>, SubmitError> {
         let grown = self.controller.create_partitions(growths).await?;
         let topics: Vec<Arc<TopicImage>> = grown.iter().flatten().cloned().collect();
         if timeout(OPENING_TIMEOUT, self.wait_until_open(&topics)).await.is_err() {
@@ -48,12 +48,12 @@ impl Broker {
     pub(crate) async fn create_automatically(&self, names: Vec<TopicName>) {
         let specs = names.into_iter().map(|name| self.default_spec(name)).collect();
         match self.create(specs).await {
-            Ok(results) => results.into_iter().filter_map(Result::err).for_each(|refusal| {
-                if refusal.code != ErrorCode::TopicAlreadyExists {
-                    tracing::warn!(why = %refusal.message, "a topic was not created");
+            Ok(results) => results.into_iter().filter_map(Result::err).for_each(|rejection| {
+                if rejection.code != ErrorCode::TopicAlreadyExists {
+                    tracing::warn!(reason = %rejection.message, "a topic was not created");
                 }
             }),
-            Err(why) => tracing::warn!(%why, "topics were not created"),
+            Err(reason) => tracing::warn!(%reason, "topics were not created"),
         }
     }
 

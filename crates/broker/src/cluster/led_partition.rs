@@ -90,22 +90,23 @@ impl LedPartition {
         other: Option<PartitionBatch>,
     ) -> impl Future<Output = Result<(), ErrorCode>> + Send + use<> {
         let shard = &self.here.shard;
-        let proposed = match shard.health().accepts_writes() {
-            true => match self.encode(node.env.stable_clock.now_ms(), records, transaction, other.as_ref()) {
-                Ok(entry) => shard.propose(entry).await.map_err(|why| why.code()),
-                Err(why) => {
-                    tracing::error!(partition = %self.id, %why, "a coordinator's records can't be written as a batch");
+        let proposed = if shard.health().accepts_writes() {
+            match self.encode(node.env.stable_clock.now_ms(), records, transaction, other.as_ref()) {
+                Ok(entry) => shard.propose(entry).await.map_err(|err| err.code()),
+                Err(err) => {
+                    tracing::error!(partition = %self.id, %err, "a coordinator's records can't be written as a batch");
                     Err(ErrorCode::UnknownServerError)
                 }
-            },
-            false => Err(ErrorCode::KafkaStorageError),
+            }
+        } else {
+            Err(ErrorCode::KafkaStorageError)
         };
         async move {
-            match proposed?.await.map_err(|why| why.code())?.1 {
+            match proposed?.await.map_err(|err| err.code())?.1 {
                 Outcome::Appended(results) => {
                     results.into_iter().try_for_each(|result| result.map(drop).map_err(moved))
                 }
-                Outcome::Refused(code) => Err(code),
+                Outcome::Rejected(code) => Err(code),
                 _ => Ok(()),
             }
         }

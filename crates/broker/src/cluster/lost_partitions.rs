@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use controller::{LostPartition, Refusal, SubmitError};
+use controller::{LostPartition, Rejection, SubmitError};
 use model::{PartitionId, RaftGroupId};
 use tokio::time::timeout;
 
@@ -23,7 +23,7 @@ impl Broker {
         partitions: &[PartitionId],
         lost: &BTreeSet<RaftGroupId>,
         within: Duration,
-    ) -> Result<Vec<Result<(), Refusal>>, SubmitError> {
+    ) -> Result<Vec<Result<(), Rejection>>, SubmitError> {
         let image = self.image();
         let is_lost = |id: &PartitionId| image.partition(*id).is_some_and(|place| lost.contains(&place.shard));
         debug_assert!(partitions.iter().all(is_lost), "only lost partitions begin anew");

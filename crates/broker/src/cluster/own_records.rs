@@ -15,7 +15,7 @@ use crate::cluster::calls::PeerRequest;
 use crate::cluster::led_partition::PartitionBatch;
 use crate::produce::admission::check_batch;
 use crate::produce::deadline::Deadline;
-use crate::produce::produced::Refused;
+use crate::produce::produced::Rejected;
 
 /// Asks the leader of a partition to append a batch.
 #[derive(Serialize, Deserialize)]
@@ -36,7 +36,7 @@ impl PeerRequest for Append {
             let partition = PartitionId { topic: TopicId(self.topic), index: self.partition };
             match broker.append_here(PartitionBatch { partition, batch: self.batch.into() }).await {
                 Ok(_) => (ErrorCode::None.code(), None),
-                Err(refused) => (refused.code.code(), refused.message),
+                Err(rejected) => (rejected.code.code(), rejected.message),
             }
         })
     }
@@ -44,7 +44,7 @@ impl PeerRequest for Append {
 
 impl Broker {
     /// Appends a batch at the partition's leader, and returns when a majority has it.
-    pub(crate) async fn append_own(self: &Arc<Self>, own: PartitionBatch) -> Result<(), Refused> {
+    pub(crate) async fn append_own(self: &Arc<Self>, own: PartitionBatch) -> Result<(), Rejected> {
         let id = own.partition;
         let leader = self.leader_at(id)?;
         if leader == self.id() {
@@ -52,34 +52,34 @@ impl Broker {
         }
         let append = Append { topic: id.topic.0, partition: id.index, batch: own.batch.into() };
         let answer = self.ask(leader, append).await;
-        let (code, message) = answer.map_err(|why| Refused::because(ErrorCode::LeaderNotAvailable, why))?;
+        let (code, message) = answer.map_err(|err| Rejected::because(ErrorCode::LeaderNotAvailable, err))?;
         match ErrorCode::from_code(code) {
             ErrorCode::None => Ok(()),
-            code => Err(Refused { message, ..Refused::from(code) }),
+            code => Err(Rejected { message, ..Rejected::from(code) }),
         }
     }
 
     /// Appends a batch to a partition that this broker leads, and returns the offset of the first record.
-    pub(crate) async fn append_here(&self, own: PartitionBatch) -> Result<i64, Refused> {
+    pub(crate) async fn append_here(&self, own: PartitionBatch) -> Result<i64, Rejected> {
         let (shard, PartitionBatch { partition, batch }) = self.check_own(own)?;
         let mut entry = AppendEntry::default();
         entry.push(partition, &batch);
-        let proposal = shard.propose(entry.encode(self.env.stable_clock.now_ms())).await.map_err(|why| why.code())?;
+        let proposal = shard.propose(entry.encode(self.env.stable_clock.now_ms())).await.map_err(|err| err.code())?;
         let outcome =
             Deadline::without_timeout().wait(self, &shard, proposal).await.ok_or(ErrorCode::RequestTimedOut)?;
-        match outcome.map_err(|why| why.code())?.1 {
+        match outcome.map_err(|err| err.code())?.1 {
             Outcome::Appended(results) => {
                 let first = results.into_iter().next().unwrap_or(Err(ErrorCode::UnknownServerError));
-                first.map(|appended| appended.base_offset).map_err(Refused::from)
+                first.map(|appended| appended.base_offset).map_err(Rejected::from)
             }
-            Outcome::Refused(code) => Err(code.into()),
+            Outcome::Rejected(code) => Err(code.into()),
             _ => Err(ErrorCode::UnknownServerError.into()),
         }
     }
 
     /// Validates a batch for a partition that this broker leads, as if a client had sent it. Returns the shard to
     /// append to, and the batch with the topic's timestamp settings applied.
-    pub(crate) fn check_own(&self, own: PartitionBatch) -> Result<(Shard, PartitionBatch), Refused> {
+    pub(crate) fn check_own(&self, own: PartitionBatch) -> Result<(Shard, PartitionBatch), Rejected> {
         let image = self.image();
         let topic = image.topic_by_id(own.partition.topic).ok_or(ErrorCode::UnknownTopicId)?;
         let led = self.led(&image, topic, own.partition.index)?;

@@ -1,7 +1,7 @@
 //! Raises the replication factor of all topics, for `tidelog cluster replicate`.
 
 use controller::plan::{add_members, shards_below};
-use controller::{Command, Outcome, Refusal, ShardImage};
+use controller::{Command, Outcome, Rejection, ShardImage};
 use model::ErrorCode;
 
 use crate::broker::Broker;
@@ -9,7 +9,7 @@ use crate::broker::Broker;
 impl Broker {
     /// Adds members to all shards with fewer than `factor`. Skips shards without a live leader. The new replicas copy
     /// the records after this returns.
-    pub(crate) async fn raise_replication_factor(&self, factor: usize) -> Result<(), Refusal> {
+    pub(crate) async fn raise_replication_factor(&self, factor: usize) -> Result<(), Rejection> {
         loop {
             self.controller.refresh().await?;
             let image = self.image();
@@ -19,7 +19,7 @@ impl Broker {
                     "{factor} replicas need {factor} brokers that are online and not drained, and the cluster has \
                      {available}: add brokers with `tidelog cluster add`"
                 );
-                return Err(Refusal::new(ErrorCode::InvalidReplicationFactor, message));
+                return Err(Rejection::new(ErrorCode::InvalidReplicationFactor, message));
             }
             let has_leader = |shard: &&ShardImage| {
                 self.lead_of(shard.id).and_then(|lead| image.broker(lead.leader)).is_some_and(|leader| !leader.fenced)
@@ -29,9 +29,9 @@ impl Broker {
             // A change is stale if a shard's members have changed meanwhile. The next round plans it again.
             if let Outcome::MembersChanged(results) =
                 self.controller.submit(Command::ChangeShardMembers(change)).await?
-                && let Some(refusal) = results.into_iter().filter_map(Result::err).find(|it| !it.is_stale())
+                && let Some(rejection) = results.into_iter().filter_map(Result::err).find(|it| !it.is_stale())
             {
-                return Err(refusal);
+                return Err(rejection);
             }
         }
         self.spread_image().await;

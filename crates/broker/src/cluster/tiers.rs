@@ -34,7 +34,8 @@ impl PeerRequest for DescribeTiers {
     const KIND: u8 = kinds::TIERS;
     type Answer = Vec<TieredReplica>;
     fn answer(self, broker: Arc<Broker>) -> BoxFuture<Vec<TieredReplica>> {
-        let (image, shards) = (broker.image(), broker.shards.load_full());
+        let image = broker.image();
+        let shards = broker.shards.load_full();
         let find = |id: &PartitionId| shards.get(&image.partition(*id)?.shard)?.shard.view().get(*id);
         let tiered: Vec<_> = self.partitions.iter().filter_map(find).filter(|it| it.log.is_in_bucket()).collect();
         let describe = |partition: Arc<Partition>| {

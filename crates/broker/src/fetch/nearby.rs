@@ -82,7 +82,8 @@ impl Broker {
         let shard = led.shard.id();
         let followers = led.shard.group().followers().into_iter();
         let may_serve = |it: &Follower| {
-            let (id, is_close) = (it.member.broker(), it.caught_up.is_some_and(|at| at.elapsed() <= CLOSE_BEHIND));
+            let id = it.member.broker();
+            let is_close = it.caught_up.is_some_and(|at| at.elapsed() <= CLOSE_BEHIND);
             is_close
                 && near.contains(&id)
                 && self.links.leaders.is_readable(shard, id)

@@ -61,8 +61,9 @@ impl Read {
 
 /// Reads batches. `last_stable` and `aborted` in the result are valid only with `only_committed`.
 pub(super) fn fetch(partition: &Partition, range: &ReadRange, only_committed: bool) -> Result<Committed, LogError> {
-    match only_committed {
-        true => partition.fetch_committed(range),
-        false => partition.log.fetch(range).map(|fetched| Committed { fetched, last_stable: -1, aborted: Vec::new() }),
+    if only_committed {
+        partition.fetch_committed(range)
+    } else {
+        partition.log.fetch(range).map(|fetched| Committed { fetched, last_stable: -1, aborted: Vec::new() })
     }
 }

@@ -49,7 +49,7 @@ impl Reader {
         if broker.allows(&caller.who(), image, Operation::Read, ResourceType::Topic, topic) {
             return Ok(());
         }
-        broker.audit.refused(&caller.who(), Operation::Read, ResourceType::Topic, topic);
+        broker.audit.rejected(&caller.who(), Operation::Read, ResourceType::Topic, topic);
         Err(ErrorCode::TopicAuthorizationFailed)
     }
 }
@@ -122,13 +122,12 @@ fn read_one(broker: &Broker, image: &ClusterImage, wanted: &Wanted, range: &Read
     }
     if read.diverging.is_none() && !read.is_ahead {
         let partition = &replica.partition;
-        let fetched = match is_remote(broker, partition, wanted.offset) {
-            false => Some(fetch(partition, range, reader.only_committed)),
-            true => {
-                let max_bytes = wanted.max_bytes.min(reader.max_bytes) as u64;
-                let request = RemoteRequest { offset: wanted.offset, max_bytes, only_committed: reader.only_committed };
-                broker.remote_reads.poll(&*broker.env.executor, (reader.connection, partition), request, range, || {})
-            }
+        let fetched = if is_remote(broker, partition, wanted.offset) {
+            let max_bytes = wanted.max_bytes.min(reader.max_bytes) as u64;
+            let request = RemoteRequest { offset: wanted.offset, max_bytes, only_committed: reader.only_committed };
+            broker.remote_reads.poll(&*broker.env.executor, (reader.connection, partition), request, range, || {})
+        } else {
+            Some(fetch(partition, range, reader.only_committed))
         };
         match fetched {
             None => read.is_pending = true,
@@ -141,7 +140,7 @@ fn read_one(broker: &Broker, image: &ClusterImage, wanted: &Wanted, range: &Read
                 read.aborted = aborted;
             }
             Some(Err(LogError::OffsetOutOfRange { .. })) => return Read::failed(ErrorCode::OffsetOutOfRange),
-            Some(Err(why)) => read.error = Some(broker.report_failed_read(partition, wanted.offset, &why)),
+            Some(Err(err)) => read.error = Some(broker.report_failed_read(partition, wanted.offset, &err)),
         }
     }
     read.partition = Some(replica.partition);

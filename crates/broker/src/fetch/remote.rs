@@ -64,7 +64,8 @@ impl RemoteReads {
         range: &ReadRange,
         on_finish: impl FnOnce() + Send + 'static,
     ) -> Option<Result<Committed, LogError>> {
-        let (key, mut reads) = ((consumer, partition.id), self.0.reads.lock());
+        let key = (consumer, partition.id);
+        let mut reads = self.0.reads.lock();
         match reads.get_mut(&key) {
             Some(RemoteRead { result: None, .. }) => return None,
             Some(RemoteRead { request: known, result: Some(Ok(read)), is_delivered, used_at }) if *known == request => {

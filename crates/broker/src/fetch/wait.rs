@@ -59,7 +59,7 @@ pub(crate) async fn read_once(broker: &Arc<Broker>, wanted: &Arc<[Wanted]>, read
     if !is_cold(broker, wanted, reader) {
         return read_all(broker, wanted, reader, false);
     }
-    let (at, reader) = (broker.clone(), wanted.clone(), reader.clone());
+    let (at, cold, reader) = (broker.clone(), wanted.clone(), reader.clone());
     broker.env.blocking(move || read_all(&at, &cold, &reader, true)).await
 }
 

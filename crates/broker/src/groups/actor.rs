@@ -46,7 +46,8 @@ fn check_interval(broker: &Broker) -> Duration {
 /// stops.
 pub(super) async fn run(broker: Arc<Broker>, live: Arc<Live>, mut asks: mpsc::Receiver<Ask>) {
     let expiry = (None, Instant::now() + check_interval(&broker));
-    let (callers, writes) = (BTreeMap::new(), FuturesOrdered::new());
+    let callers = BTreeMap::new();
+    let writes = FuturesOrdered::new();
     let mut actor = Actor { broker, live, callers, next_caller: 0, writes, expiry };
     model::spawn(find_deleted_topics(actor.broker.clone(), actor.live.clone()));
     actor.coordinate(&mut asks).await;
@@ -58,7 +59,8 @@ pub(super) async fn run(broker: Arc<Broker>, live: Arc<Live>, mut asks: mpsc::Re
 impl Actor {
     async fn coordinate(&mut self, asks: &mut mpsc::Receiver<Ask>) {
         let here = &self.live.partition.here;
-        let (mut status, mut partitions) = (here.status.clone(), here.shard.view().changes());
+        let mut status = here.status.clone();
+        let mut partitions = here.shard.view().changes();
         let stopping = self.broker.clone();
         let mut stopping = std::pin::pin!(stopping.stop.requested());
         while self.live.partition.holds(&self.broker) && self.live.is_on_time(&self.broker) {
@@ -86,10 +88,7 @@ impl Actor {
                     Some(ask) => self.handle(ask),
                     None => return,
                 },
-                () = sleep_until(deadline) => match self.live.is_on_time(&self.broker) {
-                    true => self.expire(),
-                    false => return,
-                },
+                () = sleep_until(deadline) => if self.live.is_on_time(&self.broker) { self.expire() } else { return; },
             };
             self.execute(effects).await;
         }

@@ -37,14 +37,16 @@ impl Broker {
         else {
             return;
         };
-        missed.sort_by_key(Membership::patience);
-        let (broker, connection, closed) = (self.clone(), peer.connection, Instant::now());
+        missed.sort_by_key(Membership::time_limit);
+        let broker = self.clone();
+        let connection = peer.connection;
+        let closed = Instant::now();
         spawn_in(&runtime, async move {
             for member in missed {
                 tokio::select! {
                     biased;
                     () = broker.stop.requested() => return,
-                    () = sleep(member.patience().saturating_sub(closed.elapsed())) => {}
+                    () = sleep(member.time_limit().saturating_sub(closed.elapsed())) => {}
                 }
                 if broker.groups.present.remove(&member.key, connection) {
                     broker.let_leave(&member.key).await;
@@ -57,8 +59,8 @@ impl Broker {
         let reason = Some("the member's connection was closed, and it has not reconnected".to_owned());
         let member = LeavingMember { member_id: member.to_string(), instance_id: None, reason };
         let leave = LeaveRequest { group: group.to_string(), members: vec![member] };
-        if let Err(why) = self.ask_group(Request::Leave(leave)).await {
-            tracing::debug!(%group, why = why.name(), "a disconnected member stays until its session times out");
+        if let Err(err) = self.ask_group(Request::Leave(leave)).await {
+            tracing::debug!(%group, err = err.name(), "a disconnected member stays until its session times out");
         }
     }
 }

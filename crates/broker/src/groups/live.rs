@@ -50,7 +50,8 @@ impl Live {
     /// ended, or if `step` returns `None`.
     pub(super) fn enter<R>(&self, node: &Node, step: impl FnOnce(&mut Groups, i64) -> Option<R>) -> Option<R> {
         let mut groups = self.groups.lock();
-        let (groups, now_ms) = (groups.as_mut()?, self.timeline.now_ms());
+        let groups = groups.as_mut()?;
+        let now_ms = self.timeline.now_ms();
         self.load.call_once(|| {
             if let Some(store) = self.partition.groups() {
                 groups.load_all(Context { now_ms, store: &store, cluster: &ClusterView::now(node) });

@@ -47,7 +47,7 @@ pub(super) struct Membership {
 
 impl Membership {
     /// Returns the silence after which the member counts as dead.
-    pub(super) fn patience(&self) -> Duration {
+    pub(super) fn time_limit(&self) -> Duration {
         MIN_SILENCE.max(self.longest * 3 / 2)
     }
 }
@@ -57,7 +57,8 @@ impl Memberships {
     /// `since_last` says whether the time since the last request counts as a heartbeat interval. It is false after a
     /// request that had to wait for other members, because that wait says nothing about this member.
     pub(super) fn note(&self, group: &str, member: &str, since_last: bool) -> Option<MemberKey> {
-        let (mut all, now) = (self.0.lock(), Instant::now());
+        let mut all = self.0.lock();
+        let now = Instant::now();
         if let Some(known) = all.iter_mut().find(|it| *it.key.0 == *group && *it.key.1 == *member) {
             if since_last {
                 known.longest = known.longest.max(now - known.heard);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use config::Owner;
-use controller::{Layout, Refusal, STREAMS_VERSION, Settings, TopicSpec};
+use controller::{Layout, Rejection, STREAMS_VERSION, Settings, TopicSpec};
 use coordinator::store::InternalTopic;
 use model::{ErrorCode, TopicName};
 
@@ -17,10 +17,10 @@ impl Broker {
     /// Returns an error unless the streams groups feature is enabled in the cluster. Brokers of earlier versions can't
     /// store streams groups.
     pub(crate) fn check_streams_version(&self) -> Result<(), (ErrorCode, String)> {
-        let remedy = "Streams groups need the feature streams.version at level 1. Enable it with `kafka-features upgrade \
+        let hint = "Streams groups need the feature streams.version at level 1. Enable it with `kafka-features upgrade \
                       --feature streams.version=1` once all brokers are upgraded.";
         match self.image().features().level(STREAMS_VERSION) {
-            ..1 => Err((ErrorCode::UnsupportedVersion, remedy.to_owned())),
+            ..1 => Err((ErrorCode::UnsupportedVersion, hint.to_owned())),
             1.. => Ok(()),
         }
     }
@@ -48,17 +48,17 @@ impl Broker {
         for topic in topics {
             match self.internal_spec(&topic) {
                 Ok(spec) => specs.push(spec),
-                Err(refusal) => failures.push(format!("{} ({})", topic.name, refusal.message)),
+                Err(rejection) => failures.push(format!("{} ({})", topic.name, rejection.message)),
             }
         }
         let names: Vec<TopicName> = specs.iter().map(|spec| spec.name.clone()).collect();
         match self.create(specs).await {
             Ok(created) => {
-                let refused = names.iter().zip(created).filter_map(|(name, created)| Some((name, created.err()?)));
-                let refused = refused.filter(|(_, refusal)| refusal.code != ErrorCode::TopicAlreadyExists);
-                failures.extend(refused.map(|(name, refusal)| format!("{name} ({})", refusal.message)));
+                let rejected = names.iter().zip(created).filter_map(|(name, created)| Some((name, created.err()?)));
+                let rejected = rejected.filter(|(_, rejection)| rejection.code != ErrorCode::TopicAlreadyExists);
+                failures.extend(rejected.map(|(name, rejection)| format!("{name} ({})", rejection.message)));
             }
-            Err(why) => failures.push(why.to_string()),
+            Err(err) => failures.push(err.to_string()),
         }
         if !failures.is_empty() {
             tracing::warn!(failures = failures.join(", "), "internal topics of a streams group were not created");
@@ -67,9 +67,9 @@ impl Broker {
         failures
     }
 
-    fn internal_spec(&self, topic: &InternalTopic) -> Result<TopicSpec, Refusal> {
+    fn internal_spec(&self, topic: &InternalTopic) -> Result<TopicSpec, Rejection> {
         let name = TopicName::parse(&topic.name)
-            .map_err(|why| Refusal::new(ErrorCode::InvalidTopicException, why.to_string()))?;
+            .map_err(|err| Rejection::new(ErrorCode::InvalidTopicException, err.to_string()))?;
         // 0 in a topology means the broker's default, which is -1 in CreateTopics.
         let replicas = if topic.replication_factor == 0 { -1 } else { topic.replication_factor };
         let layout = Layout::from_request(topic.partitions, replicas, Default::default(), self.layout_defaults())?;
@@ -77,7 +77,7 @@ impl Broker {
         let named = configs.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
         Owner::Topic
             .check_change(&configs, &named, &self.config())
-            .map_err(|why| Refusal::new(why.code(), why.to_string()))?;
+            .map_err(|err| Rejection::new(err.code(), err.to_string()))?;
         Ok(TopicSpec { name, layout, configs })
     }
 }

@@ -24,7 +24,7 @@ use super::live::Live;
 use crate::broker::Broker;
 
 /// The backoff between attempts to refresh the cluster image while the controller has no leader.
-const RETRY_PAUSE: Duration = Duration::from_secs(1);
+const RETRY_BACKOFF: Duration = Duration::from_secs(1);
 
 /// Finds the topics that were deleted before this coordinator started, and tells the coordinator.
 pub(super) async fn find_deleted_topics(broker: Arc<Broker>, live: Arc<Live>) {
@@ -32,10 +32,10 @@ pub(super) async fn find_deleted_topics(broker: Arc<Broker>, live: Arc<Live>) {
         let knows_all = live.deletions.knows_all.load(Ordering::Acquire);
         if !knows_all
             && !unknown_topics(&broker, &live.partition).is_empty()
-            && let Err(why) = broker.controller.refresh().await
+            && let Err(err) = broker.controller.refresh().await
         {
-            tracing::debug!(%why, "it is not known yet which topics with committed offsets were deleted");
-            sleep(RETRY_PAUSE).await;
+            tracing::debug!(%err, "it is not known yet which topics with committed offsets were deleted");
+            sleep(RETRY_BACKOFF).await;
             continue;
         }
         live.deletions.knows_all.store(true, Ordering::Release);

@@ -31,15 +31,17 @@ impl Context {
 
     /// Returns the token with this signature, if the client may change it.
     pub(crate) async fn own_token(&self, signature: &[u8]) -> Result<DelegationToken, ErrorCode> {
-        let (secret, signature) = (self.token_secret()?, signature.to_vec());
+        let secret = self.token_secret()?;
+        let signature = signature.to_vec();
         // This broker may not have heard of a new token yet.
-        self.broker.controller.refresh().await.map_err(|why| why.code())?;
+        self.broker.controller.refresh().await.map_err(|err| err.code())?;
         let image = self.broker.image();
         let find = move || image.tokens().find(|token| is_signature(&secret, &token.id, &signature)).cloned();
         let token = self.broker.env.blocking(find).await.ok_or(ErrorCode::DelegationTokenNotFound)?;
-        match token.may_be_renewed_by(self.principal()) {
-            true => Ok(Arc::unwrap_or_clone(token)),
-            false => Err(ErrorCode::DelegationTokenOwnerMismatch),
+        if token.may_be_renewed_by(self.principal()) {
+            Ok(Arc::unwrap_or_clone(token))
+        } else {
+            Err(ErrorCode::DelegationTokenOwnerMismatch)
         }
     }
 }
@@ -73,13 +75,14 @@ pub(crate) async fn run(broker: Arc<Broker>) {
             () = broker.stop.requested() => return,
             () = sleep(Duration::from_millis(interval_ms)) => {}
         }
-        let (image, now_ms) = (broker.image(), broker.env.stable_clock.now_ms());
+        let image = broker.image();
+        let now_ms = broker.env.stable_clock.now_ms();
         let expired: Vec<_> = image.tokens().filter(|token| !token.is_valid(now_ms)).map(|it| it.id.clone()).collect();
         if !expired.is_empty()
             && broker.controller.leader() == Some(broker.id())
-            && let Err(why) = broker.controller.change_tokens(Vec::new(), expired).await
+            && let Err(err) = broker.controller.change_tokens(Vec::new(), expired).await
         {
-            tracing::warn!(%why, "expired delegation tokens could not be removed");
+            tracing::warn!(%err, "expired delegation tokens could not be removed");
         }
     }
 }

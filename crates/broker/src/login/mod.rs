@@ -22,7 +22,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use config::ListenerSecurity;
 use model::ErrorCode;
 use security::{
-    BEARER_GIVES_UP, Bearer, Credential, LoginError, Scram, ScramServer, TOKEN_REFUSED, Token, TokenError, read_plain,
+    BEARER_GIVES_UP, Bearer, Credential, LoginError, Scram, ScramServer, TOKEN_REJECTED, Token, TokenError, read_plain,
     token_password,
 };
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
@@ -112,7 +112,7 @@ pub(crate) struct Login<'a> {
     /// The state of a SCRAM login whose client has a challenge to answer.
     challenged: Option<ScramServer>,
     /// The reason why the client's token was rejected. Set once the client has been sent the rejection.
-    refused: Option<TokenError>,
+    rejected: Option<TokenError>,
 }
 
 /// Lets a client log in. `first` is its first request, if it was read already.
@@ -149,19 +149,18 @@ where
     S: AsyncRead + AsyncWrite + Unpin,
 {
     let (mechanism, wraps) = choose(broker, peer, security, inbox, stream, first).await?;
-    let mut login = Login { broker, peer, security, mechanism, challenged: None, refused: None };
+    let mut login = Login { broker, peer, security, mechanism, challenged: None, rejected: None };
     loop {
         // Some clients hang up as soon as they learn that their token is rejected.
         let frame = inbox.next(stream, false).await;
         let (frame, _share) =
-            frame.map_err(|why| login.refused.take().map_or(why, |fault| Close::Login(fault.into())))?;
-        let (header, message) = match wraps {
-            true => {
-                let (header, body) = request(frame, ApiKey::SaslAuthenticate)?;
-                let request: SaslAuthenticateRequest = wire::decode(header.version, body)?;
-                (Some(header), request.auth_bytes)
-            }
-            false => (None, frame),
+            frame.map_err(|err| login.rejected.take().map_or(err, |fault| Close::Login(fault.into())))?;
+        let (header, message) = if wraps {
+            let (header, body) = request(frame, ApiKey::SaslAuthenticate)?;
+            let request: SaslAuthenticateRequest = wire::decode(header.version, body)?;
+            (Some(header), request.auth_bytes)
+        } else {
+            (None, frame)
         };
         match login.step(message).await.and_then(|step| login.same_user(step)) {
             Ok(Step::Challenge(challenge)) => write(stream, answer(header.as_ref(), challenge, 0)?).await?,
@@ -174,30 +173,30 @@ where
                 return Ok(LoggedIn { principal: format!("User:{name}").into(), expires, is_by_token });
             }
             // Clients reconnect after a closed connection, but give up after a failed authentication.
-            Err(why @ LoginError::Token(TokenError::KeysUnavailable)) => return Err(Close::Login(why)),
-            Err(why) => {
+            Err(err @ LoginError::Token(TokenError::KeysUnavailable)) => return Err(Close::Login(err)),
+            Err(err) => {
                 // Guessing passwords must be slow.
                 let delay_ms = broker.config().connection_failed_authentication_delay_ms();
                 sleep(Duration::from_millis(u64::try_from(delay_ms).unwrap_or(0))).await;
                 if let Some(header) = header {
-                    let refused = SaslAuthenticateResponse::default()
+                    let rejected = SaslAuthenticateResponse::default()
                         .with_error_code(ErrorCode::SaslAuthenticationFailed.code())
-                        .with_error_message(Some(text(refusal(mechanism, &why))));
-                    write(stream, encode(&header, refused)?).await?;
+                        .with_error_message(Some(text(rejection(mechanism, &err))));
+                    write(stream, encode(&header, rejected)?).await?;
                 }
-                return Err(Close::Login(why));
+                return Err(Close::Login(err));
             }
         }
     }
 }
 
 /// Returns Kafka's error message for a failed login.
-fn refusal(mechanism: Mechanism, why: &LoginError) -> String {
-    if let LoginError::OtherUser { .. } = why {
+fn rejection(mechanism: Mechanism, reason: &LoginError) -> String {
+    if let LoginError::OtherUser { .. } = reason {
         return "Cannot change principals during re-authentication".to_owned();
     }
     match mechanism {
-        Mechanism::Bearer => String::from_utf8_lossy(TOKEN_REFUSED).into_owned(),
+        Mechanism::Bearer => String::from_utf8_lossy(TOKEN_REJECTED).into_owned(),
         Mechanism::Plain => "Authentication failed: Invalid username or password".to_owned(),
         Mechanism::Scram(mechanism) => format!(
             "Authentication failed during authentication due to invalid credentials with SASL mechanism {}",
@@ -229,8 +228,7 @@ where
             Incoming::UnsupportedApiVersions { .. } => true,
         };
         if asks_for_versions {
-            write(stream, dispatch::begin(broker, peer, frame, cold.handle_request).await?.response.await?.frame)
-                .await?;
+            write(stream, dispatch::begin(broker, peer, frame).await?.response.await?.frame).await?;
             continue;
         }
         let (header, body) = request(frame, ApiKey::SaslHandshake)?;
@@ -293,8 +291,12 @@ impl Login<'_> {
             return Ok(Step::Done(user, proof.into()));
         }
         let (env, meta) = (&self.broker.env, &self.broker.meta);
-        let (image, config, now_ms) = (self.broker.image(), self.broker.config(), env.clock.now_ms());
-        let (secret, salt, nonce) = (meta.directory_id, env.random.bytes(), env.random.bytes());
+        let image = self.broker.image();
+        let config = self.broker.config();
+        let now_ms = env.clock.now_ms();
+        let secret = meta.directory_id;
+        let salt = env.random.bytes();
+        let nonce = env.random.bytes();
         let find = move |name: &str, is_token: bool| {
             let known = image.user(name).and_then(|credentials| credentials.get(&scram));
             let token = image.token(name).filter(|token| token.is_valid(now_ms));
@@ -318,9 +320,10 @@ impl Login<'_> {
 
     /// Returns the owner of a delegation token, which is the user that the client logs in as.
     fn owner_of(&self, id: &str) -> Result<User, LoginError> {
-        let (image, now_ms) = (self.broker.image(), self.broker.env.clock.now_ms());
+        let image = self.broker.image();
+        let now_ms = self.broker.env.clock.now_ms();
         let token = image.token(id).filter(|token| token.is_valid(now_ms));
-        let token = token.ok_or_else(|| LoginError::Refused(id.to_owned()))?;
+        let token = token.ok_or_else(|| LoginError::Rejected(id.to_owned()))?;
         let name = token.owner.strip_prefix("User:").unwrap_or(&token.owner).to_owned();
         Ok(User { name, expires_ms: Some(token.expires_ms), is_by_token: true })
     }
@@ -328,7 +331,7 @@ impl Login<'_> {
     /// Checks an OAUTHBEARER token. An invalid token gets an error challenge, and the login fails when the client
     /// acknowledges it.
     async fn bearer(&mut self, message: &[u8]) -> Result<Step, LoginError> {
-        if let Some(fault) = self.refused.take().filter(|_| message == BEARER_GIVES_UP) {
+        if let Some(fault) = self.rejected.take().filter(|_| message == BEARER_GIVES_UP) {
             return Err(fault.into());
         }
         let Bearer { token, acts_as } = Bearer::read(message)?;
@@ -342,8 +345,8 @@ impl Login<'_> {
             }
             Err(fault @ TokenError::KeysUnavailable) => Err(fault.into()),
             Err(fault) => {
-                self.refused = Some(fault);
-                Ok(Step::Challenge(Bytes::from_static(TOKEN_REFUSED)))
+                self.rejected = Some(fault);
+                Ok(Step::Challenge(Bytes::from_static(TOKEN_REJECTED)))
             }
         }
     }
@@ -370,9 +373,10 @@ impl Login<'_> {
 
     async fn plain(&self, message: &[u8]) -> Result<Step, LoginError> {
         let (user, password) = read_plain(message)?;
-        match self.broker.check_password(&self.security.plain_users, user, password).await {
-            true => Ok(Step::Done(User::lasting(user.to_owned()), Bytes::new())),
-            false => Err(LoginError::Refused(user.to_owned())),
+        if self.broker.check_password(&self.security.plain_users, user, password).await {
+            Ok(Step::Done(User::lasting(user.to_owned()), Bytes::new()))
+        } else {
+            Err(LoginError::Rejected(user.to_owned()))
         }
     }
 }

@@ -18,7 +18,8 @@ impl Broker {
         user: &str,
         password: &str,
     ) -> bool {
-        let (image, password) = (self.image(), password.to_owned());
+        let image = self.image();
+        let password = password.to_owned();
         let known = image.user(user).filter(|_| configured.is_empty());
         let known = known.and_then(|credentials| credentials.iter().next_back());
         let (mechanism, credential) = match (configured.get(user), known) {
@@ -57,7 +58,7 @@ impl Broker {
         for mechanism in Scram::ALL {
             let change = UserChange { user: name.to_owned(), mechanism, credential: None, only_new: false };
             for result in self.controller.change_users(vec![change]).await? {
-                result.or_else(|why| if why.code == ErrorCode::ResourceNotFound { Ok(()) } else { Err(why) })?;
+                result.or_else(|err| if err.code == ErrorCode::ResourceNotFound { Ok(()) } else { Err(err) })?;
             }
         }
         Ok(())
@@ -72,7 +73,7 @@ impl Broker {
         });
         for result in self.controller.change_users(changes.collect()).await? {
             match result {
-                Err(why) if why.code == ErrorCode::DuplicateResource => return Ok(false),
+                Err(err) if err.code == ErrorCode::DuplicateResource => return Ok(false),
                 result => result?,
             }
         }

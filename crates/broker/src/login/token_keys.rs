@@ -118,11 +118,11 @@ impl TokenChecker {
                 }
                 *loaded = Loaded { keys: Some(Arc::new(keys)), error: None };
             }
-            Err(why) => {
-                if loaded.error.as_ref() != Some(&why) {
-                    tracing::error!(%why, "cannot load the keys for OAUTHBEARER; check sasl.oauthbearer.jwks.endpoint.url");
+            Err(err) => {
+                if loaded.error.as_ref() != Some(&err) {
+                    tracing::error!(%err, "cannot load the keys for OAUTHBEARER; check sasl.oauthbearer.jwks.endpoint.url");
                 }
-                loaded.error = Some(why);
+                loaded.error = Some(err);
             }
         }
     }
@@ -131,21 +131,22 @@ impl TokenChecker {
         let json = match &self.config.keys {
             JwksSource::File(path) => {
                 let (disk, path) = (self.env.disk.clone(), path.clone());
-                let read = move || read_certificate(&*disk, &path).map(|file| file.text).map_err(|why| why.to_string());
+                let read = move || read_certificate(&*disk, &path).map(|file| file.text).map_err(|err| err.to_string());
                 self.env.blocking(read).await?
             }
             JwksSource::Url(url) => {
                 let fetched = timeout(FETCH_TIMEOUT, fetch(&self.env, url, &self.config)).await;
-                fetched.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())).map_err(|why| why.to_string())?
+                fetched.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())).map_err(|err| err.to_string())?
             }
         };
-        TokenKeys::read(&json).map_err(|why| why.to_string())
+        TokenKeys::read(&json).map_err(|err| err.to_string())
     }
 }
 
 /// Fetches a document over HTTP.
 async fn fetch(env: &Env, url: &str, config: &TokenConfig) -> io::Result<Vec<u8>> {
-    let (authorities, checks_host) = (config.authorities.clone(), config.checks_host);
+    let authorities = config.authorities.clone();
+    let checks_host = config.checks_host;
     Download { url, route: Route::Proxy, authorities, checks_host, authorization: None }.fetch(env).await
 }
 
@@ -215,10 +216,10 @@ mod tests {
         let company = config(&url, &options);
         let (_, keys) = tokio::join!(serve, fetch(&env, &url, &company));
         assert_eq!(keys.unwrap(), b"{}");
-        let refuse = async { server.accept(socket.accept().await.unwrap().0).await.map(drop) };
+        let reject = async { server.accept(socket.accept().await.unwrap().0).await.map(drop) };
         let public = TokenConfig { authorities: None, ..company };
-        let (_, refused) = tokio::join!(refuse, fetch(&env, &url, &public));
-        assert!(refused.is_err());
+        let (_, rejected) = tokio::join!(reject, fetch(&env, &url, &public));
+        assert!(rejected.is_err());
     }
 
     #[tokio::test]
@@ -228,7 +229,7 @@ mod tests {
         let (request, keys) = fetched(chunks).await;
         assert!(request.starts_with("GET /keys?v=1 HTTP/1.1\r\nhost: 127.0.0.1:"), "{request}");
         assert_eq!(keys.unwrap(), br#"{"a":1}"#);
-        let (_, refused) = fetched("HTTP/1.1 404 Not Found\r\ncontent-length: 0\r\n\r\n").await;
-        assert!(refused.unwrap_err().to_string().contains("status 404"));
+        let (_, rejected) = fetched("HTTP/1.1 404 Not Found\r\ncontent-length: 0\r\n\r\n").await;
+        assert!(rejected.unwrap_err().to_string().contains("status 404"));
     }
 }

@@ -6,16 +6,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use queue::{DeadLetter, Message, Notice, QueueError, QueueId};
+use amqp_routing::QueueDefinition;
+use push_queue::{DeadLetter, Message, Notice, QueueError, QueueId};
 use tokio::sync::mpsc;
 use tokio::time::sleep;
-use topology::QueueDefinition;
 
 use crate::broker::Broker;
 
 /// The first and the longest pause between attempts.
-const FIRST_PAUSE_MS: i64 = 50;
-const MAX_PAUSE_MS: i64 = 5000;
+const FIRST_BACKOFF_MS: i64 = 50;
+const MAX_BACKOFF_MS: i64 = 5000;
 
 /// No new letter is forwarded while the failed ones have this number or size.
 const MAX_FAILED: usize = 10_000;
@@ -40,7 +40,7 @@ impl Failed {
     }
 
     pub(super) fn is_due(&self, now_ms: i64) -> bool {
-        self.retry_ms.is_some_and(|retry_ms| !(now_ms + 1..=now_ms + MAX_PAUSE_MS).contains(&retry_ms))
+        self.retry_ms.is_some_and(|retry_ms| !(now_ms + 1..=now_ms + MAX_BACKOFF_MS).contains(&retry_ms))
     }
 }
 
@@ -55,7 +55,8 @@ pub(super) async fn forward(
     while broker.refresh_topology().await.is_err() {
         pause().await;
     }
-    let (image, now_ms) = (broker.image(), broker.shares.now().wall_ms);
+    let image = broker.image();
+    let now_ms = broker.shares.now().wall_ms;
     let mut attempt = Vec::new();
     if failed.is_due(now_ms) {
         (attempt, failed.bytes, failed.retry_ms) = (std::mem::take(&mut failed.letters), 0, None);
@@ -69,10 +70,10 @@ pub(super) async fn forward(
     failed.bytes += attempt.iter().map(|(letter, _)| letter.message.size_bytes()).sum::<usize>();
     failed.letters.extend(attempt);
     match (error, failed.retry_ms) {
-        (Some(why), None) => {
-            let pause_ms = (2 * failed.pause_ms).clamp(FIRST_PAUSE_MS, MAX_PAUSE_MS);
-            if pause_ms == MAX_PAUSE_MS && failed.pause_ms < MAX_PAUSE_MS {
-                tracing::warn!(queue = %queue.name, %why, "dead letters can't be stored; the broker retries");
+        (Some(reason), None) => {
+            let pause_ms = (2 * failed.pause_ms).clamp(FIRST_BACKOFF_MS, MAX_BACKOFF_MS);
+            if pause_ms == MAX_BACKOFF_MS && failed.pause_ms < MAX_BACKOFF_MS {
+                tracing::warn!(queue = %queue.name, %reason, "dead letters can't be stored; the broker retries");
             }
             (failed.pause_ms, failed.retry_ms) = (pause_ms, Some(broker.shares.now().wall_ms + pause_ms));
         }
@@ -97,7 +98,7 @@ pub(super) async fn forward_all(
 }
 
 async fn pause() {
-    sleep(Duration::from_millis(FIRST_PAUSE_MS.unsigned_abs())).await;
+    sleep(Duration::from_millis(FIRST_BACKOFF_MS.unsigned_abs())).await;
 }
 
 /// Publishes copies, and keeps those that have failed. Returns the error of one of them.

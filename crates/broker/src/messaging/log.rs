@@ -9,7 +9,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use log::{LogError, ReadRange};
 use model::ErrorCode;
-use queue::Message;
+use push_queue::Message;
 use record::{BatchBuilder, BatchError, BatchView, Header, MAX_DECOMPRESSED_BATCH_BYTES, Records};
 use shard::entry::AppendEntry;
 use shard::{Outcome, Partition};
@@ -18,7 +18,7 @@ use crate::broker::Broker;
 use crate::cluster::led_partition::LedPartition;
 use crate::produce::admission::{check_batch, required_replicas};
 use crate::produce::deadline::Deadline;
-use crate::produce::produced::Refused;
+use crate::produce::produced::Rejected;
 use crate::produce::schemas::NeedsSchema;
 
 /// The bytes to read at a time, and the size of the messages after which no further batch is decompressed.
@@ -38,8 +38,8 @@ pub(super) enum AppendError {
     NotLeader,
 }
 
-impl From<Refused> for AppendError {
-    fn from(Refused { code, message, .. }: Refused) -> Self {
+impl From<Rejected> for AppendError {
+    fn from(Rejected { code, message, .. }: Rejected) -> Self {
         match code {
             ErrorCode::NotLeaderOrFollower | ErrorCode::UnknownTopicId => AppendError::NotLeader,
             _ => AppendError::Rejected(message.unwrap_or_else(|| code.name().to_owned())),
@@ -50,10 +50,12 @@ impl From<Refused> for AppendError {
 impl Broker {
     /// Reads committed messages from the start of a range. Logs and reports an error, and then returns `None`.
     pub(super) async fn read_messages(&self, led: &LedPartition, offsets: Range<i64>) -> Option<Messages> {
-        let (from, partition) = (offsets.start, led.replica.clone());
-        let result = match led.log.is_remote(from) || led.log.is_cold(from, READ_BYTES) {
-            true => self.env.blocking(move || read(&partition, offsets)).await,
-            false => read(&partition, offsets),
+        let from = offsets.start;
+        let partition = led.replica.clone();
+        let result = if led.log.is_remote(from) || led.log.is_cold(from, READ_BYTES) {
+            self.env.blocking(move || read(&partition, offsets)).await
+        } else {
+            read(&partition, offsets)
         };
         match result {
             Ok(messages) => {
@@ -61,8 +63,8 @@ impl Broker {
                 Some(messages).filter(|(offsets, _)| !offsets.is_empty())
             }
             Err(LogError::OffsetOutOfRange { start, .. }) if from < start => Some((from..start, Vec::new())),
-            Err(why) => {
-                self.report_failed_read(&led.replica, from, &why);
+            Err(err) => {
+                self.report_failed_read(&led.replica, from, &err);
                 None
             }
         }
@@ -87,7 +89,7 @@ impl Broker {
         let settings = self.topics.settings(topic);
         let replica = self.led(&image, topic, led.id.index).map_err(|_| AppendError::NotLeader)?;
         let min_replicas = required_replicas(self, &image, &replica, settings.config.min_insync_replicas);
-        let min_replicas = min_replicas.map_err(Refused::from)?;
+        let min_replicas = min_replicas.map_err(Rejected::from)?;
         if self.bucket_access.is_fenced() {
             return Err(fenced());
         }
@@ -98,16 +100,18 @@ impl Broker {
         let mut entry = AppendEntry::default();
         entry.push(led.id, &batch);
         let entry = entry.encode_in_term(self.env.stable_clock.now_ms(), led.term);
-        let (broker, shard, deadline) = (self.clone(), replica.shard, Deadline::without_timeout());
+        let broker = self.clone();
+        let shard = replica.shard;
+        let deadline = Deadline::without_timeout();
         let proposal = shard.propose(entry).await.map_err(|_| AppendError::NotLeader)?;
         let durable = async move {
             let Some(Ok((id, Outcome::Appended(results)))) = deadline.wait(&broker, &shard, proposal).await else {
                 return Err(AppendError::NotLeader);
             };
-            let appended = results.into_iter().next().ok_or(AppendError::NotLeader)?.map_err(Refused::from)?;
+            let appended = results.into_iter().next().ok_or(AppendError::NotLeader)?.map_err(Rejected::from)?;
             if let Some(count) = min_replicas {
                 let held = deadline.wait(&broker, &shard, shard.group().replicated_to(id.index, count)).await;
-                held.and_then(Result::ok).ok_or(Refused::from(ErrorCode::NotEnoughReplicasAfterAppend))?;
+                held.and_then(Result::ok).ok_or(Rejected::from(ErrorCode::NotEnoughReplicasAfterAppend))?;
             }
             let is_backed_up = !broker.backups.are_awaited() || broker.backed_up().await;
             if is_backed_up { Ok(appended.base_offset) } else { Err(fenced()) }
@@ -121,14 +125,15 @@ fn fenced() -> AppendError {
 }
 
 fn build(messages: &[Message]) -> Result<Bytes, AppendError> {
-    let (mut batch, mut headers) = (BatchBuilder::new(), Vec::new());
+    let mut batch = BatchBuilder::new();
+    let mut headers = Vec::new();
     for message in messages {
         headers.clear();
         headers.extend(message.headers().map(|(key, value)| Header { key, value: Some(value) }));
         let key = Some(message.key()).filter(|key| !key.is_empty());
         batch.push(message.timestamp_ms(), key, Some(message.body()), &headers);
     }
-    batch.build().map_err(|why| AppendError::Rejected(why.to_string()))
+    batch.build().map_err(|err| AppendError::Rejected(err.to_string()))
 }
 
 /// Reads messages from the start of a range. Blocks.
@@ -138,7 +143,10 @@ fn read(partition: &Partition, offsets: Range<i64>) -> Result<Messages, LogError
     let committed = partition.fetch_committed(&range)?;
     let Some(chunk) = committed.fetched.chunks.first() else { return Ok((from..from, Vec::new())) };
     let bytes = chunk.read().map_err(|error| partition.log.chunk_error(error))?;
-    let (mut rest, mut end, mut messages, mut size) = (&bytes[..], from, Vec::new(), 0);
+    let mut rest = &bytes[..];
+    let mut end = from;
+    let mut messages = Vec::new();
+    let mut size = 0;
     while !rest.is_empty() && end < to && size < READ_BYTES {
         let decoded = BatchView::split_first(rest).and_then(|(batch, after)| {
             batch.verify_crc()?;
@@ -153,9 +161,9 @@ fn read(partition: &Partition, offsets: Range<i64>) -> Result<Messages, LogError
                 (end, rest) = (batch_end.min(to), after);
             }
             Err(_) if end > from => break, // the next read gets the error
-            Err(why) => {
+            Err(err) => {
                 partition.log.read_checked(from, 1)?; // its error names the corrupt range, which is then repaired
-                return Err(partition.log.chunk_error(io::Error::other(why)));
+                return Err(partition.log.chunk_error(io::Error::other(err)));
             }
         }
     }
@@ -163,14 +171,16 @@ fn read(partition: &Partition, offsets: Range<i64>) -> Result<Messages, LogError
 }
 
 fn decode(batch: &BatchView<'_>, offsets: Range<i64>) -> Result<Vec<(i64, Message)>, BatchError> {
-    let (records, mut messages, mut headers) =
-        (Records::of(batch, MAX_DECOMPRESSED_BATCH_BYTES)?, Vec::new(), Vec::new());
+    let records = Records::of(batch, MAX_DECOMPRESSED_BATCH_BYTES)?;
+    let mut messages = Vec::new();
+    let mut headers = Vec::new();
     for record in &records {
         let record = record?;
         if offsets.contains(&record.offset) {
             headers.clear();
             headers.extend(record.headers.iter().map(|header| (header.key, header.value.unwrap_or_default())));
-            let (key, body) = (record.key.unwrap_or_default(), record.value.unwrap_or_default());
+            let key = record.key.unwrap_or_default();
+            let body = record.value.unwrap_or_default();
             messages.push((record.offset, Message::new(record.timestamp, key, body, headers.iter().copied())));
         }
     }

@@ -1,6 +1,6 @@
 //! The figures of a queue, and its rates. It needs no timer, so an idle queue costs nothing.
 
-use queue::Stats;
+use push_queue::Stats;
 
 /// The rates are those of the last complete window.
 const WINDOW_MS: i64 = 5000;

@@ -31,13 +31,13 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use amqp_routing::{Change, ChangeError, QueueDefinition, Storage};
 use controller::{SubmitError, TopicImage};
 use model::{Mutex, RwLock, TopicId};
 use node::Env;
-use queue::{Client, Command, Envelope, Event, QueueId};
+use push_queue::{Client, Command, Envelope, Event, QueueId};
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::{Instant, timeout};
-use topology::{Change, ChangeError, QueueDefinition, Storage};
 
 use crate::broker::Broker;
 use meter::Meter;
@@ -173,7 +173,8 @@ impl Broker {
         let Some(id) = queue.partition() else {
             return queue.storage == Storage::Memory { broker: self.id(), process: self.messaging.process };
         };
-        let (shard, shards) = (self.image().partition(id).map(|place| place.shard), self.shards.load());
+        let shard = self.image().partition(id).map(|place| place.shard);
+        let shards = self.shards.load();
         shard.and_then(|shard| shards.get(&shard)?.leading_term(self.id())).is_some()
     }
 

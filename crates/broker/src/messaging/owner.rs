@@ -7,18 +7,18 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use amqp_routing::{Change, QueueDefinition, Storage};
 use futures::FutureExt;
 use futures::future::{BoxFuture, OptionFuture};
 use model::{BrokerId, ErrorCode};
-use queue::{Batch, Command, DeadLetter, Envelope, Event, Queue, QueueError, Snapshot};
+use push_queue::{Batch, Command, DeadLetter, Envelope, Event, Queue, QueueError, Snapshot};
 use shard::Wait;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{Instant, sleep, timeout};
-use topology::{Change, QueueDefinition, Storage};
 
 use super::dead_letters::Failed;
 use super::log::AppendError;
-use super::presence::RETRY_PAUSE;
+use super::presence::RETRY_BACKOFF;
 use super::progress::StoredProgress;
 use super::{Owned, dead_letters};
 use crate::broker::Broker;
@@ -33,7 +33,7 @@ const MAX_READS: usize = 4;
 const MAX_INPUTS: usize = 4096;
 
 /// The pause after a failed read, and between checks of a full disk.
-const FAILURE_PAUSE_MS: i64 = 500;
+const FAILURE_BACKOFF_MS: i64 = 500;
 
 /// The longest sleep. Deadlines are on the wall clock, which may be set meanwhile.
 const MAX_SLEEP_MS: i64 = 60_000;
@@ -110,14 +110,16 @@ impl Owner {
                     }
                     broker.should_own(&definition).then_some(())?;
                     sleep(pause).await;
-                    pause = (2 * pause).min(4 * RETRY_PAUSE);
+                    pause = (2 * pause).min(4 * RETRY_BACKOFF);
                 };
-                let (changes, gateways) = (Wait::on([led.replica.clone()]), broker.present_brokers());
+                let changes = Wait::on([led.replica.clone()]);
+                let gateways = broker.present_brokers();
                 for gateway in &gateways {
                     let recover = Event::Recover { epoch: led.leader_epoch };
                     broker.send_envelope(*gateway, Envelope::Event(definition.id, 0, recover));
                 }
-                let (gateways, now_ms) = (gateways.into_iter().collect(), broker.shares.now().wall_ms);
+                let gateways = gateways.into_iter().collect();
+                let now_ms = broker.shares.now().wall_ms;
                 let mut queue = Queue::stored(options, progress, horizon, led.last_stable(), gateways, now_ms);
                 if stored.state.start_offset < 0 {
                     queue.request_snapshot(); // so that tools find the queue's share group
@@ -146,7 +148,9 @@ impl Owner {
     }
 
     async fn serve(&mut self, inputs: &mut UnboundedReceiver<Input>) {
-        let (mut timer, mut timer_ms, mut received) = (pin!(sleep(Duration::ZERO)), None, Vec::new());
+        let mut timer = pin!(sleep(Duration::ZERO));
+        let mut timer_ms = None;
+        let mut received = Vec::new();
         loop {
             let now_ms = self.broker.shares.now().wall_ms;
             received.drain(..).for_each(|input| self.take(input, now_ms));
@@ -206,15 +210,13 @@ impl Owner {
 
     /// Does the work that is possible now. Returns true if there is more.
     async fn work(&mut self, now_ms: i64) -> bool {
-        self.retry_ms.take_if(|retry_ms| !(now_ms + 1..=now_ms + FAILURE_PAUSE_MS).contains(retry_ms));
-        let has_more = match self.log.is_some() {
-            true => self.work_on_log(now_ms).await,
-            false => self.work_in_memory(now_ms),
-        };
+        self.retry_ms.take_if(|retry_ms| !(now_ms + 1..=now_ms + FAILURE_BACKOFF_MS).contains(retry_ms));
+        let has_more = if self.log.is_some() { self.work_on_log(now_ms).await } else { self.work_in_memory(now_ms) };
         if self.forwarding.is_none() {
             let letters = if self.failed_letters.is_full() { Vec::new() } else { self.queue.take_dead_letters() };
             if !letters.is_empty() || self.failed_letters.is_due(now_ms) {
-                let (broker, failed) = (self.broker.clone(), std::mem::take(&mut self.failed_letters));
+                let broker = self.broker.clone();
+                let failed = std::mem::take(&mut self.failed_letters);
                 self.forwarding = Some(dead_letters::forward(broker, self.definition.clone(), letters, failed).boxed());
             }
         }
@@ -231,7 +233,8 @@ impl Owner {
         let mut has_rejected = false;
         while let Some(bytes) = self.queue.next_append_bytes() {
             // One queue may take a quarter of the memory, so that a stalled consumer does not stop the others.
-            let (own, others) = (self.queue.memory_bytes(), total.load(Ordering::Relaxed) - self.counted_bytes);
+            let own = self.queue.memory_bytes();
+            let others = total.load(Ordering::Relaxed) - self.counted_bytes;
             let free = max_bytes.saturating_sub(own + others).min((max_bytes / 4).saturating_sub(own));
             let Some(batch) = self.queue.take_batch(free) else { break };
             has_rejected |= bytes > free;
@@ -251,7 +254,7 @@ impl Owner {
         let Some(Log { led, .. }) = &self.log else { return false };
         // Without the lease, another leader may be delivering the same messages.
         if !led.has_lease(&self.broker) {
-            self.retry_ms = Some(now_ms + RETRY_PAUSE.as_millis() as i64);
+            self.retry_ms = Some(now_ms + RETRY_BACKOFF.as_millis() as i64);
             return false;
         }
         if self.appends.is_empty() {
@@ -263,7 +266,7 @@ impl Owner {
             match self.broker.read_messages(led, from..self.queue.log_end()).await {
                 Some((offsets, messages)) => self.queue.load(offsets, messages, now_ms),
                 None => {
-                    self.retry_ms = Some(now_ms + FAILURE_PAUSE_MS);
+                    self.retry_ms = Some(now_ms + FAILURE_BACKOFF_MS);
                     break;
                 }
             }
@@ -288,7 +291,7 @@ impl Owner {
             let admit = |bytes| broker.disk_space.admit(led.here.shard.health(), broker.journal.live_bytes(), bytes);
             self.queue.set_blocked(admit(bytes).is_err());
             if self.queue.is_blocked() {
-                self.retry_ms.get_or_insert(now_ms + FAILURE_PAUSE_MS);
+                self.retry_ms.get_or_insert(now_ms + FAILURE_BACKOFF_MS);
                 return;
             }
             let Some(batch) = self.queue.take_batch(broker.batch_bytes(led)) else { return };
@@ -316,9 +319,9 @@ impl Owner {
                 self.queue.appended(batch, Ok(first), now_ms);
                 self.queue.set_log_end(end.min(led.last_stable()));
             }
-            (Err(AppendError::Rejected(why)), _) => {
-                self.warn_of_rejection(&why);
-                self.queue.appended(batch, Err(QueueError::NotStored(why)), now_ms);
+            (Err(AppendError::Rejected(reason)), _) => {
+                self.warn_of_rejection(&reason);
+                self.queue.appended(batch, Err(QueueError::NotStored(reason)), now_ms);
             }
             _ => {
                 // Later batches must not be confirmed before the gateway has sent this one again.
@@ -328,10 +331,10 @@ impl Owner {
         }
     }
 
-    fn warn_of_rejection(&mut self, why: &str) {
+    fn warn_of_rejection(&mut self, reason: &str) {
         if self.warned.is_none_or(|warned| warned.elapsed() >= Duration::from_secs(60)) {
             self.warned = Some(Instant::now());
-            tracing::warn!(queue = %self.definition.name, why, "a queue rejects messages");
+            tracing::warn!(queue = %self.definition.name, reason, "a queue rejects messages");
         }
     }
 
@@ -343,7 +346,7 @@ impl Owner {
             loop {
                 match progress.write(&broker, &snapshot, now_ms).await {
                     Err(error) if error != ErrorCode::NotLeaderOrFollower && led.holds(&broker) => {
-                        sleep(RETRY_PAUSE).await
+                        sleep(RETRY_BACKOFF).await
                     }
                     result => return result.ok(),
                 }
@@ -375,16 +378,17 @@ impl Owner {
     async fn close(mut self) {
         while self.queue.must_be_deleted() && self.exists() && self.broker.should_own(&self.definition) {
             if self.broker.change_topology(Change::DeleteQueues(vec![self.definition.id]), None).await.is_err() {
-                sleep(RETRY_PAUSE).await;
+                sleep(RETRY_BACKOFF).await;
             }
         }
         let is_deleted = !self.exists();
         if is_deleted {
             // No later owner will forward these.
-            let (broker, queue, letters) =
-                (self.broker.clone(), self.definition.clone(), self.queue.take_dead_letters());
-            let (running, failed) =
-                (OptionFuture::from(self.forwarding.take()), std::mem::take(&mut self.failed_letters));
+            let broker = self.broker.clone();
+            let queue = self.definition.clone();
+            let letters = self.queue.take_dead_letters();
+            let running = OptionFuture::from(self.forwarding.take());
+            let failed = std::mem::take(&mut self.failed_letters);
             let rest = |last: Option<(_, Failed)>| {
                 dead_letters::forward_all(broker, queue, letters, last.map_or(failed, |it| it.1))
             };

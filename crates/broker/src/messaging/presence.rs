@@ -23,7 +23,7 @@ const GONE_AFTER: Duration = Duration::from_secs(5);
 const SPREAD_TIMEOUT: Duration = Duration::from_secs(7);
 
 /// The pause before a broker is asked again.
-pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(50);
+pub(super) const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 
 impl Broker {
     /// Returns true if another broker is dead, or must have closed its connections by now.
@@ -46,7 +46,8 @@ impl Broker {
 
     /// Notes whether this broker reaches a majority. Its connections close if it has not for a while.
     pub(super) fn check_isolation(&self) {
-        let (image, messaging) = (self.image(), &self.messaging);
+        let image = self.image();
+        let messaging = &self.messaging;
         let is_cut_off = self.is_cut_off(&image);
         if is_cut_off {
             *messaging.cut_off_at.lock() = Instant::now();
@@ -79,7 +80,7 @@ impl Broker {
         let version = &version;
         let spread = |id: BrokerId| async move {
             while !self.is_gone(id) && self.links.ask(id, kinds::IMAGE, version.clone()).await.is_err() {
-                sleep(RETRY_PAUSE).await;
+                sleep(RETRY_BACKOFF).await;
             }
         };
         let others = self.present_brokers().into_iter().filter(|id| *id != self.id());

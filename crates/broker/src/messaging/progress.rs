@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use config::AMQP_GROUP_PREFIX;
 use model::ErrorCode;
-use queue::{Progress, Snapshot};
+use push_queue::{Progress, Snapshot};
 use share::{Delivery, ShareKey, ShareState, StateBatch};
 
 use crate::broker::Broker;
@@ -30,8 +30,8 @@ impl StoredProgress {
         }
         let start = if state.start_offset < 0 { led.log.log_start() } else { state.start_offset };
         let in_blocks = state.batches.first().filter(|batch| batch.delivery == Delivery::Archived);
-        let (end, horizon) =
-            (in_blocks.map_or(start, |it| it.last + 1), state.batches.last().map_or(start, |it| it.last + 1));
+        let end = in_blocks.map_or(start, |it| it.last + 1);
+        let horizon = state.batches.last().map_or(start, |it| it.last + 1);
         let Some(progress) = Progress::restore(end, &blocks) else {
             tracing::error!(group = %key.group, "the progress of a queue can't be read");
             return Err(ErrorCode::UnknownServerError);

@@ -11,13 +11,13 @@ use std::time::Duration;
 use controller::{ClusterImage, TopicImage};
 use futures::future::join_all;
 use model::TopicId;
-use queue::{Command, Consumer, ConsumerId, Delivery, Envelope, Event, QueueError, QueueId, Reply, Request};
+use push_queue::{Command, Consumer, ConsumerId, Delivery, Envelope, Event, QueueError, QueueId, Reply, Request};
 use share::Verdict;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{Instant, sleep};
 
 use super::owner::Input;
-use super::presence::RETRY_PAUSE;
+use super::presence::RETRY_BACKOFF;
 use crate::broker::Broker;
 use crate::queues::{Reference, source_of};
 use crate::shares::Worker;
@@ -123,10 +123,10 @@ impl Relay {
             _ if session != self.session => {}
             Command::Settle { id, offsets, verdict } => {
                 let verdict = match verdict {
-                    queue::Verdict::Accept => Verdict::Accept,
-                    queue::Verdict::Reject => Verdict::Reject,
-                    queue::Verdict::Release => Verdict::Release,
-                    queue::Verdict::Undelivered => Verdict::Undelivered,
+                    push_queue::Verdict::Accept => Verdict::Accept,
+                    push_queue::Verdict::Reject => Verdict::Reject,
+                    push_queue::Verdict::Release => Verdict::Release,
+                    push_queue::Verdict::Undelivered => Verdict::Undelivered,
                 };
                 offsets.into_iter().for_each(|offset| self.settle(offset, verdict));
                 self.last_settlement = Some(id);
@@ -216,7 +216,7 @@ impl Relay {
     async fn take(&mut self, member: ConsumerId, most: usize, worker: &Worker) -> Result<Vec<Delivery>, QueueError> {
         let name = self.name_of(member).into();
         let Ok(records) = self.broker.take_records(&self.group, &name, &self.source, 0, most, worker).await else {
-            sleep(RETRY_PAUSE).await;
+            sleep(RETRY_BACKOFF).await;
             return Err(QueueError::Unavailable);
         };
         let mut deliveries = Vec::with_capacity(records.len());
@@ -251,15 +251,18 @@ impl Relay {
 
     /// Sends the verdicts to the leaders of their records, and waits until they are durable.
     async fn store_verdicts(&mut self) {
-        let (verdicts, deadline) = (std::mem::take(&mut self.verdicts), Instant::now() + SETTLE_TIMEOUT);
+        let verdicts = std::mem::take(&mut self.verdicts);
+        let deadline = Instant::now() + SETTLE_TIMEOUT;
         let stored = verdicts.iter().map(|((member, verdict), records)| {
-            let (broker, group, name) = (&self.broker, &self.group, self.name_of(*member));
+            let broker = &self.broker;
+            let group = &self.group;
+            let name = self.name_of(*member);
             async move {
                 while broker.settle(group, &name, records, *verdict).await.is_err() {
                     if Instant::now() >= deadline {
                         return false;
                     }
-                    sleep(RETRY_PAUSE).await;
+                    sleep(RETRY_BACKOFF).await;
                 }
                 true
             }

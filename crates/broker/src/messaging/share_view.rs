@@ -3,12 +3,12 @@
 
 use std::sync::atomic::Ordering;
 
+use amqp_routing::QueueDefinition;
 use config::AMQP_GROUP_PREFIX;
 use controller::ClusterImage;
 use model::{ErrorCode, PartitionId};
-use queue::{QueueError, QueueId, Request, Stats};
+use push_queue::{QueueError, QueueId, Request, Stats};
 use tokio::sync::mpsc;
-use topology::QueueDefinition;
 
 use super::meter::Meter;
 use crate::broker::Broker;
@@ -25,7 +25,8 @@ pub(crate) struct OwnedShare {
 impl Broker {
     /// Returns the queue whose progress is stored under this group's name, with its partition.
     pub(crate) fn queue_of_group(&self, group: &str) -> Option<(QueueId, PartitionId)> {
-        let (topic, image) = (group.strip_prefix(AMQP_GROUP_PREFIX)?, self.image());
+        let topic = group.strip_prefix(AMQP_GROUP_PREFIX)?;
+        let image = self.image();
         let queue = image.topology().queue_of_topic(image.topic(topic)?.id)?;
         Some((queue.id, queue.partition()?))
     }

@@ -6,13 +6,13 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use amqp_routing::{Change, QueueDefinition, Storage};
 use controller::SubmitError;
 use futures::FutureExt;
 use futures::future::{BoxFuture, OptionFuture};
 use model::{BrokerId, RaftGroupId};
-use queue::QueueId;
+use push_queue::QueueId;
 use tokio::time::sleep;
-use topology::{Change, QueueDefinition, Storage};
 
 use super::owner::Input;
 use crate::broker::Broker;
@@ -28,8 +28,10 @@ type Presence = (Option<u64>, bool);
 
 /// Runs until the broker stops. It sleeps while nothing uses queues.
 pub(crate) async fn run(broker: Arc<Broker>) {
-    let (messaging, mut images) = (&broker.messaging, broker.controller.watch());
-    let (mut scanned, mut presences) = (Leadership::default(), BTreeMap::new());
+    let messaging = &broker.messaging;
+    let mut images = broker.controller.watch();
+    let mut scanned = Leadership::default();
+    let mut presences = BTreeMap::new();
     let mut deletion: Option<BoxFuture<'_, Result<(), SubmitError>>> = None;
     loop {
         let has_queues = images.borrow_and_update().topology().queues().next().is_some();
@@ -117,7 +119,8 @@ impl Broker {
     /// Deletes the queues in memory whose process or connection has ended. The controller's leader does it for brokers
     /// that are gone.
     pub(super) async fn delete_abandoned_queues(&self) -> Result<(), SubmitError> {
-        let (image, leads) = (self.image(), self.controller.leader() == Some(self.id()));
+        let image = self.image();
+        let leads = self.controller.leader() == Some(self.id());
         let is_abandoned = |queue: &&Arc<QueueDefinition>| match queue.storage {
             Storage::Memory { broker, process } if broker == self.id() => {
                 let is_orphan = queue.exclusive_to.is_some_and(|it| !self.messaging.connections.borrow().contains(&it));

@@ -6,16 +6,16 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Weak};
 
+use amqp_routing::Storage;
 use model::{BrokerId, Mutex};
 use node::kinds;
 use peer::BoxFuture;
-use queue::{Command, Envelope, Event, QueueError, QueueId, Reply, Transport};
+use push_queue::{Command, Envelope, Event, QueueError, QueueId, Reply, Transport};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
-use topology::Storage;
 
 use super::owner::Input;
-use super::presence::RETRY_PAUSE;
+use super::presence::RETRY_BACKOFF;
 use super::relay::relayed;
 use crate::broker::Broker;
 use crate::cluster::calls::{PeerRequest, encode};
@@ -67,7 +67,8 @@ impl Streams {
     fn next_batch(&self, to: BrokerId) -> Option<(u64, Vec<Envelope>)> {
         let mut outgoing = self.outgoing.lock();
         let stream = outgoing.get_mut(&to)?;
-        let (mut batch, mut bytes) = (Vec::new(), 0);
+        let mut batch = Vec::new();
+        let mut bytes = 0;
         while let Some(envelope) = stream.envelopes.pop_front_if(|_| bytes < BATCH_BYTES) {
             bytes += size_of_envelope(&envelope);
             batch.push(envelope);
@@ -121,14 +122,16 @@ impl Broker {
     }
 
     async fn send_batches(self: Arc<Self>, to: BrokerId) {
-        let (streams, from, process) = (&self.messaging.streams, self.id(), self.messaging.process);
+        let streams = &self.messaging.streams;
+        let from = self.id();
+        let process = self.messaging.process;
         while let Some((number, envelopes)) = streams.next_batch(to) {
             let body = encode(&Envelopes { from, process, number, envelopes });
             while streams.is_in_flight(to, number) && self.links.ask(to, Envelopes::KIND, body.clone()).await.is_err() {
                 if self.stop.is_requested() || self.image().broker(to).is_none() {
                     streams.clear(to);
                 }
-                sleep(RETRY_PAUSE).await;
+                sleep(RETRY_BACKOFF).await;
             }
         }
     }
@@ -172,7 +175,7 @@ impl PeerRequest for Envelopes {
     }
 }
 
-/// The broker, as its [`queue::Client`] sees it.
+/// The broker, as its [`push_queue::Client`] sees it.
 pub(super) struct BrokerTransport {
     /// Weak, because the broker owns the client.
     broker: Weak<Broker>,

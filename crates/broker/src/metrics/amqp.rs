@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use amqp::GENERATED_PREFIX;
-use queue::Stats;
-use topology::Name;
+use amqp_routing::Name;
+use push_queue::Stats;
 
 use crate::broker::Broker;
 
@@ -43,7 +43,8 @@ pub struct AmqpQueue {
 
 impl Broker {
     pub(super) fn amqp_metrics(&self) -> Amqp {
-        let (image, mut queues) = (self.image(), BTreeMap::new());
+        let image = self.image();
+        let mut queues = BTreeMap::new();
         for (id, meter) in self.messaging.meters(None) {
             let Some(Name { vhost, name }) = image.topology().queue_by_id(id).map(|queue| &queue.name) else {
                 continue;

@@ -1,7 +1,7 @@
 //! Counts answered requests, and what they read and wrote.
 
 use model::{ErrorCode, TopicId};
-use record::BatchHead;
+use record::BatchHeader;
 use tokio::time::Instant;
 use wire::ApiKey;
 
@@ -22,11 +22,11 @@ impl Broker {
                 match result {
                     Some(Ok(_)) => {
                         let records = data.records.as_deref().unwrap_or_default();
-                        let count = BatchHead::copy_of(records).map_or(0, |head| head.count());
+                        let count = BatchHeader::copy_of(records).map_or(0, |head| head.count());
                         traffic.bytes_in += records.len() as u64;
                         traffic.records_in += u64::try_from(count).unwrap_or(0);
                     }
-                    Some(Err(refused)) => traffic.failed_produce_requests += u64::from(is_failure(refused.code)),
+                    Some(Err(rejected)) => traffic.failed_produce_requests += u64::from(is_failure(rejected.code)),
                     None => traffic.failed_produce_requests += 1, // the client gets UNKNOWN_SERVER_ERROR
                 }
             }

@@ -12,7 +12,7 @@ use futures::future::join_all;
 use model::BrokerId;
 
 use super::leads::{LeaderCache, PartitionLeader};
-use super::led::LeaderFacts;
+use super::led::LeaderReport;
 use super::offsets::{Offsets, TopicOffsets};
 use super::shares::ShareGroup;
 use crate::broker::Broker;
@@ -111,15 +111,17 @@ impl Broker {
         let others: Vec<BrokerId> =
             image.live_brokers().map(|broker| broker.id).filter(|id| *id != self.id()).collect();
         let (here, there) = tokio::join!(self.led_here(), join_all(others.into_iter().map(|id| self.led_there(id))));
-        let (mut offsets, mut groups, mut share_facts) = (TopicOffsets::new(), BTreeMap::new(), Vec::new());
-        for LeaderFacts { partitions, groups: led_groups, shared } in there.into_iter().flatten().chain([here]) {
+        let mut offsets = TopicOffsets::new();
+        let mut groups = BTreeMap::new();
+        let mut share_report = Vec::new();
+        for LeaderReport { partitions, groups: led_groups, shared } in there.into_iter().flatten().chain([here]) {
             for (topic, led) in partitions {
                 offsets.entry(topic).or_default().extend(led.into_iter().map(|offsets| (offsets.index, offsets)));
             }
             groups.extend(led_groups.into_iter().map(|group| (group.group.clone(), group)));
-            share_facts.extend(shared);
+            share_report.extend(shared);
         }
-        let shares = self.merge_share_facts(share_facts).await;
+        let shares = self.merge_share_reports(share_report).await;
         let broker = self.clone();
         let put_together = move || {
             let mut leads = LeaderCache::new(&broker, &image);

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 /// The size and free space of the disk that holds the data directory.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct DiskRoom {
+pub struct DiskUsage {
     /// The size of the file system, or `None` if it can't tell.
     pub total_bytes: Option<u64>,
     /// The free bytes.

@@ -1,7 +1,7 @@
 //! The offsets of the partitions and groups that a broker leads. The broker that reports the metrics of the whole
 //! cluster collects them from all other brokers.
 //!
-//! Brokers serialize [`LeaderFacts`] as MessagePack arrays, without field names. So the order of the fields must not
+//! Brokers serialize [`LeaderReport`] as MessagePack arrays, without field names. So the order of the fields must not
 //! change, and an earlier version can't decode a message with a new field unless that field is last and is omitted.
 
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
 use super::offsets::Offsets;
-use super::shares::ShareFacts;
+use super::shares::ShareReport;
 use crate::broker::Broker;
 use crate::groups::Consumed;
 
@@ -25,27 +25,27 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The partitions and groups that one broker leads.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct LeaderFacts {
+pub(crate) struct LeaderReport {
     pub(crate) partitions: Vec<(TopicId, Vec<Offsets>)>,
     pub(crate) groups: Vec<Consumed>,
     /// The facts about share groups. Omitted if there are none, so that earlier versions can decode the message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) shared: Option<ShareFacts>,
+    pub(crate) shared: Option<ShareReport>,
 }
 
 /// Responds to the broker that collects the whole cluster's metrics.
 pub(crate) async fn serve(broker: Arc<Broker>) -> Result<Message, String> {
     let led = broker.led_here().await;
-    let bytes = rmp_serde::to_vec(&led).map_err(|why| why.to_string())?;
+    let bytes = rmp_serde::to_vec(&led).map_err(|err| err.to_string())?;
     Ok(Message::from(Bytes::from(bytes)))
 }
 
 impl Broker {
     /// Returns the partitions and groups that this broker leads.
-    pub(super) async fn led_here(self: &Arc<Self>) -> LeaderFacts {
+    pub(super) async fn led_here(self: &Arc<Self>) -> LeaderReport {
         let broker = self.clone();
         // This takes some milliseconds with thousands of partitions, which is too long to block an async thread.
-        let led = move || LeaderFacts {
+        let led = move || LeaderReport {
             groups: broker.consumed(),
             partitions: broker.led_offsets(),
             shared: broker.share_facts_here(),
@@ -56,11 +56,11 @@ impl Broker {
     }
 
     /// Asks another broker for the partitions and groups that it leads.
-    pub(super) async fn led_there(&self, id: BrokerId) -> Option<LeaderFacts> {
+    pub(super) async fn led_there(&self, id: BrokerId) -> Option<LeaderReport> {
         let asked = timeout(ANSWER_TIMEOUT, self.links.ask(id, kinds::LED, Bytes::new())).await;
         let answer = asked.map_err(|_| "it does not respond".to_owned()).flatten();
-        let led = answer.and_then(|answer| rmp_serde::from_slice(&answer).map_err(|why| why.to_string()));
-        led.inspect_err(|why| tracing::info!(broker = id.0, %why, "the metrics omit the partitions and groups that another broker leads")).ok()
+        let led = answer.and_then(|answer| rmp_serde::from_slice(&answer).map_err(|err| err.to_string()));
+        led.inspect_err(|err| tracing::info!(broker = id.0, %err, "the metrics omit the partitions and groups that another broker leads")).ok()
     }
 
     fn led_offsets(&self) -> Vec<(TopicId, Vec<Offsets>)> {

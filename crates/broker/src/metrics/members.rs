@@ -37,7 +37,8 @@ impl Broker {
     }
 
     fn raft_member<S: StateMachine>(&self, group: &Group<S>) -> RaftMember {
-        let (status, reach) = (*group.status().borrow(), group.reach());
+        let status = *group.status().borrow();
+        let reach = group.reach();
         let voters = group.members().all_voters();
         let leads = status.ready && status.leader == Some(self.id());
         let followers = group.followers();

@@ -40,7 +40,7 @@ mod traffic;
 
 pub use amqp::{Amqp, AmqpQueue};
 pub use cluster::{Cluster, ClusterBroker, ClusterPartition, ClusterTopic, Group, GroupPartition, GroupTopic};
-pub use forecast::DiskRoom;
+pub use forecast::DiskUsage;
 pub(crate) use forecast::Forecast;
 pub(crate) use idle::Idle;
 pub(crate) use led::serve;

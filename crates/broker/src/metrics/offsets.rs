@@ -29,14 +29,14 @@ impl Offsets {
     /// Reads the offsets of a partition that this broker leads.
     pub(super) fn of(partition: &Partition, config: &TopicConfig, now_ms: i64) -> Self {
         let log = &partition.log;
-        let (start, end) = (log.log_start(), log.log_end());
-        let start_soon = match config.cleanup_policy.delete {
-            true => {
-                let [retention_ms, retention_bytes] =
-                    [config.retention_ms, config.retention_bytes].map(|it| it - it / SOON);
-                log.retention_start(now_ms, retention_ms, retention_bytes).unwrap_or(start)
-            }
-            false => start,
+        let start = log.log_start();
+        let end = log.log_end();
+        let start_soon = if config.cleanup_policy.delete {
+            let [retention_ms, retention_bytes] =
+                [config.retention_ms, config.retention_bytes].map(|it| it - it / SOON);
+            log.retention_start(now_ms, retention_ms, retention_bytes).unwrap_or(start)
+        } else {
+            start
         };
         Offsets { index: partition.id.index, start, end, start_soon }
     }

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use futures::future::join_all;
 use model::{BrokerId, Times};
 
-use super::led::LeaderFacts;
-use super::{DiskRoom, Phase};
+use super::led::LeaderReport;
+use super::{DiskUsage, Phase};
 use crate::broker::Broker;
 
 /// A sample of a broker's metrics, and of the consumer group lag in its cluster.
@@ -16,7 +16,7 @@ pub struct Pulse {
     /// The latencies of all Produce requests since the broker started.
     pub writes: Times,
     /// The disk's size and free space, or `None` if unknown.
-    pub disk: Option<DiskRoom>,
+    pub disk: Option<DiskUsage>,
     /// The consumer groups with lag.
     pub behind: Vec<GroupBehind>,
 }
@@ -43,20 +43,20 @@ impl Broker {
             let produce = |(api, phase, _): &(&str, Phase, Times)| *api == "Produce" && *phase == Phase::Total;
             Pulse {
                 writes: broker.metrics.requests.times().into_iter().find(produce).map(|it| it.2).unwrap_or_default(),
-                disk: broker.disk_room(),
+                disk: broker.disk_usage(),
                 behind: broker.behind(there.into_iter().flatten().chain([here]).collect()),
             }
         };
         self.env.blocking(put_together).await
     }
 
-    fn behind(&self, facts: Vec<LeaderFacts>) -> Vec<GroupBehind> {
+    fn behind(&self, report: Vec<LeaderReport>) -> Vec<GroupBehind> {
         let image = self.image();
-        let partitions = facts.iter().flat_map(|facts| &facts.partitions);
+        let partitions = report.iter().flat_map(|report| &report.partitions);
         let ends: BTreeMap<_, _> = partitions
             .flat_map(|(topic, led)| led.iter().map(move |offsets| ((*topic, offsets.index), offsets.end)))
             .collect();
-        let groups = facts.iter().flat_map(|facts| &facts.groups);
+        let groups = report.iter().flat_map(|report| &report.groups);
         let behind = groups.map(|group| {
             let mut behind = GroupBehind { group: group.group.clone(), records: 0, offsets: Vec::new() };
             for (name, offsets) in &group.topics {

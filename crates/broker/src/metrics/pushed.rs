@@ -32,12 +32,13 @@ impl Broker {
         for push in self.client_metrics().into_iter().filter(|push| push.at_ms >= since_ms) {
             let read = telemetry::visit_points(&push, |name, attributes, value| {
                 if numbers.len() < MAX_NUMBERS {
-                    let (client_id, instance) = (push.client_id.clone(), push.instance.to_string());
+                    let client_id = push.client_id.clone();
+                    let instance = push.instance.to_string();
                     numbers.push(ClientNumber { client_id, instance, name: name.to_owned(), attributes, value });
                 }
             });
-            if let Err(why) = read {
-                tracing::debug!(client_id = push.client_id, %why, "pushed client metrics can't be read");
+            if let Err(err) = read {
+                tracing::debug!(client_id = push.client_id, %err, "pushed client metrics can't be read");
             }
             if numbers.len() >= MAX_NUMBERS {
                 break;

@@ -40,7 +40,8 @@ impl Broker {
     /// Returns all partitions with a replica here. Partitions of one topic and shard follow each other.
     pub(super) fn replicas(&self) -> Vec<Replica> {
         let image = self.image();
-        let (mut found, mut leads) = (Vec::new(), LeaderCache::new(self, &image));
+        let mut found = Vec::new();
+        let mut leads = LeaderCache::new(self, &image);
         for here in self.shards.load().values() {
             let is_leader = here.leading_term(self.id()).is_some();
             for partition in here.shard.view().all().iter().filter(|partition| partition.is_open()) {

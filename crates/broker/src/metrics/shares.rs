@@ -26,7 +26,7 @@ const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 /// The facts about share groups that one broker knows. Sent to other brokers as an array without names, so the fields
 /// and their order can't change.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct ShareFacts {
+pub(crate) struct ShareReport {
     /// The partitions that each group has started to consume, for the groups that the broker coordinates.
     partitions: Vec<(String, Vec<PartitionId>)>,
     /// The records of each group in the partitions that the broker leads.
@@ -56,11 +56,11 @@ pub struct ShareGroup {
 
 /// The partitions that a group has started to consume, each with its record counts, or `None` if these are not known
 /// yet.
-type PartitionFacts = BTreeMap<PartitionId, Option<Described>>;
+type PartitionReports = BTreeMap<PartitionId, Option<Described>>;
 
 impl Broker {
     /// Returns the facts that this broker knows, or `None` if there are none.
-    pub(super) fn share_facts_here(&self) -> Option<ShareFacts> {
+    pub(super) fn share_facts_here(&self) -> Option<ShareReport> {
         let mut partitions = self.coordinated_share_partitions();
         let image = self.image();
         for queue in image.topics().filter(|topic| is_queue(topic)).map(|topic| topic.name.as_str()) {
@@ -72,27 +72,31 @@ impl Broker {
                 known.dedup();
             }
         }
-        let facts = ShareFacts { partitions: partitions.into_iter().collect(), described: self.described_shares() };
-        (!facts.partitions.is_empty() || !facts.described.is_empty()).then_some(facts)
+        let report = ShareReport { partitions: partitions.into_iter().collect(), described: self.described_shares() };
+        (!report.partitions.is_empty() || !report.described.is_empty()).then_some(report)
     }
 
     /// Merges the facts of all brokers. Leaders that have not heard of a group yet are asked to look it up now.
-    pub(super) async fn merge_share_facts(self: &Arc<Self>, all: Vec<ShareFacts>) -> BTreeMap<String, PartitionFacts> {
-        let mut groups: BTreeMap<String, PartitionFacts> = BTreeMap::new();
+    pub(super) async fn merge_share_reports(
+        self: &Arc<Self>,
+        all: Vec<ShareReport>,
+    ) -> BTreeMap<String, PartitionReports> {
+        let mut groups: BTreeMap<String, PartitionReports> = BTreeMap::new();
         let (begun, described): (Vec<_>, Vec<_>) = all.into_iter().map(|one| (one.partitions, one.described)).unzip();
         for (group, partitions) in begun.into_iter().flatten() {
             groups.entry(group).or_default().extend(partitions.into_iter().map(|id| (id, None)));
         }
-        for (group, facts) in described.into_iter().flatten() {
-            let partition = groups.get_mut(&group).and_then(|partitions| partitions.get_mut(&facts.partition));
+        for (group, report) in described.into_iter().flatten() {
+            let partition = groups.get_mut(&group).and_then(|partitions| partitions.get_mut(&report.partition));
             if let Some(partition) = partition {
-                *partition = Some(facts);
+                *partition = Some(report);
             }
         }
         let image = self.image();
         // Skip the partitions of deleted topics.
-        let is_missing =
-            |(id, facts): &(&PartitionId, &Option<Described>)| facts.is_none() && image.topic_by_id(id.topic).is_some();
+        let is_missing = |(id, report): &(&PartitionId, &Option<Described>)| {
+            report.is_none() && image.topic_by_id(id.topic).is_some()
+        };
         let missing = groups.iter().map(|(group, partitions)| {
             (group.clone(), partitions.iter().filter(is_missing).map(|(id, _)| *id).collect::<Vec<_>>())
         });
@@ -103,7 +107,7 @@ impl Broker {
         let asked = asked.collect::<Vec<_>>();
         for (group, answer) in timeout(LOOKUP_TIMEOUT, join_all(asked)).await.unwrap_or_default() {
             if let Some(partitions) = groups.get_mut(&group) {
-                partitions.extend(answer.into_iter().map(|(id, facts)| (id, Some(facts))));
+                partitions.extend(answer.into_iter().map(|(id, report)| (id, Some(report))));
             }
         }
         groups
@@ -113,7 +117,7 @@ impl Broker {
     pub(super) fn share_group(
         &self,
         name: String,
-        partitions: &PartitionFacts,
+        partitions: &PartitionReports,
         offsets: &TopicOffsets,
         groups: &BTreeMap<String, Consumed>,
     ) -> Option<ShareGroup> {

@@ -1,4 +1,4 @@
-//! A snapshot of all metrics of a broker. `crates/httpd/src/series` exports it, so a new field must be added there too.
+//! A snapshot of all metrics of a broker. `crates/frontends/httpd/src/series` exports it, so a new field must be added there too.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -7,7 +7,7 @@ use std::time::Duration;
 pub use journal::Stats as JournalStats;
 use model::{Times, TopicName};
 
-use super::{Amqp, ClientNumber, Cluster, DiskRoom, Phase, Process, RaftMember, Replica, Traffic};
+use super::{Amqp, ClientNumber, Cluster, DiskUsage, Phase, Process, RaftMember, Replica, Traffic};
 use crate::broker::Broker;
 
 /// The state of a broker at one moment. Counters count from the start of the process.
@@ -44,7 +44,7 @@ pub struct Snapshot {
     /// The age of the oldest unfinished read, write or sync on any of the broker's disks.
     pub io_wait: Duration,
     /// The disk's size and free space, or `None` if unknown.
-    pub disk: Option<DiskRoom>,
+    pub disk: Option<DiskUsage>,
     /// The background work.
     pub work: Work,
     /// The resource usage of the process, or `None` if the system does not report it.
@@ -71,7 +71,7 @@ pub struct Work {
     /// The time at which the last whole scrub ended, in milliseconds since 1970, or 0.
     pub scrubbed_ms: i64,
     /// The ranges of offsets that are corrupt here and could not be repaired.
-    pub damaged_ranges: usize,
+    pub corrupt_ranges: usize,
     /// The bytes of batches that were uploaded to the bucket, and the bytes that were read from it.
     pub bucket_bytes: [u64; 2],
     /// The bytes that were uploaded to the bucket as backups.
@@ -115,7 +115,7 @@ impl Broker {
             journal_live_bytes: self.journal.live_bytes(),
             has_failed_disk: failed || self.journal.failed(),
             io_wait: self.env.disk.io_wait(),
-            disk: self.disk_room(),
+            disk: self.disk_usage(),
             work: Work {
                 checkpoints: self.metrics.checkpoints.times(),
                 compacted_bytes,
@@ -124,7 +124,7 @@ impl Broker {
                 dropped_records: self.metrics.dropped_records.load(Ordering::Relaxed),
                 scrubbed_bytes: self.metrics.scrubbed_bytes.load(Ordering::Relaxed),
                 scrubbed_ms: self.metrics.scrubbed_ms.load(Ordering::Relaxed),
-                damaged_ranges: self.damaged_records().len(),
+                corrupt_ranges: self.corrupt_records().len(),
                 bucket_bytes: [self.uploads.bytes.load(Ordering::Relaxed), self.files.bytes_from_bucket()],
                 backup_bytes: self.backups.done.bytes.load(Ordering::Relaxed),
                 backup_age_ms: self.backups.age_ms(self.env.clock.now_ms()).unwrap_or(0),
@@ -136,11 +136,11 @@ impl Broker {
         }
     }
 
-    pub(super) fn disk_room(&self) -> Option<DiskRoom> {
+    pub(super) fn disk_usage(&self) -> Option<DiskUsage> {
         let dir = self.config().data_dir();
         let available_bytes = self.env.disk.available_bytes(&dir).ok()?;
         let reserve_bytes = self.sizes.reserve_bytes;
-        Some(DiskRoom {
+        Some(DiskUsage {
             total_bytes: self.env.disk.total_bytes(&dir).ok().flatten(),
             available_bytes,
             reserve_bytes,

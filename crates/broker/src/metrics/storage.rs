@@ -12,7 +12,7 @@ impl Broker {
         let age_ms = self.backups.age_ms(self.env.clock.now_ms());
         let problems = self.problems_of_bucket().into_iter();
         let mut status = StorageStatus {
-            problems: problems.map(|problem| format!("{}; {}", problem.what, problem.remedy)).collect(),
+            problems: problems.map(|problem| format!("{}; {}", problem.what, problem.hint)).collect(),
             // The URL has no secret: a broker does not start if it contains credentials or a query.
             bucket: self.config().remote_storage_url().map(str::to_owned),
             backup: age_ms.map(|age_ms| BackupStatus { age_ms: has_backup.then_some(age_ms.max(0)) }),

@@ -48,12 +48,12 @@ impl Broker {
 
     /// Returns this broker's problems with its bucket.
     pub(crate) fn problems_of_bucket(&self) -> Vec<Problem> {
-        if let Some((what, remedy)) = self.fencing() {
-            return vec![Problem::down(what, remedy)];
+        if let Some((what, hint)) = self.fencing() {
+            return vec![Problem::down(what, hint)];
         }
-        let mut found = Vec::from_iter(self.missing_bucket().map(|(what, remedy)| Problem::limited(what, remedy)));
-        let lasting = |what: &str, Failure { since_ms, why }: Failure| {
-            format!("{what} for {} min: {why}", self.env.clock.now_ms().saturating_sub(since_ms) / 60_000)
+        let mut found = Vec::from_iter(self.missing_bucket().map(|(what, hint)| Problem::limited(what, hint)));
+        let lasting = |what: &str, Failure { since_ms, reason }: Failure| {
+            format!("{what} for {} min: {reason}", self.env.clock.now_ms().saturating_sub(since_ms) / 60_000)
         };
         if let Some(failure) = self.uploads.failure() {
             let what = lasting("old segments can't be moved to the bucket", failure);
@@ -72,17 +72,17 @@ impl Broker {
                 "fix the cause; the broker retries",
             ));
         }
-        if let Some(damage) = summary(&self.bucket_checks.backup_damage.lock()) {
-            let remedy = "the broker uploads these parts again; check the bucket's lifecycle rules";
-            found.push(Problem::limited(format!("the backup can't be restored: {damage}"), remedy));
+        if let Some(corruption) = summary(&self.bucket_checks.backup_corruption.lock()) {
+            let hint = "the broker uploads these parts again; check the bucket's lifecycle rules";
+            found.push(Problem::limited(format!("the backup can't be restored: {corruption}"), hint));
         }
-        if let Some(files) = summary(&Vec::from_iter(self.backups.damaged_files().iter().cloned())) {
+        if let Some(files) = summary(&Vec::from_iter(self.backups.corrupt_files().iter().cloned())) {
             let what = format!("the backup has record batches that were already corrupt on the disk: {files}");
             found.push(Problem::limited(what, "the broker uploads them again once the files are repaired"));
         }
-        if let Some(damage) = summary(&self.bucket_checks.segment_damage.lock()) {
-            let remedy = "put the objects back, or delete their records with `tidelog topic delete-records`";
-            found.push(Problem::limited(format!("tiered segments can't be read: {damage}"), remedy));
+        if let Some(corruption) = summary(&self.bucket_checks.segment_corruption.lock()) {
+            let hint = "put the objects back, or delete their records with `tidelog topic delete-records`";
+            found.push(Problem::limited(format!("tiered segments can't be read: {corruption}"), hint));
         }
         if let Some(topics) = summary(&self.uncompactable_topics()) {
             let what = format!(
@@ -117,8 +117,8 @@ pub(super) fn differences(described: &BTreeMap<BrokerId, Description>) -> Vec<Pr
     let mut found = Vec::new();
     if by_id.len() > 1 {
         let groups: Vec<String> = by_id.values().map(|brokers| format!("one on {}", brokers.join(", "))).collect();
-        let remedy = "no segment is uploaded until all brokers reach the same one: check their endpoints and mounts";
-        found.push(Problem::limited(format!("the brokers use different buckets: {}", groups.join("; ")), remedy));
+        let hint = "no segment is uploaded until all brokers reach the same one: check their endpoints and mounts";
+        found.push(Problem::limited(format!("the brokers use different buckets: {}", groups.join("; ")), hint));
     }
     for (writer, bucket) in &buckets {
         let lacking = buckets.iter().filter(|(_, other)| bucket.missing_key(other).is_some());

@@ -34,7 +34,8 @@ impl CatchUp {
         if self.is_over.load(Ordering::Relaxed) {
             return None;
         }
-        let (image, own_id) = (node.image(), node.id());
+        let image = node.image();
+        let own_id = node.id();
         let controllers = image.controllers();
         let is_voter = controllers.len() > 1 && controllers.contains(&own_id);
         let shards = image.shards().filter(|shard| shard.members.len() > 1 && shard.members.contains(&own_id));

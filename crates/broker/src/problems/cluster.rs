@@ -118,8 +118,8 @@ impl Broker {
         }
         let problem = |(id, groups): (BrokerId, usize)| {
             let what = format!("its data directory is new, and {groups} Raft groups have no replica on it yet");
-            let remedy = "it catches up automatically: don't stop another broker until then";
-            (Some(id), Problem::limited(what, remedy))
+            let hint = "it catches up automatically: don't stop another broker until then";
+            (Some(id), Problem::limited(what, hint))
         };
         missing.into_iter().map(problem).collect()
     }
@@ -141,8 +141,8 @@ fn clock_skew(described: &BTreeMap<BrokerId, Description>) -> Option<Problem> {
     };
     let wrong: Vec<String> =
         clocks.iter().filter(|(ms, _)| ms.abs_diff(middle_ms) > MAX_SKEW_MS).map(describe).collect();
-    let remedy = "retention, delays and transaction timeouts use these clocks: synchronize them with NTP";
-    (!wrong.is_empty()).then(|| Problem::new(Effect::Notice, wrong.join("; "), remedy))
+    let hint = "retention, delays and transaction timeouts use these clocks: synchronize them with NTP";
+    (!wrong.is_empty()).then(|| Problem::new(Effect::Notice, wrong.join("; "), hint))
 }
 
 /// Returns a notice for each setting that should be equal on all brokers, but differs. This is only a notice, because
@@ -163,14 +163,17 @@ fn difference(name: &str, described: &BTreeMap<BrokerId, Description>) -> Option
     if brokers.len() < 2 {
         return None;
     }
-    let value = |(value, ids): (&str, Vec<String>)| match value.starts_with('#') {
-        true => format!("one value on {}", ids.join(", ")),
-        false => format!("{value} on {}", ids.join(", ")),
+    let value = |(value, ids): (&str, Vec<String>)| {
+        if value.starts_with('#') {
+            format!("one value on {}", ids.join(", "))
+        } else {
+            format!("{value} on {}", ids.join(", "))
+        }
     };
     let values: Vec<String> = brokers.into_iter().map(value).collect();
     let what = format!("the brokers differ in {name}: {}", values.join("; "));
-    let remedy = "clients see the value of whichever broker they connect to: start all brokers with the same value";
-    Some(Problem::new(Effect::Notice, what, remedy))
+    let hint = "clients see the value of whichever broker they connect to: start all brokers with the same value";
+    Some(Problem::new(Effect::Notice, what, hint))
 }
 
 #[cfg(test)]

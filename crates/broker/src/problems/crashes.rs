@@ -24,8 +24,8 @@ impl Crashes {
 
     pub(super) fn problem(&self) -> Option<Problem> {
         let names = self.0.lock().join(", ");
-        let remedy = "restart the broker, and report the panic in its log as a bug";
-        (!names.is_empty()).then(|| Problem::limited(format!("background tasks have crashed: {names}"), remedy))
+        let hint = "restart the broker, and report the panic in its log as a bug";
+        (!names.is_empty()).then(|| Problem::limited(format!("background tasks have crashed: {names}"), hint))
     }
 }
 

@@ -17,14 +17,14 @@ const MAX_PARTITIONS: usize = 100;
 
 impl Broker {
     /// Logs a failed read from `offset` on, lists it as a problem, and requests a repair. Returns the client's error code.
-    pub(crate) fn report_failed_read(&self, partition: &Partition, offset: i64, why: &LogError) -> ErrorCode {
-        if !matches!(why, LogError::OffsetOutOfRange { .. }) {
-            tracing::error!(topic = %partition.topic, partition = partition.id.index, %why, "a read failed");
-            self.failed_reads.add(partition.id, offset, why);
+    pub(crate) fn report_failed_read(&self, partition: &Partition, offset: i64, reason: &LogError) -> ErrorCode {
+        if !matches!(reason, LogError::OffsetOutOfRange { .. }) {
+            tracing::error!(topic = %partition.topic, partition = partition.id.index, %reason, "a read failed");
+            self.failed_reads.add(partition.id, offset, reason);
             self.repair_requests
-                .add(partition.id, if let LogError::Damaged { from, .. } = why { *from } else { offset });
+                .add(partition.id, if let LogError::Corrupt { from, .. } = reason { *from } else { offset });
         }
-        log_error_code(why)
+        log_error_code(reason)
     }
 }
 
@@ -39,10 +39,10 @@ pub(crate) struct FailedReads {
 
 impl FailedReads {
     /// Notes that the records from this offset on can't be read.
-    pub(crate) fn add(&self, partition: PartitionId, offset: i64, why: &dyn std::fmt::Display) {
+    pub(crate) fn add(&self, partition: PartitionId, offset: i64, reason: &dyn std::fmt::Display) {
         let mut failed = self.failed.lock();
         if failed.len() < MAX_PARTITIONS || failed.contains_key(&partition) {
-            failed.insert(partition, (offset, why.to_string()));
+            failed.insert(partition, (offset, reason.to_string()));
             self.has_any.store(true, Ordering::Relaxed);
         }
     }
@@ -63,16 +63,17 @@ impl FailedReads {
     pub(super) fn problem(&self, image: &ClusterImage) -> Option<Problem> {
         let mut failed = self.failed.lock();
         failed.retain(|partition, _| image.partition(*partition).is_some());
-        let (partition, (offset, why)) = failed.first_key_value()?;
+        let (partition, (offset, reason)) = failed.first_key_value()?;
         let name = image.topic_by_id(partition.topic).map(|topic| topic.name.to_string()).unwrap_or_default();
         let more = match failed.len() {
             1 => String::new(),
             all => format!(" (and {} more partitions)", all - 1),
         };
-        let what = format!("{name}-{} can't be read on this broker from offset {offset}: {why}{more}", partition.index);
-        let remedy = "make the file or the object readable again, or restore it; the next read of that offset clears \
+        let what =
+            format!("{name}-{} can't be read on this broker from offset {offset}: {reason}{more}", partition.index);
+        let hint = "make the file or the object readable again, or restore it; the next read of that offset clears \
                       this problem. If the records are lost, move consumers past them";
-        Some(Problem::limited(what, remedy))
+        Some(Problem::limited(what, hint))
     }
 }
 

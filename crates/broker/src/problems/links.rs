@@ -20,14 +20,14 @@ impl Broker {
 fn describe(me: BrokerId, other: BrokerId, fault: LinkFault) -> Problem {
     let pair = format!("brokers {} and {}", me.min(other), me.max(other));
     match fault {
-        LinkFault::Relayed { route, duration, why } => {
+        LinkFault::Relayed { route, duration, reason } => {
             let time = match duration.as_secs() {
                 seconds @ ..120 => format!("{seconds} s"),
                 seconds => format!("{} min", seconds / 60),
             };
             let relays: Vec<String> = route.iter().map(|id| format!("broker {id}")).collect();
             Problem::limited(
-                format!("{pair} can't reach each other, for {time} now ({why})"),
+                format!("{pair} can't reach each other, for {time} now ({reason})"),
                 format!(
                     "repair the network between them; until then, their traffic goes through {}",
                     relays.join(" and ")

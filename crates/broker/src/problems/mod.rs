@@ -42,7 +42,8 @@ pub struct Problem {
     /// The problem, as a sentence without a full stop.
     pub what: String,
     /// The steps that solve it.
-    pub remedy: String,
+    #[serde(rename = "remedy")]
+    pub hint: String,
     /// The effect on clients.
     pub effect: Effect,
 }
@@ -59,15 +60,15 @@ pub enum Effect {
 }
 
 impl Problem {
-    fn new(effect: Effect, what: impl Into<String>, remedy: impl Into<String>) -> Self {
-        Problem { what: what.into(), remedy: remedy.into(), effect }
+    fn new(effect: Effect, what: impl Into<String>, hint: impl Into<String>) -> Self {
+        Problem { what: what.into(), hint: hint.into(), effect }
     }
 
-    fn down(what: impl Into<String>, remedy: impl Into<String>) -> Self {
-        Problem::new(Effect::Down, what, remedy)
+    fn down(what: impl Into<String>, hint: impl Into<String>) -> Self {
+        Problem::new(Effect::Down, what, hint)
     }
 
-    pub(crate) fn limited(what: impl Into<String>, remedy: impl Into<String>) -> Self {
-        Problem::new(Effect::Limited, what, remedy)
+    pub(crate) fn limited(what: impl Into<String>, hint: impl Into<String>) -> Self {
+        Problem::new(Effect::Limited, what, hint)
     }
 }

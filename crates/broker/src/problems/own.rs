@@ -29,18 +29,18 @@ impl Broker {
     /// brokers can see for themselves.
     pub(super) async fn local_problems(&self) -> Vec<Problem> {
         let mut found: Vec<Problem> = self.hung_disk().into_iter().chain(self.problems_of_disk()).collect();
-        found.extend(self.refused_writes());
+        found.extend(self.rejected_writes());
         found.extend(self.open_access());
         found.extend(self.invalid_certificates().await);
         found.extend(self.missing_token_keys());
         found.extend(self.denied_file.lock().as_ref().map(|path| {
             let what = format!("the broker's user may not read or write {}", path.display());
-            Problem::down(what, node::remedy_for_denied(&self.config()))
+            Problem::down(what, node::hint_for_denied(&self.config()))
         }));
         found.extend(self.missing_files.lock().clone());
         found.extend(self.disabled_compaction());
         found.extend(self.failed_reads.problem(&self.image()));
-        found.extend(self.damage());
+        found.extend(self.corruption());
         found.extend(self.problems_of_bucket());
         found.extend(self.problems_of_mirrors());
         found.extend(self.crashes.problem());
@@ -50,7 +50,8 @@ impl Broker {
     /// Returns a notice for each mirror with problems. They do not keep clients from using this broker.
     fn problems_of_mirrors(&self) -> impl Iterator<Item = Problem> {
         self.mirrors.metrics(self).into_iter().filter_map(|mirror| {
-            let (name, stopped) = (&mirror.name, mirror.topics.iter().find(|topic| topic.stopped > 0));
+            let name = &mirror.name;
+            let stopped = mirror.topics.iter().find(|topic| topic.stopped > 0);
             let what = match stopped {
                 Some(topic) => format!("the mirror {name} has stopped copying partitions of {}", topic.name),
                 None => format!("the mirror {name} has a problem: {}", mirror.problems.first()?.split(';').next()?),
@@ -60,7 +61,8 @@ impl Broker {
     }
 
     fn problems_with_others(&self) -> Vec<Problem> {
-        let (mut found, image) = (Vec::new(), self.image());
+        let mut found = Vec::new();
+        let image = self.image();
         if self.stop.is_requested() {
             found.push(Problem::down("the broker is stopping", "start it again"));
         }
@@ -69,26 +71,29 @@ impl Broker {
             found.push(Problem::down(what, format!("check the network and their logs; {LOST_DISKS}")));
             found.extend(self.link_problems().into_values());
         } else if self.controller.leader().is_none() {
-            let remedy = format!(
+            let hint = format!(
                 "an election is in progress, or a majority is offline: start the offline brokers; {LOST_DISKS}"
             );
-            found.push(Problem::down("the controller has no leader", remedy));
+            found.push(Problem::down("the controller has no leader", hint));
         }
         if image.broker(self.id()).is_some_and(|broker| broker.fenced) {
-            let remedy = "it is unfenced when its heartbeats arrive again; otherwise check the network";
-            found.push(Problem::down("the cluster has fenced this broker as unresponsive", remedy));
+            let hint = "it is unfenced when its heartbeats arrive again; otherwise check the network";
+            found.push(Problem::down("the cluster has fenced this broker as unresponsive", hint));
         }
         found
     }
 
     fn problems_of_replicas(&self) -> Vec<Problem> {
-        let (mut found, image, shards) = (Vec::new(), self.image(), self.shards.load());
+        let mut found = Vec::new();
+        let image = self.image();
+        let shards = self.shards.load();
         let here = image.shards().filter(|shard| shard.members.contains(&self.id()));
         let (served, others): (Vec<_>, Vec<_>) = here.partition(|shard| shards.contains_key(&shard.id));
         let leaderless = served.iter().filter(|shard| !shards[&shard.id].status.borrow().ready);
         let partitions: u32 = leaderless.clone().map(|shard| shard.partitions).sum();
         if partitions > 0 {
-            let (count, all) = (leaderless.count(), served.len());
+            let count = leaderless.count();
+            let all = served.len();
             let what = format!("{count} of {all} shards on this broker have no leader, with {partitions} partitions");
             // Clients must still be sent here for the other shards.
             let effect = if count == all { Effect::Down } else { Effect::Limited };
@@ -104,7 +109,8 @@ impl Broker {
 
     /// Returns a notice if a topic asks for compaction, and this broker's settings turn it off. Kafka allows that too.
     fn disabled_compaction(&self) -> Option<Problem> {
-        let (config, image) = (self.config(), self.image());
+        let config = self.config();
+        let image = self.image();
         if config.log_cleaner_enable() && config.log_cleaner_threads() > 0 {
             return None;
         }
@@ -113,14 +119,15 @@ impl Broker {
         Some(Problem::new(Effect::Notice, what, "set log.cleaner.enable=true, and log.cleaner.threads to 1 or more"))
     }
 
-    fn refused_writes(&self) -> Option<Problem> {
+    fn rejected_writes(&self) -> Option<Problem> {
         let shards = self.shards.load();
         let health = shards.values().map(|here| here.shard.health()).find(|health| !health.accepts_writes())?;
-        let remedy = match health.has_failed() {
-            true => "repair the disk, and restart the broker",
-            false => "fix the cause; the broker retries automatically",
+        let hint = if health.has_failed() {
+            "repair the disk, and restart the broker"
+        } else {
+            "fix the cause; the broker retries automatically"
         };
-        Some(Problem::limited(format!("partition logs can't be written: {}", health.reason()), remedy))
+        Some(Problem::limited(format!("partition logs can't be written: {}", health.reason()), hint))
     }
 
     fn problems_of_disk(&self) -> Option<Problem> {
@@ -141,17 +148,17 @@ impl Broker {
         })
     }
 
-    fn damage(&self) -> Option<Problem> {
-        let damaged = self.damaged_records();
-        let (topic, partition, range) = damaged.first()?;
-        let more = if damaged.len() > 1 { format!(" (and {} more ranges)", damaged.len() - 1) } else { String::new() };
+    fn corruption(&self) -> Option<Problem> {
+        let corrupt = self.corrupt_records();
+        let (topic, partition, range) = corrupt.first()?;
+        let more = if corrupt.len() > 1 { format!(" (and {} more ranges)", corrupt.len() - 1) } else { String::new() };
         let what = format!(
             "the records {} to {} of {topic}-{partition} are corrupt on this broker{more}",
             range.start,
             range.end - 1
         );
-        let remedy = "stop the broker and restore the file, or let consumers seek to a later offset";
-        Some(Problem::limited(what, remedy))
+        let hint = "stop the broker and restore the file, or let consumers seek to a later offset";
+        Some(Problem::limited(what, hint))
     }
 
     /// Makes the broker unready even if other mechanisms work, so that a rolling restart stops here.
@@ -159,14 +166,16 @@ impl Broker {
         self.listeners.iter().filter_map(|listener| {
             let reason = listener.tokens.as_ref()?.missing_keys()?;
             let what = format!("listener {} has no keys for OAUTHBEARER tokens ({reason})", listener.name);
-            let remedy = "check sasl.oauthbearer.jwks.endpoint.url and the identity provider; the broker retries";
-            Some(Problem::down(what, remedy))
+            let hint = "check sasl.oauthbearer.jwks.endpoint.url and the identity provider; the broker retries";
+            Some(Problem::down(what, hint))
         })
     }
 
     /// Returns the certificates that are not valid now. Clients and brokers reject them.
     async fn invalid_certificates(&self) -> Vec<Problem> {
-        let (config, now_ms, mut found) = (self.config(), self.env.clock.now_ms(), Vec::new());
+        let config = self.config();
+        let now_ms = self.env.clock.now_ms();
+        let mut found = Vec::new();
         let mut usable = self.listeners.len();
         for listener in &self.listeners {
             let (Some(tls), Some(configured)) = (&listener.tls, config.listener(&listener.name)) else { continue };

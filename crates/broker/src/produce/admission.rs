@@ -11,8 +11,8 @@ use coordinator::Producer;
 use model::{ErrorCode, TopicId};
 use node::{Replica, TopicSettings};
 use record::{
-    BatchError, BatchHead, BatchView, Compression, Limits, Recompression, RecordProblem, RefusedRecords, TimestampType,
-    Timestamps,
+    BatchError, BatchHeader, BatchView, Compression, Limits, Recompression, RecordProblem, RejectedRecords,
+    TimestampType, Timestamps,
 };
 use security::{Operation, ResourceType};
 use shard::{Partition, Shard};
@@ -21,7 +21,7 @@ use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 
 use crate::broker::Broker;
 use crate::mirrors::read_only_reason;
-use crate::produce::produced::Refused;
+use crate::produce::produced::Rejected;
 use crate::produce::recompression;
 use crate::produce::schemas::NeedsSchema;
 use crate::queues::source_of;
@@ -62,7 +62,7 @@ pub(crate) fn admit(
     topic: &TopicProduceData,
     data: &PartitionProduceData,
     max_listed: usize,
-) -> Result<(Shard, Admitted), Refused> {
+) -> Result<(Shard, Admitted), Rejected> {
     let broker = &context.broker;
     let may = |resource, name: &str| context.has_right(image, Operation::Write, resource, name);
     let (topic, unknown) = match context.version {
@@ -80,15 +80,15 @@ pub(crate) fn admit(
         return Err(ErrorCode::InvalidRequiredAcks.into());
     }
     if topic.is_internal() {
-        let why = format!("only the broker writes to {}", topic.name);
-        return Err(Refused::because(ErrorCode::InvalidTopicException, why));
+        let reason = format!("only the broker writes to {}", topic.name);
+        return Err(Rejected::because(ErrorCode::InvalidTopicException, reason));
     }
     if let Some(source) = source_of(topic) {
-        let why = format!("{} is a queue that delivers the records of {source}: write to that topic", topic.name);
-        return Err(Refused::because(ErrorCode::InvalidTopicException, why));
+        let reason = format!("{} is a queue that delivers the records of {source}: write to that topic", topic.name);
+        return Err(Rejected::because(ErrorCode::InvalidTopicException, reason));
     }
-    if let Some(why) = read_only_reason(topic) {
-        return Err(Refused::because(ErrorCode::PolicyViolation, why));
+    if let Some(reason) = read_only_reason(topic) {
+        return Err(Rejected::because(ErrorCode::PolicyViolation, reason));
     }
     let replica = broker.led(image, topic, data.index)?;
     if topic.mirror.is_some() && replica.partition.mirror().is_some() {
@@ -102,13 +102,13 @@ pub(crate) fn admit(
     let needs_schema = NeedsSchema::of(&settings.config);
     let partition = replica.partition;
     let (batch, recompression) = check_batch(broker, &settings, batch, &partition, max_listed)
-        .map_err(|refused| refused.with_log_start(partition.log.log_start()))?;
+        .map_err(|rejected| rejected.with_log_start(partition.log.log_start()))?;
     // Only now is the header known to be intact. This matters because the error below is fatal to a producer.
-    let head = BatchHead::copy_of(&batch).filter(|head| head.attributes().is_transactional());
+    let head = BatchHeader::copy_of(&batch).filter(|head| head.attributes().is_transactional());
     let transactional = head.map(|head| Producer { id: head.producer_id(), epoch: head.producer_epoch() });
     if transactional.is_some() && request.transactional_id.is_none() {
-        let why = "a batch of a transaction in a request without a transactional id";
-        return Err(Refused::because(ErrorCode::TransactionalIdAuthorizationFailed, why));
+        let reason = "a batch of a transaction in a request without a transactional id";
+        return Err(Rejected::because(ErrorCode::TransactionalIdAuthorizationFailed, reason));
     }
     if let (Some(_), Some(id)) = (transactional, &request.transactional_id)
         && !may(ResourceType::TransactionalId, id)
@@ -116,7 +116,7 @@ pub(crate) fn admit(
         return Err(ErrorCode::TransactionalIdAuthorizationFailed.into());
     }
     if broker.bucket_access.is_fenced() {
-        return Err(Refused::because(ErrorCode::KafkaStorageError, Close::Fenced.to_string()));
+        return Err(Rejected::because(ErrorCode::KafkaStorageError, Close::Fenced.to_string()));
     }
     broker.disk_space.admit(replica.shard.health(), broker.journal.live_bytes(), batch.len())?;
     Ok((replica.shard, Admitted { partition, batch, recompression, needs_schema, min_replicas, transactional }))
@@ -139,20 +139,17 @@ pub(crate) fn required_replicas(
     }
     let in_sync = broker.lead_of(replica.place.shard).map_or_else(|| [].into(), |lead| lead.in_sync);
     // If the in-sync replicas are not known yet, the acknowledgement still waits for enough replicas.
-    match !in_sync.is_empty() && in_sync.len() < required {
-        true => Err(ErrorCode::NotEnoughReplicas),
-        false => Ok(Some(required)),
-    }
+    if !in_sync.is_empty() && in_sync.len() < required { Err(ErrorCode::NotEnoughReplicas) } else { Ok(Some(required)) }
 }
 
 /// Returns the one batch that a client sent for a partition, if the request's version allows its codec.
-fn only_batch(version: i16, records: Option<&Bytes>) -> Result<Bytes, Refused> {
+fn only_batch(version: i16, records: Option<&Bytes>) -> Result<Bytes, Rejected> {
     let records = records.filter(|records| !records.is_empty());
     let records =
-        records.ok_or_else(|| Refused::because(ErrorCode::InvalidRecord, "a partition without a record batch"))?;
+        records.ok_or_else(|| Rejected::because(ErrorCode::InvalidRecord, "a partition without a record batch"))?;
     let batch = BatchView::only(records)?;
     if batch.attributes().compression() == Ok(Compression::Zstd) && version < ZSTD_SINCE_VERSION {
-        return Err(Refused::because(ErrorCode::UnsupportedCompressionType, "zstd needs produce version 7"));
+        return Err(Rejected::because(ErrorCode::UnsupportedCompressionType, "zstd needs produce version 7"));
     }
     Ok(records.slice(..batch.bytes().len()))
 }
@@ -165,7 +162,7 @@ pub(crate) fn check_batch(
     batch: Bytes,
     partition: &Partition,
     max_listed: usize,
-) -> Result<(Bytes, Option<Recompression>), Refused> {
+) -> Result<(Bytes, Option<Recompression>), Rejected> {
     let topic = &settings.config;
     let stamped = topic.message_timestamp_type == config::TimestampType::LogAppendTime;
     let now_ms = broker.env.clock.now_ms();
@@ -183,7 +180,7 @@ pub(crate) fn check_batch(
         max_listed,
     };
     let info = record::check(&batch, &limits).map_err(|error| match error {
-        BatchError::Refused(records) => refused_records(&records, partition),
+        BatchError::Rejected(records) => rejected_records(&records, partition),
         error => error.into(),
     })?;
     // Retention uses the time of the append for a batch without a timestamp.
@@ -216,7 +213,7 @@ fn warn_of_expired_records(broker: &Broker, partition: &Partition, timestamp: i6
 
 /// Builds the error for records that a topic rejects (KIP-467). The messages are Kafka's, because users search for
 /// them.
-fn refused_records(refused: &RefusedRecords, partition: &Partition) -> Refused {
+fn rejected_records(rejected: &RejectedRecords, partition: &Partition) -> Rejected {
     let (topic, number) = (&partition.topic, partition.id.index);
     let sentence = |(index, problem): &(i32, RecordProblem)| {
         let sentence = match problem {
@@ -231,20 +228,22 @@ fn refused_records(refused: &RefusedRecords, partition: &Partition) -> Refused {
         };
         (*index, sentence)
     };
-    let records: Vec<(i32, String)> = refused.named.iter().map(sentence).collect();
-    let message = if refused.has_bad_timestamp {
+    let records: Vec<(i32, String)> = rejected.named.iter().map(sentence).collect();
+    let message = if rejected.has_bad_timestamp {
         "One or more records have been rejected due to invalid timestamp".to_owned()
     } else {
         let shown = records.iter().take(3);
-        let shown: Vec<_> = shown.map(|(at, why)| format!("RecordError(batchIndex={at}, message='{why}')")).collect();
-        let (count, shown) = (refused.count, shown.join(", "));
+        let shown: Vec<_> =
+            shown.map(|(at, reason)| format!("RecordError(batchIndex={at}, message='{reason}')")).collect();
+        let count = rejected.count;
+        let shown = shown.join(", ");
         format!(
             "One or more records have been rejected due to {count} record errors in total, and only showing the first \
              three errors at most: [{shown}]"
         )
     };
-    let code = if refused.has_bad_timestamp { ErrorCode::InvalidTimestamp } else { ErrorCode::InvalidRecord };
-    Refused { records, ..Refused::because(code, message) }
+    let code = if rejected.has_bad_timestamp { ErrorCode::InvalidTimestamp } else { ErrorCode::InvalidRecord };
+    Rejected { records, ..Rejected::because(code, message) }
 }
 
 /// Copies a batch with another timestamp type and maximum, and a new CRC.

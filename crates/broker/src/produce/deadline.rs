@@ -39,7 +39,8 @@ impl Deadline {
     ///
     /// The client's timeout applies only if the shard has other replicas, as in Kafka, since some clients send 0.
     pub(crate) async fn wait<T>(self, node: &Node, shard: &Shard, done: impl Future<Output = T>) -> Option<T> {
-        let (mut done, end) = (pin!(done), self.begun + self.replicas);
+        let mut done = pin!(done);
+        let end = self.begun + self.replicas;
         loop {
             let check = end.min(Instant::now() + LEADER_CHECK_INTERVAL);
             if let Ok(done) = timeout_at(check, done.as_mut()).await {

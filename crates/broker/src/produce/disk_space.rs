@@ -16,7 +16,7 @@ use model::ErrorCode;
 use node::Sizes;
 use shard::Health;
 
-use crate::produce::produced::Refused;
+use crate::produce::produced::Rejected;
 
 /// The maximum amount of data in the journal, as a multiple of `journal.checkpoint.bytes`. If the journal grows beyond
 /// that, checkpoints free too little: a shard is corrupt or can't write, or more is produced than checkpoints can free.
@@ -55,8 +55,8 @@ impl DiskSpace {
     }
 
     /// Rejects a write of `bytes` if there is no room for it. `live_bytes` is the size of the journal's live entries.
-    pub(crate) fn admit(&self, health: &Health, live_bytes: u64, bytes: usize) -> Result<(), Refused> {
-        let why = if !health.accepts_writes() {
+    pub(crate) fn admit(&self, health: &Health, live_bytes: u64, bytes: usize) -> Result<(), Rejected> {
+        let reason = if !health.accepts_writes() {
             health.reason()
         } else if self.is_behind(live_bytes) {
             format!("no checkpoint has freed the {} MiB in the broker's journal", self.max_live_bytes >> 20)
@@ -65,19 +65,20 @@ impl DiskSpace {
         } else {
             return Ok(());
         };
-        Err(Refused::because(ErrorCode::KafkaStorageError, why))
+        Err(Rejected::because(ErrorCode::KafkaStorageError, reason))
     }
 
     /// Returns true if the journal is so large that no write is admitted.
     pub(crate) fn is_behind(&self, live_bytes: u64) -> bool {
         let behind = live_bytes > self.max_live_bytes;
         if behind != self.behind.load(Ordering::Relaxed) && behind != self.behind.swap(behind, Ordering::Relaxed) {
-            match behind {
-                true => tracing::error!(
+            if behind {
+                tracing::error!(
                     live_bytes,
                     "the journal is full; produce requests are rejected until a checkpoint frees it"
-                ),
-                false => tracing::info!("checkpoints have freed the journal"),
+                )
+            } else {
+                tracing::info!("checkpoints have freed the journal")
             }
         }
         behind
@@ -109,20 +110,20 @@ impl DiskSpace {
     pub(crate) fn measure(&self, journal: &Journal) -> Option<u64> {
         match self.disk.available_bytes(&self.dir) {
             Ok(available) => {
-                self.set_available(available, journal.out_of_room());
+                self.set_available(available, journal.out_of_space());
                 Some(available)
             }
-            Err(why) => {
-                tracing::warn!(%why, "cannot measure the free space of the disk");
+            Err(err) => {
+                tracing::warn!(%err, "cannot measure the free space of the disk");
                 None
             }
         }
     }
 
-    fn set_available(&self, available_bytes: u64, out_of_room: bool) {
+    fn set_available(&self, available_bytes: u64, out_of_space: bool) {
         let margin_bytes = if self.full.load(Ordering::Relaxed) { self.margin_bytes() } else { 0 };
         self.left_bytes.store(available_bytes.saturating_sub(self.reserve_bytes), Ordering::Relaxed);
-        self.set_full(available_bytes < self.reserve_bytes.saturating_add(margin_bytes) || out_of_room);
+        self.set_full(available_bytes < self.reserve_bytes.saturating_add(margin_bytes) || out_of_space);
     }
 
     /// Returns how many bytes beyond the reserve must be free before a full disk accepts writes again. Without this
@@ -133,12 +134,13 @@ impl DiskSpace {
 
     fn set_full(&self, full: bool) {
         if full != self.full.swap(full, Ordering::Relaxed) {
-            match full {
-                true => tracing::error!(
+            if full {
+                tracing::error!(
                     reserve_bytes = self.reserve_bytes,
                     "the disk is full; produce requests are rejected until there is free space"
-                ),
-                false => tracing::info!("the disk has free space again"),
+                )
+            } else {
+                tracing::info!("the disk has free space again")
             }
         }
     }

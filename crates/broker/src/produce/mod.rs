@@ -7,7 +7,7 @@
 //! | `disk_space` | rejects batches while there is too little free space |
 //! | `recompression` | compresses a batch again, if its topic asks for another codec |
 //! | `schemas` | rejects records without a known schema, if their topic asks for it |
-//! | `refused_batches` | rejects the batches that follow a rejected one of the same producer |
+//! | `rejected_batches` | rejects the batches that follow a rejected one of the same producer |
 //! | `deadline` | limits the wait for a majority |
 //! | `produced`, `response` | a batch and its result; the response with all results |
 
@@ -18,6 +18,6 @@ pub(crate) mod disk_space;
 pub(crate) mod known_schemas;
 pub(crate) mod produced;
 pub(crate) mod recompression;
-pub(crate) mod refused_batches;
+pub(crate) mod rejected_batches;
 pub(crate) mod response;
 pub(crate) mod schemas;

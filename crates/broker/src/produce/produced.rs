@@ -11,7 +11,7 @@ pub(crate) struct Part {
     pub(crate) topic: TopicProduceData,
     pub(crate) data: PartitionProduceData,
     /// The result, once it is known.
-    pub(crate) result: Option<Result<Produced, Refused>>,
+    pub(crate) result: Option<Result<Produced, Rejected>>,
 }
 
 /// The position of an appended batch in its partition.
@@ -19,7 +19,7 @@ pub(crate) type Produced = Appended;
 
 /// The reason why a batch was rejected, as the client is told.
 #[derive(Clone, Debug)]
-pub(crate) struct Refused {
+pub(crate) struct Rejected {
     pub(crate) code: ErrorCode,
     pub(crate) message: Option<String>,
     /// The records that caused the error: the index in the batch, and the problem of each.
@@ -28,28 +28,28 @@ pub(crate) struct Refused {
     pub(crate) log_start: i64,
 }
 
-impl From<ErrorCode> for Refused {
+impl From<ErrorCode> for Rejected {
     fn from(code: ErrorCode) -> Self {
-        Refused { code, message: None, records: Vec::new(), log_start: -1 }
+        Rejected { code, message: None, records: Vec::new(), log_start: -1 }
     }
 }
 
-impl From<BatchError> for Refused {
+impl From<BatchError> for Rejected {
     fn from(error: BatchError) -> Self {
-        Refused::because(error.code(), error.to_string())
+        Rejected::because(error.code(), error.to_string())
     }
 }
 
-impl Refused {
+impl Rejected {
     pub(crate) fn because(code: ErrorCode, message: impl Into<String>) -> Self {
-        Refused { message: Some(message.into()), ..Refused::from(code) }
+        Rejected { message: Some(message.into()), ..Rejected::from(code) }
     }
 
     /// Adds the log start offset to an error, as Kafka does. Errors for corrupt or oversized batches do not get it.
     pub(crate) fn with_log_start(self, log_start: i64) -> Self {
         match self.code {
             ErrorCode::CorruptMessage | ErrorCode::MessageTooLarge => self,
-            _ => Refused { log_start, ..self },
+            _ => Rejected { log_start, ..self },
         }
     }
 }

@@ -12,7 +12,7 @@ use node::Env;
 use record::{BatchInfo, BatchView, Codec, RecompressError, Recompression};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::produce::produced::Refused;
+use crate::produce::produced::Rejected;
 
 /// Limits the requests that are recompressed at a time. Each request holds its permit until the new batches are
 /// proposed.
@@ -34,7 +34,7 @@ impl Recompressions {
         env: &Env,
         batches: Vec<(Bytes, Recompression)>,
         max_bytes: usize,
-    ) -> (Option<OwnedSemaphorePermit>, Vec<Result<Bytes, Refused>>) {
+    ) -> (Option<OwnedSemaphorePermit>, Vec<Result<Bytes, Rejected>>) {
         let permit = self.at_once.clone().acquire_owned().await.ok(); // the semaphore is never closed
         let done = env.blocking(move || {
             let mut left_bytes = max_bytes;
@@ -43,7 +43,7 @@ impl Recompressions {
                 let batch = BatchView::new(batch).map_err(RecompressError::from);
                 let done = batch.and_then(|batch| record::recompress(&batch, &how));
                 left_bytes -= done.as_ref().map_or(0, Bytes::len);
-                done.map_err(refused)
+                done.map_err(rejected)
             };
             batches.iter().map(anew).collect()
         });
@@ -66,10 +66,10 @@ pub(crate) fn wanted(topic: &TopicConfig, batch: &BatchInfo) -> Option<Recompres
     (to.compression() != batch.compression).then_some(Recompression { to, records_bytes, max_batch_bytes })
 }
 
-fn refused(error: RecompressError) -> Refused {
+fn rejected(error: RecompressError) -> Rejected {
     let code = match error {
         RecompressError::TooLarge { .. } => ErrorCode::MessageTooLarge,
         RecompressError::Batch(_) | RecompressError::Build(_) => ErrorCode::InvalidRecord,
     };
-    Refused::because(code, error.to_string())
+    Rejected::because(code, error.to_string())
 }

@@ -7,7 +7,7 @@ use wire::messages::produce_response::{
 };
 use wire::messages::{BrokerId, ProduceResponse};
 
-use crate::produce::produced::{Part, Produced, Refused};
+use crate::produce::produced::{Part, Produced, Rejected};
 use crate::request::context::Context;
 use crate::request::current_leaders::CurrentLeaders;
 
@@ -21,7 +21,7 @@ pub(crate) fn respond(context: &Context, parts: Vec<Part>) -> ProduceResponse {
     for Part { topic, data, result } in parts {
         let result = result.unwrap_or_else(|| Err(ErrorCode::UnknownServerError.into()));
         let leader = match &result {
-            Err(refused) => hints.leader(refused.code, &topic.name, TopicId(topic.topic_id), data.index),
+            Err(rejected) => hints.leader(rejected.code, &topic.name, TopicId(topic.topic_id), data.index),
             Ok(_) => None,
         };
         let mut partition = partition_response(data.index, result);
@@ -49,24 +49,24 @@ pub(crate) fn respond(context: &Context, parts: Vec<Part>) -> ProduceResponse {
     ProduceResponse::default().with_responses(topics).with_node_endpoints(endpoints.collect())
 }
 
-fn partition_response(index: i32, result: Result<Produced, Refused>) -> PartitionProduceResponse {
+fn partition_response(index: i32, result: Result<Produced, Rejected>) -> PartitionProduceResponse {
     let response = PartitionProduceResponse::default().with_index(index);
     match result {
         Ok(produced) => response
             .with_base_offset(produced.base_offset)
             .with_log_append_time_ms(produced.log_append_time_ms)
             .with_log_start_offset(produced.log_start),
-        Err(refused) => response
-            .with_error_code(refused.code.code())
+        Err(rejected) => response
+            .with_error_code(rejected.code.code())
             .with_base_offset(-1)
-            .with_log_start_offset(refused.log_start)
-            .with_record_errors(refused.records.into_iter().map(record_error).collect())
-            .with_error_message(refused.message.map(StrBytes::from_string)),
+            .with_log_start_offset(rejected.log_start)
+            .with_record_errors(rejected.records.into_iter().map(record_error).collect())
+            .with_error_message(rejected.message.map(StrBytes::from_string)),
     }
 }
 
-fn record_error((record, why): (i32, String)) -> BatchIndexAndErrorMessage {
+fn record_error((record, reason): (i32, String)) -> BatchIndexAndErrorMessage {
     BatchIndexAndErrorMessage::default()
         .with_batch_index(record)
-        .with_batch_index_error_message(Some(StrBytes::from_string(why)))
+        .with_batch_index_error_message(Some(StrBytes::from_string(reason)))
 }

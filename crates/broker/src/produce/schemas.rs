@@ -20,7 +20,7 @@ use tokio::time::{Instant, timeout};
 use crate::broker::Broker;
 use crate::cluster::calls::{Outcome, PeerRequest};
 use crate::produce::known_schemas::Led;
-use crate::produce::produced::Refused;
+use crate::produce::produced::Rejected;
 
 /// The bytes of `_schemas` to read at a time.
 const READ_BYTES: usize = 1024 * 1024;
@@ -74,7 +74,7 @@ impl PeerRequest for FindUnknown {
 
 impl Broker {
     /// Rejects a batch if one of its records has no schema, or an unknown one.
-    pub(crate) async fn check_schemas(self: &Arc<Self>, batch: &[u8], needs: NeedsSchema) -> Result<(), Refused> {
+    pub(crate) async fn check_schemas(self: &Arc<Self>, batch: &[u8], needs: NeedsSchema) -> Result<(), Rejected> {
         let mut found: Vec<(i32, &str, Option<i32>)> = Vec::new();
         let batch = BatchView::new(batch)?;
         for (place, record) in (0..).zip(&Records::of(&batch, MAX_DECOMPRESSED_BATCH_BYTES)?) {
@@ -85,7 +85,7 @@ impl Broker {
         }
         let ids: BTreeSet<i32> = found.iter().filter_map(|(_, _, id)| *id).collect();
         let unknown = self.unknown_schemas(&ids).await?;
-        let refused = found.iter().filter(|(_, _, id)| id.is_none_or(|id| unknown.contains(&id)));
+        let rejected = found.iter().filter(|(_, _, id)| id.is_none_or(|id| unknown.contains(&id)));
         let sentence = |(place, part, id): &(i32, &str, Option<i32>)| {
             let sentence = match id {
                 Some(id) => format!("the {part} has the schema id {id}, which is not in the registry"),
@@ -93,12 +93,12 @@ impl Broker {
             };
             (*place, sentence)
         };
-        let records: Vec<(i32, String)> = refused.take(MAX_NAMED).map(sentence).collect();
+        let records: Vec<(i32, String)> = rejected.take(MAX_NAMED).map(sentence).collect();
         match records.first() {
             None => Ok(()),
-            Some((place, why)) => {
-                let message = format!("record {place} was rejected: {why}");
-                Err(Refused { records, ..Refused::because(ErrorCode::InvalidRecord, message) })
+            Some((place, reason)) => {
+                let message = format!("record {place} was rejected: {reason}");
+                Err(Rejected { records, ..Rejected::because(ErrorCode::InvalidRecord, message) })
             }
         }
     }
@@ -147,8 +147,8 @@ impl Broker {
         }
         known.next = known.next.max(led.log.log_start());
         while known.next < led.log.log_end() {
-            let batches = led.log.read(known.next, READ_BYTES, true).map_err(|why| {
-                self.report_failed_read(&led.replica, known.next, &why);
+            let batches = led.log.read(known.next, READ_BYTES, true).map_err(|err| {
+                self.report_failed_read(&led.replica, known.next, &err);
                 ErrorCode::KafkaStorageError
             })?;
             self.failed_reads.remove(partition, known.next);
@@ -180,8 +180,8 @@ impl Broker {
 fn apply(registry: &mut Registry, batch: &BatchView<'_>) {
     let Ok(records) = Records::of(batch, MAX_DECOMPRESSED_BATCH_BYTES) else { return };
     for record in records.iter().flatten() {
-        if let Err(why) = registry.apply(record.key.unwrap_or_default(), record.value) {
-            tracing::debug!(offset = record.offset, %why, "a record of {TOPIC} can't be read");
+        if let Err(err) = registry.apply(record.key.unwrap_or_default(), record.value) {
+            tracing::debug!(offset = record.offset, %err, "a record of {TOPIC} can't be read");
         }
     }
 }

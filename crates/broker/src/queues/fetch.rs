@@ -144,10 +144,11 @@ impl Broker {
         for (room, holding) in rooms.values().zip(&holding) {
             // Register for commit notifications before counting the records again, so that no commit is missed.
             let commits: Vec<_> = holding.iter().map(|lane| lane.committed.notified().boxed()).collect();
-            match room.is_full() && self.held_by(room).1 >= room.prefetch {
-                true => changes.extend(commits),
+            if room.is_full() && self.held_by(room).1 >= room.prefetch {
+                changes.extend(commits)
+            } else {
                 // All lanes of a queue wait for the same records.
-                false => changes.push(self.wait_for_source(&room.lane.queue, &room.lane.source, deadline).boxed()),
+                changes.push(self.wait_for_source(&room.lane.queue, &room.lane.source, deadline).boxed())
             }
         }
         select_all(changes).await;

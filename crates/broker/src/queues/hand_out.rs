@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use super::lane::Lane;
 use super::prefetch::PrefetchLimit;
 use super::reference::{CLIENT_HEADER, ClientTag, Reference};
-use super::source::RETRY_PAUSE;
+use super::source::RETRY_BACKOFF;
 use super::take::{ATTEMPT, Message};
 use crate::broker::Broker;
 use crate::cluster::led_partition::PartitionBatch;
@@ -79,9 +79,9 @@ impl Lane {
         let until = now + Duration::from_millis(lock_ms);
         let first = match self.append_references(broker, &messages, offset, room.client).await {
             Ok(first) => first,
-            Err(why) => {
+            Err(err) => {
                 self.give_back(broker, messages.iter().map(Message::reference).collect(), until);
-                return Err(why);
+                return Err(err);
             }
         };
         self.held().records.extend((first..).zip(&messages).map(|(at, _)| (at, until)));
@@ -98,7 +98,7 @@ impl Lane {
                 && Instant::now() < until
                 && !broker.stop.is_requested()
             {
-                tokio::time::sleep(RETRY_PAUSE).await;
+                tokio::time::sleep(RETRY_BACKOFF).await;
             }
         });
     }
@@ -128,7 +128,7 @@ impl Lane {
         }
         let batch = references.build().map_err(|_| ErrorCode::UnknownServerError)?;
         let appended = broker.append_here(PartitionBatch { partition: self.partition.id, batch }).await;
-        appended.map_err(|refused| refused.code)
+        appended.map_err(|rejected| rejected.code)
     }
 
     /// Builds the batch that the consumer gets.

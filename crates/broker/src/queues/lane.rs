@@ -68,9 +68,10 @@ impl Held {
     /// Returns the number of records that `connection` holds with unexpired locks. This is 0 if another connection
     /// holds the lane's records.
     pub(super) fn count_of(&self, connection: u64, now: Instant) -> usize {
-        match self.connection == Some(connection) {
-            true => self.records.iter().filter(|(_, until)| *until > now).count(),
-            false => 0,
+        if self.connection == Some(connection) {
+            self.records.iter().filter(|(_, until)| *until > now).count()
+        } else {
+            0
         }
     }
 }
@@ -127,15 +128,15 @@ impl Lane {
                     next = start;
                     continue;
                 }
-                read => read.map_err(|why| broker.report_failed_read(&self.partition.replica, next, &why))?,
+                read => read.map_err(|err| broker.report_failed_read(&self.partition.replica, next, &err))?,
             };
             broker.failed_reads.remove(self.partition.id, next);
             let before = next;
             for batch in read.iter().flat_map(|bytes| BatchView::all(bytes)) {
                 next = batch.head().last_offset() + 1;
                 let mut client = None;
-                for record in &Records::of(&batch, MAX_DECOMPRESSED_BATCH_BYTES).map_err(|why| why.code())? {
-                    let record = record.map_err(|why| why.code())?;
+                for record in &Records::of(&batch, MAX_DECOMPRESSED_BATCH_BYTES).map_err(|err| err.code())? {
+                    let record = record.map_err(|err| err.code())?;
                     client = client.or_else(|| ClientTag::decode(&record));
                     if !(from..to).contains(&record.offset) {
                         continue;

@@ -2,7 +2,7 @@
 //! would make a queue forget its progress, or lose its identity.
 
 use config::queue_of_redrive_group;
-use controller::{Refusal, Settings};
+use controller::{Rejection, Settings};
 use model::{ErrorCode, TopicName};
 
 use super::settings::{SOURCE, is_queue};
@@ -11,7 +11,7 @@ use crate::broker::Broker;
 impl Broker {
     /// Rejects the deletion of a group, or of its offsets, if a queue stores its progress there. The queue would deliver
     /// finished records again.
-    pub(crate) fn check_not_part_of_queue(&self, group: &str) -> Result<(), Refusal> {
+    pub(crate) fn check_not_part_of_queue(&self, group: &str) -> Result<(), Rejection> {
         let image = self.image();
         let is_named_queue = |name: &&str| image.topic(name).is_some_and(|topic| is_queue(topic));
         let queue = match self.queue_of_group(group).and_then(|(id, _)| image.topology().queue_by_id(id)) {
@@ -21,18 +21,18 @@ impl Broker {
                 None => return Ok(()),
             },
         };
-        let why = format!("{group} stores the progress of {queue}; delete the queue with `tidelog queue delete`");
+        let reason = format!("{group} stores the progress of {queue}; delete the queue with `tidelog queue delete`");
         // Clients that clean up groups expect this code for a group that is in use.
-        Err(Refusal::new(ErrorCode::NonEmptyGroup, why))
+        Err(Rejection::new(ErrorCode::NonEmptyGroup, reason))
     }
 }
 
 /// Rejects changes of a topic's settings that would break a queue. The log of a queue has references to the records of
 /// its source, and means nothing to another topic.
-pub(crate) fn check_queue_settings(topic: &TopicName, before: &Settings, after: &Settings) -> Result<(), Refusal> {
+pub(crate) fn check_queue_settings(topic: &TopicName, before: &Settings, after: &Settings) -> Result<(), Rejection> {
     let source = |settings: &Settings| settings.get(SOURCE).filter(|source| !source.is_empty()).cloned();
     let is_compacted = |settings: &Settings| settings.get("cleanup.policy").is_some_and(|it| it.contains("compact"));
-    let why = match (source(before), source(after)) {
+    let reason = match (source(before), source(after)) {
         (None, Some(_)) => {
             format!("{topic} can't become a queue, which would hide its records; use `tidelog queue create`")
         }
@@ -45,5 +45,5 @@ pub(crate) fn check_queue_settings(topic: &TopicName, before: &Settings, after: 
         }
         _ => return Ok(()),
     };
-    Err(Refusal::new(ErrorCode::InvalidConfig, why))
+    Err(Rejection::new(ErrorCode::InvalidConfig, reason))
 }

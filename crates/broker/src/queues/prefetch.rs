@@ -64,7 +64,8 @@ impl Broker {
     /// Returns the queue's lanes from which the consumer holds records, and the total number of these records. Ignores
     /// lanes that this broker no longer leads.
     pub(super) fn held_by(&self, room: &PrefetchLimit) -> (Vec<Arc<Lane>>, usize) {
-        let (now, queue) = (Instant::now(), room.lane.partition.id.topic);
+        let now = Instant::now();
+        let queue = room.lane.partition.id.topic;
         let lanes = self.queues.lanes.lock();
         let of_queue = PartitionId { topic: queue, index: 0 }..=PartitionId { topic: queue, index: i32::MAX };
         let counted = lanes.range(of_queue).map(|(_, lane)| (lane, lane.held().count_of(room.connection, now)));

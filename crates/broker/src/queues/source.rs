@@ -26,7 +26,7 @@ use crate::shares::{Member, Worker};
 const MAX_WAIT: Duration = Duration::from_secs(2);
 
 /// The backoff after a request to a leader has failed.
-pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(100);
+pub(super) const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 
 /// A request to the leader of source partitions (`Take`, `Settle`, `Wait`), or to the leader of a lane (`Commit`, `Clear`).
 #[derive(Serialize, Deserialize)]
@@ -107,15 +107,17 @@ impl Broker {
         let turn = usize::try_from(lane).unwrap_or(0).wrapping_add(self.queues.next_turn());
         let count = leaders.len().max(1);
         leaders.rotate_left(turn % count);
-        let (mut taken, mut failed) = (Vec::new(), Ok(()));
+        let mut taken = Vec::new();
+        let mut failed = Ok(());
         for (leader, mut partitions) in leaders {
             let first = turn % partitions.len();
             partitions.rotate_left(first);
-            let (queue, member) = (queue.to_string(), member.to_string());
+            let queue = queue.to_string();
+            let member = member.to_string();
             let order = Order::Take { queue, member, partitions, most: most - taken.len(), worker: worker.clone() };
             match self.send_order(leader, order).await {
                 Ok(messages) => taken.extend(messages),
-                Err(why) => failed = Err(why),
+                Err(err) => failed = Err(err),
             }
             if taken.len() >= most {
                 break;
@@ -136,11 +138,12 @@ impl Broker {
         let records = records.iter().map(|record| (record.partition, record.offset));
         let ByLeader { led, leaderless } = self.by_leader(records, |(partition, _)| *partition);
         // Records of a deleted topic need no verdict.
-        if leaderless.iter().any(|(_, why)| *why != ErrorCode::UnknownTopicId) {
+        if leaderless.iter().any(|(_, reason)| *reason != ErrorCode::UnknownTopicId) {
             return Err(ErrorCode::LeaderNotAvailable);
         }
         let orders = led.into_iter().map(|(leader, records)| {
-            let (queue, member) = (queue.to_owned(), member.to_owned());
+            let queue = queue.to_owned();
+            let member = member.to_owned();
             self.send_order(leader, Order::Settle { queue, member, records, verdict })
         });
         join_all(orders).await.into_iter().try_for_each(|settled| settled.map(drop))
@@ -154,15 +157,12 @@ impl Broker {
             let order = Order::Wait { queue: queue.to_owned(), partitions, at_most_ms };
             Box::pin(async move {
                 if self.send_order(leader, order).await.is_err() {
-                    tokio::time::sleep(RETRY_PAUSE).await;
+                    tokio::time::sleep(RETRY_BACKOFF).await;
                 }
             })
         });
         let waits: Vec<_> = waits.collect();
-        match waits.is_empty() {
-            true => tokio::time::sleep(RETRY_PAUSE).await,
-            false => drop(select_all(waits).await),
-        }
+        if waits.is_empty() { tokio::time::sleep(RETRY_BACKOFF).await } else { drop(select_all(waits).await) }
     }
 
     pub(super) async fn send_order(

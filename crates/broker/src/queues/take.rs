@@ -36,12 +36,12 @@ pub(crate) struct Message {
 }
 
 impl Message {
-    pub(crate) fn to_queue_message(&self) -> queue::Message {
+    pub(crate) fn to_queue_message(&self) -> push_queue::Message {
         let headers = self.headers.iter().map(|(key, value)| (&key[..], value.as_ref().map_or(&[][..], |it| it)));
         let attempt = self.deliveries.to_string();
         let headers = headers.chain([(ATTEMPT.as_bytes(), attempt.as_bytes())]);
         let [key, value] = [&self.key, &self.value].map(|it| it.as_deref().unwrap_or_default());
-        queue::Message::new(self.timestamp, key, value, headers)
+        push_queue::Message::new(self.timestamp, key, value, headers)
     }
 
     pub(crate) fn reference(&self) -> Reference {
@@ -57,7 +57,7 @@ struct Decoded {
     gaps: Vec<i64>,
     /// The offsets in corrupt or unreadable batches, and the reason.
     corrupt: Vec<i64>,
-    why: Option<(ErrorCode, String)>,
+    reason: Option<(ErrorCode, String)>,
 }
 
 impl Broker {
@@ -81,18 +81,20 @@ impl Broker {
         };
         // Fetches again if all acquired offsets were gaps left by compaction.
         loop {
-            let (mut messages, mut last_error, mut has_gaps) = (Vec::new(), Ok(()), false);
+            let mut messages = Vec::new();
+            let mut last_error = Ok(());
+            let mut has_gaps = false;
             for (partition, taken) in self.share_fetch(&member, &settings, &wanted).await {
                 let taken = match taken {
                     Ok(taken) => taken,
-                    Err(why) => {
-                        last_error = Err(why); // records of other partitions are locked already, and must be delivered
+                    Err(reason) => {
+                        last_error = Err(reason); // records of other partitions are locked already, and must be delivered
                         continue;
                     }
                 };
                 let decoded = decode(partition, &taken);
-                if let (Some((code, why)), Some(first)) = (decoded.why, decoded.corrupt.first()) {
-                    tracing::error!(%partition, offset = first, %why, "a corrupt batch stays in its queue until it is repaired");
+                if let (Some((code, reason)), Some(first)) = (decoded.reason, decoded.corrupt.first()) {
+                    tracing::error!(%partition, offset = first, %reason, "a corrupt batch stays in its queue until it is repaired");
                     self.repair_requests.add(partition, *first);
                     last_error = Err(code);
                 }
@@ -126,9 +128,9 @@ fn decode(partition: PartitionId, taken: &Taken) -> Decoded {
         match chunk.read() {
             Ok(bytes) => copies.push(bytes),
             // The next attempt acquires only the records before the unreadable position.
-            Err(why) => {
-                let why = Some((ErrorCode::KafkaStorageError, why.to_string()));
-                return Decoded { corrupt: acquired.into_keys().collect(), why, ..decoded };
+            Err(reason) => {
+                let reason = Some((ErrorCode::KafkaStorageError, reason.to_string()));
+                return Decoded { corrupt: acquired.into_keys().collect(), reason, ..decoded };
             }
         }
     }
@@ -140,9 +142,9 @@ fn decode(partition: PartitionId, taken: &Taken) -> Decoded {
                 decoded.messages.extend(messages);
                 decoded.gaps.extend(in_batch.into_keys());
             }
-            Err(why) => {
+            Err(reason) => {
                 decoded.corrupt.extend(in_batch.into_keys());
-                decoded.why = Some((ErrorCode::CorruptMessage, why.to_string()));
+                decoded.reason = Some((ErrorCode::CorruptMessage, reason.to_string()));
             }
         }
     }

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use controller::Refusal;
+use controller::Rejection;
 use model::ErrorCode;
 use security::{ANONYMOUS, Holder, QuotaKind};
 
@@ -44,7 +44,8 @@ impl Context {
     pub(crate) fn charge(&self, kind: QuotaKind, amount: f64) -> i32 {
         let Some(ClientQuota { rate, key }) = self.quota(kind) else { return 0 };
         let quotas = &self.broker.quotas;
-        let (now_ms, mut used) = (quotas.now_ms(), quotas.used());
+        let now_ms = quotas.now_ms();
+        let mut used = quotas.used();
         let count = used.rate(quotas.window, now_ms, key);
         count.add(quotas.window, now_ms, amount);
         milliseconds(count.wait_ms(quotas.window, now_ms, rate))
@@ -55,7 +56,8 @@ impl Context {
     pub(crate) fn charge_within(&self, kind: QuotaKind, amount: f64) -> Result<(), i32> {
         let Some(ClientQuota { rate, key }) = self.quota(kind) else { return Ok(()) };
         let quotas = &self.broker.quotas;
-        let (now_ms, mut used) = (quotas.now_ms(), quotas.used());
+        let now_ms = quotas.now_ms();
+        let mut used = quotas.used();
         used.rate(quotas.window, now_ms, key).add_within(quotas.window, now_ms, rate, amount).map_err(milliseconds)
     }
 
@@ -71,7 +73,8 @@ impl Context {
     pub(crate) fn max_fetched(&self) -> usize {
         let Some(ClientQuota { rate, key }) = self.quota(QuotaKind::Fetched) else { return usize::MAX };
         let quotas = &self.broker.quotas;
-        let (now_ms, mut used) = (quotas.now_ms(), quotas.used());
+        let now_ms = quotas.now_ms();
+        let mut used = quotas.used();
         (used.rate(quotas.window, now_ms, key).left(quotas.window, now_ms, rate) as usize).max(1)
     }
 
@@ -110,7 +113,9 @@ impl Mutations<'_> {
     pub(crate) fn allow(&mut self, partitions: usize) -> bool {
         let Some(ClientQuota { rate, key }) = &self.quota else { return true };
         let quotas = &self.context.broker.quotas;
-        let (window, now_ms, mut used) = (quotas.window_of_mutations, quotas.now_ms(), quotas.used());
+        let window = quotas.window_of_mutations;
+        let now_ms = quotas.now_ms();
+        let mut used = quotas.used();
         let tokens = used.tokens(window, now_ms, key.clone(), *rate);
         if self.is_strict {
             self.wait_ms = self.wait_ms.max(milliseconds(tokens.wait_ms(window, now_ms, *rate)));
@@ -127,8 +132,8 @@ impl Mutations<'_> {
 }
 
 /// Returns the error for a client that has exceeded its quota for creating and deleting partitions.
-pub(crate) fn over_quota() -> Refusal {
-    Refusal::new(ErrorCode::ThrottlingQuotaExceeded, "The throttling quota has been exceeded.")
+pub(crate) fn over_quota() -> Rejection {
+    Rejection::new(ErrorCode::ThrottlingQuotaExceeded, "The throttling quota has been exceeded.")
 }
 
 fn milliseconds(wait_ms: u64) -> i32 {

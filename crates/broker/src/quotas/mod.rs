@@ -104,13 +104,14 @@ impl Quotas {
 
     /// If a new connection from this address exceeds the quota, returns the time until it would be allowed. The
     /// connection must then be closed, and is not charged.
-    pub(crate) fn refuse_connection(&self, address: IpAddr) -> Option<Duration> {
+    pub(crate) fn reject_connection(&self, address: IpAddr) -> Option<Duration> {
         if !self.are_set() {
             return None;
         }
         let rate = self.limits.load().of_address(address)?;
         let key = (QuotaKind::Connections, address.to_canonical().to_string(), String::new());
-        let (now_ms, mut used) = (self.now_ms(), self.used());
+        let now_ms = self.now_ms();
+        let mut used = self.used();
         let wait_ms = used.rate(self.window, now_ms, key).add_within(self.window, now_ms, rate, 1.0).err()?;
         Some(Duration::from_millis(wait_ms.min(self.window.sample_ms)))
     }
@@ -166,7 +167,7 @@ mod tests {
     async fn an_address_connects_as_often_as_its_quota_allows() {
         let quotas = Quotas::new(&BrokerConfig::default());
         let address = IpAddr::from([10, 0, 0, 1]);
-        assert_eq!(quotas.refuse_connection(address), None);
+        assert_eq!(quotas.reject_connection(address), None);
         let quota = QuotaChange {
             entity: QuotaEntity { ip: Some(Named::Default), ..QuotaEntity::default() },
             name: QuotaKind::Connections.name().to_owned(),
@@ -175,11 +176,11 @@ mod tests {
         let mut draft = Draft::default();
         apply(&mut draft, Command::ChangeQuotas(ChangeQuotas { changes: vec![quota] }), 1).unwrap();
         quotas.take(draft.image());
-        let allowed = (0..100).filter(|_| quotas.refuse_connection(address).is_none()).count();
+        let allowed = (0..100).filter(|_| quotas.reject_connection(address).is_none()).count();
         assert_eq!(allowed, 20, "ten seconds' worth at once");
-        assert_eq!(quotas.refuse_connection(IpAddr::from([10, 0, 0, 2])), None);
+        assert_eq!(quotas.reject_connection(IpAddr::from([10, 0, 0, 2])), None);
         tokio::time::advance(Duration::from_secs(11)).await;
-        assert_eq!(quotas.refuse_connection(address), None);
+        assert_eq!(quotas.reject_connection(address), None);
     }
 
     #[test]

@@ -62,8 +62,8 @@ impl RawRequest {
             match guard(&mut request, &access) {
                 Guard::Pass => {}
                 Guard::Change(of_response) => change = Some(of_response),
-                Guard::Refuse(response) => {
-                    access.log_refusal();
+                Guard::Reject(response) => {
+                    access.log_rejection();
                     return Ok(ready(wire::encode_response(version, correlation_id, response)?));
                 }
             }

@@ -29,7 +29,8 @@ pub(crate) async fn begin(broker: &Arc<Broker>, peer: &Arc<Peer>, frame: Bytes) 
         version: header.version,
         client_id: header.client_id.clone(),
     };
-    let (api, was_fenced) = (header.api, broker.bucket_access.is_fenced());
+    let api = header.api;
+    let was_fenced = broker.bucket_access.is_fenced();
     await_backup::check_fence(broker, api)?;
     let started = match api {
         ApiKey::Produce => api::produce::begin(context, &header, body).await?,

@@ -67,7 +67,7 @@ pub(crate) enum Close {
 pub(crate) fn log_error_code(error: &LogError) -> ErrorCode {
     match error {
         LogError::OffsetOutOfRange { .. } => ErrorCode::OffsetOutOfRange,
-        LogError::Damaged { .. } => ErrorCode::CorruptMessage,
+        LogError::Corrupt { .. } => ErrorCode::CorruptMessage,
         LogError::NotAtEnd { .. } => ErrorCode::UnknownServerError,
         LogError::Io { .. } | LogError::SyncFailed { .. } | LogError::SyncFailedBefore { .. } => {
             ErrorCode::KafkaStorageError

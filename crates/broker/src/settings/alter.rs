@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use config::{ConfigError, Owner};
-use controller::{ClusterImage, Precondition, Refusal, Resource, SettingChange, Settings, SettingsChange, SubmitError};
+use controller::{
+    ClusterImage, Precondition, Rejection, Resource, SettingChange, Settings, SettingsChange, SubmitError,
+};
 use model::ErrorCode;
 
 use super::resource_type::BROKER_LOGGER;
@@ -54,28 +56,29 @@ impl Broker {
         self: &Arc<Self>,
         requests: &[ConfigChange],
         validate_only: bool,
-    ) -> Vec<Result<(), Refusal>> {
+    ) -> Vec<Result<(), Rejection>> {
         // A "stale" error marks a request as still pending (see `is_open`). The steps below replace these errors with
         // results.
-        let mut results: Vec<Result<(), Refusal>> = requests.iter().map(|_| Err(not_planned())).collect();
-        refuse_duplicates(requests, &mut results);
+        let mut results: Vec<Result<(), Rejection>> = requests.iter().map(|_| Err(not_planned())).collect();
+        reject_duplicates(requests, &mut results);
         for (request, result) in requests.iter().zip(&mut results).filter(|(request, _)| is_about_loggers(request)) {
             if is_open(result) {
                 *result = check_operations(request).and_then(|()| self.alter_loggers(request, validate_only));
             }
         }
-        if let Err(why) = self.refresh_for_unknown_topics(requests).await {
-            let refusal = Refusal::from(why);
-            results.iter_mut().filter(|result| is_open(result)).for_each(|result| *result = Err(refusal.clone()));
+        if let Err(err) = self.refresh_for_unknown_topics(requests).await {
+            let rejection = Rejection::from(err);
+            results.iter_mut().filter(|result| is_open(result)).for_each(|result| *result = Err(rejection.clone()));
         }
         for _ in 0..MAX_PLANS {
             let image = self.image();
             // The planned changes, and the positions of their requests.
-            let (mut changes, mut positions) = (Vec::new(), Vec::new());
+            let mut changes = Vec::new();
+            let mut positions = Vec::new();
             for at in (0..requests.len()).filter(|at| is_open(&results[*at])).collect::<Vec<_>>() {
                 let change = match self.plan(&image, &requests[at], &changes) {
                     Ok(change) => self.check_effects(&image, &change).await.map(|()| change),
-                    refused => refused,
+                    rejected => rejected,
                 };
                 match change {
                     Ok(_) if validate_only => results[at] = Ok(()),
@@ -83,7 +86,7 @@ impl Broker {
                         changes.push(change);
                         positions.push(at);
                     }
-                    Err(refusal) => results[at] = Err(refusal),
+                    Err(rejection) => results[at] = Err(rejection),
                 }
             }
             if changes.is_empty() {
@@ -91,7 +94,7 @@ impl Broker {
             }
             let done = match self.controller.set_settings(changes).await {
                 Ok(done) => done,
-                Err(why) => vec![Err(why.into()); positions.len()],
+                Err(err) => vec![Err(err.into()); positions.len()],
             };
             // A change that lost a race with another change gets a stale error again, and so is planned again.
             positions.into_iter().zip(done).for_each(|(at, result)| results[at] = result);
@@ -105,7 +108,7 @@ impl Broker {
     }
 
     /// Runs the checks of a planned change that read files or ask other brokers.
-    async fn check_effects(self: &Arc<Self>, image: &ClusterImage, change: &SettingsChange) -> Result<(), Refusal> {
+    async fn check_effects(self: &Arc<Self>, image: &ClusterImage, change: &SettingsChange) -> Result<(), Rejection> {
         self.check_certificates(image, change).await?;
         self.check_compaction(image, change).await
     }
@@ -130,21 +133,21 @@ impl Broker {
         image: &ClusterImage,
         request: &ConfigChange,
         planned: &[SettingsChange],
-    ) -> Result<SettingsChange, Refusal> {
+    ) -> Result<SettingsChange, Rejection> {
         check_operations(request)?;
         let resource = resource::read(request.kind, &request.name, self.id())?;
         if let Resource::Topic(name) = &resource
             && image.topic(name.as_str()).is_none()
         {
             let message = format!("The topic '{name}' does not exist.");
-            return Err(Refusal::new(ErrorCode::UnknownTopicOrPartition, message));
+            return Err(Rejection::new(ErrorCode::UnknownTopicOrPartition, message));
         }
         let owner = resource::owner(&resource);
         let before = image.settings(&resource).cloned().unwrap_or_default();
         let changes = changes(owner, &before, request)?;
         let (after, named) = outcome(&before, &changes, request.replace);
-        let refuse = |why: ConfigError| Refusal::new(why.code(), why.to_string());
-        owner.check_change(&after, &named, &self.config()).map_err(refuse)?;
+        let reject = |reason: ConfigError| Rejection::new(reason.code(), reason.to_string());
+        owner.check_change(&after, &named, &self.config()).map_err(reject)?;
         if let Resource::Topic(name) = &resource {
             check_queue_settings(name, &before, &after)?;
         }
@@ -154,7 +157,7 @@ impl Broker {
         if request.settings.iter().any(|(name, _)| name.starts_with("errors.deadletterqueue.")) {
             self.check_dead_letters(image, &resource, &after)?;
         }
-        self.check_together(image, &resource, &after).map_err(refuse)?;
+        self.check_together(image, &resource, &after).map_err(reject)?;
         if !after.is_empty() {
             bounds::check(image, &resource, planned)?;
         }
@@ -163,13 +166,13 @@ impl Broker {
 
     /// Rejects a group's dead-letter topic if that topic does not accept dead letters. Otherwise records that the group
     /// no longer delivers would wait forever.
-    fn check_dead_letters(&self, image: &ClusterImage, resource: &Resource, after: &Settings) -> Result<(), Refusal> {
+    fn check_dead_letters(&self, image: &ClusterImage, resource: &Resource, after: &Settings) -> Result<(), Rejection> {
         let text = |name: &str| after.get(name).cloned().unwrap_or_default();
         match (resource, DeadLetters::read(text)) {
             (Resource::Group(group), Some(wanted)) => {
                 let source = image.topic(group).and_then(|queue| source_of(queue));
                 let checked = check_topic(image, &self.config(), &wanted, source);
-                checked.map_err(|why| Refusal::new(ErrorCode::InvalidConfig, why))
+                checked.map_err(|err| Rejection::new(ErrorCode::InvalidConfig, err))
             }
             _ => Ok(()),
         }
@@ -189,12 +192,12 @@ impl Broker {
 
 /// Rejects codecs for internal topics. The broker writes to these itself, without the recompression of the produce
 /// path.
-fn check_internal(resource: &Resource, after: &Settings) -> Result<(), Refusal> {
+fn check_internal(resource: &Resource, after: &Settings) -> Result<(), Rejection> {
     let plain = ["producer", "uncompressed"];
     match (resource, after.get("compression.type")) {
         (Resource::Topic(name), Some(codec)) if name.is_internal() && !plain.contains(&codec.as_str()) => {
             let message = format!("compression.type of {name} can't be {codec}: the broker writes it uncompressed");
-            Err(Refusal::new(ErrorCode::InvalidConfig, message))
+            Err(Rejection::new(ErrorCode::InvalidConfig, message))
         }
         _ => Ok(()),
     }
@@ -206,12 +209,12 @@ fn check_mirrored(
     resource: &Resource,
     before: &Settings,
     after: &Settings,
-) -> Result<(), Refusal> {
+) -> Result<(), Rejection> {
     let Resource::Topic(name) = resource else { return Ok(()) };
     let changed = mirror::COPIED_SETTINGS.iter().find(|setting| before.get(**setting) != after.get(**setting));
     match changed.zip(image.topic(name.as_str()).and_then(|topic| read_only_reason(topic))) {
-        Some((setting, why)) => {
-            Err(Refusal::new(ErrorCode::PolicyViolation, format!("{setting} can't be changed: {why}")))
+        Some((setting, reason)) => {
+            Err(Rejection::new(ErrorCode::PolicyViolation, format!("{setting} can't be changed: {reason}")))
         }
         None => Ok(()),
     }
@@ -224,8 +227,9 @@ fn is_about_loggers(request: &ConfigChange) -> bool {
 }
 
 /// Rejects all changes to a resource that a request names more than once, as Kafka does.
-fn refuse_duplicates(requests: &[ConfigChange], results: &mut [Result<(), Refusal>]) {
-    let (mut seen, mut duplicates) = (BTreeSet::new(), BTreeSet::new());
+fn reject_duplicates(requests: &[ConfigChange], results: &mut [Result<(), Rejection>]) {
+    let mut seen = BTreeSet::new();
+    let mut duplicates = BTreeSet::new();
     for request in requests {
         let resource = (request.kind, &request.name);
         if !seen.insert(resource) {
@@ -234,36 +238,36 @@ fn refuse_duplicates(requests: &[ConfigChange], results: &mut [Result<(), Refusa
     }
     for (request, result) in requests.iter().zip(results) {
         if duplicates.contains(&(request.kind, &request.name)) {
-            *result = Err(Refusal::invalid_request("Each resource must appear at most once."));
+            *result = Err(Rejection::invalid_request("Each resource must appear at most once."));
         }
     }
 }
 
-fn check_operations(request: &ConfigChange) -> Result<(), Refusal> {
+fn check_operations(request: &ConfigChange) -> Result<(), Rejection> {
     let nulls: Vec<&str> =
         request.settings.iter().filter(|(_, operation)| operation.is_null()).map(|(name, _)| &**name).collect();
     if !nulls.is_empty() {
-        return Err(Refusal::invalid_request(format!("Null value not supported for : {}", nulls.join(", "))));
+        return Err(Rejection::invalid_request(format!("Null value not supported for : {}", nulls.join(", "))));
     }
     let mut seen = BTreeSet::new();
     if !request.settings.iter().all(|(name, _)| seen.insert(name)) {
-        return Err(Refusal::invalid_request("Error due to duplicate config keys"));
+        return Err(Rejection::invalid_request("Error due to duplicate config keys"));
     }
     match request.settings.iter().find(|(_, operation)| matches!(operation, Operation::Unknown(_))) {
         Some((name, Operation::Unknown(code))) => {
-            Err(Refusal::invalid_request(format!("Unknown operation {code} for {name}.")))
+            Err(Rejection::invalid_request(format!("Unknown operation {code} for {name}.")))
         }
         _ => Ok(()),
     }
 }
 
-fn changes(owner: Owner, before: &Settings, request: &ConfigChange) -> Result<Vec<SettingChange>, Refusal> {
+fn changes(owner: Owner, before: &Settings, request: &ConfigChange) -> Result<Vec<SettingChange>, Rejection> {
     let change = |(name, operation): &(String, Operation)| {
         let plain = |value| Ok(SettingChange { name: name.clone(), value, expected: None });
         let computed = |verb: &str, edit: fn(&str, &str) -> String, by: &str| {
             let Some(default) = owner.list_default(name) else {
                 let message = format!("Can't {verb} to key {name} because its type is not LIST.");
-                return Err(Refusal::new(ErrorCode::InvalidConfig, message));
+                return Err(Rejection::new(ErrorCode::InvalidConfig, message));
             };
             let old = before.get(name);
             let value = Some(edit(old.map_or(default, String::as_str), by));
@@ -320,15 +324,15 @@ pub(super) fn outcome(
     (after, named)
 }
 
-fn not_planned() -> Refusal {
-    Refusal::stale("not planned yet")
+fn not_planned() -> Rejection {
+    Rejection::stale("not planned yet")
 }
 
 /// Returns true if a change is still to be planned, for the first time or because another change came first.
-fn is_open(result: &Result<(), Refusal>) -> bool {
-    matches!(result, Err(refusal) if refusal.is_stale())
+fn is_open(result: &Result<(), Rejection>) -> bool {
+    matches!(result, Err(rejection) if rejection.is_stale())
 }
 
-fn overtaken() -> Refusal {
-    Refusal::new(ErrorCode::RequestTimedOut, "The settings keep changing, try again.")
+fn overtaken() -> Rejection {
+    Rejection::new(ErrorCode::RequestTimedOut, "The settings keep changing, try again.")
 }

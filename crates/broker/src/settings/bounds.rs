@@ -1,7 +1,7 @@
 //! Limits the number of groups and client metrics subscriptions with settings. Each broker holds all of them in memory,
 //! and any client may create new ones.
 
-use controller::{ClusterImage, Refusal, Resource, SettingsChange};
+use controller::{ClusterImage, Rejection, Resource, SettingsChange};
 use model::ErrorCode;
 
 /// The maximum number of groups with settings. Kafka has no such limit, and keeps settings for groups that need not
@@ -13,7 +13,7 @@ const MAX_SUBSCRIPTIONS: usize = 100;
 
 /// Rejects settings for a new resource if the limit is reached. `changes` are those of the same request, which are not
 /// in the image yet but count too.
-pub(super) fn check(image: &ClusterImage, resource: &Resource, changes: &[SettingsChange]) -> Result<(), Refusal> {
+pub(super) fn check(image: &ClusterImage, resource: &Resource, changes: &[SettingsChange]) -> Result<(), Rejection> {
     let (what, most) = match resource {
         Resource::Group(_) => ("groups", MAX_GROUPS),
         Resource::ClientMetrics(_) => ("subscriptions to client metrics", MAX_SUBSCRIPTIONS),
@@ -29,5 +29,5 @@ pub(super) fn check(image: &ClusterImage, resource: &Resource, changes: &[Settin
         return Ok(());
     }
     let message = format!("{most} {what} have settings, which is the limit: delete the settings of others first");
-    Err(Refusal::new(ErrorCode::PolicyViolation, message))
+    Err(Rejection::new(ErrorCode::PolicyViolation, message))
 }

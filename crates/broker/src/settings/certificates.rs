@@ -1,6 +1,6 @@
 //! Checks certificates before a listener uses them.
 
-use controller::{ClusterImage, Refusal, Resource, Settings, SettingsChange};
+use controller::{ClusterImage, Rejection, Resource, Settings, SettingsChange};
 use model::ErrorCode;
 
 use super::alter::outcome;
@@ -14,7 +14,7 @@ impl Broker {
         &self,
         image: &ClusterImage,
         change: &SettingsChange,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let SettingsChange { resource, replace, changes } = change;
         let is_named = |listener: &config::Listener| {
             let prefix = format!("listener.name.{}.ssl.", listener.name.to_lowercase());
@@ -23,13 +23,13 @@ impl Broker {
         if *resource != Resource::Broker(self.id()) || !self.config().listeners().iter().any(is_named) {
             return Ok(());
         }
-        let refuse = |why: String| Refusal::new(ErrorCode::InvalidConfig, why);
+        let reject = |err: String| Rejection::new(ErrorCode::InvalidConfig, err);
         let settings = |resource| image.settings(resource).cloned().unwrap_or_else(Settings::new);
         let (after, _) = outcome(&settings(resource), changes, *replace);
         let config = self.settings.with(&settings(&Resource::ClusterDefault), &after);
-        let config = config.map_err(|why| refuse(why.to_string()))?;
+        let config = config.map_err(|err| reject(err.to_string()))?;
         for listener in config.listeners().iter().filter(|listener| is_named(listener)) {
-            tls::open(&self.env, &listener.security).await.map_err(|why| refuse(why.to_string()))?;
+            tls::open(&self.env, &listener.security).await.map_err(|err| reject(err.to_string()))?;
         }
         Ok(())
     }

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use config::TopicConfig;
-use controller::{ClusterImage, Refusal, Resource, Settings, SettingsChange, TopicImage};
+use controller::{ClusterImage, Rejection, Resource, Settings, SettingsChange, TopicImage};
 use futures::future::join_all;
 use model::{ErrorCode, PartitionId};
 
@@ -17,15 +17,15 @@ impl Broker {
         self: &Arc<Self>,
         image: &ClusterImage,
         change: &SettingsChange,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         if self.bucket.is_none() {
             return Ok(());
         }
-        let invalid = |message: String| Refusal::new(ErrorCode::InvalidConfig, message);
+        let invalid = |message: String| Rejection::new(ErrorCode::InvalidConfig, message);
         let mut partitions: Vec<PartitionId> = Vec::new();
         for (topic, after) in self.affected_topics(image, change) {
             let before = self.topics.settings(topic).config;
-            after.check_change_from(&before).map_err(|why| invalid(format!("{}: {why}", topic.name)))?;
+            after.check_change_from(&before).map_err(|err| invalid(format!("{}: {err}", topic.name)))?;
             if after.cleanup_policy.compact && !before.cleanup_policy.compact && !after.is_uploaded() {
                 partitions.extend(topic.ids());
             }

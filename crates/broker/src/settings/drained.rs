@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use controller::{BrokerImage, ClusterImage, DRAINED, Refusal, Resource, Settings};
+use controller::{BrokerImage, ClusterImage, DRAINED, Rejection, Resource, Settings};
 use model::{BrokerId, ErrorCode};
 
 use super::alter::elements;
 
 /// Checks that the list is a cluster-wide default, contains broker ids, and starts no drain that can't finish.
-pub(super) fn check(image: &ClusterImage, resource: &Resource, after: &Settings) -> Result<(), Refusal> {
+pub(super) fn check(image: &ClusterImage, resource: &Resource, after: &Settings) -> Result<(), Rejection> {
     let Some(list) = after.get(DRAINED) else { return Ok(()) };
-    let invalid = |why: String| Refusal::new(ErrorCode::InvalidConfig, why);
+    let invalid = |reason: String| Rejection::new(ErrorCode::InvalidConfig, reason);
     if *resource != Resource::ClusterDefault {
         return Err(invalid(format!("{DRAINED} is a setting of all brokers (--entity-default), not of one")));
     }

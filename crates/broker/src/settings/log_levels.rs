@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use config::{Described, Source};
-use controller::Refusal;
+use controller::Rejection;
 use model::ErrorCode;
 use tracing::level_filters::{LevelFilter, STATIC_MAX_LEVEL};
 
@@ -40,17 +40,19 @@ impl Broker {
     }
 
     /// Changes log levels. If any change in the request is rejected, none is applied.
-    pub(super) fn alter_loggers(&self, request: &ConfigChange, validate_only: bool) -> Result<(), Refusal> {
+    pub(super) fn alter_loggers(&self, request: &ConfigChange, validate_only: bool) -> Result<(), Rejection> {
         let me = self.id();
         match request.name.parse::<i32>() {
             Err(_) => {
-                return Err(Refusal::invalid_request(format!(
+                return Err(Rejection::invalid_request(format!(
                     "Node id must be an integer, but it is: {}",
                     request.name
                 )));
             }
             Ok(id) if id != me.0 => {
-                return Err(Refusal::invalid_request(format!("Unexpected node id. Expected {me}, but received {id}")));
+                return Err(Rejection::invalid_request(format!(
+                    "Unexpected node id. Expected {me}, but received {id}"
+                )));
             }
             Ok(_) => {}
         }
@@ -59,7 +61,7 @@ impl Broker {
             .settings
             .iter()
             .map(|(logger, operation)| Ok((logger.as_str(), level(&levels, logger, operation)?)));
-        let changes: Vec<_> = changes.collect::<Result<_, Refusal>>()?;
+        let changes: Vec<_> = changes.collect::<Result<_, Rejection>>()?;
         if let Some(loggers) = self.loggers.get()
             && !validate_only
         {
@@ -73,15 +75,15 @@ fn level(
     known: &BTreeMap<String, LevelFilter>,
     logger: &str,
     operation: &Operation,
-) -> Result<Option<LevelFilter>, Refusal> {
-    let invalid = |message: String| Err(Refusal::new(ErrorCode::InvalidConfig, message));
+) -> Result<Option<LevelFilter>, Rejection> {
+    let invalid = |message: String| Err(Rejection::new(ErrorCode::InvalidConfig, message));
     let not_allowed = |verb| format!("{verb} operation is not allowed for the BROKER_LOGGER resource");
     if matches!(operation, Operation::Set(_) | Operation::Delete) && !known.contains_key(logger) {
         return invalid(format!("Logger {logger} does not exist!"));
     }
     match operation {
         Operation::Delete if logger == ROOT => {
-            Err(Refusal::invalid_request("Removing the log level of the root logger is not allowed"))
+            Err(Rejection::invalid_request("Removing the log level of the root logger is not allowed"))
         }
         Operation::Delete => Ok(None),
         Operation::Set(word) => {
@@ -98,7 +100,7 @@ fn level(
                 }
             }
         }
-        Operation::Append(_) => Err(Refusal::invalid_request(not_allowed("APPEND"))),
-        Operation::Subtract(_) | Operation::Unknown(_) => Err(Refusal::invalid_request(not_allowed("SUBTRACT"))),
+        Operation::Append(_) => Err(Rejection::invalid_request(not_allowed("APPEND"))),
+        Operation::Subtract(_) | Operation::Unknown(_) => Err(Rejection::invalid_request(not_allowed("SUBTRACT"))),
     }
 }

@@ -1,20 +1,20 @@
 //! Reads the resources that AlterConfigs and IncrementalAlterConfigs name. The rules and the messages are Kafka's.
 
 use config::Owner;
-use controller::{Refusal, Resource};
+use controller::{Rejection, Resource};
 use model::{BrokerId, ErrorCode, TopicName};
 
 use super::resource_type::{BROKER, CLIENT_METRICS, GROUP, TOPIC};
 
 /// Reads a resource. `kind` is the number of its type. `me` is this broker, the only one whose own settings and log levels
 /// can be changed here.
-pub(super) fn read(kind: i8, name: &str, me: BrokerId) -> Result<Resource, Refusal> {
-    let invalid = |message: String| Err(Refusal::invalid_request(message));
+pub(super) fn read(kind: i8, name: &str, me: BrokerId) -> Result<Resource, Rejection> {
+    let invalid = |message: String| Err(Rejection::invalid_request(message));
     match kind {
         TOPIC if name.is_empty() => invalid("Default topic resources are not allowed.".to_owned()),
         TOPIC => match TopicName::parse(name) {
             Ok(name) => Ok(Resource::Topic(name)),
-            Err(why) => Err(Refusal::new(ErrorCode::InvalidTopicException, why.to_string())),
+            Err(err) => Err(Rejection::new(ErrorCode::InvalidTopicException, err.to_string())),
         },
         BROKER if name.is_empty() => Ok(Resource::ClusterDefault),
         BROKER => match name.parse() {

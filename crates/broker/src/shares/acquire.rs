@@ -16,7 +16,7 @@ use bytes::Bytes;
 use disk::{Chunk, ChunkReader};
 use log::{AbortedTransaction, LogError, ReadRange};
 use model::ErrorCode;
-use record::{BatchHead, BatchView, HEADER_BYTES};
+use record::{BatchHeader, BatchView, HEADER_BYTES};
 use share::{Acquired, Acquirer, InFlight, Now};
 use tokio::time::Instant;
 
@@ -80,7 +80,7 @@ impl SharePartition {
             }
             // Retention or DeleteRecords has removed the records a moment ago.
             Err(LogError::OffsetOutOfRange { .. }) => (to, Ok(Taken::default())),
-            Err(why) => (to, Err(broker.report_failed_read(&self.partition.replica, from, &why))),
+            Err(err) => (to, Err(broker.report_failed_read(&self.partition.replica, from, &err))),
         }
     }
 
@@ -93,13 +93,14 @@ impl SharePartition {
         // The cache identifies a reader by its connection id. Those ids are small, so groups use ids near `u64::MAX`. A
         // hash collision between two groups would only cause repeated reads.
         let group = u64::MAX - u64::from(crc32fast::hash(self.key.group.as_bytes()));
-        let (consumer, this) = ((group, &self.partition.replica), self.clone());
+        let consumer = (group, &self.partition.replica);
+        let this = self.clone();
         match broker
             .remote_reads
             .poll(&*broker.env.executor, consumer, request, &nothing, move || this.changes.pass_on())
         {
             None => Ok(false),
-            Some(Ok(_) | Err(LogError::OffsetOutOfRange { .. } | LogError::Damaged { .. })) => Ok(true),
+            Some(Ok(_) | Err(LogError::OffsetOutOfRange { .. } | LogError::Corrupt { .. })) => Ok(true),
             Some(Err(error)) => {
                 tracing::error!(topic = %self.partition.topic, partition = self.partition.id.index, %error, "a read failed");
                 Err(log_error_code(&error))
@@ -115,8 +116,8 @@ impl SharePartition {
             flight.version += u64::from(must_save); // `save` writes nothing otherwise
             must_save
         };
-        if must_save && let Err(why) = self.save(broker).await {
-            tracing::debug!(group = %self.key.group, why = why.name(), "delayed records are not saved yet");
+        if must_save && let Err(err) = self.save(broker).await {
+            tracing::debug!(group = %self.key.group, err = err.name(), "delayed records are not saved yet");
         }
     }
 
@@ -132,7 +133,9 @@ impl SharePartition {
             if Instant::now() >= deadline {
                 return;
             }
-            let (this, settings, now) = (self.clone(), settings.clone(), broker.shares.now());
+            let this = self.clone();
+            let settings = settings.clone();
+            let now = broker.shares.now();
             if !broker.env.blocking(move || this.look_ahead_once(now, &settings)).await {
                 return;
             }
@@ -164,9 +167,10 @@ impl SharePartition {
         let mut flight = self.flight();
         let records = &mut flight.records;
         records.forget_before(self.partition.log.log_start());
-        let taken = match settings.reads_headers_or_keys() || records.has_later() {
-            true => self.acquire_chosen(records, &mut to, max_bytes, settings),
-            false => self.acquire_in_log_order(records, &mut to, max_bytes, whole_batches, settings.only_committed),
+        let taken = if settings.reads_headers_or_keys() || records.has_later() {
+            self.acquire_chosen(records, &mut to, max_bytes, settings)
+        } else {
+            self.acquire_in_log_order(records, &mut to, max_bytes, whole_batches, settings.only_committed)
         };
         (to, taken)
     }
@@ -231,7 +235,7 @@ impl SharePartition {
                 acquired.push(one);
                 bytes += more;
                 if let Some(batch) = batch
-                    && let Some(head) = BatchHead::copy_of(&batch)
+                    && let Some(head) = BatchHeader::copy_of(&batch)
                 {
                     batches.insert(head.base_offset(), batch);
                 }
@@ -251,7 +255,7 @@ impl SharePartition {
     /// reaches its limit of records in flight, or when there are too many unsaved changes.
     fn read_ahead(&self, records: &mut InFlight, now: Now, settings: &ShareSettings) -> Result<(), LogError> {
         let mut left = AHEAD_BYTES;
-        while left > 0 && records.has_room(&settings.limits) && records.unsaved() < MAX_UNSAVED_CHANGES {
+        while left > 0 && records.has_space(&settings.limits) && records.unsaved() < MAX_UNSAVED_CHANGES {
             let from = records.known();
             let (chunks, aborted) = self.read(from, left, settings.only_committed)?;
             if chunks.is_empty() {
@@ -259,16 +263,18 @@ impl SharePartition {
             }
             for chunk in &chunks {
                 // Only the batches that there is room for are copied from the file.
-                let (mut reader, mut at) = (ChunkReader::new(chunk), 0);
+                let mut reader = ChunkReader::new(chunk);
+                let mut at = 0;
                 let failed = |error| self.partition.log.chunk_error(error);
                 while let Some(head) = head_at(&mut reader, at, chunk.len()).map_err(failed)? {
-                    if !records.has_room(&settings.limits) {
+                    if !records.has_space(&settings.limits) {
                         return Ok(());
                     }
                     let Ok(batch) = BatchView::new(reader.get(at, head.size_bytes()).map_err(failed)?) else { break };
                     at += head.size_bytes();
                     left = left.saturating_sub(head.size_bytes());
-                    let (first, last) = (head.base_offset().max(records.known()), head.last_offset());
+                    let first = head.base_offset().max(records.known());
+                    let last = head.last_offset();
                     records.skip(records.known(), first - 1); // compaction has removed them
                     if head.attributes().is_control() || aborted.iter().any(|aborted| aborted.has(&head)) {
                         records.skip(first, last);
@@ -290,7 +296,7 @@ impl SharePartition {
             read => read?,
         };
         let whole = batches.first().and_then(|bytes| {
-            let size = BatchHead::copy_of(bytes)?.size_bytes().min(bytes.len());
+            let size = BatchHeader::copy_of(bytes)?.size_bytes().min(bytes.len());
             Some(bytes.slice(..size))
         });
         Ok(whole.filter(|batch| has(batch, offset)))
@@ -315,14 +321,14 @@ impl SharePartition {
 }
 
 /// Returns the header of the batch at `at` in a chunk of `len` bytes, or `None` if no whole batch begins there.
-fn head_at(reader: &mut ChunkReader<'_>, at: usize, len: usize) -> io::Result<Option<BatchHead>> {
-    let head = BatchHead::copy_of(reader.get(at, HEADER_BYTES)?);
+fn head_at(reader: &mut ChunkReader<'_>, at: usize, len: usize) -> io::Result<Option<BatchHeader>> {
+    let head = BatchHeader::copy_of(reader.get(at, HEADER_BYTES)?);
     Ok(head.filter(|head| (HEADER_BYTES..=len - at).contains(&head.size_bytes())))
 }
 
 /// Returns true if an offset is in the range of a batch.
 pub(super) fn has(batch: &[u8], offset: i64) -> bool {
-    BatchHead::copy_of(batch).is_some_and(|head| (head.base_offset()..=head.last_offset()).contains(&offset))
+    BatchHeader::copy_of(batch).is_some_and(|head| (head.base_offset()..=head.last_offset()).contains(&offset))
 }
 
 impl Taken {
@@ -344,7 +350,9 @@ impl Taken {
     ) -> io::Result<()> {
         // The byte range of adjacent batches that contain acquired records. Such batches are added as one slice.
         let mut slice = 0..0;
-        let (mut reader, mut at, mut result) = (ChunkReader::new(chunk), 0, Ok(()));
+        let mut reader = ChunkReader::new(chunk);
+        let mut at = 0;
+        let mut result = Ok(());
         while to.left > 0 {
             let head = match head_at(&mut reader, at, chunk.len()) {
                 Ok(Some(head)) => head,
@@ -353,7 +361,8 @@ impl Taken {
                     break;
                 }
             };
-            let (first, last) = (head.base_offset(), head.last_offset());
+            let first = head.base_offset();
+            let last = head.last_offset();
             let end = at + head.size_bytes();
             if last >= records.end() && !records.may_grow(&to.limits) {
                 break;

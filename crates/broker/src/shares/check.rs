@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use controller::{Refusal, SHARE_VERSION};
+use controller::{Rejection, SHARE_VERSION};
 use coordinator::GroupType;
 use model::ErrorCode;
 use wire::StrBytes;
@@ -36,7 +36,7 @@ impl Broker {
     ///
     /// # Errors
     /// NON_EMPTY_GROUP if the group has members, and GROUP_ID_NOT_FOUND if it is of another type.
-    pub(crate) async fn idle_share_group_exists(self: &Arc<Self>, group: &str) -> Result<bool, Refusal> {
+    pub(crate) async fn idle_share_group_exists(self: &Arc<Self>, group: &str) -> Result<bool, Rejection> {
         self.check_share_version()?;
         let known = self.describe_consumer_group(group).await?;
         let is_other_type = match &known {
@@ -44,12 +44,12 @@ impl Broker {
             None => self.describe_group(group).await?.is_some(),
         };
         if is_other_type {
-            let why = format!("Group {group} is not a share group.");
-            return Err(Refusal::new(ErrorCode::GroupIdNotFound, why));
+            let reason = format!("Group {group} is not a share group.");
+            return Err(Rejection::new(ErrorCode::GroupIdNotFound, reason));
         }
         match known {
             Some(known) if !known.members.is_empty() => {
-                Err(Refusal::new(ErrorCode::NonEmptyGroup, "The group is not empty."))
+                Err(Rejection::new(ErrorCode::NonEmptyGroup, "The group is not empty."))
             }
             known => Ok(known.is_some()),
         }

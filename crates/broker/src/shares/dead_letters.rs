@@ -33,8 +33,8 @@ const MAX_LETTERS_PER_BATCH: usize = 500;
 const MAX_BATCH_BYTES: usize = 1 << 20;
 
 /// The initial and the maximum backoff between attempts to write dead letters.
-const FIRST_RETRY_PAUSE: Duration = Duration::from_millis(100);
-const MAX_RETRY_PAUSE: Duration = Duration::from_secs(30);
+const FIRST_RETRY_BACKOFF: Duration = Duration::from_millis(100);
+const MAX_RETRY_BACKOFF: Duration = Duration::from_secs(30);
 
 /// The name prefix of the headers that describe a dead letter's origin.
 const HEADER_PREFIX: &str = "__dlq.";
@@ -59,7 +59,7 @@ impl SharePartition {
     /// Writes all dead letters, with pauses after failures. Ends early if this state is out of date, or the broker
     /// stops.
     async fn write_all(self: &Arc<Self>, broker: &Arc<Broker>) {
-        let mut pause = FIRST_RETRY_PAUSE;
+        let mut pause = FIRST_RETRY_BACKOFF;
         loop {
             let records = self.flight().records.undeliverable(MAX_LETTERS_PER_BATCH);
             if records.is_empty() || !self.is_current(broker) {
@@ -69,13 +69,13 @@ impl SharePartition {
             self.note_problem(written.as_ref().err());
             if written.is_ok() {
                 self.partition.changed(); // fewer records are in flight, so members may get others
-                pause = FIRST_RETRY_PAUSE;
+                pause = FIRST_RETRY_BACKOFF;
                 continue;
             }
             tokio::select! {
                 biased;
                 () = broker.stop.requested() => return,
-                () = tokio::time::sleep(pause) => pause = (pause * 2).min(MAX_RETRY_PAUSE),
+                () = tokio::time::sleep(pause) => pause = (pause * 2).min(MAX_RETRY_BACKOFF),
             }
         }
     }
@@ -93,8 +93,8 @@ impl SharePartition {
         }
         let (group, topic, partition) = (&self.key.group, &self.partition.topic, self.partition.id.index);
         match problem {
-            Some(why) => {
-                tracing::warn!(%group, %topic, partition, why, "dead letters can't be written; the broker retries")
+            Some(reason) => {
+                tracing::warn!(%group, %topic, partition, reason, "dead letters can't be written; the broker retries")
             }
             None => tracing::info!(%group, %topic, partition, "dead letters are written again"),
         }
@@ -113,7 +113,7 @@ impl SharePartition {
         let saved = model::spawn(async move { this.save_up_to(&broker, 0, Some(letters)).await });
         match saved.await.unwrap_or(Err(ErrorCode::UnknownServerError)) {
             Ok(()) => Ok(()),
-            Err(why) => Err(format!("the group's state is not written: {}", why.name())),
+            Err(err) => Err(format!("the group's state is not written: {}", err.name())),
         }
     }
 
@@ -150,7 +150,7 @@ impl SharePartition {
         for one in undeliverable {
             let copies = wanted.copies_record || wanted.copies_headers;
             if copies && !source.as_ref().is_some_and(|batch| super::acquire::has(batch, one.offset)) {
-                source = self.batch_at(one.offset).map_err(|why| why.to_string())?;
+                source = self.batch_at(one.offset).map_err(|err| err.to_string())?;
             }
             let view = source.as_ref().filter(|_| copies).and_then(|batch| BatchView::new(batch).ok());
             let records = view.and_then(|view| Records::of(&view, MAX_DECOMPRESSED_BATCH_BYTES).ok());
@@ -167,7 +167,7 @@ impl SharePartition {
             self.push(&mut letters, wanted, one, record, timestamp);
         }
         let count = usize::try_from(letters.count()).unwrap_or(0);
-        letters.build().map(|batch| (batch, count)).map_err(|why| why.to_string())
+        letters.build().map(|batch| (batch, count)).map_err(|err| err.to_string())
     }
 
     fn push(
@@ -226,12 +226,12 @@ impl Broker {
         source: &Partition,
     ) -> Result<(PartitionId, TopicConfig), String> {
         if self.image().topic(&wanted.topic).is_none() && self.config().dead_letter_topics_are_created() {
-            let name = TopicName::parse(&wanted.topic).map_err(|why| why.to_string())?;
+            let name = TopicName::parse(&wanted.topic).map_err(|err| err.to_string())?;
             let Defaults { partitions, replication_factor } = self.layout_defaults();
             let configs: Settings = DEAD_LETTER_TOPIC.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
             let layout = Layout::Spread { partitions, replication_factor };
             let created = self.create(vec![TopicSpec { name, layout, configs }]).await;
-            created.map_err(|why| why.to_string())?.into_iter().next().transpose().map_err(|why| why.message)?;
+            created.map_err(|err| err.to_string())?.into_iter().next().transpose().map_err(|err| err.message)?;
         }
         let image = self.image();
         check_topic(&image, &self.config(), wanted, Some(source.topic.as_str()))?;
@@ -252,14 +252,13 @@ pub(crate) fn check_topic(
     source: Option<&str>,
 ) -> Result<(), String> {
     let name = &wanted.topic;
-    TopicName::parse(name).map_err(|why| format!("the dead-letter topic can't be {name}: {why}"))?;
+    TopicName::parse(name).map_err(|err| format!("the dead-letter topic can't be {name}: {err}"))?;
     let Some(topic) = image.topic(name) else {
         let prefix = config.dead_letter_topic_prefix();
-        return match config.dead_letter_topics_are_created() && name.starts_with(prefix) {
-            true => Ok(()),
-            false => {
-                Err(format!("the topic {name} does not exist; create it with the setting {ALLOWS_DEAD_LETTERS}=true"))
-            }
+        return if config.dead_letter_topics_are_created() && name.starts_with(prefix) {
+            Ok(())
+        } else {
+            Err(format!("the topic {name} does not exist; create it with the setting {ALLOWS_DEAD_LETTERS}=true"))
         };
     };
     if source == Some(name) {

@@ -13,7 +13,7 @@ use log::ReadRange;
 use model::PartitionId;
 use node::kinds;
 use peer::BoxFuture;
-use record::{BatchHead, HEADER_BYTES};
+use record::{BatchHeader, HEADER_BYTES};
 use serde::{Deserialize, Serialize};
 use shard::Partition;
 use share::{Lock, MAX_LATER, ShareLimits};
@@ -157,7 +157,8 @@ impl Broker {
 
     async fn describe_here(self: &Arc<Self>, question: DescribeShares) -> Vec<Described> {
         if let Some((queue, _)) = self.queue_of_group(&question.group) {
-            let (broker, owned) = (self.clone(), self.owned_shares(Some(queue)).into_iter());
+            let broker = self.clone();
+            let owned = self.owned_shares(Some(queue)).into_iter();
             return self
                 .env
                 .blocking(move || owned.filter_map(|it| Some(broker.describe_queue(it)?.1)).collect())
@@ -178,7 +179,8 @@ impl Broker {
                 Box::pin(partition.look_ahead(self, &settings, deadline)).await;
                 let locks = partition.flight().records.locks(MAX_LOCKS.min(locks_left));
                 locks_left -= locks.len();
-                let (this, limits) = (partition.clone(), settings.limits);
+                let this = partition.clone();
+                let limits = settings.limits;
                 partition.flight().records.forget_before(partition.partition.log.log_start());
                 partition.handle_failures(self);
                 let mut described = self.env.blocking(move || this.describe(&limits)).await;
@@ -208,7 +210,7 @@ impl Broker {
 fn timestamp_at(Partition { log, .. }: &Partition, offset: i64) -> Option<i64> {
     let from = offset.max(log.log_start());
     let first = log.fetch(&ReadRange { from, to: i64::MAX, max_bytes: 1, min_one_batch: true, may_wait: true }).ok()?;
-    Some(BatchHead::copy_of(ChunkReader::new(first.chunks.first()?).get(0, HEADER_BYTES).ok()?)?.base_timestamp())
+    Some(BatchHeader::copy_of(ChunkReader::new(first.chunks.first()?).get(0, HEADER_BYTES).ok()?)?.base_timestamp())
 }
 
 impl SharePartition {
@@ -225,13 +227,14 @@ impl SharePartition {
         count[0] += (end - next).max(0); // records that nobody has asked for yet are available
         let oldest_ms = if start < end { timestamp_at(&self.partition, start).unwrap_or(-1) } else { -1 };
         let problem = self.dead_letter_problem.lock().clone();
-        let problem = problem.map(|why| format!("dead letters can't be written: {why}"));
+        let problem = problem.map(|reason| format!("dead letters can't be written: {reason}"));
         let too_many_wait =
             || format!("{MAX_LATER} records of a partition are delayed, and others wait behind them: add partitions");
         let problem = problem.or_else(|| is_later_full.then(too_many_wait));
         let no_slot = || {
             let setting = "share.partition.max.record.locks";
-            let (held, blocked) = (count[1], count[0] - (end - next));
+            let held = count[1];
+            let blocked = count[0] - (end - next);
             format!(
                 "all slots of a partition are taken, by {held} held records and {blocked} that wait for their keys: raise {setting}"
             )

@@ -11,7 +11,7 @@ use super::partition::SharePartition;
 use crate::broker::Broker;
 
 /// The minimum time between two log lines about the dropped records of a partition.
-const REPORT_PAUSE: Duration = Duration::from_secs(10);
+const REPORT_BACKOFF: Duration = Duration::from_secs(10);
 
 impl SharePartition {
     /// Handles deliveries that have failed without an acknowledgement, because a lock expired or the member left. Saves
@@ -27,8 +27,8 @@ impl SharePartition {
         if failures.any && !broker.stop.is_requested() {
             let (this, broker) = (self.clone(), broker.clone());
             model::spawn(async move {
-                if let Err(why) = this.save(&broker).await {
-                    tracing::debug!(group = %this.key.group, why = why.name(), "failed attempts are not saved yet");
+                if let Err(err) = this.save(&broker).await {
+                    tracing::debug!(group = %this.key.group, err = err.name(), "failed attempts are not saved yet");
                 }
             });
         }
@@ -57,7 +57,7 @@ impl SharePartition {
         broker.metrics.dropped(failures.dropped);
         let mut dropped = self.dropped.lock();
         dropped.count += failures.dropped;
-        if dropped.reported.is_some_and(|reported| reported.elapsed() < REPORT_PAUSE) {
+        if dropped.reported.is_some_and(|reported| reported.elapsed() < REPORT_BACKOFF) {
             return;
         }
         let (group, topic, partition) = (&self.key.group, &self.partition.topic, self.partition.id.index);

@@ -112,7 +112,8 @@ impl Shares {
 
     /// Returns the time for locks and delays.
     pub(crate) fn now(&self) -> Now {
-        let (set_ms, stable_ms) = (self.clock.now_ms(), self.stable_clock.now_ms());
+        let set_ms = self.clock.now_ms();
+        let stable_ms = self.stable_clock.now_ms();
         let wall_ms = if set_ms.saturating_sub(stable_ms) <= MAX_CORRECTION_MS { set_ms } else { stable_ms };
         Now { wall_ms, steady_ms: i64::try_from(self.started.elapsed().as_millis()).unwrap_or(i64::MAX) }
     }
@@ -132,7 +133,8 @@ impl Shares {
     }
 
     pub(crate) fn object_counts(&self) -> [(&'static str, usize); 2] {
-        let (partitions, sessions) = (self.partitions().len(), self.sessions().count());
+        let partitions = self.partitions().len();
+        let sessions = self.sessions().count();
         [("share partitions", partitions), ("share sessions", sessions)]
     }
 

@@ -72,7 +72,7 @@ impl SharePartition {
             return next.is_some_and(|next| next < end);
         }
         // Otherwise the leader reads ahead and chooses. There may be a record that it has not read yet.
-        let has_unread = records.has_room(&settings.limits) && records.known() < end;
+        let has_unread = records.has_space(&settings.limits) && records.known() < end;
         has_unread || !records.choose(settings.order, 1).is_empty()
     }
 }

@@ -228,7 +228,8 @@ async fn first_offset(
         }
     };
     let Some(since_ms) = since_ms else { return Ok(partition.log.log_end()) };
-    let (searched, end) = (partition.clone(), partition.log.log_end());
+    let searched = partition.clone();
+    let end = partition.log.log_end();
     let found = broker.env.blocking(move || searched.log.offset_for_timestamp(since_ms)).await;
-    Ok(found.map_err(|why| log_error_code(&why))?.map_or(end, |record| record.offset))
+    Ok(found.map_err(|err| log_error_code(&err))?.map_or(end, |record| record.offset))
 }

@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn a_session_remembers_its_partitions_and_refuses_a_request_that_comes_twice() {
+    fn a_session_remembers_its_partitions_and_rejects_a_request_that_comes_twice() {
         let mut sessions = Sessions::default();
         let member = Member { group: "g".into(), id: "m".into() };
         let mut ask = |epoch, wanted: &[PartitionId], forgotten: &[PartitionId]| {

@@ -77,7 +77,8 @@ pub(super) struct CachedSettings {
 impl CachedSettings {
     /// Returns the settings of a group. Each request needs them, so they are cached.
     pub(super) fn get(cache: &RwLock<Self>, node: &Node, group: &str) -> Arc<ShareSettings> {
-        let (image, config) = (node.image(), node.config());
+        let image = node.image();
+        let config = node.config();
         let known = Some(cache.read()).filter(|cached| cached.is_of(&image, &config));
         if let Some(settings) = known.and_then(|cached| cached.groups.get(group).cloned()) {
             return settings;

@@ -33,7 +33,7 @@ const DELAYED_PER_ANSWER: usize = 10_000;
 pub(super) type LaterChanges = Vec<(i64, Option<LaterRecord>)>;
 
 /// The pause before another attempt, while the coordinator changes.
-const RETRY_PAUSE: Duration = Duration::from_millis(20);
+const RETRY_BACKOFF: Duration = Duration::from_millis(20);
 
 /// Asks the coordinator of a share group to write or to read the group's states.
 #[derive(Clone, Serialize, Deserialize)]
@@ -120,7 +120,8 @@ impl Broker {
         let state = self.write_records(&key.group, vec![record]).await?.pop().flatten();
         // With another epoch, a later leader has claimed the state.
         let state = state.filter(|state| state.leader_epoch == leader_epoch).ok_or(ErrorCode::NotLeaderOrFollower)?;
-        let (name, mut entries) = (encode_share_key(kind, key), Vec::<(i64, Bytes)>::new());
+        let name = encode_share_key(kind, key);
+        let mut entries = Vec::<(i64, Bytes)>::new();
         loop {
             let from = entries.last().map_or(0, |(last, _)| last + 1);
             let question = Some((serde_bytes::ByteBuf::from(&name[..]), from));
@@ -170,12 +171,12 @@ impl Broker {
             if let Ok(lead) = self.lead_in(TopicName::SHARE_GROUP_STATE, &key.group)
                 && lead.is_in_shard_of(self, batch.partition)
             {
-                let (_, batch) = self.check_own(batch).map_err(|refused| refused.code)?;
+                let (_, batch) = self.check_own(batch).map_err(|rejected| rejected.code)?;
                 lead.propose(self, &records, None, Some(batch)).await.await?;
                 let store = lead.share_states().ok_or(ErrorCode::NotCoordinator)?;
                 return Ok(store.get(key).cloned());
             }
-            self.append_own(batch).await.map_err(|refused| refused.code)?;
+            self.append_own(batch).await.map_err(|rejected| rejected.code)?;
         }
         // The response has one state, since it omits delayed records.
         self.write_records(&key.group, records).await.map(|mut stored| stored.swap_remove(0))
@@ -225,7 +226,7 @@ impl Broker {
             let asked = timeout_at(deadline, self.ask_share_coordinator_once(question.clone())).await;
             match asked.unwrap_or(Err(ErrorCode::CoordinatorNotAvailable)) {
                 Err(ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable) if Instant::now() < deadline => {
-                    sleep(RETRY_PAUSE).await;
+                    sleep(RETRY_BACKOFF).await;
                 }
                 answer => return answer,
             }
@@ -269,10 +270,11 @@ impl Broker {
         let all = store.of_group(&question.group).map(|(partition, _)| {
             encode_share_key(ShareRecord::Snapshot, &ShareKey { group: question.group.as_str().into(), partition })
         });
-        let keys: Vec<Bytes> = match is_about_all {
-            true => all.collect(),
+        let keys: Vec<Bytes> = if is_about_all {
+            all.collect()
+        } else {
             // A delayed record takes effect only if the state before it does, so the response needs only the states.
-            false => records.into_iter().map(|(key, _)| key).filter(is_state).collect(),
+            records.into_iter().map(|(key, _)| key).filter(is_state).collect()
         };
         let record = |key: Bytes| Record { value: store.record(&key).map(|(_, value)| value.into()), key: key.into() };
         Ok(keys.into_iter().map(record).collect())
@@ -286,8 +288,8 @@ fn is_state(key: &Bytes) -> bool {
 fn decode(record: &Record) -> Result<Option<(PartitionId, ShareState)>, ErrorCode> {
     let key = decode_share_key(&record.key).ok().flatten().ok_or(ErrorCode::UnknownServerError)?.1;
     let Some(value) = &record.value else { return Ok(None) };
-    let state = decode_share_state(value).map_err(|why| {
-        tracing::error!(group = %key.group, partition = %key.partition, %why, "the state of a share group can't be read");
+    let state = decode_share_state(value).map_err(|err| {
+        tracing::error!(group = %key.group, partition = %key.partition, %err, "the state of a share group can't be read");
         ErrorCode::UnknownServerError
     })?;
     Ok(Some((key.partition, state)))

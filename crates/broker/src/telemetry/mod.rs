@@ -159,8 +159,8 @@ fn show(push: &Push, client: &Client) {
         Ok(metrics) => {
             tracing::info!(target: LOGGER, client_id = ?id, instance = %push.instance, %address, ?software_name, ?software_version, "{metrics}");
         }
-        Err(why) => {
-            tracing::info!(target: LOGGER, client_id = ?id, instance = %push.instance, %address, "pushed metrics can't be read: {why}");
+        Err(err) => {
+            tracing::info!(target: LOGGER, client_id = ?id, instance = %push.instance, %address, "pushed metrics can't be read: {err}");
         }
     }
 }
@@ -168,7 +168,8 @@ fn show(push: &Push, client: &Client) {
 fn shown(push: &Push) -> Result<String, Box<dyn std::error::Error>> {
     let compression = Compression::from_id(push.compression.cast_unsigned())?;
     let metrics = record::decompress(compression, &push.metrics, MAX_UNPACKED_BYTES)?;
-    let (mut shown, mut count) = (Vec::new(), 0_usize);
+    let mut shown = Vec::new();
+    let mut count = 0_usize;
     points::visit(&metrics, |point| {
         count += 1;
         if count <= MAX_SHOWN {
@@ -186,10 +187,10 @@ pub(crate) fn visit_points(
     push: &PushedMetrics,
     mut visit: impl FnMut(&str, Vec<(String, String)>, f64),
 ) -> Result<(), String> {
-    let compression = Compression::from_id(push.compression.cast_unsigned()).map_err(|why| why.to_string())?;
-    let metrics = record::decompress(compression, &push.metrics, MAX_UNPACKED_BYTES).map_err(|why| why.to_string())?;
+    let compression = Compression::from_id(push.compression.cast_unsigned()).map_err(|err| err.to_string())?;
+    let metrics = record::decompress(compression, &push.metrics, MAX_UNPACKED_BYTES).map_err(|err| err.to_string())?;
     let read = points::visit(&metrics, |point| visit(point.name(), point.attributes(), point.value()));
-    read.map_err(|why| why.to_string())
+    read.map_err(|err| err.to_string())
 }
 
 /// Returns true if the push interval is not over since the client's last request.

@@ -253,14 +253,14 @@ mod tests {
     }
 
     #[test]
-    fn damaged_bytes_are_read_or_refused() {
+    fn corrupt_bytes_are_read_or_rejected() {
         let point = [&[4 << 3 | 1][..], &2.5_f64.to_le_bytes()].concat();
         let metrics = data(5, "some.rate", &[point.clone(), point]);
         for at in 0..metrics.len() {
             for bit in 0..8 {
-                let mut damaged = metrics.clone();
-                damaged[at] ^= 1 << bit;
-                drop((shown(&damaged), shown(&damaged[..at])));
+                let mut corrupt = metrics.clone();
+                corrupt[at] ^= 1 << bit;
+                drop((shown(&corrupt), shown(&corrupt[..at])));
             }
         }
     }

@@ -50,10 +50,8 @@ impl Subscriptions {
         let matching: Vec<_> = self.in_image(image).iter().filter(|one| is_meant(one, instance, client)).collect();
         let interval_ms = matching.iter().map(|one| one.interval_ms).min().unwrap_or(DEFAULT_INTERVAL_MS);
         let metrics: BTreeSet<&str> = matching.iter().flat_map(|one| &one.metrics).map(String::as_str).collect();
-        let metrics: Vec<String> = match metrics.contains(ALL) {
-            true => vec![ALL.to_owned()],
-            false => metrics.into_iter().map(str::to_owned).collect(),
-        };
+        let metrics: Vec<String> =
+            if metrics.contains(ALL) { vec![ALL.to_owned()] } else { metrics.into_iter().map(str::to_owned).collect() };
         Arc::new(Subscription { id: id(instance, interval_ms, &metrics), interval_ms, metrics })
     }
 }

@@ -54,7 +54,8 @@ impl Broker {
     ) -> Result<Transaction, ErrorCode> {
         let lead = self.lead(id)?; // a client that is wrong here need not wait for the lock
         let id_lock = self.transactions.lock(id).await?;
-        let (broker, id) = (self.clone(), id.to_owned());
+        let broker = self.clone();
+        let id = id.to_owned();
         // Runs in its own task, because a client's disconnect must not cancel a change halfway.
         let changed = model::spawn(async move { broker.change(id, id_lock, decide).await });
         let mut status = lead.here.status.clone();

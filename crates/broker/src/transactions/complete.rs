@@ -22,8 +22,8 @@ use crate::cluster::calls::PeerRequest;
 use crate::cluster::led_partition::LedPartition;
 
 /// The first and the maximum pause before another attempt to write markers.
-const FIRST_RETRY_PAUSE: Duration = Duration::from_millis(20);
-const MAX_RETRY_PAUSE: Duration = Duration::from_secs(1);
+const FIRST_RETRY_BACKOFF: Duration = Duration::from_millis(20);
+const MAX_RETRY_BACKOFF: Duration = Duration::from_secs(1);
 
 /// Asks a shard's leader to write a transaction's markers to partitions of that shard.
 #[derive(Serialize, Deserialize)]
@@ -39,8 +39,8 @@ impl PeerRequest for EndInShard {
 
     fn answer(self, broker: Arc<Broker>) -> BoxFuture<Vec<i16>> {
         Box::pin(async move {
-            let results = broker.end_transaction(self.shard, &self.end).await.unwrap_or_else(|why| {
-                tracing::debug!(shard = %self.shard, why = why.name(), "a transaction could not be completed; its coordinator retries");
+            let results = broker.end_transaction(self.shard, &self.end).await.unwrap_or_else(|err| {
+                tracing::debug!(shard = %self.shard, err = err.name(), "a transaction could not be completed; its coordinator retries");
                 Vec::new()
             });
             results.into_iter().map(|result| result.err().unwrap_or(ErrorCode::None).code()).collect()
@@ -60,7 +60,7 @@ impl Broker {
         _id_lock: IdLock,
     ) {
         let mut left = transaction.partitions.clone();
-        let mut pause = FIRST_RETRY_PAUSE;
+        let mut pause = FIRST_RETRY_BACKOFF;
         while !self.write_markers(&lead, &transaction, &mut left).await {
             tokio::select! {
                 biased;
@@ -70,13 +70,13 @@ impl Broker {
             if !lead.holds(&self) {
                 return; // the next coordinator finishes the transaction
             }
-            pause = (pause * 2).min(MAX_RETRY_PAUSE);
+            pause = (pause * 2).min(MAX_RETRY_BACKOFF);
         }
         let completed = transaction.completed(self.env.stable_clock.now_ms());
-        if let Err(why) = lead.write(&self, &id, Some(&completed)).await {
+        if let Err(err) = lead.write(&self, &id, Some(&completed)).await {
             tracing::debug!(
                 id,
-                why = why.name(),
+                err = err.name(),
                 "a transaction's completion was not written; its coordinator retries"
             );
         }
@@ -133,7 +133,7 @@ impl Broker {
     async fn send_markers(self: &Arc<Self>, order: EndInShard) -> Option<Vec<i16>> {
         let shard = order.shard;
         let results = self.ask(self.lead_of(shard)?.leader, order).await;
-        let log = |why: &String| tracing::debug!(%shard, why, "a transaction's markers could not be written to its partitions");
+        let log = |reason: &String| tracing::debug!(%shard, reason, "a transaction's markers could not be written to its partitions");
         results.inspect_err(log).ok()
     }
 }
@@ -157,9 +157,9 @@ impl Broker {
             return Err(ErrorCode::KafkaStorageError);
         }
         let entry = entry::end_transaction(self.env.stable_clock.now_ms(), end);
-        match here.shard.submit(entry).await.map_err(|why| why.code())? {
+        match here.shard.submit(entry).await.map_err(|err| err.code())? {
             Outcome::Ended(results) => Ok(results),
-            Outcome::Refused(code) => Err(code),
+            Outcome::Rejected(code) => Err(code),
             _ => Err(ErrorCode::UnknownServerError),
         }
     }

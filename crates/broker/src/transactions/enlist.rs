@@ -53,10 +53,13 @@ impl Broker {
     async fn enlist_here(self: &Arc<Self>, wanted: Enlisted) -> Result<i64, ErrorCode> {
         let Enlisted { transactional_id, producer_id, producer_epoch, partitions, adds } = wanted;
         let producer = Producer { id: producer_id, epoch: producer_epoch };
-        let changed = self.change_transaction(&transactional_id, move |current, now_ms| match adds {
-            // Only clients with `transaction.version` 2 let the broker add partitions.
-            true => add(current, producer, &partitions, EPOCH_PER_TRANSACTION, now_ms),
-            false => verify(current, producer, &partitions).map(|()| None), // `None`: the transaction stays as it is
+        let changed = self.change_transaction(&transactional_id, move |current, now_ms| {
+            if adds {
+                // Only clients with `transaction.version` 2 let the broker add partitions.
+                add(current, producer, &partitions, EPOCH_PER_TRANSACTION, now_ms)
+            } else {
+                verify(current, producer, &partitions).map(|()| None) // `None`: the transaction stays as it is
+            }
         });
         changed.await.map(|transaction| transaction.number)
     }

@@ -23,7 +23,8 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     let interval = |millis: i32| Duration::from_millis(u64::try_from(millis).unwrap_or(1));
     let timeouts = interval(broker.config().transaction_abort_timed_out_interval_ms());
     let expiry = interval(broker.config().transaction_remove_expired_interval_ms());
-    let (mut next_timeouts, mut next_expiry) = (Instant::now() + timeouts, Instant::now() + expiry);
+    let mut next_timeouts = Instant::now() + timeouts;
+    let mut next_expiry = Instant::now() + expiry;
     let mut images = broker.controller.watch();
     loop {
         let is_used = images.borrow_and_update().topic(TopicName::TRANSACTION_STATE).is_some();
@@ -81,7 +82,7 @@ impl Broker {
                 self.change_transaction(&id, |current, now_ms| Ok(current.and_then(|it| it.timed_out(now_ms))));
             match aborted.await {
                 Ok(_) => tracing::info!(id, "a transaction was aborted, because it timed out"),
-                Err(why) => tracing::debug!(id, why = why.name(), "a transaction could not be aborted yet"),
+                Err(err) => tracing::debug!(id, err = err.name(), "a transaction could not be aborted yet"),
             }
         }
     }
@@ -101,9 +102,9 @@ impl Broker {
                 let Some(_id_lock) = self.transactions.try_lock(&id) else { continue };
                 let Ok(lead) = self.lead(&id) else { continue };
                 if lead.get(&id).is_some_and(|transaction| is_expired(&transaction))
-                    && let Err(why) = lead.write(self, &id, None).await
+                    && let Err(err) = lead.write(self, &id, None).await
                 {
-                    tracing::debug!(id, why = why.name(), "an unused transactional id could not be removed yet");
+                    tracing::debug!(id, err = err.name(), "an unused transactional id could not be removed yet");
                 }
             }
         }

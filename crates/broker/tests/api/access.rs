@@ -60,7 +60,7 @@ async fn allow(target: &Target, connection: &mut Connection, user: &str) {
     }
 }
 
-pub(crate) async fn each_request_is_refused_without_a_right_or_against_one_and_else_answered(target: Target) {
+pub(crate) async fn each_request_is_rejected_without_a_right_or_against_one_and_else_answered(target: Target) {
     let names = Names { topic: target.topic("a").await, group: target.name("g"), transaction: target.name("t") };
     let user = target.name("shop");
     target.coordinator(&names.group).await;
@@ -98,6 +98,6 @@ pub(crate) async fn clients_see_only_what_they_may_describe(target: Target) {
 }
 
 scenarios! {
-    each_request_is_refused_without_a_right_or_against_one_and_else_answered
+    each_request_is_rejected_without_a_right_or_against_one_and_else_answered
     clients_see_only_what_they_may_describe
 }

@@ -40,7 +40,7 @@ pub(crate) async fn every_version_replaces_all_settings(target: Target) {
     }
 }
 
-pub(crate) async fn bad_settings_are_refused_and_nothing_is_reset(target: Target) {
+pub(crate) async fn bad_settings_are_rejected_and_nothing_is_reset(target: Target) {
     let mut connection = target.connect().await;
     let topic = target.topic_with("a", 1, &[("retention.ms", "5000")]).await;
     for (settings, code, message) in [
@@ -67,5 +67,5 @@ pub(crate) async fn bad_settings_are_refused_and_nothing_is_reset(target: Target
 
 scenarios! {
     every_version_replaces_all_settings
-    bad_settings_are_refused_and_nothing_is_reset
+    bad_settings_are_rejected_and_nothing_is_reset
 }

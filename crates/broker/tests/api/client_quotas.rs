@@ -100,7 +100,7 @@ pub(crate) async fn quotas_are_set_described_and_removed(target: Target) {
     connection.record(format!("{lines:#?}"));
 }
 
-pub(crate) async fn quotas_that_cannot_be_are_refused(target: Target) {
+pub(crate) async fn quotas_that_cannot_be_are_rejected(target: Target) {
     let user = target.name("shop");
     let mut connection = target.connect().await;
     let of_user: &[Part<'_>] = &[("user", Some(&user))];
@@ -117,8 +117,8 @@ pub(crate) async fn quotas_that_cannot_be_are_refused(target: Target) {
         entry(of_user, &[("producer_byte_rate", Some(-1.0))]),
     ] {
         // Kafka has no order for the parts of an entity.
-        let refused = connection.call_unrecorded(1, &alter(vec![entry])).await.entries.remove(0);
-        connection.record(format!("{} {:?}", refused.error_code, refused.error_message));
+        let rejected = connection.call_unrecorded(1, &alter(vec![entry])).await.entries.remove(0);
+        connection.record(format!("{} {:?}", rejected.error_code, rejected.error_message));
     }
     for components in [
         &[("", 0, Some("a"))][..],
@@ -197,7 +197,7 @@ pub(crate) async fn who_has_created_too_many_partitions_must_wait(target: Target
 
 scenarios! {
     quotas_are_set_described_and_removed
-    quotas_that_cannot_be_are_refused
+    quotas_that_cannot_be_are_rejected
     a_producer_beyond_its_quota_is_told_to_wait_and_not_read_meanwhile
     records_beyond_a_quota_are_withheld_until_the_consumer_has_waited
     who_has_created_too_many_partitions_must_wait

@@ -107,7 +107,7 @@ pub(crate) async fn a_regular_expression_finds_only_topics_that_the_member_may_d
     assert_eq!(assigned.iter().map(|topic| topic.topic_id).collect::<Vec<_>>(), [own.id]);
 }
 
-pub(crate) async fn requests_without_sense_are_refused(target: Target) {
+pub(crate) async fn requests_without_sense_are_rejected(target: Target) {
     let group = target.name("g");
     let mut connection = target.coordinator(&group).await;
     let first = || join(&group, "m", &["a"]);
@@ -128,9 +128,9 @@ pub(crate) async fn requests_without_sense_are_refused(target: Target) {
         (1, stay(&group, "m", 1), ErrorCode::GroupIdNotFound),
         (1, stay(&group, "m", -1), ErrorCode::GroupIdNotFound),
     ] {
-        let refused = connection.call_unrecorded(version, &request).await;
-        connection.record(format!("{:?}", error(refused.error_code)));
-        assert_eq!(error(refused.error_code), expected, "{request:?}: {refused:?}");
+        let rejected = connection.call_unrecorded(version, &request).await;
+        connection.record(format!("{:?}", error(rejected.error_code)));
+        assert_eq!(error(rejected.error_code), expected, "{request:?}: {rejected:?}");
     }
 }
 
@@ -143,8 +143,8 @@ pub(crate) async fn strangers_are_fenced(target: Target) {
         ("other", epoch, ErrorCode::UnknownMemberId),
         ("other", -1, ErrorCode::UnknownMemberId),
     ] {
-        let refused = connection.call_unrecorded(NEWEST, &stay(&group, member, epoch)).await;
-        assert_eq!(error(refused.error_code), expected);
+        let rejected = connection.call_unrecorded(NEWEST, &stay(&group, member, epoch)).await;
+        assert_eq!(error(rejected.error_code), expected);
     }
 }
 
@@ -166,8 +166,8 @@ pub(crate) async fn a_static_member_keeps_its_place_while_it_is_away(target: Tar
 pub(crate) async fn a_group_whose_members_speak_no_known_protocol_stays_classic(target: Target) {
     let group = target.name("g");
     let mut member = Member::alone(&target, &group).await; // its subscription is not a consumer's
-    let refused = member.connection.call_unrecorded(NEWEST, &join(&group, "m", &["a"])).await;
-    assert_eq!(error(refused.error_code), ErrorCode::GroupIdNotFound);
+    let rejected = member.connection.call_unrecorded(NEWEST, &join(&group, "m", &["a"])).await;
+    assert_eq!(error(rejected.error_code), ErrorCode::GroupIdNotFound);
     assert_eq!(member.heartbeat().await, ErrorCode::None);
 }
 
@@ -209,8 +209,8 @@ pub(crate) async fn the_session_of_a_classic_member_has_bounds(target: Target) {
     settle(&mut connection, &join(&group, "m", &[&topic.name]), 1).await;
     for timeout_ms in [1, i32::MAX] {
         let request = groups::join(&group, "").with_session_timeout_ms(timeout_ms);
-        let refused = connection.call(groups::JOIN, &request).await;
-        assert_eq!(error(refused.error_code), ErrorCode::InvalidSessionTimeout);
+        let rejected = connection.call(groups::JOIN, &request).await;
+        assert_eq!(error(rejected.error_code), ErrorCode::InvalidSessionTimeout);
     }
 }
 
@@ -220,7 +220,7 @@ scenarios! {
     the_session_of_a_classic_member_has_bounds
     a_regular_expression_finds_only_topics_that_the_member_may_describe
     a_member_joins_and_stays_and_leaves
-    requests_without_sense_are_refused
+    requests_without_sense_are_rejected
     strangers_are_fenced
     a_static_member_keeps_its_place_while_it_is_away
     a_group_whose_members_speak_no_known_protocol_stays_classic

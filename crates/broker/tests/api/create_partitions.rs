@@ -50,7 +50,7 @@ pub(crate) async fn every_version_adds_partitions_that_can_be_used(target: Targe
     }
 }
 
-pub(crate) async fn what_is_no_growth_is_refused_topic_by_topic(target: Target) {
+pub(crate) async fn what_is_no_growth_is_rejected_topic_by_topic(target: Target) {
     let mut connection = target.connect().await;
     let (one, other) = (target.topic_with("a", 2, &[]).await, target.topic("b").await);
     let nobody = target.name("nobody");
@@ -110,8 +110,8 @@ pub(crate) async fn places_by_hand_must_be_there_and_as_many_as_partitions(targe
         (2, &[&[]], &*format!("{lists} an empty replica list.")),
     ] {
         let response = connection.call(NEWEST, &request(&[(&topic.name, count, Some(assignments))])).await;
-        let refused = (ErrorCode::InvalidReplicaAssignment, Some(message));
-        assert_eq!(outcome(&response.results, &topic.name), refused);
+        let rejected = (ErrorCode::InvalidReplicaAssignment, Some(message));
+        assert_eq!(outcome(&response.results, &topic.name), rejected);
     }
     let response = connection.call(NEWEST, &request(&[(&topic.name, 2, Some(&[&[1]]))])).await;
     assert_eq!(outcome(&response.results, &topic.name), (ErrorCode::None, None));
@@ -119,7 +119,7 @@ pub(crate) async fn places_by_hand_must_be_there_and_as_many_as_partitions(targe
 
 scenarios! {
     every_version_adds_partitions_that_can_be_used
-    what_is_no_growth_is_refused_topic_by_topic
+    what_is_no_growth_is_rejected_topic_by_topic
     a_topic_named_twice_stays_as_it_is
     validating_adds_nothing
     places_by_hand_must_be_there_and_as_many_as_partitions

@@ -95,12 +95,12 @@ pub(crate) async fn the_answer_tells_the_settings(target: Target) {
     }
 }
 
-pub(crate) async fn a_topic_that_is_there_already_is_refused(target: Target) {
+pub(crate) async fn a_topic_that_is_there_already_is_rejected(target: Target) {
     let topic = target.topic("a").await;
     let mut connection = target.connect().await;
     for version in [2, 5, NEWEST] {
-        let refused = create(&mut connection, version, new_topic(&topic.name, 1, 1)).await;
-        assert_eq!(error(refused.error_code), ErrorCode::TopicAlreadyExists);
+        let rejected = create(&mut connection, version, new_topic(&topic.name, 1, 1)).await;
+        assert_eq!(error(rejected.error_code), ErrorCode::TopicAlreadyExists);
     }
 }
 
@@ -114,28 +114,28 @@ pub(crate) async fn that_a_topic_exists_is_said_before_all_else(target: Target) 
         with_config(new_topic(&topic.name, 1, 1), "no.such.setting", Some("1")),
         with_config(new_topic(&topic.name, 1, 1), "retention.ms", None),
     ] {
-        let refused = create(&mut connection, NEWEST, again).await;
-        assert_eq!(error(refused.error_code), ErrorCode::TopicAlreadyExists);
+        let rejected = create(&mut connection, NEWEST, again).await;
+        assert_eq!(error(rejected.error_code), ErrorCode::TopicAlreadyExists);
     }
 }
 
-pub(crate) async fn names_that_cannot_be_are_refused(target: Target) {
+pub(crate) async fn names_that_cannot_be_are_rejected(target: Target) {
     let mut connection = target.connect().await;
     for name in ["", ".", "..", "a b", "a/b", "\u{e4}", &"x".repeat(250)] {
-        let refused = create(&mut connection, NEWEST, new_topic(name, 1, 1)).await;
-        assert_eq!(error(refused.error_code), ErrorCode::InvalidTopicException, "{name:?}");
+        let rejected = create(&mut connection, NEWEST, new_topic(name, 1, 1)).await;
+        assert_eq!(error(rejected.error_code), ErrorCode::InvalidTopicException, "{name:?}");
     }
 }
 
-pub(crate) async fn names_that_look_alike_in_metrics_are_refused(target: Target) {
+pub(crate) async fn names_that_look_alike_in_metrics_are_rejected(target: Target) {
     let mut connection = target.connect().await;
     let name = target.name("a.b");
     connection.call_unrecorded(NEWEST, &request(vec![new_topic(&name, 1, 1)])).await;
-    let refused = create(&mut connection, NEWEST, new_topic(&name.replace('.', "_"), 1, 1)).await;
-    assert_eq!(error(refused.error_code), ErrorCode::InvalidTopicException);
+    let rejected = create(&mut connection, NEWEST, new_topic(&name.replace('.', "_"), 1, 1)).await;
+    assert_eq!(error(rejected.error_code), ErrorCode::InvalidTopicException);
 }
 
-pub(crate) async fn counts_that_cannot_be_are_refused(target: Target) {
+pub(crate) async fn counts_that_cannot_be_are_rejected(target: Target) {
     let mut connection = target.connect().await;
     let name = target.name("a");
     for (partitions, replicas, expected) in [
@@ -147,15 +147,15 @@ pub(crate) async fn counts_that_cannot_be_are_refused(target: Target) {
         (0, 0, ErrorCode::InvalidReplicationFactor),
         (20_000, 1, ErrorCode::PolicyViolation),
     ] {
-        let refused = create(&mut connection, NEWEST, new_topic(&name, partitions, replicas)).await;
-        assert_eq!(error(refused.error_code), expected, "{partitions} x {replicas}");
+        let rejected = create(&mut connection, NEWEST, new_topic(&name, partitions, replicas)).await;
+        assert_eq!(error(rejected.error_code), expected, "{partitions} x {replicas}");
     }
 }
 
 pub(crate) async fn assignments_by_hand_are_checked(target: Target) {
     let mut connection = target.connect().await;
     let name = target.name("a");
-    let refused = [
+    let rejected = [
         assigned(&name, &[(0, &[1]), (0, &[1])]),
         assigned(&name, &[(1, &[1])]),
         assigned(&name, &[(0, &[1]), (2, &[1])]),
@@ -164,15 +164,15 @@ pub(crate) async fn assignments_by_hand_are_checked(target: Target) {
         assigned(&name, &[(0, &[7])]),
         assigned(&name, &[(0, &[1]), (1, &[])]),
     ];
-    for topic in refused {
-        let refused = create(&mut connection, NEWEST, topic).await;
-        assert_eq!(error(refused.error_code), ErrorCode::InvalidReplicaAssignment);
+    for topic in rejected {
+        let rejected = create(&mut connection, NEWEST, topic).await;
+        assert_eq!(error(rejected.error_code), ErrorCode::InvalidReplicaAssignment);
     }
     for topic in
         [assigned(&name, &[(0, &[1])]).with_num_partitions(1), assigned(&name, &[(0, &[1])]).with_replication_factor(1)]
     {
-        let refused = create(&mut connection, NEWEST, topic).await;
-        assert_eq!(error(refused.error_code), ErrorCode::InvalidRequest);
+        let rejected = create(&mut connection, NEWEST, topic).await;
+        assert_eq!(error(rejected.error_code), ErrorCode::InvalidRequest);
     }
     let created = connection
         .call_unrecorded(NEWEST, &request(vec![assigned(&name, &[(0, &[1]), (1, &[1])])]))
@@ -182,7 +182,7 @@ pub(crate) async fn assignments_by_hand_are_checked(target: Target) {
     assert_eq!((error(created.error_code), created.num_partitions), (ErrorCode::None, 2));
 }
 
-pub(crate) async fn settings_that_cannot_be_are_refused(target: Target) {
+pub(crate) async fn settings_that_cannot_be_are_rejected(target: Target) {
     let mut connection = target.connect().await;
     let name = target.name("a");
     for (key, value) in [
@@ -199,10 +199,10 @@ pub(crate) async fn settings_that_cannot_be_are_refused(target: Target) {
         ("retention.ms", None),
     ] {
         let topic = with_config(new_topic(&name, 1, 1), key, value);
-        let refused = create(&mut connection, NEWEST, topic).await;
-        assert_eq!(error(refused.error_code), ErrorCode::InvalidConfig, "{key}={value:?}");
+        let rejected = create(&mut connection, NEWEST, topic).await;
+        assert_eq!(error(rejected.error_code), ErrorCode::InvalidConfig, "{key}={value:?}");
         if value.is_none() {
-            let message = refused.error_message.unwrap_or_default();
+            let message = rejected.error_message.unwrap_or_default();
             assert_eq!(message.as_str(), format!("Null value not supported for topic configs: {key}"));
         }
     }
@@ -220,7 +220,7 @@ pub(crate) async fn a_setting_named_twice(target: Target) {
     assert_eq!(kept.and_then(|kept| kept.value).as_deref(), Some("2000"));
 }
 
-pub(crate) async fn a_topic_named_twice_is_refused_and_others_are_not(target: Target) {
+pub(crate) async fn a_topic_named_twice_is_rejected_and_others_are_not(target: Target) {
     let mut connection = target.connect().await;
     let (twice, once) = (target.name("twice"), target.name("once"));
     let topics =
@@ -348,15 +348,15 @@ scenarios! {
     every_version_creates
     minus_1_stands_for_the_defaults
     the_answer_tells_the_settings
-    a_topic_that_is_there_already_is_refused
+    a_topic_that_is_there_already_is_rejected
     that_a_topic_exists_is_said_before_all_else
-    names_that_cannot_be_are_refused
-    names_that_look_alike_in_metrics_are_refused
-    counts_that_cannot_be_are_refused
+    names_that_cannot_be_are_rejected
+    names_that_look_alike_in_metrics_are_rejected
+    counts_that_cannot_be_are_rejected
     assignments_by_hand_are_checked
-    settings_that_cannot_be_are_refused
+    settings_that_cannot_be_are_rejected
     a_setting_named_twice
-    a_topic_named_twice_is_refused_and_others_are_not
+    a_topic_named_twice_is_rejected_and_others_are_not
     validate_only_answers_alike_and_creates_nothing
     validate_only_gives_its_settings
     an_internal_topic_may_be_created_by_its_name

@@ -82,7 +82,7 @@ pub(crate) async fn each_partition_of_many_stands_by_itself(target: Target) {
     assert_eq!(answers.collect::<Vec<_>>(), wanted);
 }
 
-pub(crate) async fn offsets_out_of_range_are_refused(target: Target) {
+pub(crate) async fn offsets_out_of_range_are_rejected(target: Target) {
     let topic = target.topic("a").await;
     let mut connection = target.connect().await;
     append(&mut connection, &topic, 0, &[&["a"]]).await;
@@ -154,7 +154,7 @@ scenarios! {
     minus_1_deletes_everything
     a_log_start_never_moves_back
     each_partition_of_many_stands_by_itself
-    offsets_out_of_range_are_refused
+    offsets_out_of_range_are_rejected
     what_is_not_there_is_unknown
     a_limit_of_time_is_for_other_replicas
     a_topic_that_only_compacts_keeps_its_records

@@ -52,7 +52,7 @@ pub(crate) async fn no_names_ask_for_all_settings(target: Target) {
     }
 }
 
-pub(crate) async fn what_is_not_there_is_refused_in_kafkas_words(target: Target) {
+pub(crate) async fn what_is_not_there_is_rejected_in_kafkas_words(target: Target) {
     let mut connection = target.connect().await;
     let nobody = target.name("nobody");
     let invalid = ErrorCode::InvalidRequest;
@@ -99,6 +99,6 @@ pub(crate) async fn a_subscription_shows_what_was_set_and_the_rest_by_default(ta
 scenarios! {
     every_version_describes
     no_names_ask_for_all_settings
-    what_is_not_there_is_refused_in_kafkas_words
+    what_is_not_there_is_rejected_in_kafkas_words
     a_subscription_shows_what_was_set_and_the_rest_by_default
 }

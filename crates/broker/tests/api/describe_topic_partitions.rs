@@ -67,7 +67,7 @@ pub(crate) async fn a_page_holds_at_least_one_partition(target: Target) {
     }
 }
 
-pub(crate) async fn a_cursor_to_what_was_not_asked_for_is_refused(target: Target) {
+pub(crate) async fn a_cursor_to_what_was_not_asked_for_is_rejected(target: Target) {
     let mut connection = target.connect().await;
     let (a, b) = (target.topic("a").await.name, target.topic("b").await.name);
     for cursor in [(&*b, 0), (&*a, -1)] {
@@ -96,6 +96,6 @@ pub(crate) async fn a_partition_shows_its_leader_and_replicas(target: Target) {
 scenarios! {
     topics_come_in_the_order_of_their_names_page_by_page
     a_page_holds_at_least_one_partition
-    a_cursor_to_what_was_not_asked_for_is_refused
+    a_cursor_to_what_was_not_asked_for_is_rejected
     a_partition_shows_its_leader_and_replicas
 }

@@ -49,7 +49,7 @@ pub(crate) async fn every_version_finds_that_no_election_is_needed(target: Targe
     }
 }
 
-pub(crate) async fn an_unknown_kind_of_election_is_refused(target: Target) {
+pub(crate) async fn an_unknown_kind_of_election_is_rejected(target: Target) {
     let mut connection = target.connect().await;
     let topic = target.topic("a").await.name;
     let response = connection.call(NEWEST, &request(7, &[(&topic, &[0])])).await;
@@ -70,6 +70,6 @@ pub(crate) async fn of_all_partitions_none_is_elected(target: Target) {
 
 scenarios! {
     every_version_finds_that_no_election_is_needed
-    an_unknown_kind_of_election_is_refused
+    an_unknown_kind_of_election_is_rejected
     of_all_partitions_none_is_elected
 }

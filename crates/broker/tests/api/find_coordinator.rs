@@ -57,14 +57,14 @@ pub(crate) async fn a_group_without_a_name_has_a_coordinator(target: Target) {
     }
 }
 
-pub(crate) async fn a_kind_that_is_not_known_is_refused(target: Target) {
+pub(crate) async fn a_kind_that_is_not_known_is_rejected(target: Target) {
     let mut connection = target.coordinator(&target.name("g")).await;
     for version in [1, 4, NEWEST] {
         for kind in [3, -1] {
             let response = connection.call(version, &request(version, &["a"]).with_key_type(kind)).await;
-            let refused = &response.coordinators[0];
-            assert_eq!(error(refused.error_code), ErrorCode::InvalidRequest);
-            let message = refused.error_message.as_deref().unwrap_or_default();
+            let rejected = &response.coordinators[0];
+            assert_eq!(error(rejected.error_code), ErrorCode::InvalidRequest);
+            let message = rejected.error_message.as_deref().unwrap_or_default();
             assert!(message.starts_with("This most likely occurs because of a request being malformed"), "{message}");
         }
     }
@@ -82,5 +82,5 @@ scenarios! {
     every_version_finds_a_groups_coordinator
     several_keys_are_answered_one_by_one
     a_group_without_a_name_has_a_coordinator
-    a_kind_that_is_not_known_is_refused
+    a_kind_that_is_not_known_is_rejected
 }

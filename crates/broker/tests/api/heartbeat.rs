@@ -17,7 +17,7 @@ pub(crate) async fn every_version_keeps_a_member_alive(target: Target) {
     }
 }
 
-pub(crate) async fn strangers_are_refused(target: Target) {
+pub(crate) async fn strangers_are_rejected(target: Target) {
     let group = target.name("g");
     let mut member = Member::alone(&target, &group).await;
     let (own, nowhere) = (member.id.clone(), target.name("nowhere"));
@@ -31,8 +31,8 @@ pub(crate) async fn strangers_are_refused(target: Target) {
         ("", &*own, 1, ErrorCode::InvalidGroupId),
     ] {
         for version in [0, HEARTBEAT] {
-            let refused = member.connection.call(version, &heartbeat(group, id, generation)).await;
-            assert_eq!(error(refused.error_code), expected, "{group} {id} {generation}");
+            let rejected = member.connection.call(version, &heartbeat(group, id, generation)).await;
+            assert_eq!(error(rejected.error_code), expected, "{group} {id} {generation}");
         }
     }
 }
@@ -79,7 +79,7 @@ pub(crate) async fn a_static_member_that_was_replaced_is_fenced(target: Target) 
 
 scenarios! {
     every_version_keeps_a_member_alive
-    strangers_are_refused
+    strangers_are_rejected
     a_rebalance_is_told
     an_id_alone_is_no_member
     a_static_member_that_was_replaced_is_fenced

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use model::ErrorCode;
 use record::BatchBuilder;
 
-use crate::produce::{NEWEST, refusal};
+use crate::produce::{NEWEST, rejection};
 use crate::support::Target;
 use crate::support::records::{SOME_TIME, fill};
 use crate::support::requests::{produce, produced};
@@ -22,7 +22,7 @@ pub(crate) async fn an_idempotent_batch_sent_again_is_answered_and_not_appended(
     let mut connection = target.connect().await;
     for n in 0..6 {
         let sent = batch_of(5000, 0, 2 * n, &["x", "y"]);
-        assert_eq!(refusal(&mut connection, &topic, sent).await.0, ErrorCode::None);
+        assert_eq!(rejection(&mut connection, &topic, sent).await.0, ErrorCode::None);
     }
     for n in 1..6 {
         let again = connection.call(NEWEST, &produce(NEWEST, &topic, 0, batch_of(5000, 0, 2 * n, &["x", "y"]))).await;
@@ -30,11 +30,11 @@ pub(crate) async fn an_idempotent_batch_sent_again_is_answered_and_not_appended(
         let timestamp = again.responses[0].partition_responses[0].log_append_time_ms;
         assert_eq!(timestamp, SOME_TIME + 1, "Kafka tells its greatest timestamp");
     }
-    let forgotten = refusal(&mut connection, &topic, batch_of(5000, 0, 0, &["x", "y"])).await.0;
+    let forgotten = rejection(&mut connection, &topic, batch_of(5000, 0, 0, &["x", "y"])).await.0;
     assert_eq!(forgotten, ErrorCode::OutOfOrderSequenceNumber, "five batches are remembered");
 }
 
-pub(crate) async fn a_gap_in_a_sequence_is_refused(target: Target) {
+pub(crate) async fn a_gap_in_a_sequence_is_rejected(target: Target) {
     let topic = target.topic("a").await;
     let mut connection = target.connect().await;
     for (sequence, expected) in [
@@ -44,7 +44,7 @@ pub(crate) async fn a_gap_in_a_sequence_is_refused(target: Target) {
         (1, ErrorCode::None),
         (3, ErrorCode::OutOfOrderSequenceNumber),
     ] {
-        let found = refusal(&mut connection, &topic, batch_of(5001, 0, sequence, &["x"])).await.0;
+        let found = rejection(&mut connection, &topic, batch_of(5001, 0, sequence, &["x"])).await.0;
         assert_eq!(found, expected, "sequence {sequence}");
     }
 }
@@ -52,8 +52,8 @@ pub(crate) async fn a_gap_in_a_sequence_is_refused(target: Target) {
 pub(crate) async fn an_unknown_producer_may_begin_anywhere(target: Target) {
     let topic = target.topic("a").await;
     let mut connection = target.connect().await;
-    assert_eq!(refusal(&mut connection, &topic, batch_of(5002, 3, 42, &["x"])).await.0, ErrorCode::None);
-    assert_eq!(refusal(&mut connection, &topic, batch_of(5002, 3, 43, &["x"])).await.0, ErrorCode::None);
+    assert_eq!(rejection(&mut connection, &topic, batch_of(5002, 3, 42, &["x"])).await.0, ErrorCode::None);
+    assert_eq!(rejection(&mut connection, &topic, batch_of(5002, 3, 43, &["x"])).await.0, ErrorCode::None);
 }
 
 pub(crate) async fn a_producer_of_an_older_epoch_is_fenced(target: Target) {
@@ -85,7 +85,7 @@ pub(crate) async fn a_producers_epoch_is_not_negative(target: Target) {
         (-1, -7, -7, ErrorCode::None),
         (-2, 0, 0, ErrorCode::None),
     ] {
-        let found = refusal(&mut connection, &topic, batch_of(id, epoch, sequence, &["x"])).await.0;
+        let found = rejection(&mut connection, &topic, batch_of(id, epoch, sequence, &["x"])).await.0;
         assert_eq!(found, expected, "id {id}, epoch {epoch}, sequence {sequence}");
     }
 }
@@ -95,13 +95,13 @@ pub(crate) async fn sequences_wrap_around(target: Target) {
     let mut connection = target.connect().await;
     for sequence in [i32::MAX - 1, 0, 2] {
         let sent = batch_of(5004, 0, sequence, &["x", "y"]);
-        assert_eq!(refusal(&mut connection, &topic, sent).await.0, ErrorCode::None, "{sequence}");
+        assert_eq!(rejection(&mut connection, &topic, sent).await.0, ErrorCode::None, "{sequence}");
     }
 }
 
 scenarios! {
     an_idempotent_batch_sent_again_is_answered_and_not_appended
-    a_gap_in_a_sequence_is_refused
+    a_gap_in_a_sequence_is_rejected
     an_unknown_producer_may_begin_anywhere
     a_producer_of_an_older_epoch_is_fenced
     a_producers_epoch_is_not_negative

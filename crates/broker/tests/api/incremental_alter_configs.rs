@@ -65,7 +65,7 @@ pub(crate) async fn alter(
 pub(crate) const DONE: (ErrorCode, Option<String>) = (ErrorCode::None, None);
 
 /// Returns the result of [`alter`] for changes that are rejected.
-pub(crate) fn refused(code: ErrorCode, message: &str) -> (ErrorCode, Option<String>) {
+pub(crate) fn rejected(code: ErrorCode, message: &str) -> (ErrorCode, Option<String>) {
     (code, Some(message.to_owned()))
 }
 
@@ -146,14 +146,16 @@ pub(crate) async fn lists_are_added_to_and_taken_from(target: Target) {
         until(&mut connection, &topic.name, policy, wanted).await;
     }
     let to_no_list = [("retention.ms", APPEND, Some("1"))];
-    let refusal = refused(ErrorCode::InvalidConfig, "Can't APPEND to key retention.ms because its type is not LIST.");
-    assert_eq!(alter(&mut connection, TOPIC, &topic.name, &to_no_list).await, refusal);
+    let rejection =
+        rejected(ErrorCode::InvalidConfig, "Can't APPEND to key retention.ms because its type is not LIST.");
+    assert_eq!(alter(&mut connection, TOPIC, &topic.name, &to_no_list).await, rejection);
     let of_no_list = [("retention.ms", SUBTRACT, Some("1"))];
-    let refusal = refused(ErrorCode::InvalidConfig, "Can't SUBTRACT to key retention.ms because its type is not LIST.");
-    assert_eq!(alter(&mut connection, TOPIC, &topic.name, &of_no_list).await, refusal);
+    let rejection =
+        rejected(ErrorCode::InvalidConfig, "Can't SUBTRACT to key retention.ms because its type is not LIST.");
+    assert_eq!(alter(&mut connection, TOPIC, &topic.name, &of_no_list).await, rejection);
 }
 
-pub(crate) async fn what_can_not_be_is_refused_whole(target: Target) {
+pub(crate) async fn what_can_not_be_is_rejected_whole(target: Target) {
     let mut connection = target.connect().await;
     let topic = target.topic("a").await;
     let good = ("segment.ms", SET, Some("1000"));
@@ -173,13 +175,13 @@ pub(crate) async fn what_can_not_be_is_refused_whole(target: Target) {
         (("cleanup.policy", APPEND, None), ErrorCode::InvalidRequest, "Null value not supported for : cleanup.policy"),
         (("segment.ms", SET, Some("2")), ErrorCode::InvalidRequest, "Error due to duplicate config keys"),
     ] {
-        assert_eq!(alter(&mut connection, TOPIC, &topic.name, &[good, bad]).await, refused(code, message));
+        assert_eq!(alter(&mut connection, TOPIC, &topic.name, &[good, bad]).await, rejected(code, message));
     }
     assert_eq!(value(&mut connection, TOPIC, &topic.name, "segment.ms").await, ("604800000".to_owned(), 5));
     assert_eq!(alter(&mut connection, TOPIC, &topic.name, &[("foo.bar", DELETE, None)]).await, DONE);
 }
 
-pub(crate) async fn a_resource_named_twice_is_refused_twice(target: Target) {
+pub(crate) async fn a_resource_named_twice_is_rejected_twice(target: Target) {
     let mut connection = target.connect().await;
     let topic = target.topic("a").await;
     let twice = ["retention.ms", "retention.bytes"].map(|name| change(TOPIC, &topic.name, &[(name, SET, Some("1"))]));
@@ -216,8 +218,8 @@ pub(crate) async fn a_smaller_limit_counts_for_the_next_batch(target: Target) {
     while connection.call_unrecorded(12, &another).await.responses[0].partition_responses[0].error_code == 0 {
         a_moment().await;
     }
-    let refusal = connection.call(12, &another).await;
-    assert_eq!(error(refusal.responses[0].partition_responses[0].error_code), ErrorCode::MessageTooLarge);
+    let rejection = connection.call(12, &another).await;
+    assert_eq!(error(rejection.responses[0].partition_responses[0].error_code), ErrorCode::MessageTooLarge);
 }
 
 pub(crate) async fn client_metrics_are_subscribed_to(target: Target) {
@@ -241,10 +243,10 @@ pub(crate) async fn client_metrics_are_subscribed_to(target: Target) {
         ("foo", "5", ErrorCode::InvalidRequest, "Unknown client metrics configuration: foo"),
     ] {
         let changed = alter(&mut connection, CLIENT_METRICS, &name, &[(setting, SET, Some(value))]).await;
-        assert_eq!(changed, refused(code, message));
+        assert_eq!(changed, rejected(code, message));
     }
     let nameless = alter(&mut connection, CLIENT_METRICS, "", &[]).await;
-    assert_eq!(nameless, refused(ErrorCode::InvalidRequest, "Subscription name can't be empty"));
+    assert_eq!(nameless, rejected(ErrorCode::InvalidRequest, "Subscription name can't be empty"));
     let changes = [("metrics", SET, Some("*")), ("match", SET, Some("client_id=a.*,client_software_version=1.*"))];
     assert_eq!(alter(&mut connection, CLIENT_METRICS, &name, &changes).await, DONE);
     assert_eq!(alter(&mut connection, CLIENT_METRICS, &name, &changes.map(|(n, _, _)| (n, DELETE, None))).await, DONE);
@@ -254,8 +256,8 @@ scenarios! {
     every_version_changes
     each_resource_stands_by_itself
     lists_are_added_to_and_taken_from
-    what_can_not_be_is_refused_whole
-    a_resource_named_twice_is_refused_twice
+    what_can_not_be_is_rejected_whole
+    a_resource_named_twice_is_rejected_twice
     validating_changes_nothing
     a_smaller_limit_counts_for_the_next_batch
     client_metrics_are_subscribed_to

@@ -72,8 +72,8 @@ pub(crate) async fn a_transactional_id_is_not_empty(target: Target) {
     let mut connection = connect(&target).await;
     for version in 0..=NEWEST {
         let request = request().with_transactional_id(Some(StrBytes::default().into()));
-        let refused = connection.call(version, &request).await;
-        assert_eq!(error(refused.error_code), ErrorCode::InvalidRequest);
+        let rejected = connection.call(version, &request).await;
+        assert_eq!(error(rejected.error_code), ErrorCode::InvalidRequest);
     }
 }
 

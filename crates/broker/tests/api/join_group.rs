@@ -74,18 +74,18 @@ pub(crate) async fn ids_that_nobody_was_given_are_unknown(target: Target) {
     let group = target.name("g");
     let mut connection = target.coordinator(&group).await;
     for version in [0, 4, JOIN] {
-        let refused = connection.call(version, &join(&group, "somebody")).await;
-        assert_eq!(error(refused.error_code), ErrorCode::UnknownMemberId, "of a group that is not there");
+        let rejected = connection.call(version, &join(&group, "somebody")).await;
+        assert_eq!(error(rejected.error_code), ErrorCode::UnknownMemberId, "of a group that is not there");
     }
     Member::alone(&target, &group).await;
     for version in [0, 4, 6, 7, JOIN] {
-        let refused = connection.call(version, &join(&group, "somebody")).await;
-        assert_eq!(error(refused.error_code), ErrorCode::UnknownMemberId);
-        assert_eq!((refused.generation_id, refused.member_id.as_str()), (-1, "somebody"));
+        let rejected = connection.call(version, &join(&group, "somebody")).await;
+        assert_eq!(error(rejected.error_code), ErrorCode::UnknownMemberId);
+        assert_eq!((rejected.generation_id, rejected.member_id.as_str()), (-1, "somebody"));
     }
 }
 
-pub(crate) async fn sessions_out_of_bounds_are_refused(target: Target) {
+pub(crate) async fn sessions_out_of_bounds_are_rejected(target: Target) {
     let group = target.name("g");
     let mut connection = target.coordinator(&group).await;
     for (session_timeout_ms, expected) in [
@@ -95,20 +95,20 @@ pub(crate) async fn sessions_out_of_bounds_are_refused(target: Target) {
         (6_000, ErrorCode::MemberIdRequired),
         (1_800_000, ErrorCode::MemberIdRequired),
     ] {
-        let refused = connection.call(JOIN, &join(&group, "").with_session_timeout_ms(session_timeout_ms)).await;
-        assert_eq!(error(refused.error_code), expected, "{session_timeout_ms}");
+        let rejected = connection.call(JOIN, &join(&group, "").with_session_timeout_ms(session_timeout_ms)).await;
+        assert_eq!(error(rejected.error_code), expected, "{session_timeout_ms}");
     }
 }
 
 pub(crate) async fn a_group_has_a_name(target: Target) {
     let mut connection = target.coordinator(&target.name("g")).await;
     for version in [0, 5, JOIN] {
-        let refused = connection.call(version, &join("", "")).await;
-        assert_eq!(error(refused.error_code), ErrorCode::InvalidGroupId);
+        let rejected = connection.call(version, &join("", "")).await;
+        assert_eq!(error(rejected.error_code), ErrorCode::InvalidGroupId);
     }
 }
 
-pub(crate) async fn who_agrees_with_nobody_is_refused(target: Target) {
+pub(crate) async fn who_agrees_with_nobody_is_rejected(target: Target) {
     let group = target.name("g");
     let member = Member::alone(&target, &group).await;
     let mut connection = target.coordinator(&group).await;
@@ -121,14 +121,14 @@ pub(crate) async fn who_agrees_with_nobody_is_refused(target: Target) {
         ("a member", join(&group, &member.id).with_protocols(vec![])),
     ] {
         for version in [3, 6, JOIN] {
-            let refused = connection.call(version, &request).await;
-            assert_eq!(error(refused.error_code), ErrorCode::InconsistentGroupProtocol, "{what}, version {version}");
+            let rejected = connection.call(version, &request).await;
+            assert_eq!(error(rejected.error_code), ErrorCode::InconsistentGroupProtocol, "{what}, version {version}");
         }
     }
     let empty = target.name("empty");
     for request in [join(&empty, "").with_protocols(vec![]), join(&empty, "").with_protocol_type(str_bytes(""))] {
-        let refused = connection.call(JOIN, &request).await;
-        assert_eq!(error(refused.error_code), ErrorCode::InconsistentGroupProtocol, "of a group that is not there");
+        let rejected = connection.call(JOIN, &request).await;
+        assert_eq!(error(rejected.error_code), ErrorCode::InconsistentGroupProtocol, "of a group that is not there");
     }
 }
 
@@ -185,9 +185,9 @@ scenarios! {
     a_leader_that_joins_again_starts_a_rebalance
     a_member_that_changes_starts_a_rebalance
     ids_that_nobody_was_given_are_unknown
-    sessions_out_of_bounds_are_refused
+    sessions_out_of_bounds_are_rejected
     a_group_has_a_name
-    who_agrees_with_nobody_is_refused
+    who_agrees_with_nobody_is_rejected
     the_protocol_that_most_prefer_is_chosen
     a_static_member_keeps_its_place
 }

@@ -32,23 +32,23 @@ pub(crate) async fn the_others_rebalance(target: Target) {
     assert_eq!((joined.leader.as_str(), joined.generation_id), (&*other.id, 3));
 }
 
-pub(crate) async fn strangers_are_refused(target: Target) {
+pub(crate) async fn strangers_are_rejected(target: Target) {
     let group = target.name("g");
     let mut member = Member::alone(&target, &group).await;
     let nowhere = target.name("nowhere");
     for (group, expected) in [(&group, ErrorCode::UnknownMemberId), (&nowhere, ErrorCode::UnknownMemberId)] {
         for version in 0..3 {
-            let refused = member.connection.call(version, &leave(group, &[("somebody", None)])).await;
-            assert_eq!(error(refused.error_code), expected);
+            let rejected = member.connection.call(version, &leave(group, &[("somebody", None)])).await;
+            assert_eq!(error(rejected.error_code), expected);
         }
         for version in 3..=LEAVE {
-            let refused = member.connection.call(version, &leave(group, &[("somebody", None)])).await;
-            assert_eq!((error(refused.error_code), errors(&refused)), (ErrorCode::None, vec![expected]));
+            let rejected = member.connection.call(version, &leave(group, &[("somebody", None)])).await;
+            assert_eq!((error(rejected.error_code), errors(&rejected)), (ErrorCode::None, vec![expected]));
         }
     }
     for version in [0, LEAVE] {
-        let refused = member.connection.call(version, &leave("", &[(&member.id, None)])).await;
-        assert_eq!(error(refused.error_code), ErrorCode::InvalidGroupId);
+        let rejected = member.connection.call(version, &leave("", &[(&member.id, None)])).await;
+        assert_eq!(error(rejected.error_code), ErrorCode::InvalidGroupId);
     }
 }
 
@@ -99,7 +99,7 @@ pub(crate) async fn nobody_leaves_if_nobody_is_named(target: Target) {
 scenarios! {
     every_version_takes_a_member_out
     the_others_rebalance
-    strangers_are_refused
+    strangers_are_rejected
     an_id_that_was_not_joined_with_is_given_back
     several_leave_together
     nobody_leaves_if_nobody_is_named

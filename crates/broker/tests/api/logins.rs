@@ -26,7 +26,7 @@ fn upsertion(user: &str, mechanism: i8, iterations: i32) -> ScramCredentialUpser
     new.with_iterations(iterations).with_salt("salt".into()).with_salted_password(salted.into())
 }
 
-pub(crate) async fn a_wrong_password_is_refused_and_the_connection_closed(target: Target) {
+pub(crate) async fn a_wrong_password_is_rejected_and_the_connection_closed(target: Target) {
     let user = target.name("shop");
     drop(target.connect_as(&user).await);
     let mut connection = target.connect_to_log_in().await;
@@ -35,8 +35,8 @@ pub(crate) async fn a_wrong_password_is_refused_and_the_connection_closed(target
     let challenge =
         connection.call_unrecorded(2, &SaslAuthenticateRequest::default().with_auth_bytes(first.into())).await;
     let proof = client.answer("wrong", &challenge.auth_bytes).unwrap();
-    let refused = connection.call(2, &SaslAuthenticateRequest::default().with_auth_bytes(proof.into())).await;
-    assert_eq!(error(refused.error_code), ErrorCode::SaslAuthenticationFailed);
+    let rejected = connection.call(2, &SaslAuthenticateRequest::default().with_auth_bytes(proof.into())).await;
+    assert_eq!(error(rejected.error_code), ErrorCode::SaslAuthenticationFailed);
     connection.expect_close().await;
 }
 
@@ -45,16 +45,16 @@ pub(crate) async fn before_the_login_nothing_else_is_answered(target: Target) {
     connection.send(12, &MetadataRequest::default()).await;
     connection.expect_close().await;
     let mut connection = target.connect_to_log_in().await;
-    let refused = connection.call(1, &handshake("GSSAPI")).await;
-    assert_eq!(error(refused.error_code), ErrorCode::UnsupportedSaslMechanism);
+    let rejected = connection.call(1, &handshake("GSSAPI")).await;
+    assert_eq!(error(rejected.error_code), ErrorCode::UnsupportedSaslMechanism);
     connection.expect_close().await;
 }
 
-pub(crate) async fn a_listener_without_logins_refuses_them(target: Target) {
+pub(crate) async fn a_listener_without_logins_rejects_them(target: Target) {
     let mut connection = target.connect().await;
     connection.call(1, &handshake("SCRAM-SHA-512")).await;
-    let refused = connection.call(2, &SaslAuthenticateRequest::default()).await;
-    assert_eq!(error(refused.error_code), ErrorCode::IllegalSaslState);
+    let rejected = connection.call(2, &SaslAuthenticateRequest::default()).await;
+    assert_eq!(error(rejected.error_code), ErrorCode::IllegalSaslState);
 }
 
 pub(crate) async fn users_are_changed_and_described(target: Target) {
@@ -90,8 +90,8 @@ pub(crate) async fn users_are_changed_and_described(target: Target) {
 }
 
 scenarios! {
-    a_wrong_password_is_refused_and_the_connection_closed
+    a_wrong_password_is_rejected_and_the_connection_closed
     before_the_login_nothing_else_is_answered
-    a_listener_without_logins_refuses_them
+    a_listener_without_logins_rejects_them
     users_are_changed_and_described
 }

@@ -114,7 +114,7 @@ pub(crate) async fn an_unknown_topic_is_created_if_it_may_be(target: Target) {
     }
 }
 
-pub(crate) async fn a_name_that_cannot_be_is_refused(target: Target) {
+pub(crate) async fn a_name_that_cannot_be_is_rejected(target: Target) {
     let mut connection = target.connect().await;
     for name in ["", ".", "..", "a b", "a/b", "\u{e4}", &"x".repeat(250)] {
         for (version, create) in [(0, true), (4, true), (4, false), (NEWEST, true), (NEWEST, false)] {
@@ -217,7 +217,7 @@ scenarios! {
     all_topics_are_asked_for_by_null
     an_unknown_topic_is_told_if_it_may_not_be_created
     an_unknown_topic_is_created_if_it_may_be
-    a_name_that_cannot_be_is_refused
+    a_name_that_cannot_be_is_rejected
     a_topic_is_found_by_its_id
     an_id_needs_version_12
     beside_ids_names_do_not_count

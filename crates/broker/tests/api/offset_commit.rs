@@ -182,8 +182,8 @@ pub(crate) async fn a_rebalance_does_not_keep_members_from_committing(target: Ta
     member.join().await;
     other.joined().await;
     let request = by(commit(9, &group, &topic, 0, 6), &member.id, 2);
-    let refused = only(&member.connection.call(9, &request).await);
-    assert_eq!(refused, ErrorCode::RebalanceInProgress, "until it has its assignment");
+    let rejected = only(&member.connection.call(9, &request).await);
+    assert_eq!(rejected, ErrorCode::RebalanceInProgress, "until it has its assignment");
 }
 
 pub(crate) async fn a_static_member_that_was_replaced_is_fenced(target: Target) {

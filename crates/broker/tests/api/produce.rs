@@ -9,7 +9,7 @@ use record::{BatchBuilder, Compression, HEADER_BYTES, TimestampType};
 use uuid::Uuid;
 use wire::messages::{ApiVersionsRequest, MetadataRequest, ProduceRequest};
 
-use crate::support::broken::{LZ4, damaged, old_message, packed, patched};
+use crate::support::broken::{LZ4, corrupt, old_message, packed, patched};
 use crate::support::records::{SOME_TIME, batch, fill};
 use crate::support::requests::{fetch, produce, produce_many, produced};
 use crate::support::{Connection, Target, Topic, error};
@@ -18,7 +18,7 @@ use crate::support::{Connection, Target, Topic, error};
 pub(crate) const NEWEST: i16 = 13;
 
 /// Produces one batch. Returns the error, the record errors and the message of its partition.
-pub(crate) async fn refusal(
+pub(crate) async fn rejection(
     connection: &mut Connection,
     topic: &Topic,
     records: Bytes,
@@ -42,7 +42,7 @@ pub(crate) async fn every_version_appends(target: Target) {
     }
 }
 
-pub(crate) async fn acks_of_another_number_are_refused(target: Target) {
+pub(crate) async fn acks_of_another_number_are_rejected(target: Target) {
     let topic = target.topic("a").await;
     let mut connection = target.connect().await;
     for acks in [2, -2, i16::MAX] {
@@ -95,8 +95,8 @@ pub(crate) async fn answers_come_in_the_order_of_the_requests(target: Target) {
     for round in 0..2 {
         assert_eq!(produced(&connection.receive::<ProduceRequest>(NEWEST).await), (ErrorCode::None, 2 * round));
         connection.receive_unrecorded::<ApiVersionsRequest>(0).await;
-        let refused = connection.receive::<ProduceRequest>(NEWEST).await;
-        assert_eq!(produced(&refused), (ErrorCode::UnknownTopicOrPartition, -1));
+        let rejected = connection.receive::<ProduceRequest>(NEWEST).await;
+        assert_eq!(produced(&rejected), (ErrorCode::UnknownTopicOrPartition, -1));
         assert_eq!(produced(&connection.receive::<ProduceRequest>(NEWEST).await), (ErrorCode::None, 2 * round + 1));
     }
 }
@@ -145,19 +145,19 @@ pub(crate) async fn a_partition_has_exactly_one_batch(target: Target) {
     }
 }
 
-pub(crate) async fn older_formats_are_refused(target: Target) {
+pub(crate) async fn older_formats_are_rejected(target: Target) {
     let topic = target.topic("a").await;
     let mut connection = target.connect().await;
     for magic in [0, 1] {
-        let (code, blamed, _) = refusal(&mut connection, &topic, old_message(magic, "x")).await;
+        let (code, blamed, _) = rejection(&mut connection, &topic, old_message(magic, "x")).await;
         assert_eq!((code, blamed), (ErrorCode::InvalidRecord, vec![]), "magic {magic}");
     }
 }
 
-pub(crate) async fn a_batch_that_was_damaged_is_corrupt(target: Target) {
+pub(crate) async fn a_batch_that_was_corrupt_is_corrupt(target: Target) {
     let topic = target.topic("a").await;
     let mut connection = target.connect().await;
-    let (code, blamed, _) = refusal(&mut connection, &topic, damaged(&batch(&["x"]))).await;
+    let (code, blamed, _) = rejection(&mut connection, &topic, corrupt(&batch(&["x"]))).await;
     assert_eq!((code, blamed), (ErrorCode::CorruptMessage, vec![]));
 }
 
@@ -170,8 +170,8 @@ pub(crate) async fn a_batch_beyond_max_message_bytes_is_too_large(target: Target
         assert_eq!(records.len(), bytes);
         records
     };
-    assert_eq!(refusal(&mut connection, &topic, sized(200)).await.0, ErrorCode::None);
-    let (code, blamed, _) = refusal(&mut connection, &topic, sized(201)).await;
+    assert_eq!(rejection(&mut connection, &topic, sized(200)).await.0, ErrorCode::None);
+    let (code, blamed, _) = rejection(&mut connection, &topic, sized(201)).await;
     assert_eq!((code, blamed), (ErrorCode::MessageTooLarge, vec![]));
 }
 
@@ -202,7 +202,7 @@ pub(crate) async fn compressed_batches_are_kept_as_they_come(target: Target) {
     let codecs = [Compression::Gzip, Compression::Snappy, Compression::Lz4, Compression::Zstd];
     for (offset, codec) in codecs.into_iter().enumerate() {
         let sent = fill(BatchBuilder::new().compression(codec), &["x", "y"]);
-        assert_eq!(refusal(&mut connection, &topic, sent.clone()).await.0, ErrorCode::None, "{codec:?}");
+        assert_eq!(rejection(&mut connection, &topic, sent.clone()).await.0, ErrorCode::None, "{codec:?}");
         let offset = 2 * i64::try_from(offset).unwrap();
         let fetched = connection.call(NEWEST, &fetch(NEWEST, &topic, 0, offset)).await;
         let records = fetched.responses[0].partitions[0].records.clone().unwrap();
@@ -210,7 +210,7 @@ pub(crate) async fn compressed_batches_are_kept_as_they_come(target: Target) {
     }
 }
 
-pub(crate) async fn a_compressed_batch_that_does_not_decompress_is_refused(target: Target) {
+pub(crate) async fn a_compressed_batch_that_does_not_decompress_is_rejected(target: Target) {
     let topic = target.topic("a").await;
     let mut connection = target.connect().await;
     for codec in [Compression::Gzip, Compression::Snappy, Compression::Lz4, Compression::Zstd] {
@@ -221,7 +221,7 @@ pub(crate) async fn a_compressed_batch_that_does_not_decompress_is_refused(targe
     }
 }
 
-pub(crate) async fn lz4_blocks_that_depend_on_one_another_are_refused(target: Target) {
+pub(crate) async fn lz4_blocks_that_depend_on_one_another_are_rejected(target: Target) {
     let topic = target.topic("a").await;
     let mut connection = target.connect().await;
     let plain = batch(&["x"]);
@@ -231,10 +231,10 @@ pub(crate) async fn lz4_blocks_that_depend_on_one_another_are_refused(target: Ta
         let length = u32::try_from(block.len()).unwrap() | 1 << 31;
         let descriptor = [0x04, 0x22, 0x4d, 0x18, flags, 0x40, checksum];
         let frame = [&descriptor[..], &length.to_le_bytes(), block, &[0; 4]].concat();
-        let (code, blamed, _) = refusal(&mut connection, &topic, packed(&plain, LZ4, &frame)).await;
+        let (code, blamed, _) = rejection(&mut connection, &topic, packed(&plain, LZ4, &frame)).await;
         // Kafka throws an exception that has no error code of its own.
-        let refusals = [ErrorCode::InvalidRecord, ErrorCode::UnknownServerError];
-        assert!(if is_taken { code == ErrorCode::None } else { refusals.contains(&code) }, "flags {flags:x}: {code}");
+        let rejections = [ErrorCode::InvalidRecord, ErrorCode::UnknownServerError];
+        assert!(if is_taken { code == ErrorCode::None } else { rejections.contains(&code) }, "flags {flags:x}: {code}");
         assert!(blamed.is_empty());
     }
 }
@@ -250,7 +250,7 @@ pub(crate) async fn what_follows_a_batch_and_is_no_batch_is_dropped(target: Targ
         ("a length that cannot be", &[0; 12], ErrorCode::CorruptMessage),
         ("an unknown magic", &magic_9[..17], ErrorCode::CorruptMessage),
     ] {
-        let (code, ..) = refusal(&mut connection, &topic, [&whole[..], rest].concat().into()).await;
+        let (code, ..) = rejection(&mut connection, &topic, [&whole[..], rest].concat().into()).await;
         assert_eq!(code, expected, "{what}");
     }
     let fetched = connection.call(NEWEST, &fetch(NEWEST, &topic, 0, 0)).await;
@@ -265,7 +265,7 @@ pub(crate) async fn flags_that_are_the_brokers_to_set_are_taken(target: Target) 
     let [stamped, horizon] = [0x08_i16, 0x40];
     for (offset, (flag, kept)) in [(stamped, 0), (horizon, horizon)].into_iter().enumerate() {
         let flagged = patched(&batch(&["x"]), 21, &flag.to_be_bytes());
-        assert_eq!(refusal(&mut connection, &topic, flagged).await.0, ErrorCode::None, "flag {flag:x}");
+        assert_eq!(rejection(&mut connection, &topic, flagged).await.0, ErrorCode::None, "flag {flag:x}");
         let fetched = connection.call(NEWEST, &fetch(NEWEST, &topic, 0, offset as i64)).await;
         let records = fetched.responses[0].partitions[0].records.clone().unwrap();
         let stored = record::BatchView::new(&records).unwrap();
@@ -281,7 +281,7 @@ pub(crate) async fn flags_that_are_the_brokers_to_set_are_taken(target: Target) 
 pub(crate) async fn of_a_partition_listed_twice_the_last_batch_counts(target: Target) {
     let topic = target.topic_with("a", 2, &[]).await;
     let mut connection = target.connect().await;
-    let (good, bad) = (batch(&["good"]), damaged(&batch(&["bad"])));
+    let (good, bad) = (batch(&["good"]), corrupt(&batch(&["bad"])));
     for version in [3, 12, NEWEST] {
         for (first, second, expected) in [(&bad, &good, ErrorCode::None), (&good, &bad, ErrorCode::CorruptMessage)] {
             let batches = [(0, first), (1, &good), (0, second)];
@@ -319,13 +319,13 @@ pub(crate) async fn a_topic_without_partitions_is_left_out(target: Target) {
     }
 }
 
-pub(crate) async fn zstd_is_refused_before_the_records_are_looked_at(target: Target) {
+pub(crate) async fn zstd_is_rejected_before_the_records_are_looked_at(target: Target) {
     let topic = target.topic("a").await;
     let nobody = Topic { name: target.name("nobody"), id: Uuid::nil() };
     let mut connection = target.connect().await;
     let zstd = fill(BatchBuilder::new().compression(Compression::Zstd), &["x"]);
     for (topic, records, expected) in [
-        (&topic, damaged(&zstd), ErrorCode::UnsupportedCompressionType),
+        (&topic, corrupt(&zstd), ErrorCode::UnsupportedCompressionType),
         (&topic, patched(&zstd, 0, &[9]), ErrorCode::UnsupportedCompressionType),
         (&nobody, zstd.clone(), ErrorCode::UnknownTopicOrPartition),
     ] {
@@ -339,16 +339,16 @@ pub(crate) async fn zstd_is_refused_before_the_records_are_looked_at(target: Tar
 pub(crate) async fn a_compacted_topic_wants_keys(target: Target) {
     let topic = target.topic_with("a", 1, &[("cleanup.policy", "compact")]).await;
     let mut connection = target.connect().await;
-    assert_eq!(refusal(&mut connection, &topic, batch(&["x"])).await.0, ErrorCode::None);
+    assert_eq!(rejection(&mut connection, &topic, batch(&["x"])).await.0, ErrorCode::None);
     for without_key in [&[1][..], &[0, 2], &[0, 1, 2, 3]] {
         let keys = (0..4).map(|at| (!without_key.contains(&at)).then_some(&b"key"[..]));
         let fill = |batch: BatchBuilder, key| batch.record(SOME_TIME, key, Some(b"x"));
         let records = keys.fold(BatchBuilder::new(), fill).build().unwrap();
         let response = connection.call(NEWEST, &produce(NEWEST, &topic, 0, records)).await;
-        let refused = &response.responses[0].partition_responses[0];
-        assert_eq!((produced(&response).0, refused.log_start_offset), (ErrorCode::InvalidRecord, 0));
+        let rejected = &response.responses[0].partition_responses[0];
+        assert_eq!((produced(&response).0, rejected.log_start_offset), (ErrorCode::InvalidRecord, 0));
         let sentence = format!("Compacted topic cannot accept message without key in topic partition {}-0", topic.name);
-        let named = refused.record_errors.iter();
+        let named = rejected.record_errors.iter();
         let named: Vec<_> = named
             .map(|record| (record.batch_index, record.batch_index_error_message.as_deref().unwrap_or_default()))
             .collect();
@@ -356,19 +356,19 @@ pub(crate) async fn a_compacted_topic_wants_keys(target: Target) {
     }
 }
 
-pub(crate) async fn timestamps_out_of_bounds_are_refused(target: Target) {
+pub(crate) async fn timestamps_out_of_bounds_are_rejected(target: Target) {
     let bounds = [("message.timestamp.before.max.ms", "1000"), ("message.timestamp.after.max.ms", "1000")];
     let topic = target.topic_with("a", 1, &bounds).await;
     let mut connection = target.connect().await;
-    let (code, blamed, message) = refusal(&mut connection, &topic, batch(&["too old", "too"])).await;
+    let (code, blamed, message) = rejection(&mut connection, &topic, batch(&["too old", "too"])).await;
     assert_eq!((code, blamed), (ErrorCode::InvalidTimestamp, vec![0, 1]));
     assert_eq!(message, "One or more records have been rejected due to invalid timestamp");
     let future = BatchBuilder::new().record(i64::MAX / 2, None, Some(b"x")).build().unwrap();
-    let (code, blamed, _) = refusal(&mut connection, &topic, future).await;
+    let (code, blamed, _) = rejection(&mut connection, &topic, future).await;
     assert_eq!((code, blamed), (ErrorCode::InvalidTimestamp, vec![0]));
     let timeless = BatchBuilder::new().record(-1, None, Some(b"x")).build().unwrap();
     assert_eq!(
-        refusal(&mut connection, &topic, timeless).await.0,
+        rejection(&mut connection, &topic, timeless).await.0,
         ErrorCode::None,
         "no timestamp is within all bounds"
     );
@@ -394,13 +394,13 @@ pub(crate) async fn the_greatest_timestamp_of_a_batch_is_that_of_its_records(tar
     let topic = target.topic("a").await;
     let mut connection = target.connect().await;
     let lying = patched(&batch(&["x", "y"]), 35, &5_i64.to_be_bytes());
-    assert_eq!(refusal(&mut connection, &topic, lying).await.0, ErrorCode::None);
+    assert_eq!(rejection(&mut connection, &topic, lying).await.0, ErrorCode::None);
     let fetched = connection.call(NEWEST, &fetch(NEWEST, &topic, 0, 0)).await;
     let records = fetched.responses[0].partitions[0].records.clone().unwrap();
     assert_eq!(record::BatchView::new(&records).unwrap().max_timestamp(), SOME_TIME + 1);
 }
 
-pub(crate) async fn a_batch_that_contradicts_itself_is_refused(target: Target) {
+pub(crate) async fn a_batch_that_contradicts_itself_is_rejected(target: Target) {
     let topic = target.topic("a").await;
     let mut connection = target.connect().await;
     let whole = batch(&["x", "y"]);
@@ -460,7 +460,7 @@ pub(crate) async fn versions_below_3_close_the_connection(target: Target) {
 
 scenarios! {
     every_version_appends
-    acks_of_another_number_are_refused
+    acks_of_another_number_are_rejected
     a_limit_of_time_is_for_other_replicas
     acks_0_is_not_answered
     acks_0_that_fails_closes_the_connection
@@ -468,24 +468,24 @@ scenarios! {
     each_partition_stands_or_falls_by_itself
     what_is_not_there_is_unknown
     a_partition_has_exactly_one_batch
-    older_formats_are_refused
-    a_batch_that_was_damaged_is_corrupt
+    older_formats_are_rejected
+    a_batch_that_was_corrupt_is_corrupt
     a_batch_beyond_max_message_bytes_is_too_large
     a_record_of_90_mb_is_taken_where_its_topic_allows_that
     zstd_needs_version_7
     compressed_batches_are_kept_as_they_come
-    a_compressed_batch_that_does_not_decompress_is_refused
-    lz4_blocks_that_depend_on_one_another_are_refused
+    a_compressed_batch_that_does_not_decompress_is_rejected
+    lz4_blocks_that_depend_on_one_another_are_rejected
     what_follows_a_batch_and_is_no_batch_is_dropped
     flags_that_are_the_brokers_to_set_are_taken
     of_a_partition_listed_twice_the_last_batch_counts
     a_topic_without_partitions_is_left_out
-    zstd_is_refused_before_the_records_are_looked_at
+    zstd_is_rejected_before_the_records_are_looked_at
     a_compacted_topic_wants_keys
-    timestamps_out_of_bounds_are_refused
+    timestamps_out_of_bounds_are_rejected
     log_append_time_is_answered_and_kept
     the_greatest_timestamp_of_a_batch_is_that_of_its_records
-    a_batch_that_contradicts_itself_is_refused
+    a_batch_that_contradicts_itself_is_rejected
     internal_topics_are_not_for_clients
     more_replicas_than_there_are_are_not_waited_for
     a_request_without_topics_is_answered_without_topics

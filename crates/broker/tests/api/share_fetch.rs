@@ -163,7 +163,7 @@ pub(crate) async fn records_come_again_until_they_are_accepted_or_rejected(targe
     }
 }
 
-pub(crate) async fn a_record_that_the_member_does_not_have_is_refused(target: Target) {
+pub(crate) async fn a_record_that_the_member_does_not_have_is_rejected(target: Target) {
     let topic = target.topic("a").await;
     let mut sharer = Sharer::join(&target, &target.name("g"), &topic, NEWEST).await;
     append(&mut sharer.connection, &topic, 0, &[&["a", "b"]]).await;
@@ -172,8 +172,8 @@ pub(crate) async fn a_record_that_the_member_does_not_have_is_refused(target: Ta
     assert_eq!(sharer.acknowledge(1, ACCEPT).await, (ErrorCode::None, ErrorCode::None));
     assert_eq!(sharer.acknowledge(1, ACCEPT).await, (ErrorCode::None, ErrorCode::InvalidRecordState));
     let data = |response: ShareFetchResponse| -> PartitionData { response.responses[0].partitions[0].data.clone() };
-    let refused = data(sharer.ask(&[(1, RELEASE)]).await);
-    assert_eq!(error(refused.acknowledge_error_code), ErrorCode::InvalidRecordState);
+    let rejected = data(sharer.ask(&[(1, RELEASE)]).await);
+    assert_eq!(error(rejected.acknowledge_error_code), ErrorCode::InvalidRecordState);
 }
 
 pub(crate) async fn each_request_of_a_session_has_its_number(target: Target) {
@@ -242,6 +242,6 @@ scenarios! {
     a_member_waits_for_min_bytes_but_not_beyond_its_time
     a_group_locks_no_more_records_than_it_may
     records_come_again_until_they_are_accepted_or_rejected
-    a_record_that_the_member_does_not_have_is_refused
+    a_record_that_the_member_does_not_have_is_rejected
     each_request_of_a_session_has_its_number
 }

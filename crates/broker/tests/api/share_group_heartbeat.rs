@@ -65,7 +65,7 @@ pub(crate) async fn a_member_joins_and_stays_and_leaves(target: Target) {
     assert_eq!(error(gone.error_code), ErrorCode::UnknownMemberId);
 }
 
-pub(crate) async fn requests_without_sense_are_refused(target: Target) {
+pub(crate) async fn requests_without_sense_are_rejected(target: Target) {
     let group = target.name("g");
     let mut connection = target.coordinator(&group).await;
     let first = || join(&group, MEMBER, &["a"]);
@@ -78,9 +78,9 @@ pub(crate) async fn requests_without_sense_are_refused(target: Target) {
         (stay(&group, MEMBER, 1), ErrorCode::GroupIdNotFound),
         (stay(&group, MEMBER, -1), ErrorCode::GroupIdNotFound),
     ] {
-        let refused = connection.call_unrecorded(NEWEST, &request).await;
-        connection.record(format!("{:?}", error(refused.error_code)));
-        assert_eq!(error(refused.error_code), expected, "{request:?}: {refused:?}");
+        let rejected = connection.call_unrecorded(NEWEST, &request).await;
+        connection.record(format!("{:?}", error(rejected.error_code)));
+        assert_eq!(error(rejected.error_code), expected, "{request:?}: {rejected:?}");
     }
 }
 
@@ -93,13 +93,13 @@ pub(crate) async fn strangers_are_fenced(target: Target) {
         ("YW5vdGhlci1vZi10aGVtIQ", epoch, ErrorCode::UnknownMemberId),
         ("YW5vdGhlci1vZi10aGVtIQ", -1, ErrorCode::UnknownMemberId),
     ] {
-        let refused = connection.call_unrecorded(NEWEST, &stay(&group, member, epoch)).await;
-        assert_eq!(error(refused.error_code), expected);
+        let rejected = connection.call_unrecorded(NEWEST, &stay(&group, member, epoch)).await;
+        assert_eq!(error(rejected.error_code), expected);
     }
 }
 
 scenarios! {
     a_member_joins_and_stays_and_leaves
-    requests_without_sense_are_refused
+    requests_without_sense_are_rejected
     strangers_are_fenced
 }

@@ -167,7 +167,7 @@ pub(crate) async fn topics_that_are_missing_or_do_not_fit_are_told(target: Targe
     assert!(status.status_detail.contains(&other.name), "{status:?}");
 }
 
-pub(crate) async fn requests_without_sense_are_refused(target: Target) {
+pub(crate) async fn requests_without_sense_are_rejected(target: Target) {
     let group = target.name("g");
     let mut connection = target.coordinator(&group).await;
     let first = || join(&group, "m", "a");
@@ -203,10 +203,10 @@ pub(crate) async fn requests_without_sense_are_refused(target: Target) {
         (stay(&group, "m", 1), ErrorCode::GroupIdNotFound),
         (stay(&group, "m", -1), ErrorCode::GroupIdNotFound),
     ] {
-        let refused = connection.call_unrecorded(NEWEST, &request).await;
-        connection.record(format!("{:?}", error(refused.error_code)));
-        assert_eq!(error(refused.error_code), expected, "{request:?}: {refused:?}");
-        assert_eq!((refused.member_epoch, refused.active_tasks), (none().member_epoch, None));
+        let rejected = connection.call_unrecorded(NEWEST, &request).await;
+        connection.record(format!("{:?}", error(rejected.error_code)));
+        assert_eq!(error(rejected.error_code), expected, "{request:?}: {rejected:?}");
+        assert_eq!((rejected.member_epoch, rejected.active_tasks), (none().member_epoch, None));
     }
 }
 
@@ -219,8 +219,8 @@ pub(crate) async fn strangers_are_fenced(target: Target) {
         ("other", epoch, ErrorCode::UnknownMemberId),
         ("other", -1, ErrorCode::UnknownMemberId),
     ] {
-        let refused = connection.call_unrecorded(NEWEST, &stay(&group, member, epoch)).await;
-        assert_eq!(error(refused.error_code), expected);
+        let rejected = connection.call_unrecorded(NEWEST, &stay(&group, member, epoch)).await;
+        assert_eq!(error(rejected.error_code), expected);
     }
     let consumer = consumer_group_heartbeat::join(&group, "c", &[&topic.name]);
     assert_eq!(error(connection.call_unrecorded(1, &consumer).await.error_code), ErrorCode::GroupIdNotFound);
@@ -246,7 +246,7 @@ scenarios! {
     an_application_gets_its_topics_and_its_tasks
     a_copy_of_each_state_is_in_another_process
     topics_that_are_missing_or_do_not_fit_are_told
-    requests_without_sense_are_refused
+    requests_without_sense_are_rejected
     strangers_are_fenced
     a_static_member_keeps_its_tasks_while_it_is_away
 }

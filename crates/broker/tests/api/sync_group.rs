@@ -45,7 +45,7 @@ pub(crate) async fn who_is_left_out_gets_nothing(target: Target) {
     assert_eq!((synced.0, &synced.1[..]), (ErrorCode::None, &b""[..]));
 }
 
-pub(crate) async fn strangers_are_refused(target: Target) {
+pub(crate) async fn strangers_are_rejected(target: Target) {
     let group = target.name("g");
     let mut member = Member::alone(&target, &group).await;
     let nowhere = target.name("nowhere");
@@ -58,13 +58,13 @@ pub(crate) async fn strangers_are_refused(target: Target) {
         (&String::new(), "somebody", 1, ErrorCode::InvalidGroupId),
     ] {
         for version in [0, 4, SYNC] {
-            let refused = member.connection.call(version, &sync(group, id, generation, &[])).await;
-            assert_eq!(error(refused.error_code), expected, "{group} {id} {generation}");
+            let rejected = member.connection.call(version, &sync(group, id, generation, &[])).await;
+            assert_eq!(error(rejected.error_code), expected, "{group} {id} {generation}");
         }
     }
 }
 
-pub(crate) async fn a_protocol_that_is_not_the_groups_is_refused(target: Target) {
+pub(crate) async fn a_protocol_that_is_not_the_groups_is_rejected(target: Target) {
     let mut member = Member::alone(&target, &target.name("g")).await;
     let right = sync(&member.group, &member.id, 1, &[]);
     for (request, expected) in [
@@ -118,8 +118,8 @@ scenarios! {
     every_version_gives_the_assignment
     members_wait_for_the_leader
     who_is_left_out_gets_nothing
-    strangers_are_refused
-    a_protocol_that_is_not_the_groups_is_refused
+    strangers_are_rejected
+    a_protocol_that_is_not_the_groups_is_rejected
     a_rebalance_ends_the_wait
     a_static_member_that_was_replaced_is_fenced
 }

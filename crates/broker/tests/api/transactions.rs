@@ -151,7 +151,7 @@ impl Producer {
             match error(sent.topics[0].partitions[0].error_code) {
                 ErrorCode::None => break,
                 retriable if retriable.is_retriable() => a_moment().await,
-                refused => panic!("{refused:?}"),
+                rejected => panic!("{rejected:?}"),
             }
         }
     }
@@ -285,11 +285,11 @@ pub(crate) async fn transactions_need_no_level_of_their_feature(target: Target) 
     assert_eq!(error(connection.call(2, &level(2)).await.error_code), ErrorCode::None);
 }
 
-pub(crate) async fn what_is_not_part_of_a_transaction_is_refused(target: Target) {
+pub(crate) async fn what_is_not_part_of_a_transaction_is_rejected(target: Target) {
     let topic = target.topic("a").await;
     let mut old = Producer::new(&target, &target.name("old"), OLD).await;
-    let refused = old.try_to_send(&topic, "not added").await;
-    assert_eq!(refused, ErrorCode::TransactionAbortable);
+    let rejected = old.try_to_send(&topic, "not added").await;
+    assert_eq!(rejected, ErrorCode::TransactionAbortable);
     assert_eq!(old.add(&target.name("nobody")).await, ErrorCode::UnknownTopicOrPartition);
     assert_eq!(old.try_to_end(true).await, ErrorCode::InvalidTxnState, "nothing was begun");
 
@@ -299,12 +299,12 @@ pub(crate) async fn what_is_not_part_of_a_transaction_is_refused(target: Target)
     assert_eq!(new.try_to_end(false).await, ErrorCode::None);
     assert_eq!(new.producer.1, epoch + 1, "an abort gives a new epoch");
     new.producer.0 = ProducerId(999_999);
-    let mut refused = new.try_to_end(true).await;
-    while refused == ErrorCode::ConcurrentTransactions {
+    let mut rejected = new.try_to_end(true).await;
+    while rejected == ErrorCode::ConcurrentTransactions {
         a_moment().await; // Kafka still tells the partitions of the abort
-        refused = new.try_to_end(true).await;
+        rejected = new.try_to_end(true).await;
     }
-    assert_eq!(refused, ErrorCode::InvalidProducerIdMapping);
+    assert_eq!(rejected, ErrorCode::InvalidProducerIdMapping);
 }
 
 pub(crate) async fn the_timeout_has_bounds(target: Target) {
@@ -312,8 +312,8 @@ pub(crate) async fn the_timeout_has_bounds(target: Target) {
     for timeout_ms in [-1, 0, 900_001] {
         for version in 0..=5 {
             let request = init(&target.name("a")).with_transaction_timeout_ms(timeout_ms);
-            let refused = connection.call(version, &request).await;
-            assert_eq!(error(refused.error_code), ErrorCode::InvalidTransactionTimeout);
+            let rejected = connection.call(version, &request).await;
+            assert_eq!(error(rejected.error_code), ErrorCode::InvalidTransactionTimeout);
         }
     }
 }
@@ -405,8 +405,8 @@ pub(crate) async fn transactions_are_described_and_listed(target: Target) {
     let idle = Producer::new(&target, &target.name("idle"), NEW).await.producer.0;
     let listed = all().with_duration_filter(3_600_000).with_producer_id_filters(vec![idle]);
     assert_eq!(producer.connection.call_unrecorded(2, &listed).await.transaction_states.len(), 1);
-    let refused = producer.connection.call(2, &all().with_transactional_id_pattern(Some(str_bytes("(")))).await;
-    assert_eq!(error(refused.error_code), ErrorCode::InvalidRegularExpression);
+    let rejected = producer.connection.call(2, &all().with_transactional_id_pattern(Some(str_bytes("(")))).await;
+    assert_eq!(error(rejected.error_code), ErrorCode::InvalidRegularExpression);
     producer.end(true).await;
 }
 
@@ -419,5 +419,5 @@ scenarios! {
     offsets_count_when_their_transaction_is_committed
     the_timeout_has_bounds
     transactions_are_described_and_listed
-    what_is_not_part_of_a_transaction_is_refused
+    what_is_not_part_of_a_transaction_is_rejected
 }

@@ -47,7 +47,7 @@ pub(crate) async fn a_level_that_can_not_be_fails_all_of_the_request(target: Tar
     let mut connection = target.connect().await;
     let version = "metadata.version";
     let cannot_downgrade = "Unsupported metadata.version downgrade from 33 to 32.";
-    for (feature, level, kind, why) in [
+    for (feature, level, kind, reason) in [
         (version, 99, UPGRADE, "Local controller 1 only supports versions 7-33"),
         (version, 0, UNSAFE, "Local controller 1 only supports versions 7-33"),
         (version, -1, UNSAFE, "A feature version cannot be less than 0."),
@@ -69,7 +69,7 @@ pub(crate) async fn a_level_that_can_not_be_fails_all_of_the_request(target: Tar
             let (code, message) = outcome(&response);
             assert_eq!((code, response.results.len()), (ErrorCode::InvalidUpdateVersion, 0));
             let told = "The update failed for all features since the following feature had an error: ";
-            assert!(message.starts_with(told) && message.contains(why), "{message} lacks {why}");
+            assert!(message.starts_with(told) && message.contains(reason), "{message} lacks {reason}");
         }
     }
 }

@@ -7,9 +7,9 @@ use super::{Check, Finding};
 
 pub(super) fn findings(view: &View) -> Vec<Finding> {
     let mut findings = Vec::new();
-    for (value, facts) in &view.values {
-        let mut places: BTreeSet<_> = facts.polled.iter().cloned().collect();
-        if let (Some(at), Some(offset)) = (&facts.sent_to, facts.acknowledged) {
+    for (value, known) in &view.values {
+        let mut places: BTreeSet<_> = known.polled.iter().cloned().collect();
+        if let (Some(at), Some(offset)) = (&known.sent_to, known.acknowledged) {
             places.insert((at.clone(), offset));
         }
         if places.len() > 1 {

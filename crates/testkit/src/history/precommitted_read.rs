@@ -13,7 +13,7 @@ pub(super) fn findings(history: &History, view: &View) -> Vec<Finding> {
             Event::Committing { transaction } => drop(committing.insert(*transaction)),
             Event::ReadsCommitted { process } => drop(only_committed.insert(process)),
             Event::Polled { process, at, offset, value } if only_committed.contains(process) => {
-                let transaction = view.values.get(value).and_then(|facts| facts.transaction);
+                let transaction = view.values.get(value).and_then(|known| known.transaction);
                 // A read of an aborted transaction is its own finding.
                 let is_aborted = |number| view.transactions.get(&number).is_some_and(|it| it.aborted);
                 if let Some(number) = transaction.filter(|it| !committing.contains(it) && !is_aborted(*it)) {

@@ -1,6 +1,6 @@
 //! Finds values of a producer that are in the log in another order than they were sent.
 
-use super::view::{ValueFacts, View};
+use super::view::{ValueHistory, View};
 use super::{Check, Finding, Partition};
 
 pub(super) fn findings(view: &View) -> Vec<Finding> {
@@ -8,7 +8,7 @@ pub(super) fn findings(view: &View) -> Vec<Finding> {
     for ((process, at), values) in &view.sent {
         let mut last: Option<(u64, i64)> = None;
         for value in values {
-            let Some(offset) = view.values.get(value).and_then(|facts| offset_of(facts, at)) else { continue };
+            let Some(offset) = view.values.get(value).and_then(|known| offset_of(known, at)) else { continue };
             if let Some((earlier, before)) = last.filter(|(_, before)| *before > offset) {
                 let what = format!(
                     "{process} sent value {earlier} before {value} to {at}, but they stand at {before} and {offset}"
@@ -22,6 +22,6 @@ pub(super) fn findings(view: &View) -> Vec<Finding> {
 }
 
 /// Returns the offset of a value, if it was acknowledged or seen.
-fn offset_of(facts: &ValueFacts, at: &Partition) -> Option<i64> {
-    facts.acknowledged.or_else(|| facts.polled.iter().find(|(seen_at, _)| seen_at == at).map(|(_, offset)| *offset))
+fn offset_of(known: &ValueHistory, at: &Partition) -> Option<i64> {
+    known.acknowledged.or_else(|| known.polled.iter().find(|(seen_at, _)| seen_at == at).map(|(_, offset)| *offset))
 }

@@ -5,10 +5,10 @@ use super::{Check, Finding};
 
 pub(super) fn findings(view: &View) -> Vec<Finding> {
     let mut findings = Vec::new();
-    for (value, facts) in &view.values {
-        let (Some(at), Some(offset)) = (&facts.sent_to, facts.acknowledged) else { continue };
+    for (value, known) in &view.values {
+        let (Some(at), Some(offset)) = (&known.sent_to, known.acknowledged) else { continue };
         let passed = view.read_to.get(at).is_some_and(|read_to| offset <= *read_to);
-        if !passed && facts.polled.is_empty() && !view.may_be_removed(at, offset) {
+        if !passed && known.polled.is_empty() && !view.may_be_removed(at, offset) {
             let what =
                 format!("value {value} was acknowledged at offset {offset} of {at}, where nobody read by the end");
             findings.push(Finding { check: Check::Unseen, what });

@@ -11,13 +11,13 @@ pub(super) struct View {
     /// at each offset.
     pub(super) logs: BTreeMap<Partition, BTreeMap<i64, BTreeSet<Value>>>,
     /// Every value that was sent or seen.
-    pub(super) values: BTreeMap<Value, ValueFacts>,
+    pub(super) values: BTreeMap<Value, ValueHistory>,
     /// The values of each process in the order of sending.
     pub(super) sent: BTreeMap<(String, Partition), Vec<Value>>,
     /// The highest polled offset of each partition.
     pub(super) read_to: BTreeMap<Partition, i64>,
     /// Every transaction.
-    pub(super) transactions: BTreeMap<Transaction, TransactionFacts>,
+    pub(super) transactions: BTreeMap<Transaction, TransactionHistory>,
     /// The offset below which a client requested the deletion of each partition's records.
     removed_below: BTreeMap<Partition, i64>,
     /// The consumers of committed records.
@@ -26,7 +26,7 @@ pub(super) struct View {
 
 /// The facts about one value.
 #[derive(Debug, Default)]
-pub(super) struct ValueFacts {
+pub(super) struct ValueHistory {
     pub(super) sent_to: Option<Partition>,
     /// The acknowledged offset.
     pub(super) acknowledged: Option<i64>,
@@ -40,7 +40,7 @@ pub(super) struct ValueFacts {
 
 /// The facts about one transaction. If it is neither committed nor aborted, its producer does not know the outcome.
 #[derive(Debug, Default)]
-pub(super) struct TransactionFacts {
+pub(super) struct TransactionHistory {
     pub(super) values: Vec<Value>,
     pub(super) committed: bool,
     pub(super) aborted: bool,
@@ -64,7 +64,7 @@ impl View {
     /// get a transaction's value only if the commit is known: its producer got the acknowledgement, or another such
     /// consumer has read a part of the transaction.
     pub(super) fn is_shown(&self, value: Value, process: &str) -> bool {
-        let transaction = self.values.get(&value).and_then(|facts| self.transactions.get(&facts.transaction?));
+        let transaction = self.values.get(&value).and_then(|known| self.transactions.get(&known.transaction?));
         match transaction.filter(|_| self.only_committed.contains(process)) {
             None => true,
             Some(transaction) => transaction.committed || self.read(transaction).next().is_some(),
@@ -72,18 +72,18 @@ impl View {
     }
 
     /// Returns the values of a transaction that consumers of committed records received.
-    pub(super) fn read(&self, transaction: &TransactionFacts) -> impl Iterator<Item = Value> {
-        let is_read = |value: &Value| self.values.get(value).is_some_and(|facts| !facts.polled_committed.is_empty());
+    pub(super) fn read(&self, transaction: &TransactionHistory) -> impl Iterator<Item = Value> {
+        let is_read = |value: &Value| self.values.get(value).is_some_and(|known| !known.polled_committed.is_empty());
         transaction.values.iter().copied().filter(is_read)
     }
 
     /// Returns the acknowledged values of a transaction that no consumer of committed records received, although nobody
     /// deleted them.
-    pub(super) fn missing(&self, transaction: &TransactionFacts) -> Vec<Value> {
+    pub(super) fn missing(&self, transaction: &TransactionHistory) -> Vec<Value> {
         let is_missing = |value: &Value| {
-            let Some(facts) = self.values.get(value) else { return false };
-            let (Some(at), Some(offset)) = (&facts.sent_to, facts.acknowledged) else { return false };
-            facts.polled_committed.is_empty() && !self.may_be_removed(at, offset)
+            let Some(known) = self.values.get(value) else { return false };
+            let (Some(at), Some(offset)) = (&known.sent_to, known.acknowledged) else { return false };
+            known.polled_committed.is_empty() && !self.may_be_removed(at, offset)
         };
         transaction.values.iter().copied().filter(is_missing).collect()
     }
@@ -95,18 +95,18 @@ impl View {
                 self.sent.entry((process.clone(), at.clone())).or_default().push(*value);
             }
             Event::Acknowledged { value, offset } => {
-                let facts = self.values.entry(*value).or_default();
-                facts.acknowledged = Some(*offset);
-                if let Some(at) = facts.sent_to.clone() {
+                let known = self.values.entry(*value).or_default();
+                known.acknowledged = Some(*offset);
+                if let Some(at) = known.sent_to.clone() {
                     self.logs.entry(at).or_default().entry(*offset).or_default().insert(*value);
                 }
             }
             Event::Failed { value } => self.values.entry(*value).or_default().failed = true,
             Event::Polled { process, at, offset, value } => {
-                let facts = self.values.entry(*value).or_default();
-                facts.polled.insert((at.clone(), *offset));
+                let known = self.values.entry(*value).or_default();
+                known.polled.insert((at.clone(), *offset));
                 if self.only_committed.contains(process) {
-                    facts.polled_committed.insert((at.clone(), *offset));
+                    known.polled_committed.insert((at.clone(), *offset));
                 }
                 self.logs.entry(at.clone()).or_default().entry(*offset).or_default().insert(*value);
                 let read_to = self.read_to.entry(at.clone()).or_insert(*offset);

@@ -57,7 +57,7 @@ impl Network {
         }
         let network = Network { hosts };
         for (one, other) in network.pairs() {
-            network.mend(one, other)?; // sets the first hardware address
+            network.repair(one, other)?; // sets the first hardware address
         }
         Ok(network)
     }
@@ -74,7 +74,7 @@ impl Network {
     ///
     /// # Errors
     /// [`ProcessError::Ended`] of `ip`.
-    pub fn mend(&self, from: usize, to: usize) -> Result<(), ProcessError> {
+    pub fn repair(&self, from: usize, to: usize) -> Result<(), ProcessError> {
         self.send_to(from, to, &mac_address(to, from))
     }
 

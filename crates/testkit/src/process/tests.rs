@@ -66,8 +66,8 @@ fn a_broker_is_ready_once_it_names_its_listener_and_keeps_the_address_over_a_res
 }
 
 #[test]
-fn a_broker_that_refuses_to_start_is_reported_with_its_words() {
-    assert!(fake_broker("refuses.sh").start().unwrap_err().to_string().contains("data directory is locked"));
+fn a_broker_that_rejects_to_start_is_reported_with_its_words() {
+    assert!(fake_broker("rejects.sh").start().unwrap_err().to_string().contains("data directory is locked"));
 }
 
 #[test]

@@ -26,7 +26,7 @@ pub(crate) fn address(id: i32) -> String {
 impl Fleet {
     /// Creates a broker for each configuration, with an empty disk, and starts none. The ids start at 1.
     pub(crate) fn new(world: &Arc<World>, configs: Vec<BrokerConfig>, founders: usize, tampering: &Tampering) -> Fleet {
-        let links = Links::new(world.trace.clone(), world.rng(), !tampering.never_mends);
+        let links = Links::new(world.trace.clone(), world.rng(), !tampering.never_repairs);
         let nodes = (1..).zip(configs).map(|(id, config)| Node::new(world, id, config, tampering, &links));
         let nodes: Vec<Arc<Node>> = nodes.collect();
         let addresses = nodes.iter().map(|node| address(node.id())).collect();

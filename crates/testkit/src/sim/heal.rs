@@ -34,13 +34,13 @@ pub(crate) async fn is_led(context: &Context, without: Option<i32>) -> bool {
 }
 
 /// Does the same as [`is_led`], with another timeout.
-pub(crate) async fn is_led_within(context: &Context, without: Option<i32>, patience: Duration) -> bool {
+pub(crate) async fn is_led_within(context: &Context, without: Option<i32>, time_limit: Duration) -> bool {
     let mut writes = JoinSet::new();
     let topics = context.topics.all();
     for place in topics.iter().filter(|topic| topic.replicas >= 3).flat_map(|topic| topic.places()) {
         let context = context.clone();
         writes.spawn(async move {
-            timeout(patience, write(&context, &place, without)).await.is_ok() || is_gone(&context, &place.topic)
+            timeout(time_limit, write(&context, &place, without)).await.is_ok() || is_gone(&context, &place.topic)
         });
     }
     let mut all = true;

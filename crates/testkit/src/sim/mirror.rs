@@ -85,8 +85,8 @@ impl MirrorWorkload {
         while self.tasks.join_next().await.is_some() {}
         heal::expect_all_up(&self.context).await.then_some(())?;
         let promote = async || {
-            if let Some(why) = stop_without_loss(&self.target).await? {
-                self.context.world.report(Rule::MirrorDiffers, format!("a partition has stopped: {why}"));
+            if let Some(reason) = stop_without_loss(&self.target).await? {
+                self.context.world.report(Rule::MirrorDiffers, format!("a partition has stopped: {reason}"));
             }
             self.target.mirror(&resume()).await?;
             let request = Request::Promote { name: NAME.into(), topics: Vec::new(), quiet_ms: 500, force: false };
@@ -143,8 +143,8 @@ impl MirrorWorkload {
             match step().await {
                 Ok(done) => return Some(done),
                 Err(_) if Instant::now() < deadline => sleep(Duration::from_millis(500)).await,
-                Err(why) => {
-                    self.context.world.report(Rule::NotHealed, format!("could not {what}: {why}"));
+                Err(err) => {
+                    self.context.world.report(Rule::NotHealed, format!("could not {what}: {err}"));
                     return None;
                 }
             }
@@ -157,8 +157,8 @@ async fn operate(context: Context, target: Client, mut forced: Option<String>, f
     let (mut rng, deadline) = (context.world.rng(), force_at + CATCH_UP_TIMEOUT);
     while context.world.phase() == Phase::Faults || (forced.is_some() && Instant::now() < deadline) {
         sleep(rng.millis(100..2_000)).await;
-        if let Ok(Some(why)) = stop_without_loss(&target).await {
-            context.world.report(Rule::MirrorDiffers, format!("a partition has stopped: {why}"));
+        if let Ok(Some(reason)) = stop_without_loss(&target).await {
+            context.world.report(Rule::MirrorDiffers, format!("a partition has stopped: {reason}"));
         }
         let request = match forced.clone().filter(|_| Instant::now() >= force_at) {
             Some(topic) => Request::Promote { name: NAME.into(), topics: vec![topic], quiet_ms: 0, force: true },
@@ -203,9 +203,10 @@ impl Log {
             while at < end {
                 let fetched = client.fetch_once(&topic, &[(index, at)].into(), read_committed).await?.pop();
                 let fetched = fetched.ok_or_else(|| ClientError::Invalid(format!("a transaction is open at {at}")))?;
-                match read_committed {
-                    true => log.committed.extend(fetched.visible_batches().map(|batch| batch.base_offset())),
-                    false => log.batches.extend(fetched.batches().map(|it| (it.base_offset(), it.bytes().to_vec()))),
+                if read_committed {
+                    log.committed.extend(fetched.visible_batches().map(|batch| batch.base_offset()))
+                } else {
+                    log.batches.extend(fetched.batches().map(|it| (it.base_offset(), it.bytes().to_vec())))
                 }
                 at = fetched.next_offset();
             }

@@ -213,9 +213,9 @@ impl Node {
         self.state.lock().running.is_some()
     }
 
-    /// Starts the broker, and waits up to `patience`. If the start fails after that time, nobody would notice it. So
+    /// Starts the broker, and waits up to `time_limit`. If the start fails after that time, nobody would notice it. So
     /// then this function reports a finding, unless the disk has crashed.
-    pub(crate) async fn start(self: &Arc<Self>, patience: Duration) -> Started {
+    pub(crate) async fn start(self: &Arc<Self>, time_limit: Duration) -> Started {
         tracing::info!(broker = self.id, "the broker starts");
         let (listener, incoming) = mpsc::channel(BACKLOG);
         let (life, process, env) = self.begin_life(listener);
@@ -229,16 +229,16 @@ impl Node {
                 Running::start_detached(node.config.clone(), env, Some(incoming)).await
             };
             let started = process.run(start).await;
-            if let Err(Err(why)) = done.send(node.started(life, started))
+            if let Err(Err(err)) = done.send(node.started(life, started))
                 && !node.disk().crashed()
             {
-                let what = format!("broker {} did not start, after a while: {why}", node.id);
+                let what = format!("broker {} did not start, after a while: {err}", node.id);
                 node.world.report(Rule::Unavailable, what);
             }
         });
-        match timeout(patience, outcome).await {
+        match timeout(time_limit, outcome).await {
             Ok(Ok(Ok(()))) => Started::Up,
-            Ok(Ok(Err(why))) => Started::Failed(why),
+            Ok(Ok(Err(err))) => Started::Failed(err),
             Ok(Err(_)) | Err(_) => Started::NotYet,
         }
     }
@@ -260,9 +260,10 @@ impl Node {
             executor: Arc::new(SimThreads { rng: self.world.threads.clone(), process: process.clone() }),
             disk: self.tampering.disk(self.id, state.disk.clone()),
             dialer: Arc::new(SimDialer { links: self.links.clone(), me }),
-            boot: match self.tampering.hides_power_cuts {
-                true => "the only one".into(),
-                false => format!("after {} power cuts", state.power_cuts).into(),
+            boot: if self.tampering.hides_power_cuts {
+                "the only one".into()
+            } else {
+                format!("after {} power cuts", state.power_cuts).into()
             },
             descriptors: 1024, // the usual limit of a process
             memory_limit: None,
@@ -284,11 +285,11 @@ impl Node {
                 state.running = Some(running);
                 Ok(())
             }
-            Err(why) => {
-                tracing::info!(broker = self.id, %why, "the broker did not start");
+            Err(err) => {
+                tracing::info!(broker = self.id, %err, "the broker did not start");
                 state.process_state.send_replace(ProcessState::Dead);
                 self.links.close(self.id);
-                Err(why)
+                Err(err)
             }
         }
     }
@@ -391,10 +392,7 @@ impl Node {
         self.world.trace.add(after.digest());
         state.connection_handles.drain(..).for_each(|handle| handle.abort());
         // The next start finds the disk as it was one end earlier.
-        let backup = match self.tampering.restores_backups {
-            true => state.backup.replace(after.copy(rng.next())),
-            false => None,
-        };
+        let backup = if self.tampering.restores_backups { state.backup.replace(after.copy(rng.next())) } else { None };
         state.disk = backup.unwrap_or(after);
     }
 

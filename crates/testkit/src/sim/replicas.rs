@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use disk::{Disk, Open, SimDisk};
-use record::{BatchHead, BatchView};
+use record::{BatchHeader, BatchView};
 use tokio::time::{Instant, sleep};
 
 use super::client::{Admin, Context, Fetcher};
@@ -86,7 +86,7 @@ async fn compare(
     // Each broker removes deleted records at its own time, and a power cut may bring some back. So they are not
     // compared.
     let (start, _) = fetcher.bounds(place).await.ok_or("nobody says where it begins")?;
-    let is_deleted = |batch: &[u8]| BatchHead::copy_of(batch).is_none_or(|head| head.last_offset() < start);
+    let is_deleted = |batch: &[u8]| BatchHeader::copy_of(batch).is_none_or(|head| head.last_offset() < start);
     replicas.iter_mut().for_each(|(_, batches)| batches.retain(|_, batch| !is_deleted(batch)));
     // Each broker decides which tiered segments it keeps. After copying the leader's state, it may have any of them.
     if context.fleet.nodes().iter().any(|node| node.has_bucket()) {

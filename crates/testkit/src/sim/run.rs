@@ -161,9 +161,10 @@ async fn simulate(world: &Arc<World>, fleet: &Arc<Fleet>, scenario: &Scenario, t
         0 => None,
         _ => Some(start_share_group(&context, &mut admin, scenario, &topics[0], &mut until_over).await),
     };
-    let amqp = match tampering.has_amqp {
-        true => Some(AmqpWorkload::start(&context, &mut admin, scenario, (&mut until_calm, &mut until_over)).await),
-        false => None,
+    let amqp = if tampering.has_amqp {
+        Some(AmqpWorkload::start(&context, &mut admin, scenario, (&mut until_calm, &mut until_over)).await)
+    } else {
+        None
     };
     until_calm.spawn(chores::look_up_leaders(context.clone(), topics.clone()));
     if let Some(bucket) = &tampering.bucket {
@@ -192,9 +193,9 @@ async fn simulate(world: &Arc<World>, fleet: &Arc<Fleet>, scenario: &Scenario, t
         return replicas::expect_no_fork(&context);
     }
     // After a wiped disk, the last complete member may first have to bring a majority up to date.
-    let patience = if scenario.wipes { heal::RECOVERY_TIMEOUT } else { heal::FAILOVER_TIMEOUT };
-    if !heal::is_led_within(&context, None, patience).await {
-        let what = format!("not all partitions are led {patience:?} after the last fault");
+    let time_limit = if scenario.wipes { heal::RECOVERY_TIMEOUT } else { heal::FAILOVER_TIMEOUT };
+    if !heal::is_led_within(&context, None, time_limit).await {
+        let what = format!("not all partitions are led {time_limit:?} after the last fault");
         world.report(Rule::NotHealed, what);
     }
     replicas::expect_no_fork(&context);
@@ -287,7 +288,7 @@ pub(super) async fn start_all(context: &Context, nodes: &[Arc<Node>], when: &str
     while let Some(started) = starts.join_next().await {
         let what = match started {
             Ok((_, Started::Up)) | Err(_) => continue,
-            Ok((id, Started::Failed(why))) => format!("broker {id} did not start {when}: {why}"),
+            Ok((id, Started::Failed(reason))) => format!("broker {id} did not start {when}: {reason}"),
             Ok((id, Started::NotYet)) => {
                 format!("broker {id} took more than {:?} to start {when}", node::START_TIMEOUT)
             }

@@ -65,7 +65,7 @@ pub(crate) struct Tampering {
     /// True if brokers run with `durability=relaxed`, and cannot detect that their machine was off.
     pub(crate) hides_power_cuts: bool,
     /// True if cut or slow links between brokers stay so.
-    pub(crate) never_mends: bool,
+    pub(crate) never_repairs: bool,
     /// The kinds of faults, in place of the seed's choice.
     pub(crate) faults: Option<Vec<Fault>>,
     /// The cluster's bucket, if there is one.

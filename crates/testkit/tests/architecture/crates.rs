@@ -1,12 +1,30 @@
-//! The allowed dependencies of each crate. The table in `docs/architecture/README.md` is the rule. To allow another
-//! dependency, change it there, and give the reason.
+//! The layers, and the allowed dependencies of each crate. The table in `docs/architecture/README.md` is the rule. To
+//! allow another dependency, change it there, and give the reason.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::assert_no_offences;
-use crate::workspace::{crate_folders, section, text};
+use crate::workspace::{Crate, code, crates, dependencies, text};
 
 const PAGE: &str = "docs/architecture/README.md";
+
+/// The folders of `crates/`, from the bottom to the top. A crate may depend on its own layer and on those below.
+const LAYERS: &[&str] = &[
+    "patches",
+    "base",
+    "storage",
+    "domain",
+    "cluster",
+    "clients",
+    "services",
+    "frontends",
+    "broker",
+    "tidelog",
+    "testkit",
+];
+
+/// The limit for the lines of a crate, without its tests. A larger crate has more than one job.
+const MAX_LINES: usize = 12_000;
 
 /// Reads the table: each crate, and the crates that it may depend on.
 fn table() -> BTreeMap<String, BTreeSet<String>> {
@@ -14,9 +32,9 @@ fn table() -> BTreeMap<String, BTreeSet<String>> {
     let rows = page.lines().skip_while(|line| !line.starts_with("| crate |")).skip(2);
     let rows = rows.take_while(|line| line.starts_with('|')).map(|row| row.split('|').collect::<Vec<_>>());
     let row = |cells: Vec<&str>| {
-        let all = || crate_folders().into_iter().collect();
-        let knows = if cells[2].trim() == "everything" { all() } else { in_backticks(cells[2]) };
-        (in_backticks(cells[1]).pop_first().expect("a row begins with its crate"), knows)
+        let allowed = if cells[2].trim() == "everything" { names() } else { in_backticks(cells[2]) };
+        let path = in_backticks(cells[1]).pop_first().expect("a row begins with its crate");
+        (path.rsplit('/').next().unwrap_or_default().to_owned(), allowed)
     };
     rows.map(row).collect()
 }
@@ -25,20 +43,24 @@ fn in_backticks(cell: &str) -> BTreeSet<String> {
     cell.split('`').skip(1).step_by(2).map(str::to_owned).collect()
 }
 
-#[test]
-fn every_crate_has_its_row_in_the_table() {
-    let rows: Vec<String> = table().into_keys().collect();
-    assert_eq!(rows, crate_folders(), "the table of {PAGE} (left) is to name each folder of crates/ (right)");
+fn names() -> BTreeSet<String> {
+    crates().into_iter().map(|one| one.name).collect()
 }
 
 #[test]
-fn a_crate_knows_only_those_that_the_table_allows() {
-    let (table, crates) = (table(), crate_folders());
+fn every_crate_has_its_row_in_the_table() {
+    let rows: BTreeSet<String> = table().into_keys().collect();
+    assert_eq!(rows, names(), "the table of {PAGE} (left) is to name each crate in crates/ (right)");
+}
+
+#[test]
+fn a_crate_depends_only_on_those_that_the_table_allows() {
+    let (table, names) = (table(), names());
     let mut offences = Vec::new();
-    for (knower, allowed) in &table {
-        for known in section(knower, "dependencies").iter().filter(|name| crates.contains(name)) {
-            if !allowed.contains(known) {
-                offences.push(format!("crates/{knower}/Cargo.toml: {knower} knows {known}"));
+    for one in crates() {
+        for dependency in dependencies(&one).intersection(&names) {
+            if !table.get(&one.name).is_some_and(|allowed| allowed.contains(dependency)) {
+                offences.push(format!("{}/Cargo.toml: {} depends on {dependency}", one.path, one.name));
             }
         }
     }
@@ -46,7 +68,33 @@ fn a_crate_knows_only_those_that_the_table_allows() {
 }
 
 #[test]
-fn no_two_crates_know_each_other_by_any_way_round() {
+fn a_crate_depends_on_no_higher_layer() {
+    let height = |one: &Crate| {
+        let position = LAYERS.iter().position(|layer| *layer == one.layer);
+        position.unwrap_or_else(|| panic!("{} is in none of the layers {LAYERS:?}", one.path))
+    };
+    let all = crates();
+    let mut offences = Vec::new();
+    for one in &all {
+        let named = dependencies(one);
+        let higher = all.iter().filter(|other| named.contains(&other.name) && height(other) > height(one));
+        offences.extend(higher.map(|other| format!("{} depends on {}", one.path, other.path)));
+    }
+    assert_no_offences("move the shared code down, or pass it in from above:", offences);
+}
+
+#[test]
+fn no_crate_is_longer_than_12000_lines() {
+    let lines = code();
+    let too_long = crates().into_iter().filter_map(|one| {
+        let count = lines.iter().filter(|line| line.path.starts_with(&format!("{}/", one.path))).count();
+        (count > MAX_LINES).then(|| format!("{}: {count} lines", one.path))
+    });
+    assert_no_offences("split the crate by its jobs:", too_long.collect());
+}
+
+#[test]
+fn the_dependencies_have_no_cycle() {
     let mut left = table();
     left.remove("testkit");
     while let Some(bottom) = left.iter().find(|(_, knows)| knows.iter().all(|known| !left.contains_key(known))) {
@@ -76,7 +124,7 @@ fn libraries_are_used_only_by_the_crates_that_may() {
             &[
                 "model",
                 "amqp",
-                "queue", // only for channels
+                "push-queue", // only for channels
                 "bucket",
                 "peer",
                 "journal",
@@ -90,7 +138,6 @@ fn libraries_are_used_only_by_the_crates_that_may() {
                 "httpd",
                 "mirror",
                 "client",
-                "cli-records",
                 "tidelog",
                 "testkit",
             ],
@@ -98,16 +145,16 @@ fn libraries_are_used_only_by_the_crates_that_may() {
         ),
         ("hyper", &["httpd", "broker", "bucket"], "one crate serves HTTP; the others fetch keys and objects"),
         ("axum", &["console", "httpd", "tidelog"], "only the console has pages"),
-        ("clap", &["cli-records", "tidelog", "testkit"], "only programs have a command line"),
+        ("clap", &["tidelog", "testkit"], "only programs have a command line"),
         ("tracing-subscriber", &["tidelog", "testkit"], "only programs decide where logs go"),
         ("testkit", &[], "nothing but tests depends on testkit"),
     ];
     let mut offences = Vec::new();
-    for folder in crate_folders() {
-        let named = section(&folder, "dependencies");
-        for (library, allowed, why) in ONLY.iter().filter(|(library, _, _)| named.contains(*library)) {
-            if !allowed.contains(&&*folder) {
-                offences.push(format!("crates/{folder}/Cargo.toml: {folder} depends on {library}, but {why}"));
+    for one in crates() {
+        let named = dependencies(&one);
+        for (library, allowed, reason) in ONLY.iter().filter(|(library, _, _)| named.contains(*library)) {
+            if !allowed.contains(&&*one.name) {
+                offences.push(format!("{}/Cargo.toml: {} depends on {library}, but {reason}", one.path, one.name));
             }
         }
     }

@@ -16,9 +16,9 @@ mod restricted_names;
 mod shape;
 mod workspace;
 
-/// Fails if there are offences against a rule. Prints all of them. `why` is the reason for the rule, or says what to
+/// Fails if there are offences against a rule. Prints all of them. `reason` is the reason for the rule, or says what to
 /// do.
 #[track_caller]
-fn assert_no_offences(why: &str, offences: Vec<String>) {
-    assert!(offences.is_empty(), "{why}\n\n{}\n", offences.join("\n"));
+fn assert_no_offences(reason: &str, offences: Vec<String>) {
+    assert!(offences.is_empty(), "{reason}\n\n{}\n", offences.join("\n"));
 }

@@ -9,11 +9,11 @@ struct Rule {
     names: &'static [&'static str],
     /// The beginnings of the allowed paths. The list `exempt` of [`check`] adds to it.
     only: &'static [&'static str],
-    why: &'static str,
+    reason: &'static str,
 }
 
 /// The test tools and the command line are separate processes, which are never simulated.
-const PROCESSES: [&str; 3] = ["crates/testkit/", "crates/tidelog/", "crates/cli-records/"];
+const PROCESSES: [&str; 2] = ["crates/testkit/", "crates/tidelog/"];
 
 /// Fails if code uses a name in a place that neither its rule nor `exempt` allows.
 #[track_caller]
@@ -22,13 +22,13 @@ fn check(rules: &[Rule], exempt: &[&str]) {
     // If the sources move, this test must not pass just because it finds none.
     assert!(lines.len() > 10_000, "only {} lines of code were found", lines.len());
     let under = |line: &Line, paths: &[&str]| paths.iter().any(|path| line.path.starts_with(path));
-    for Rule { names, only, why } in rules {
+    for Rule { names, only, reason } in rules {
         let strangers = lines.iter().filter(|line| !under(line, only) && !under(line, exempt));
         let offences = strangers.filter_map(|line| {
             let name = names.iter().find(|name| line.contains_word(name))?;
             Some(format!("{}:{}: names {name}", line.path, line.number))
         });
-        assert_no_offences(why, offences.collect());
+        assert_no_offences(reason, offences.collect());
     }
 }
 
@@ -38,8 +38,8 @@ fn only_disk_touches_files() {
         names: &["fs", "memmap2", "pwritev", "O_DIRECT"],
         // These are the program's own files: configuration, `--ready-file`, the input of `tidelog produce`, manual
         // pages. A bucket may be a directory, and the tools of AWS keep credentials in files. It has a simulated twin, too.
-        only: &["crates/disk/src/", "crates/tidelog/src/", "crates/bucket/src/"],
-        why: "files are behind `disk::Disk`, whose simulated twin crashes and fills up on demand:",
+        only: &["crates/storage/disk/src/", "crates/tidelog/src/", "crates/storage/bucket/src/"],
+        reason: "files are behind `disk::Disk`, whose simulated twin crashes and fills up on demand:",
     };
     check(&[files], &["crates/testkit/"]);
 }
@@ -48,31 +48,32 @@ fn only_disk_touches_files() {
 fn only_raft_names_openraft_and_only_the_wire_names_kafka_protocol() {
     let openraft = Rule {
         names: &["openraft", "openraft_rt_tokio"],
-        only: &["crates/raft/src/core/"],
-        why: "openraft is an implementation of `raft`'s interface, not a part of it:",
+        only: &["crates/cluster/raft/src/core/"],
+        reason: "openraft is an implementation of `raft`'s interface, not a part of it:",
     };
     let kafka = Rule {
         names: &["kafka_protocol"],
-        only: &["crates/wire/src/", "crates/client/src/", "crates/broker/src/"],
-        why: "below the broker nobody knows Kafka's messages:",
+        only: &["crates/clients/wire/src/", "crates/clients/client/src/", "crates/broker/src/"],
+        reason: "below the broker nobody knows Kafka's messages:",
     };
     check(&[openraft, kafka], &[]);
 }
 
 #[test]
 fn time_randomness_and_threads_come_through_the_seams() {
-    let seams: &[&str] = &["crates/model/src/seams.rs"];
-    let wall_clock = Rule { names: &["SystemTime", "chrono"], only: seams, why: "the wall clock is `model::Clock`:" };
+    let seams: &[&str] = &["crates/base/model/src/seams.rs"];
+    let wall_clock =
+        Rule { names: &["SystemTime", "chrono"], only: seams, reason: "the wall clock is `model::Clock`:" };
     let randomness = Rule {
         names: &["rand", "thread_rng", "getrandom", "Uuid::new_v4", "RandomState"],
         // openraft asks for random numbers here, and gets them from a seed.
-        only: &["crates/model/src/seams.rs", "crates/raft/src/core/runtime.rs"],
-        why: "random bytes come from `model::Random`:",
+        only: &["crates/base/model/src/seams.rs", "crates/cluster/raft/src/core/runtime.rs"],
+        reason: "random bytes come from `model::Random`:",
     };
     let threads = Rule {
         names: &["thread::spawn", "thread::Builder", "thread::scope", "spawn_blocking", "block_in_place"],
         only: seams,
-        why: "threads come from `model::Executor`:",
+        reason: "threads come from `model::Executor`:",
     };
     check(&[wall_clock, randomness, threads], &PROCESSES);
 }
@@ -94,63 +95,63 @@ fn apply_uses_no_clock_and_no_randomness() {
     let clock = Rule {
         names: &["Clock", "now_ms()", "tokio::time"],
         only: &[
-            "crates/model/",
-            "crates/node/",
+            "crates/base/model/",
+            "crates/cluster/node/",
             "crates/broker/",
-            "crates/httpd/",
-            "crates/console/",
-            "crates/admin/",
-            "crates/client/",
+            "crates/frontends/httpd/",
+            "crates/frontends/console/",
+            "crates/clients/admin/",
+            "crates/clients/client/",
             // Lag, backoffs and the rate limit. Apply does not use them.
-            "crates/mirror/",
+            "crates/services/mirror/",
             // Heartbeats, timeouts and nonces. Apply does not use them.
-            "crates/peer/",
+            "crates/cluster/peer/",
             // Heartbeats, timeouts, and the timestamps of messages. Apply does not use them.
-            "crates/amqp/",
+            "crates/frontends/amqp/",
             // The time limits of requests to an object store.
-            "crates/bucket/",
+            "crates/storage/bucket/",
             // Heartbeats during a long upload.
-            "crates/backup/",
+            "crates/cluster/backup/",
             // The age of the calls that wait for a disk. It is only reported.
-            "crates/disk/src/real/in_flight.rs",
+            "crates/storage/disk/src/real/in_flight.rs",
             // The interval at which a write checks that its file still exists.
-            "crates/disk/src/real/deleted.rs",
+            "crates/storage/disk/src/real/deleted.rs",
             // Timers of the journal's writer, and of openraft.
-            "crates/journal/src/writer/",
-            "crates/raft/src/core/",
+            "crates/storage/journal/src/writer/",
+            "crates/cluster/raft/src/core/",
             // The leader's lease gets its clock from here.
-            "crates/raft/src/config.rs",
+            "crates/cluster/raft/src/config.rs",
             // The time of a follower's last message to the leader.
-            "crates/raft/src/members.rs",
+            "crates/cluster/raft/src/members.rs",
             // The handle waits for the response to a command. Apply is in another module.
-            "crates/controller/src/controller/",
+            "crates/cluster/controller/src/controller/",
         ],
-        why: "time comes in as an argument, or with the entry:",
+        reason: "time comes in as an argument, or with the entry:",
     };
     let lots = Rule {
         names: &["Random"],
         only: &[
-            "crates/model/",
-            "crates/node/",
+            "crates/base/model/",
+            "crates/cluster/node/",
             "crates/broker/",
-            "crates/peer/",
+            "crates/cluster/peer/",
             // The names of streams in the bucket.
-            "crates/backup/",
+            "crates/cluster/backup/",
             // Nonces of encrypted objects, and the bucket's id. No entry has them.
-            "crates/bucket/",
+            "crates/storage/bucket/",
             // Nonces of logins, salts of new passwords, the passwords themselves, and sessions.
-            "crates/client/",
-            "crates/admin/src/user/",
-            "crates/console/src/shared/sessions.rs",
+            "crates/clients/client/",
+            "crates/clients/admin/src/user/",
+            "crates/frontends/console/src/shared/sessions.rs",
             // The partition of a record without a key.
-            "crates/console/src/records/",
+            "crates/frontends/console/src/records/",
             // Member ids and topic ids are chosen before they are proposed.
-            "crates/coordinator/src/classic/",
-            "crates/coordinator/src/consumer/",
-            "crates/coordinator/src/groups.rs",
-            "crates/controller/src/controller/",
+            "crates/domain/coordinator/src/classic/",
+            "crates/domain/coordinator/src/consumer/",
+            "crates/domain/coordinator/src/groups.rs",
+            "crates/cluster/controller/src/controller/",
         ],
-        why: "what is drawn by lot stands in the entry:",
+        reason: "what is drawn by lot stands in the entry:",
     };
     check(&[clock, lots], &PROCESSES);
 }
@@ -160,7 +161,7 @@ fn no_order_depends_on_a_random_hash() {
     let maps = Rule {
         names: &["HashMap", "HashSet"],
         only: &[],
-        why: "iteration order would differ in each run: take BTreeMap, or FxHashMap where only looked up:",
+        reason: "iteration order would differ in each run: take BTreeMap, or FxHashMap where only looked up:",
     };
     check(&[maps], &PROCESSES);
 }
@@ -169,8 +170,8 @@ fn no_order_depends_on_a_random_hash() {
 fn unsafe_stands_in_one_module() {
     let rule = Rule {
         names: &["unsafe", "unsafe_code"],
-        only: &["crates/disk/src/raw.rs"],
-        why: "`unsafe` stands in one module, each use with its argument:",
+        only: &["crates/storage/disk/src/raw.rs"],
+        reason: "`unsafe` stands in one module, each use with its argument:",
     };
     check(&[rule], &[]);
 }
@@ -180,7 +181,7 @@ fn only_the_binary_prints() {
     let rule = Rule {
         names: &["println!", "eprintln!", "print!", "eprint!", "process::exit"],
         only: &["crates/tidelog/"],
-        why: "a library tells by `tracing` or by an error:",
+        reason: "a library tells by `tracing` or by an error:",
     };
     check(&[rule], &["crates/testkit/"]);
 }

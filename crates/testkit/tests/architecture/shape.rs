@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::assert_no_offences;
-use crate::workspace::{crate_folders, files, ignored, root, text};
+use crate::workspace::{crates, files, ignored, root, text};
 
 /// The limit for lines in a source file. A longer file has more than one subject.
 const MAX_LINES: usize = 500;
@@ -11,7 +11,7 @@ const MAX_LINES: usize = 500;
 /// Files that may be longer, each with its reason.
 const LONGER_FILES: &[&str] = &[
     // The parser of a small language for scripts: one grammar in one place.
-    "crates/coordinator/src/classic/tests/script.rs",
+    "crates/domain/coordinator/src/classic/tests/script.rs",
 ];
 
 /// The allowed files at the root. Any other file belongs into a folder.
@@ -86,8 +86,8 @@ fn each_api_that_is_served_has_its_file_and_each_file_its_api() {
 #[test]
 fn a_crate_has_one_program_of_integration_tests_with_all_files() {
     let mut offences = Vec::new();
-    for folder in crate_folders() {
-        let tests = format!("crates/{folder}/tests");
+    for one in crates() {
+        let tests = format!("{}/tests", one.path);
         let all = files(&tests, ".rs");
         let names: Vec<&str> = all.iter().map(|path| &path[tests.len() + 1..]).collect();
         let at_top = names.iter().filter(|name| !name.contains('/'));

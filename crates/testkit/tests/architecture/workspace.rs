@@ -12,7 +12,7 @@ pub(crate) fn root() -> PathBuf {
 /// Returns the text of a file, by its path from the root.
 #[track_caller]
 pub(crate) fn text(path: &str) -> String {
-    fs::read_to_string(root().join(path)).unwrap_or_else(|why| panic!("{path}: {why}"))
+    fs::read_to_string(root().join(path)).unwrap_or_else(|err| panic!("{path}: {err}"))
 }
 
 /// Returns all files in a folder with this ending, by their sorted paths from the root. Files that git ignores are
@@ -41,18 +41,30 @@ pub(crate) fn ignored() -> BTreeSet<String> {
     text(".gitignore").lines().map(|line| line.trim_end_matches('/').to_owned()).collect()
 }
 
-/// Returns the folders of `crates/`, in order.
-pub(crate) fn crate_folders() -> Vec<String> {
-    let entries = fs::read_dir(root().join("crates")).into_iter().flatten().flatten();
-    let mut names: Vec<String> = entries.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect();
-    names.sort();
-    names
+/// A crate in `crates/`.
+pub(crate) struct Crate {
+    /// The name of its folder, by which other crates depend on it.
+    pub(crate) name: String,
+    /// The folder right below `crates/`. For a crate that is in no layer's folder, this is its name.
+    pub(crate) layer: String,
+    /// The path from the root.
+    pub(crate) path: String,
 }
 
-/// Returns the names in one section of a crate's manifest, such as `dependencies`.
-pub(crate) fn section(folder: &str, name: &str) -> BTreeSet<String> {
-    let manifest = text(&format!("crates/{folder}/Cargo.toml"));
-    let lines = manifest.lines().skip_while(|line| *line != format!("[{name}]")).skip(1);
+/// Returns all crates in `crates/`, sorted by path.
+pub(crate) fn crates() -> Vec<Crate> {
+    let of_manifest = |manifest: &String| {
+        let path = manifest.strip_suffix("/Cargo.toml")?;
+        let (layer, name) = (path.split('/').nth(1)?, path.rsplit('/').next()?);
+        Some(Crate { name: name.to_owned(), layer: layer.to_owned(), path: path.to_owned() })
+    };
+    files("crates", "Cargo.toml").iter().filter_map(of_manifest).collect()
+}
+
+/// Returns the names in the section `dependencies` of a crate's manifest.
+pub(crate) fn dependencies(of: &Crate) -> BTreeSet<String> {
+    let manifest = text(&format!("{}/Cargo.toml", of.path));
+    let lines = manifest.lines().skip_while(|line| *line != "[dependencies]").skip(1);
     let lines = lines.take_while(|line| !line.starts_with('['));
     let names = lines.filter_map(|line| line.split(['.', ' ', '=']).next()).filter(|name| !name.is_empty());
     names.filter(|name| !name.starts_with('#')).map(str::to_owned).collect()
@@ -78,7 +90,7 @@ impl Line {
     }
 }
 
-/// Returns the lines of all crates' own code: `crates/*/src` without tests.
+/// Returns the lines of all crates' own code: their `src` without tests.
 pub(crate) fn code() -> Vec<Line> {
     let sources: Vec<String> = files("crates", ".rs").into_iter().filter(|path| path.contains("/src/")).collect();
     let tests: Vec<String> = sources.iter().flat_map(|path| test_modules(path)).collect();

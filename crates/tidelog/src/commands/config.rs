@@ -137,7 +137,7 @@ impl ResourceArgs {
         Ok(match self.kind {
             Kind::Topic => Resource::Topic(self.name.clone()),
             Kind::Broker if self.name == "all" => Resource::AllBrokers,
-            Kind::Broker => Resource::Broker(broker().map_err(|why| why + ", or all for all brokers")?),
+            Kind::Broker => Resource::Broker(broker().map_err(|err| err + ", or all for all brokers")?),
             Kind::Loggers => Resource::Loggers(broker()?),
             Kind::Group => Resource::Group(self.name.clone()),
             Kind::ClientMetrics => Resource::ClientMetrics(self.name.clone()),
@@ -170,16 +170,19 @@ impl Get {
         for key in &self.keys {
             if !settings.iter().any(|setting| setting.name == *key) {
                 let near = nearest(key, settings.iter().map(|setting| setting.name.as_str()));
-                let remedy = match near {
+                let hint = match near {
                     Some(near) => format!("did you mean '{near}'?"),
                     None => "--all lists all of them".to_owned(),
                 };
-                return Err(format!("{resource} has no setting '{key}'; {remedy}").into());
+                return Err(format!("{resource} has no setting '{key}'; {hint}").into());
             }
         }
-        let is_shown = |setting: &Setting| match self.keys.is_empty() {
-            true => self.all || setting.source != SettingSource::Default,
-            false => self.keys.contains(&setting.name),
+        let is_shown = |setting: &Setting| {
+            if self.keys.is_empty() {
+                self.all || setting.source != SettingSource::Default
+            } else {
+                self.keys.contains(&setting.name)
+            }
         };
         Ok(settings.into_iter().filter(is_shown).collect())
     }
@@ -198,8 +201,8 @@ impl Change {
     async fn change(&self, client: Client, resource: &ResourceArgs, changes: &[SettingChange]) -> Result<(), Failure> {
         let resource = resource.parse()?;
         let mut report = self.output.step_report();
-        if let Err(why) = client.change_settings(&resource, changes, self.dry_run).await {
-            return report.end(Err(why.into()));
+        if let Err(err) = client.change_settings(&resource, changes, self.dry_run).await {
+            return report.end(Err(err.into()));
         }
         let would = if self.dry_run { "would " } else { "" };
         for SettingChange { name, value } in changes {

@@ -114,7 +114,7 @@ impl Connect {
 /// Returns the connection to a mirror's source. The environment is ignored, because it describes the cluster itself.
 pub(crate) fn read_source(bootstrap: Option<&str>, file: Option<&Path>) -> Result<Source, String> {
     let file = file.map(ClientProperties::read).transpose()?.unwrap_or_default();
-    let given = bootstrap.map(str::parse).transpose().map_err(|why: InvalidAddress| why.to_string())?;
+    let given = bootstrap.map(str::parse).transpose().map_err(|err: InvalidAddress| err.to_string())?;
     let bootstrap = given.or(file.bootstrap).ok_or("the source has no address; add --source HOST:PORT")?;
     let (login, tls) = (file.login.source_login()?, file.login.source_tls()?);
     Ok(Source { bootstrap: bootstrap.to_string(), login, tls })
@@ -123,7 +123,7 @@ pub(crate) fn read_source(bootstrap: Option<&str>, file: Option<&Path>) -> Resul
 /// Returns the addresses in the environment, or the default.
 fn bootstrap_of_environment() -> Result<Bootstrap, String> {
     match environment(BOOTSTRAP) {
-        Some(text) => text.parse().map_err(|why: InvalidAddress| format!("{BOOTSTRAP}: {why}")),
+        Some(text) => text.parse().map_err(|err: InvalidAddress| format!("{BOOTSTRAP}: {err}")),
         None => Ok(Bootstrap(vec![Address { host: "localhost".to_owned(), port: DEFAULT_PORT }])),
     }
 }
@@ -140,13 +140,13 @@ struct ClientProperties {
 
 impl ClientProperties {
     fn read(path: &Path) -> Result<Self, String> {
-        let text = text::read_properties(path).map_err(|why| format!("cannot read {}: {why}", path.display()))?;
+        let text = text::read_properties(path).map_err(|err| format!("cannot read {}: {err}", path.display()))?;
         let mut found = ClientProperties::default();
         for Property { line, key, value } in parse_properties(&text) {
-            let bad = |why: String| format!("{}:{line}: {key} = {value}: {why}", path.display());
+            let bad = |err: String| format!("{}:{line}: {key} = {value}: {err}", path.display());
             match key.as_str() {
                 "bootstrap.servers" => {
-                    found.bootstrap = Some(value.parse().map_err(|why: InvalidAddress| bad(why.to_string()))?)
+                    found.bootstrap = Some(value.parse().map_err(|err: InvalidAddress| bad(err.to_string()))?)
                 }
                 "client.id" => found.client_id = Some(value),
                 "default.api.timeout.ms" => {
@@ -161,10 +161,10 @@ impl ClientProperties {
                     }
                 }
                 // This ignores settings unrelated to authentication, such as those of serializers.
-                _ => found.login.read(&key, &value).map_err(|why| match key.as_str() {
+                _ => found.login.read(&key, &value).map_err(|err| match key.as_str() {
                     // These values are secret, so no message shows them.
-                    "sasl.jaas.config" | "ssl.keystore.key" => format!("{}:{line}: {key}: {why}", path.display()),
-                    _ => bad(why),
+                    "sasl.jaas.config" | "ssl.keystore.key" => format!("{}:{line}: {key}: {err}", path.display()),
+                    _ => bad(err),
                 })?,
             }
         }
@@ -178,5 +178,5 @@ fn finish(work: Pin<Box<dyn Future<Output = Result<(), Failure>> + '_>>) -> Resu
     let done = runtime.block_on(work);
     // A pending read of standard input must not delay the exit.
     runtime.shutdown_background();
-    done.map_err(|why| why as Box<dyn Error>)
+    done.map_err(|err| err as Box<dyn Error>)
 }

@@ -44,7 +44,7 @@ impl Console {
     async fn serve(&self, client: Client, ca: ClusterCa) -> Result<(), Failure> {
         let socket = TcpListener::bind(&self.listen).await;
         let socket = socket
-            .map_err(|why| format!("cannot listen on {}: {why}; choose another address with --listen", self.listen))?;
+            .map_err(|err| format!("cannot listen on {}: {err}; choose another address with --listen", self.listen))?;
         let address = socket.local_addr()?;
         let is_public = !address.ip().is_loopback();
         if let Some(login) = client.options().login.as_ref().filter(|_| is_public) {
@@ -57,7 +57,7 @@ impl Console {
         }
         match client.describe_cluster().await {
             Ok(_) | Err(ClientError::NoLogin { .. }) => {}
-            Err(why) => return Err(why.into()),
+            Err(err) => return Err(err.into()),
         }
         let url =
             format!("http://{}", if is_public { address.to_string() } else { format!("localhost:{}", address.port()) });

@@ -147,10 +147,10 @@ impl Consume {
         match printed {
             Ok(()) | Err(Halt::Done) => Ok(()),
             // The reader has closed the pipe, so it needs no more records.
-            Err(Halt::Output(why)) if why.kind() == io::ErrorKind::BrokenPipe => Ok(()),
-            Err(Halt::Output(why)) => Err(format!("cannot write to standard output: {why}").into()),
-            Err(Halt::Client(why)) => Err(why.into()),
-            Err(Halt::Failed(why)) => Err(why),
+            Err(Halt::Output(err)) if err.kind() == io::ErrorKind::BrokenPipe => Ok(()),
+            Err(Halt::Output(err)) => Err(format!("cannot write to standard output: {err}").into()),
+            Err(Halt::Client(err)) => Err(err.into()),
+            Err(Halt::Failed(err)) => Err(err),
         }
     }
 
@@ -240,8 +240,8 @@ impl Consume {
 
 /// Prints fetched records, up to the end offsets if there are any. This blocks while the pipe is full.
 async fn print(printer: &mut Printer<'_>, fetched: &[Fetched], ends: &Offsets) -> Result<(), Halt> {
-    if let Err(why) = printer.prepare(fetched).await {
-        print_if_terminal(&format!("values are printed without their schemas: {why}"));
+    if let Err(err) = printer.prepare(fetched).await {
+        print_if_terminal(&format!("values are printed without their schemas: {err}"));
     }
     block_in_place(|| printer.print(fetched, ends))
 }

@@ -11,7 +11,7 @@ use serde_json::json;
 use super::Failure;
 use super::confirm::Confirm;
 use super::connect::Connect;
-use super::output::{Facts, Output, Table};
+use super::output::{Details, Output, Table};
 
 /// Subcommands of `tidelog group`.
 #[derive(Subcommand)]
@@ -127,22 +127,22 @@ impl List {
 
 impl Describe {
     async fn print(&self, client: Client) -> Result<(), Failure> {
-        let (mut groups, mut refusals) = (Vec::new(), Vec::new());
+        let (mut groups, mut rejections) = (Vec::new(), Vec::new());
         for name in &self.groups {
             match client.group(name).await {
                 Ok(group) => groups.push(Self::describe_one(&client, group).await?),
                 // The other groups may still be shown.
-                Err(why) if why.code().is_some() => refusals.push(why.to_string()),
-                Err(why) => return Err(why.into()),
+                Err(err) if err.code().is_some() => rejections.push(err.to_string()),
+                Err(err) => return Err(err.into()),
             }
         }
         if !groups.is_empty() {
             self.output.print_all(&groups)?;
         }
-        if refusals.is_empty() { Ok(()) } else { Err(refusals.join("; ").into()) }
+        if rejections.is_empty() { Ok(()) } else { Err(rejections.join("; ").into()) }
     }
 
-    async fn describe_one(client: &Client, group: client::Group) -> Result<(Facts, Table), Failure> {
+    async fn describe_one(client: &Client, group: client::Group) -> Result<(Details, Table), Failure> {
         let progress = group_progress(client, &group).await?;
         let headings = ["topic", "partition", "committed", "end", "lag", "client", "host", "member"];
         let mut table = Table::new("partitions", &headings).columns_in_text(7);
@@ -159,13 +159,13 @@ impl Describe {
                 reader.map(|reader| reader.id.as_str()).into(),
             ]);
         }
-        let mut facts = Facts::new();
-        facts.fact("group", group.id);
-        facts.fact("state", group.state);
-        facts.fact("assignor", group.assignor);
-        facts.fact("coordinator", group.coordinator.0);
-        facts.fact("members", group.members.len());
-        Ok((facts, table))
+        let mut details = Details::new();
+        details.field("group", group.id);
+        details.field("state", group.state);
+        details.field("assignor", group.assignor);
+        details.field("coordinator", group.coordinator.0);
+        details.field("members", group.members.len());
+        Ok((details, table))
     }
 }
 
@@ -175,8 +175,8 @@ impl Delete {
             .ask(&format!("This deletes the groups and their committed offsets: {}", self.groups.join(", ")))?;
         let mut report = self.output.step_report();
         for group in &self.groups {
-            if let Err(why) = client.delete_group(group).await {
-                return report.end(Err(why.into()));
+            if let Err(err) = client.delete_group(group).await {
+                return report.end(Err(err.into()));
             }
             report.step(&format!("deleted {group}"), json!({ "group": group, "deleted": true }))?;
         }

@@ -204,8 +204,8 @@ impl LoginArgs {
         if let Some(password) = of_file.cloned().or_else(of_environment) {
             return Ok(password);
         }
-        let remedy = format!("there is no password for '{user}'; use --password-file, or set {USER} and {PASSWORD}");
-        password::ask(&format!("Password of {user}"), &remedy).map_err(|why| why.to_string())
+        let hint = format!("there is no password for '{user}'; use --password-file, or set {USER} and {PASSWORD}");
+        password::ask(&format!("Password of {user}"), &hint).map_err(|err| err.to_string())
     }
 }
 
@@ -218,13 +218,13 @@ pub(crate) fn known_authorities() -> Result<Vec<u8>, String> {
 
 fn tls_settings(ca: Option<&Path>, certificate: Option<&Path>, file: &LoginProperties) -> Result<Tls, String> {
     let ((text, from), checks_names) = (read_trusted(ca, file)?, !file.allows_any_name);
-    let remedy = "use --ca to specify a PEM file with the CA certificate of the brokers";
+    let hint = "use --ca to specify a PEM file with the CA certificate of the brokers";
     let tls = Tls::trusting(&text, checks_names);
-    let tls = tls.ok_or_else(|| format!("there is no CA certificate in {from}; {remedy}"))?;
+    let tls = tls.ok_or_else(|| format!("there is no CA certificate in {from}; {hint}"))?;
     let Some(path) = certificate else { return Ok(tls) };
     Tls::trusting_and_showing(&text, checks_names, &read_identity(path, file)?).ok_or_else(|| {
-        let remedy = "specify a file with a certificate and its private key";
-        format!("{} can't be used as a client certificate; {remedy}", path.display())
+        let hint = "specify a file with a certificate and its private key";
+        format!("{} can't be used as a client certificate; {hint}", path.display())
     })
 }
 
@@ -236,15 +236,15 @@ fn read_trusted(ca: Option<&Path>, file: &LoginProperties) -> Result<(Vec<u8>, S
         (None, Some(text)) => (text.clone().into_bytes(), "ssl.truststore.certificates".to_owned()),
         (None, None) => (known_authorities()?, "this machine".to_owned()),
     };
-    let text = read_trust_store(&text, &file.ca_passwords).map_err(|why| format!("cannot open {from}: {why}"))?;
+    let text = read_trust_store(&text, &file.ca_passwords).map_err(|err| format!("cannot open {from}: {err}"))?;
     Ok((text, from))
 }
 
 /// Returns a client certificate and its private key in PEM format.
 fn read_identity(path: &Path, file: &LoginProperties) -> Result<Vec<u8>, String> {
-    read_key_store(&read(path)?, &file.passwords).map_err(|why| format!("cannot open {}: {why}", path.display()))
+    read_key_store(&read(path)?, &file.passwords).map_err(|err| format!("cannot open {}: {err}", path.display()))
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, String> {
-    std::fs::read(path).map_err(|why| format!("cannot read {}: {why}", path.display()))
+    std::fs::read(path).map_err(|err| format!("cannot read {}: {err}", path.display()))
 }

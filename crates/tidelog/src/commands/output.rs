@@ -59,26 +59,30 @@ impl Output {
     }
 
     /// Prints the properties of one topic, group or cluster, followed by detail tables. In JSON they form one object.
-    pub(crate) fn print_facts<'a>(self, facts: &Facts, parts: impl IntoIterator<Item = &'a Table>) -> io::Result<()> {
+    pub(crate) fn print_details<'a>(
+        self,
+        details: &Details,
+        parts: impl IntoIterator<Item = &'a Table>,
+    ) -> io::Result<()> {
         let parts: Vec<&Table> = parts.into_iter().collect();
         match self.format {
-            Format::Text | Format::Table => print_text(&facts.render_with(&parts, self.is_for_people())),
-            Format::Json => print_json(&Document { facts, parts: &parts }),
+            Format::Text | Format::Table => print_text(&details.render_with(&parts, self.is_for_people())),
+            Format::Json => print_json(&Document { details, parts: &parts }),
         }
     }
 
     /// Prints several topics, groups or queues, each with its properties and a detail table. In JSON they form a list
     /// of objects, but a single one is printed as a bare object.
-    pub(crate) fn print_all(self, all: &[(Facts, Table)]) -> io::Result<()> {
-        if let [(facts, parts)] = all {
-            return self.print_facts(facts, Some(parts));
+    pub(crate) fn print_all(self, all: &[(Details, Table)]) -> io::Result<()> {
+        if let [(details, parts)] = all {
+            return self.print_details(details, Some(parts));
         }
         let parts: Vec<[&Table; 1]> = all.iter().map(|(_, parts)| [parts]).collect();
-        let documents = all.iter().zip(&parts).map(|((facts, _), parts)| Document { facts, parts });
+        let documents = all.iter().zip(&parts).map(|((details, _), parts)| Document { details, parts });
         match self.format {
             Format::Text | Format::Table => {
                 let for_people = self.is_for_people();
-                let texts: Vec<String> = documents.map(|it| it.facts.render_with(it.parts, for_people)).collect();
+                let texts: Vec<String> = documents.map(|it| it.details.render_with(it.parts, for_people)).collect();
                 print_text(&texts.join("\n"))
             }
             Format::Json => print_json(&documents.collect::<Vec<_>>()),
@@ -102,9 +106,10 @@ pub(crate) struct StepReport {
 impl StepReport {
     /// Reports a completed step: `line` in text, or `object` in JSON.
     pub(crate) fn step(&mut self, line: &str, object: Value) -> io::Result<()> {
-        match self.output.is_json() {
-            true => self.done.push(object),
-            false => print_text(&format!("{line}\n"))?,
+        if self.output.is_json() {
+            self.done.push(object)
+        } else {
+            print_text(&format!("{line}\n"))?
         }
         Ok(())
     }
@@ -182,29 +187,29 @@ fn align(row: &[String], widths: &[usize]) -> String {
 
 /// The facts about one topic, group or cluster: names and values. In JSON the names are keys, so they can't change.
 #[derive(Default)]
-pub(crate) struct Facts(Vec<Fact>);
+pub(crate) struct Details(Vec<Field>);
 
-struct Fact {
+struct Field {
     name: &'static str,
     value: Value,
     /// True for a number of parts. JSON has the parts themselves, under the same key.
     only_in_text: bool,
 }
 
-impl Facts {
+impl Details {
     /// Creates an empty list.
     pub(crate) fn new() -> Self {
-        Facts(Vec::new())
+        Details(Vec::new())
     }
 
     /// Adds a named value.
-    pub(crate) fn fact(&mut self, name: &'static str, value: impl Into<Value>) {
-        self.0.push(Fact { name, value: value.into(), only_in_text: false });
+    pub(crate) fn field(&mut self, name: &'static str, value: impl Into<Value>) {
+        self.0.push(Field { name, value: value.into(), only_in_text: false });
     }
 
     /// Adds a count that appears only in text output, not in JSON.
     pub(crate) fn count(&mut self, name: &'static str, count: usize) {
-        self.0.push(Fact { name, value: count.into(), only_in_text: true });
+        self.0.push(Field { name, value: count.into(), only_in_text: true });
     }
 
     /// Renders the facts, and the tables with rows. A single table is rendered even without rows.
@@ -216,10 +221,13 @@ impl Facts {
     }
 
     fn render(&self, for_people: bool) -> String {
-        let width = self.0.iter().map(|fact| label(fact.name).len()).max().unwrap_or(0);
-        let line = |Fact { name, value, .. }: &Fact| match for_people {
-            true => format!("{:width$}  {}", label(name), in_words(value)).trim_end().to_owned() + "\n",
-            false => format!("{name}\t{}\n", in_words(value)),
+        let width = self.0.iter().map(|field| label(field.name).len()).max().unwrap_or(0);
+        let line = |Field { name, value, .. }: &Field| {
+            if for_people {
+                format!("{:width$}  {}", label(name), in_words(value)).trim_end().to_owned() + "\n"
+            } else {
+                format!("{name}\t{}\n", in_words(value))
+            }
         };
         self.0.iter().map(line).collect()
     }
@@ -281,28 +289,28 @@ impl Serialize for Row<'_> {
 }
 
 struct Document<'a> {
-    facts: &'a Facts,
+    details: &'a Details,
     parts: &'a [&'a Table],
 }
 
 impl Serialize for Document<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         enum Part<'a> {
-            Fact(&'a Value),
+            Field(&'a Value),
             Rows(Rows<'a>),
         }
         impl Serialize for Part<'_> {
             fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
                 match self {
-                    Part::Fact(value) => value.serialize(serializer),
+                    Part::Field(value) => value.serialize(serializer),
                     Part::Rows(rows) => rows.serialize(serializer),
                 }
             }
         }
-        let facts = self.facts.0.iter().filter(|fact| !fact.only_in_text);
-        let facts = facts.map(|fact| (key(fact.name), Part::Fact(&fact.value)));
+        let details = self.details.0.iter().filter(|field| !field.only_in_text);
+        let details = details.map(|field| (key(field.name), Part::Field(&field.value)));
         let parts = self.parts.iter().map(|parts| (key(parts.name), Part::Rows(Rows(parts))));
-        serializer.collect_map(facts.chain(parts))
+        serializer.collect_map(details.chain(parts))
     }
 }
 
@@ -315,7 +323,7 @@ pub(crate) fn print_text(text: &str) -> io::Result<()> {
     let mut out = io::stdout().lock();
     match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
         // The reader has closed the pipe, so it needs no more text.
-        Err(why) if why.kind() == io::ErrorKind::BrokenPipe => Ok(()),
+        Err(err) if err.kind() == io::ErrorKind::BrokenPipe => Ok(()),
         written => written,
     }
 }
@@ -346,12 +354,12 @@ mod tests {
         table
     }
 
-    fn facts() -> Facts {
-        let mut facts = Facts::new();
-        facts.fact("id", "abc");
-        facts.count("topics", 2);
-        facts.fact("is internal", false);
-        facts
+    fn details() -> Details {
+        let mut details = Details::new();
+        details.field("id", "abc");
+        details.count("topics", 2);
+        details.field("is internal", false);
+        details
     }
 
     #[test]
@@ -370,14 +378,14 @@ mod tests {
         let rows =
             r#"[{"topic":"a-longer-name","in_sync":[1,2],"about":"x"},{"topic":"b","in_sync":null,"about":null}]"#;
         assert_eq!(serde_json::to_string(&Rows(&table())).unwrap(), rows);
-        let document = serde_json::to_string(&Document { facts: &facts(), parts: &[&table()] }).unwrap();
+        let document = serde_json::to_string(&Document { details: &details(), parts: &[&table()] }).unwrap();
         assert_eq!(document, format!(r#"{{"id":"abc","is_internal":false,"topics":{rows}}}"#));
     }
 
     #[test]
     fn facts_are_aligned_for_people_only() {
-        assert_eq!(facts().render(true), "id           abc\ntopics       2\nis internal  no\n");
-        assert_eq!(facts().render(false), "id\tabc\ntopics\t2\nis internal\tno\n");
+        assert_eq!(details().render(true), "id           abc\ntopics       2\nis internal  no\n");
+        assert_eq!(details().render(false), "id\tabc\ntopics\t2\nis internal\tno\n");
     }
 
     #[test]

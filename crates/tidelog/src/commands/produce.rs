@@ -20,7 +20,7 @@ mod progress;
 
 use crate::commands::Failure;
 use crate::commands::connect::Connect;
-use crate::commands::output::{Facts, Output, count, print_if_terminal};
+use crate::commands::output::{Details, Output, count, print_if_terminal};
 use crate::commands::stop::Stop;
 use input::Input;
 use progress::Progress;
@@ -123,8 +123,8 @@ impl Produce {
         let records = producer.written().records;
         match (read, flushed) {
             (Ok(()), Ok(_)) => self.report(records),
-            (Err(why), _) => Err(format!("{why} ({records} records were written)").into()),
-            (_, Err(why)) => Err(format!("{why} ({records} records were written)").into()),
+            (Err(err), _) => Err(format!("{err} ({records} records were written)").into()),
+            (_, Err(err)) => Err(format!("{err} ({records} records were written)").into()),
         }
     }
 
@@ -156,10 +156,10 @@ impl Produce {
     /// Prints the number of written records: as JSON on standard output, or as a message for a user.
     fn report(&self, records: u64) -> Result<(), Failure> {
         if self.output.is_json() {
-            let mut facts = Facts::new();
-            facts.fact("topic", self.topic.as_str());
-            facts.fact("records", records);
-            return Ok(self.output.print_facts(&facts, None)?);
+            let mut details = Details::new();
+            details.field("topic", self.topic.as_str());
+            details.field("records", records);
+            return Ok(self.output.print_details(&details, None)?);
         }
         let records = count(i64::try_from(records).unwrap_or(i64::MAX), "record");
         print_if_terminal(&format!("{records} written to {}", self.topic));
@@ -175,14 +175,13 @@ impl Produce {
     ) -> Result<(), Failure> {
         let parser = Parser::new(&self.input_format, self.partition, encoder);
         for input in inputs {
-            match self.whole {
-                true => {
-                    let name = input.name.clone();
-                    let value = input.read_whole().await?;
-                    parser.send_whole(&name, &value, producer).await?;
-                    progress.read(value.len(), producer);
-                }
-                false => send_lines(input, &parser, producer, progress).await?,
+            if self.whole {
+                let name = input.name.clone();
+                let value = input.read_whole().await?;
+                parser.send_whole(&name, &value, producer).await?;
+                progress.read(value.len(), producer);
+            } else {
+                send_lines(input, &parser, producer, progress).await?
             }
         }
         Ok(())
@@ -201,14 +200,14 @@ async fn send_lines(
     let Input { name, bytes: mut input, mut utf16, .. } = input;
     let mut lines = Lines::default();
     loop {
-        let chunk = input.fill_buf().await.map_err(|why| format!("cannot read {name}: {why}"))?;
+        let chunk = input.fill_buf().await.map_err(|err| format!("cannot read {name}: {err}"))?;
         let length = chunk.len();
         let converted = match &mut utf16 {
             Some(decoder) if length == 0 => decoder.finish().map(|()| None),
             Some(decoder) => decoder.push(chunk).map(Some),
             None => Ok(None),
         };
-        let converted = converted.map_err(|why| format!("cannot read {name}: {why}"))?;
+        let converted = converted.map_err(|err| format!("cannot read {name}: {err}"))?;
         let text = converted.as_ref().map_or(chunk, String::as_bytes);
         // An empty chunk means the end of the input.
         if length == 0 || !text.is_empty() {

@@ -9,7 +9,7 @@ use broker::Env;
 use bucket::Bucket;
 use clap::{Args, Subcommand};
 
-use super::output::{Facts, Output, Table};
+use super::output::{Details, Output, Table};
 use crate::transfer_progress::TransferProgress;
 
 /// The commands about a bucket.
@@ -89,9 +89,9 @@ fn status(Listing { bucket, output }: Listing) -> Result<(), Box<dyn Error>> {
     for (topic, objects) in &survey.topics {
         topics.row([topic.clone().into(), objects.count.into(), objects.bytes.into()]);
     }
-    let mut facts = Facts::new();
-    facts.fact("bucket", bucket.url);
-    Ok(output.print_facts(&facts, [&brokers, &topics])?)
+    let mut details = Details::new();
+    details.field("bucket", bucket.url);
+    Ok(output.print_details(&details, [&brokers, &topics])?)
 }
 
 fn verify(bucket: &BucketArguments) -> Result<(), Box<dyn Error>> {

@@ -43,15 +43,15 @@ impl Repair {
         let (mut repairable, mut beyond_repair) = (0, 0);
         for finding in &findings {
             match finding {
-                Finding::BeyondRepair(why) => {
+                Finding::BeyondRepair(reason) => {
                     beyond_repair += 1;
-                    eprintln!("{why}");
+                    eprintln!("{reason}");
                 }
-                Finding::Distrusted { group, why } => {
+                Finding::Distrusted { group, reason } => {
                     repairable += 1;
                     eprintln!(
                         "{group}: this replica waits for the others, because it may lack records that it acknowledged: \
-                         {why}; if they never come back, --accept-loss lets it continue without those records"
+                         {reason}; if they never come back, --accept-loss lets it continue without those records"
                     );
                 }
                 Finding::NoMajority { group, survivors, newest } => {
@@ -77,7 +77,7 @@ impl Repair {
                 Finding::Loss(loss) => {
                     repairable += 1;
                     let (unreadable, readable) = (loss.unreadable_entries, loss.readable_entries);
-                    eprintln!("{}: {}", loss.group, loss.damage);
+                    eprintln!("{}: {}", loss.group, loss.corruption);
                     eprintln!(
                         "{}: {unreadable} entries can't be read, and may hold records of any partition of this shard; \
                          --accept-loss removes them, and {readable} entries after them",

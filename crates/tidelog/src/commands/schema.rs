@@ -13,7 +13,7 @@ use serde_json::json;
 use super::Failure;
 use super::confirm::Confirm;
 use super::connect::Connect;
-use super::output::{Facts, Output, Table, print_if_terminal, print_text};
+use super::output::{Details, Output, Table, print_if_terminal, print_text};
 use crate::text;
 
 /// Subcommands of `tidelog schema`.
@@ -146,7 +146,7 @@ impl Schema {
 
 impl FromFile {
     fn read(&self) -> Result<NewSchema, Failure> {
-        let schema = text::read(&self.file).map_err(|why| format!("cannot read {}: {why}", self.file.display()))?;
+        let schema = text::read(&self.file).map_err(|err| format!("cannot read {}: {err}", self.file.display()))?;
         // To the registry, an empty text means the schema of the latest version.
         if schema.trim().is_empty() {
             return Err(format!("{} is empty; write the schema into it", self.file.display()).into());
@@ -210,14 +210,14 @@ impl Show {
         if !self.output.is_json() {
             return Ok(print_text(&format!("{}\n", version.schema.trim_end()))?);
         }
-        let mut facts = Facts::new();
-        facts.fact("subject", version.subject.as_str());
-        facts.fact("version", version.version);
-        facts.fact("id", version.id);
-        facts.fact("type", version.format.name().to_lowercase());
-        facts.fact("schema", version.schema.as_str());
-        facts.fact("references", serde_json::to_value(&version.references)?);
-        Ok(self.output.print_facts(&facts, None)?)
+        let mut details = Details::new();
+        details.field("subject", version.subject.as_str());
+        details.field("version", version.version);
+        details.field("id", version.id);
+        details.field("type", version.format.name().to_lowercase());
+        details.field("schema", version.schema.as_str());
+        details.field("references", serde_json::to_value(&version.references)?);
+        Ok(self.output.print_details(&details, None)?)
     }
 }
 

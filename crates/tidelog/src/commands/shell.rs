@@ -49,7 +49,7 @@ impl Man {
     pub(crate) fn run(self, cli: Command) -> Result<(), Box<dyn Error>> {
         if let Some(dir) = self.dir {
             return clap_mangen::generate_to(cli, &dir)
-                .map_err(|why| format!("cannot write to {}: {why}", dir.display()).into());
+                .map_err(|err| format!("cannot write to {}: {err}", dir.display()).into());
         }
         let mut command = cli.disable_help_subcommand(true);
         // This gives each subcommand its full name.

@@ -14,7 +14,7 @@ mod delete_records;
 use super::Failure;
 use super::confirm::Confirm;
 use super::connect::Connect;
-use super::output::{Facts, Output, Table, count};
+use super::output::{Details, Output, Table, count};
 use alter::Alter;
 use delete_records::DeleteRecords;
 
@@ -138,7 +138,7 @@ impl Create {
                     json!({ "topic": name, "created": true, "partitions": partitions, "replicas": replicas }),
                 ),
                 Ok(None) => (format!("{name} already exists"), json!({ "topic": name, "created": false })),
-                Err(why) => return report.end(Err(why)),
+                Err(err) => return report.end(Err(err)),
             };
             report.step(&line, object)?;
         }
@@ -156,8 +156,8 @@ impl Create {
         };
         match client.create_topic(&new).await {
             Ok(made) => Ok(Some(made)),
-            Err(why) if self.if_not_exists && why.code() == Some(ErrorCode::TopicAlreadyExists) => Ok(None),
-            Err(why) => Err(why.into()),
+            Err(err) if self.if_not_exists && err.code() == Some(ErrorCode::TopicAlreadyExists) => Ok(None),
+            Err(err) => Err(err.into()),
         }
     }
 }
@@ -196,7 +196,7 @@ impl Describe {
         Ok(self.output.print_all(&topics)?)
     }
 
-    async fn describe_one(client: &Client, topic: &str) -> Result<(Facts, Table), Failure> {
+    async fn describe_one(client: &Client, topic: &str) -> Result<(Details, Table), Failure> {
         let topic = client.topic(topic).await?;
         let all: Vec<i32> = topic.partitions.iter().map(|partition| partition.index).collect();
         let starts = client.list_offsets(&topic, &all, OffsetAt::Start).await?;
@@ -213,12 +213,12 @@ impl Describe {
                 ends.get(&partition.index).copied().into(),
             ]);
         }
-        let mut facts = Facts::new();
-        facts.fact("topic", topic.name.as_str());
-        facts.fact("id", topic.id.to_string());
-        facts.count("partitions", topic.partitions.len());
-        facts.fact("settings", own_settings(client, &topic.name).await?);
-        Ok((facts, table))
+        let mut details = Details::new();
+        details.field("topic", topic.name.as_str());
+        details.field("id", topic.id.to_string());
+        details.count("partitions", topic.partitions.len());
+        details.field("settings", own_settings(client, &topic.name).await?);
+        Ok((details, table))
     }
 }
 
@@ -234,8 +234,8 @@ impl Delete {
         self.confirm.ask(&format!("This deletes the topics and all their records: {}", self.topics.join(", ")))?;
         let mut report = self.output.step_report();
         for name in &self.topics {
-            if let Err(why) = client.delete_topic(name).await {
-                return report.end(Err(why.into()));
+            if let Err(err) = client.delete_topic(name).await {
+                return report.end(Err(err.into()));
             }
             report.step(&format!("deleted {name}"), json!({ "topic": name, "deleted": true }))?;
         }

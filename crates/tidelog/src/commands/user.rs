@@ -15,7 +15,7 @@ use super::Failure;
 use super::acl::{rules_in_words, table};
 use super::confirm::Confirm;
 use super::connect::{Connect, ConnectionSettings};
-use super::output::{Facts, Output, Table, print_text};
+use super::output::{Details, Output, Table, print_text};
 use crate::{ca, password};
 
 /// Subcommands of `tidelog user`.
@@ -242,10 +242,10 @@ impl Show {
     async fn print(&self, client: Client) -> Result<(), Failure> {
         let user = find_or_fail(&client, &self.name).await?;
         let rules = acls_of(&client, &self.name).await?;
-        let mut facts = Facts::new();
-        facts.fact("user", user.name);
-        facts.fact("mechanisms", user.mechanisms.iter().map(|mechanism| mechanism.name()).collect::<Vec<_>>());
-        Ok(self.output.print_facts(&facts, [&table(rules)])?)
+        let mut details = Details::new();
+        details.field("user", user.name);
+        details.field("mechanisms", user.mechanisms.iter().map(|mechanism| mechanism.name()).collect::<Vec<_>>());
+        Ok(self.output.print_details(&details, [&table(rules)])?)
     }
 }
 
@@ -271,11 +271,11 @@ impl Certificate {
         let (certificate, key) = ca::issue_for_client(&self.name)?;
         let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&path);
         let written = file.and_then(|mut file| file.write_all((key + &certificate).as_bytes()));
-        written.map_err(|why| format!("cannot create {}: {why}; choose another file with --out", path.display()))?;
+        written.map_err(|err| format!("cannot create {}: {err}; choose another file with --out", path.display()))?;
         let line = format!("the client certificate of {} is in {}", self.name, path.display());
         let mut report = self.output.step_report();
         report.step(&line, json!({ "user": self.name, "certificate": path }))?;
-        report.end(Ok(())).map_err(|why| -> Box<dyn Error> { why })
+        report.end(Ok(())).map_err(|err| -> Box<dyn Error> { err })
     }
 }
 
@@ -297,7 +297,7 @@ impl Remove {
                     };
                     report.step(&line, json!({ "user": name, "removed": true, "rules": rules.unwrap_or(0) }))?;
                 }
-                Err(why) => return report.end(Err(why)),
+                Err(err) => return report.end(Err(err)),
             }
         }
         report.end(Ok(()))
@@ -317,8 +317,8 @@ fn parse_name(text: &str) -> Result<String, String> {
 async fn find_or_fail(client: &Client, name: &str) -> Result<ClusterUser, Failure> {
     let users = client.users().await?;
     let near = client::nearest(name, users.iter().map(|user| user.name.as_str()));
-    let remedy =
+    let hint =
         near.map_or_else(|| "`tidelog user list` lists all users".to_owned(), |near| format!("did you mean '{near}'?"));
     let found = users.into_iter().find(|user| user.name == name);
-    found.ok_or_else(|| format!("there is no user '{name}'; {remedy}").into())
+    found.ok_or_else(|| format!("there is no user '{name}'; {hint}").into())
 }

@@ -71,7 +71,8 @@ fn tidelog_variables_override_bitnami_ones_which_override_the_others_and_the_fil
 #[test]
 fn unknown_variables_are_reported_and_bad_values_name_their_variable() {
     let config = load(&["KAFKA_NUM_PARTITION=3", "KAFKA_HEAP_OPTS=-Xmx1G", "KAFKA_METRIC_REPORTERS=a.B"]);
-    let reported: Vec<_> = config.without_effect().into_iter().map(|(why, names)| format!("{names:?} {why}")).collect();
+    let reported: Vec<_> =
+        config.without_effect().into_iter().map(|(reason, names)| format!("{names:?} {reason}")).collect();
     assert_eq!(
         reported,
         [r#"["KAFKA_NUM_PARTITION"] Apache Kafka 4.4 has no such setting: did you mean num.partitions?"#]

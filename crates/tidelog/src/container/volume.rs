@@ -26,12 +26,13 @@ pub(super) fn default_data_dir(root: &Path) -> PathBuf {
 
 /// Rejects a directory that Kafka has written. A broker that started empty beside those files would seem to have lost them.
 pub(super) fn reject_kafka_data(dir: &Path) -> Result<(), String> {
-    match dir.join("meta.properties").exists() && !dir.join("tidelog.meta").exists() {
-        true => Err(format!(
+    if dir.join("meta.properties").exists() && !dir.join("tidelog.meta").exists() {
+        Err(format!(
             "{} has Apache Kafka's data, which Tidelog cannot read and has not changed: mount a new volume there",
             dir.display()
-        )),
-        false => Ok(()),
+        ))
+    } else {
+        Ok(())
     }
 }
 

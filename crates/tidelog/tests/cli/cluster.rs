@@ -182,7 +182,7 @@ fn a_broker_that_is_away_is_told_with_what_to_do() {
     cluster.broker(3).kill().unwrap();
     let is_told = |problem: &Value| {
         problem["problem"].as_str().is_some_and(|what| what.starts_with("broker 3 (127."))
-            && problem["remedy"].as_str().is_some_and(|remedy| remedy.starts_with("restart it"))
+            && problem["remedy"].as_str().is_some_and(|hint| hint.starts_with("restart it"))
     };
     let status = wait_for(at, "told to be away", |status| {
         of_broker(status, 3)["state"] == "away" && status["problems"].as_array().unwrap().iter().any(is_told)

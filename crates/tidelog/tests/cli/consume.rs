@@ -51,7 +51,7 @@ fn reading_ends_when_nothing_has_come_for_as_long_as_it_may_wait() {
 }
 
 #[test]
-fn an_offset_that_is_not_there_is_refused_with_those_that_are() {
+fn an_offset_that_is_not_there_is_rejected_with_those_that_are() {
     let broker = ten_records();
     let at = &broker.address();
     assert_eq!(fail(at, &["consume", "t", "--offset", "11"]), "t-0 has no offset 11: it holds 0 to 9");
@@ -192,9 +192,9 @@ fn committed_records_are_read_as_an_argument_or_a_file_says() {
     std::fs::write(&path, "isolation.level=read_committed\n").unwrap();
     assert_eq!(run(at, &[&last[..], &["--command-config", &path]].concat()), "9\n");
     std::fs::write(&path, "isolation.level=committed\n").unwrap();
-    let refused = fail(at, &[&last[..], &["--command-config", &path]].concat());
+    let rejected = fail(at, &[&last[..], &["--command-config", &path]].concat());
     let allowed = "must be read_committed or read_uncommitted";
-    assert_eq!(refused, format!("{path}:1: isolation.level = committed: {allowed}"));
+    assert_eq!(rejected, format!("{path}:1: isolation.level = committed: {allowed}"));
     let shared = finish(at, &["consume", "t", "--share", "g", "--read-committed"]);
     assert!(shared.stderr.contains("cannot be used with"), "{}", shared.stderr);
 }

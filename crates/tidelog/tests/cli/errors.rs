@@ -46,11 +46,11 @@ fn the_settings_of_a_kafka_client_say_where_the_broker_is() {
     };
     let listed = with(format!("bootstrap.servers : {}\r\nkey.serializer=any\r\n", broker.address()));
     assert_eq!(listed.success().unwrap().stdout, "t\t1\t1\n");
-    let refused = failure(with("\nsecurity.protocol=SASL_SSL\n".to_owned()));
-    assert_eq!(refused, "the settings file has no user; add --user");
-    let refused = failure(with("\nsecurity.protocol=TLS\n".to_owned()));
+    let rejected = failure(with("\nsecurity.protocol=SASL_SSL\n".to_owned()));
+    assert_eq!(rejected, "the settings file has no user; add --user");
+    let rejected = failure(with("\nsecurity.protocol=TLS\n".to_owned()));
     let allowed = "must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL";
-    assert_eq!(refused, format!("{path}:2: security.protocol = TLS: {allowed}"));
+    assert_eq!(rejected, format!("{path}:2: security.protocol = TLS: {allowed}"));
 }
 
 #[test]
@@ -110,7 +110,7 @@ fn repair_finds_out_whose_directory_it_is() {
     let mut broker = Broker::launch().binary(Path::new(TIDELOG)).set("node.id", 4).start().unwrap();
     broker.stop().unwrap();
     let dir = broker.data_dir().display().to_string();
-    let repaired = finish("", &["repair", "--data-dir", &dir]).success().unwrap_or_else(|why| panic!("{why}"));
+    let repaired = finish("", &["repair", "--data-dir", &dir]).success().unwrap_or_else(|err| panic!("{err}"));
     assert_eq!(repaired.stderr, "no shard is corrupt\n");
 }
 

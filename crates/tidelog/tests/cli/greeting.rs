@@ -36,10 +36,10 @@ fn a_broker_with_kafkas_settings_shows_its_first_administrator_how_to_log_in() {
 }
 
 #[test]
-fn a_password_for_no_administrator_is_refused() {
-    let refused = Broker::launch().binary(Path::new(TIDELOG)).argument("--admin-password-file").argument("/dev/null");
-    let refused = refused.start().map(|_| ()).unwrap_err().to_string();
-    assert!(refused.contains("there is no administrator; start with --secure"), "{refused}");
+fn a_password_for_no_administrator_is_rejected() {
+    let rejected = Broker::launch().binary(Path::new(TIDELOG)).argument("--admin-password-file").argument("/dev/null");
+    let rejected = rejected.start().map(|_| ()).unwrap_err().to_string();
+    assert!(rejected.contains("there is no administrator; start with --secure"), "{rejected}");
 }
 
 /// Topics seem to be gone if the broker starts in another folder, or before its disk is mounted.

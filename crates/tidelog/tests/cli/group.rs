@@ -25,8 +25,8 @@ fn groups_are_moved_listed_described_and_deleted() {
     assert_eq!(run(at, &["group", "list"]), "billing\tEmpty\tclassic\n");
     let committed = || {
         let described = run(at, &["group", "describe", "billing"]);
-        let (facts, table) = described.split_once("\n\n").expect("facts, then a table");
-        assert!(facts.contains("group\tbilling\nstate\tEmpty\n"), "{facts}");
+        let (details, table) = described.split_once("\n\n").expect("facts, then a table");
+        assert!(details.contains("group\tbilling\nstate\tEmpty\n"), "{details}");
         table.to_owned()
     };
     assert_eq!(committed(), "a\t0\t3\t3\t0\t-\t-\norders\t1\t0\t0\t0\t-\t-\n");
@@ -66,8 +66,9 @@ fn groups_are_shown_beside_one_that_cannot_be() {
     run(at, &["consume", "a", "--share", "tasters", "--count", "1"]);
     let described = finish(at, &["group", "describe", "tasters", "billing"]);
     assert!(described.stdout.starts_with("group\tbilling\n"), "{}", described.stdout);
-    let why = "describing group tasters failed: it is a share group; describe it with `tidelog queue describe tasters`";
-    assert_eq!(failure(described), why);
+    let reason =
+        "describing group tasters failed: it is a share group; describe it with `tidelog queue describe tasters`";
+    assert_eq!(failure(described), reason);
 }
 
 #[test]
@@ -76,11 +77,11 @@ fn a_group_or_partition_that_is_not_there_is_named() {
     let at = &broker.address();
     run(at, &["topic", "create", "a"]);
     for arguments in [["group", "describe", "nobody"], ["group", "delete", "nobody"]] {
-        let why = fail(at, &arguments);
-        assert!(why.contains("group nobody failed") && why.contains("not"), "{why}");
+        let reason = fail(at, &arguments);
+        assert!(reason.contains("group nobody failed") && reason.contains("not"), "{reason}");
     }
-    let why = fail(at, &["group", "reset-offsets", "nobody", "--to", "start"]);
-    assert!(why.contains("nobody has no committed offsets") && why.contains("--topic"), "{why}");
-    let why = fail(at, &["group", "reset-offsets", "nobody", "--topic", "a:7", "--to", "start"]);
-    assert_eq!(why, "topic a does not have this partition: it has 1, counted from 0");
+    let reason = fail(at, &["group", "reset-offsets", "nobody", "--to", "start"]);
+    assert!(reason.contains("nobody has no committed offsets") && reason.contains("--topic"), "{reason}");
+    let reason = fail(at, &["group", "reset-offsets", "nobody", "--topic", "a:7", "--to", "start"]);
+    assert_eq!(reason, "topic a does not have this partition: it has 1, counted from 0");
 }

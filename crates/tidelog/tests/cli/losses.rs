@@ -112,8 +112,8 @@ fn a_cluster_continues_from_its_last_disk_when_an_operator_accepts_the_risk() {
 
     let survivor = &cluster.brokers()[2];
     for (ids, problem) in [("2,3", "broker 3 owns this directory"), ("1,7", "broker 7 is in none")] {
-        let refused = repair(survivor, &["--lost-brokers", ids, "--accept-loss"]);
-        assert!(!refused.status.success() && refused.stderr.contains(problem), "{}", refused.stderr);
+        let rejected = repair(survivor, &["--lost-brokers", ids, "--accept-loss"]);
+        assert!(!rejected.status.success() && rejected.stderr.contains(problem), "{}", rejected.stderr);
     }
     assert!(repair(survivor, &["--lost-brokers", "1"]).stderr.contains("no Raft group needs this broker"));
     let shown = repair(survivor, &["--lost-brokers", "1,2"]);

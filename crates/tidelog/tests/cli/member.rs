@@ -43,8 +43,11 @@ fn a_group_is_not_moved_while_somebody_reads() {
     write(at, "t", "one\n");
     let mut reader = spawn(at, &["consume", "t", "--group", "g", "--from-beginning"]);
     reader.wait_for_lines("one", 1, LIMIT).unwrap();
-    let why = fail(at, &["group", "reset-offsets", "g", "--topic", "t", "--to", "start", "--execute"]);
-    assert!(why.starts_with("g has members: tidelog") && why.contains(" at 127.0.0.1; stop them first"), "{why}");
+    let reason = fail(at, &["group", "reset-offsets", "g", "--topic", "t", "--to", "start", "--execute"]);
+    assert!(
+        reason.starts_with("g has members: tidelog") && reason.contains(" at 127.0.0.1; stop them first"),
+        "{reason}"
+    );
 }
 
 #[test]

@@ -19,8 +19,8 @@ fn a_number_of_the_wrong_kind_is_rejected_with_the_accepted_forms() {
         &["group", "reset-offsets", "g", "--topic", "t", "--to", TIMESTAMP, "--execute"],
         &["topic", "delete-records", "t", "--before", TIMESTAMP],
     ] {
-        let why = fail(at, command);
-        assert!(why.contains("is ambiguous") && why.contains("2026-05-01T12:30"), "{command:?}: {why}");
+        let reason = fail(at, command);
+        assert!(reason.contains("is ambiguous") && reason.contains("2026-05-01T12:30"), "{command:?}: {reason}");
     }
     let in_seconds = finish(at, &["consume", "t", "--no-follow", "--from", "1777638600"]);
     assert!(!in_seconds.status.success() && in_seconds.stderr.contains("is ambiguous"), "{}", in_seconds.stderr);

@@ -66,8 +66,8 @@ fn a_line_without_a_key_is_named_and_those_before_it_are_written() {
     let broker = start_broker();
     let at = &broker.address();
     run(at, &["topic", "create", "t"]);
-    let refused = failure(produce(at, &["t", "-k", ":"], "a:1\nb:2\nno key\nc:3\n"));
-    assert_eq!(refused, "line 3 has no key: there is no ':' in it (2 records were written)");
+    let rejected = failure(produce(at, &["t", "-k", ":"], "a:1\nb:2\nno key\nc:3\n"));
+    assert_eq!(rejected, "line 3 has no key: there is no ':' in it (2 records were written)");
     assert_eq!(run(at, &["consume", "t", "-b", "--no-follow"]), "1\n2\n");
 }
 
@@ -85,16 +85,16 @@ fn text_is_read_alike_from_every_editor() {
     std::fs::write(&good, "x\n").unwrap();
     let utf_16: Vec<u8> = "x\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
     std::fs::write(&bad, utf_16).unwrap();
-    let refused = failure(produce(at, &["untouched", &good, &bad], ""));
-    assert!(refused.starts_with(&format!("{bad} is in UTF-16 without a byte order mark: convert it")), "{refused}");
+    let rejected = failure(produce(at, &["untouched", &good, &bad], ""));
+    assert!(rejected.starts_with(&format!("{bad} is in UTF-16 without a byte order mark: convert it")), "{rejected}");
     assert!(!run(at, &["topic", "list"]).contains("untouched"), "written to before all files were looked at");
 }
 
 #[test]
 fn a_topic_is_made_if_the_broker_allows() {
     let strict = Broker::launch().binary(TIDELOG.as_ref()).set("auto.create.topics.enable", false).start().unwrap();
-    let refused = failure(produce(&strict.address(), &["t"], "a\n"));
-    assert_eq!(refused, "there is no topic 't'; create it with `tidelog topic create t`");
+    let rejected = failure(produce(&strict.address(), &["t"], "a\n"));
+    assert_eq!(rejected, "there is no topic 't'; create it with `tidelog topic create t`");
 
     let broker = start_broker();
     write(&broker.address(), "t", "a\n");

@@ -45,11 +45,11 @@ fn a_queue_hands_out_each_record_and_takes_back_the_dead_ones() {
     write(at, "orders", "one\ntwo\n");
 
     // Who only wants to look must not take records from the workers, so this is no attempt.
-    let refused = fail(at, &["consume", "work", "--from-beginning", "--count", "1"]);
-    assert!(refused.starts_with("work is a queue, so reading it takes records from its workers"), "{refused}");
+    let rejected = fail(at, &["consume", "work", "--from-beginning", "--count", "1"]);
+    assert!(rejected.starts_with("work is a queue, so reading it takes records from its workers"), "{rejected}");
     assert!(
-        refused.contains("`tidelog consume orders`") && refused.contains("`tidelog queue describe work`"),
-        "{refused}"
+        rejected.contains("`tidelog consume orders`") && rejected.contains("`tidelog queue describe work`"),
+        "{rejected}"
     );
 
     // A worker that never acknowledges gets the same record again each time, until it is dead.
@@ -153,7 +153,7 @@ fn a_queue_that_is_purged_hands_out_only_what_comes_later() {
 }
 
 #[test]
-fn a_queue_that_cannot_be_is_refused_with_the_remedy() {
+fn a_queue_that_cannot_be_is_rejected_with_the_hint() {
     let broker = start_broker();
     let at = &broker.address();
     run(at, &["topic", "create", "orders"]);

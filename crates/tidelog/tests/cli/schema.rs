@@ -33,8 +33,8 @@ fn values_with_a_schema_are_written_and_printed_as_json() {
         run(at, &[&all[..], &["-o", "json"]].concat()).contains(r#""value":"\u0000\u0000\u0000\u0000\u0001\u000e""#)
     );
     assert!(run(at, &[&all[..], &["-o", "json", "--decode", "always"]].concat()).contains(r#""value":"{\"id\":7}""#));
-    let why = failure(produce(at, &["orders", "--schema", "orders-value"], "{\"id\": \"x\"}\n"));
-    assert!(why.starts_with("line 1 does not match the schema: id must be int"), "{why}");
+    let reason = failure(produce(at, &["orders", "--schema", "orders-value"], "{\"id\": \"x\"}\n"));
+    assert!(reason.starts_with("line 1 does not match the schema: id must be int"), "{reason}");
     write(at, "plain", "\0text\n");
     assert_eq!(run(at, &["consume", "plain", "-b", "--no-follow"]), "\0text\n");
 }
@@ -48,8 +48,8 @@ fn schemas_are_listed_checked_and_deleted() {
     let proto = file(folder.path(), "other.proto", "syntax = \"proto3\";\nmessage Other {}\n");
     run(at, &["schema", "register", "orders-value", &order]);
     run(at, &["schema", "register", "other", &proto]);
-    let why = fail(at, &["schema", "check", "orders-value", &wider]);
-    assert!(why.contains("'item' in the new schema has no default"), "{why}");
+    let reason = fail(at, &["schema", "check", "orders-value", &wider]);
+    assert!(reason.contains("'item' in the new schema has no default"), "{reason}");
     run(at, &["schema", "check", "orders-value", &order]);
     let listed = json(at, &["schema", "list"]);
     let first =

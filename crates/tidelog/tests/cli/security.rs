@@ -23,7 +23,7 @@ impl Secure {
         let home = tempfile::tempdir().unwrap();
         let config = home.path().join("config").display().to_string();
         let launch = Broker::launch().binary(Path::new(TIDELOG)).argument("--secure").env("XDG_CONFIG_HOME", &config);
-        let mut broker = launch.start().unwrap_or_else(|why| panic!("{why}"));
+        let mut broker = launch.start().unwrap_or_else(|err| panic!("{err}"));
         // The only line with five groups of letters.
         let password = |line: &str| Some(line.trim().to_owned()).filter(|word| word.split('-').count() == 5);
         let password = |line: &str| password(line).filter(|word| !word.contains(' '));
@@ -42,13 +42,13 @@ impl Secure {
     #[track_caller]
     fn finish(&self, user: &str, password: &str, arguments: &[&str]) -> Finished {
         let child = Child::spawn(&mut self.command(user, password, arguments)).unwrap();
-        child.finish(LIMIT).unwrap_or_else(|why| panic!("{why}"))
+        child.finish(LIMIT).unwrap_or_else(|err| panic!("{err}"))
     }
 
     /// Runs a command of the administrator, which must succeed.
     #[track_caller]
     fn admin(&self, arguments: &[&str]) -> String {
-        self.finish("admin", &self.password, arguments).success().unwrap_or_else(|why| panic!("{why}")).stdout
+        self.finish("admin", &self.password, arguments).success().unwrap_or_else(|err| panic!("{err}")).stdout
     }
 }
 
@@ -71,8 +71,8 @@ fn a_new_user_can_do_what_it_was_made_for_and_nothing_else() {
     let password = printed.split_once("TIDELOG_PASSWORD=").unwrap().1.split_whitespace().next().unwrap();
     let topics = secure.finish("shop", password, &["topic", "list"]).success().unwrap().stdout;
     assert_eq!(topics, "orders\t1\t1\n");
-    let refused = failure(secure.finish("shop", password, &["topic", "delete", "orders", "--yes"]));
-    assert!(refused.contains("an administrator can allow it with `tidelog acl add`"), "{refused}");
+    let rejected = failure(secure.finish("shop", password, &["topic", "delete", "orders", "--yes"]));
+    assert!(rejected.contains("an administrator can allow it with `tidelog acl add`"), "{rejected}");
 
     assert_eq!(
         secure.admin(&["user", "list"]),
@@ -81,10 +81,10 @@ fn a_new_user_can_do_what_it_was_made_for_and_nothing_else() {
     assert_eq!(secure.admin(&["acl", "list", "shop"]).lines().count(), 4);
     secure.admin(&["user", "remove", "shop", "--yes"]);
     assert_eq!(secure.admin(&["acl", "list"]), "");
-    let refused = failure(secure.finish("shop", password, &["topic", "list"]));
+    let rejected = failure(secure.finish("shop", password, &["topic", "list"]));
     assert!(
-        refused.starts_with("authenticating as 'shop' failed") && refused.contains("check the user's name"),
-        "{refused}"
+        rejected.starts_with("authenticating as 'shop' failed") && rejected.contains("check the user's name"),
+        "{rejected}"
     );
 }
 
@@ -112,8 +112,8 @@ fn a_user_that_cannot_be_created_leaves_nothing() {
     secure.admin(&["acl", "add", "shop", "--allow", "read", "--topic", "orders"]);
     let rules = secure.admin(&["acl", "list"]);
     let rights = ["--consume", "orders", "--consume", "bills", "--produce", ""];
-    let refused = failure(secure.finish("admin", &secure.password, &[&["user", "add", "shop"], &rights[..]].concat()));
-    assert!(refused.contains("empty resource name"), "{refused}");
+    let rejected = failure(secure.finish("admin", &secure.password, &[&["user", "add", "shop"], &rights[..]].concat()));
+    assert!(rejected.contains("empty resource name"), "{rejected}");
     assert_eq!(secure.admin(&["user", "list"]), "admin\tSCRAM-SHA-256,SCRAM-SHA-512\n");
     assert_eq!(secure.admin(&["acl", "list"]), rules, "only the rule from before is there");
 }
@@ -122,19 +122,19 @@ fn a_user_that_cannot_be_created_leaves_nothing() {
 fn who_does_not_log_in_is_told_to() {
     let secure = Secure::start();
     let mut without = secure.command("", "", &["topic", "list", "--tls"]);
-    let refused = failure(Child::spawn(without.env_remove("TIDELOG_USER")).unwrap().finish(LIMIT).unwrap());
-    assert!(refused.contains("requires authentication; specify a user with --user"), "{refused}");
+    let rejected = failure(Child::spawn(without.env_remove("TIDELOG_USER")).unwrap().finish(LIMIT).unwrap());
+    assert!(rejected.contains("requires authentication; specify a user with --user"), "{rejected}");
     let mut open = secure.command("", "", &["topic", "list"]);
-    let refused = failure(Child::spawn(open.env_remove("TIDELOG_USER")).unwrap().finish(LIMIT).unwrap());
-    assert!(refused.contains("if it uses TLS, the client must use it, too"), "{refused}");
+    let rejected = failure(Child::spawn(open.env_remove("TIDELOG_USER")).unwrap().finish(LIMIT).unwrap());
+    assert!(rejected.contains("if it uses TLS, the client must use it, too"), "{rejected}");
     let mut stranger = secure.command("admin", &secure.password, &["topic", "list"]);
     let elsewhere = tempfile::tempdir().unwrap();
-    let refused =
+    let rejected =
         failure(Child::spawn(stranger.env("XDG_CONFIG_HOME", elsewhere.path())).unwrap().finish(LIMIT).unwrap());
-    assert!(refused.contains("--ca") || refused.contains("check the CA certificate"), "{refused}");
+    assert!(rejected.contains("--ca") || rejected.contains("check the CA certificate"), "{rejected}");
     // The environment has the administrator's password, which is not for others.
-    let refused = failure(secure.finish("admin", &secure.password, &["topic", "list", "--user", "shop"]));
-    assert!(refused.starts_with("there is no password for 'shop'"), "{refused}");
+    let rejected = failure(secure.finish("admin", &secure.password, &["topic", "list", "--user", "shop"]));
+    assert!(rejected.starts_with("there is no password for 'shop'"), "{rejected}");
 }
 
 #[test]
@@ -146,7 +146,7 @@ fn a_client_without_tls_gets_no_answer_that_it_could_misread() {
     let mut answer = Vec::new();
     let closed = stream.read_to_end(&mut answer);
     assert!(answer.is_empty(), "Kafka's Java clients read an alert as a length: {answer:?}");
-    assert!(closed.as_ref().err().is_none_or(|why| why.kind() == ErrorKind::ConnectionReset), "{closed:?}");
+    assert!(closed.as_ref().err().is_none_or(|reason| reason.kind() == ErrorKind::ConnectionReset), "{closed:?}");
 }
 
 #[test]
@@ -275,8 +275,8 @@ fn a_file_of_a_kafka_client_can_allow_a_certificate_for_another_host() {
         let mut list = command(&at, &["topic", "list", "--command-config"]);
         Child::spawn(list.arg(&file)).unwrap().finish(LIMIT).unwrap()
     };
-    let refused = failure(list(&settings));
-    assert!(refused.contains("not valid for name"), "{refused}");
+    let rejected = failure(list(&settings));
+    assert!(rejected.contains("not valid for name"), "{rejected}");
     assert_eq!(list(&(settings + "ssl.endpoint.identification.algorithm=\n")).success().unwrap().stdout, "");
 }
 
@@ -305,7 +305,7 @@ fn a_client_is_known_by_its_certificate() {
     let config = home.path().join("config").display().to_string();
     let launch = Broker::launch().binary(Path::new(TIDELOG)).argument("--secure").env("XDG_CONFIG_HOME", &config);
     let launch = launch.set("listener.security.protocol.map", "SASL_SSL:SSL").set("ssl.client.auth", "required");
-    let broker = launch.start().unwrap_or_else(|why| panic!("{why}"));
+    let broker = launch.start().unwrap_or_else(|err| panic!("{err}"));
     let run = |certificate: &str, arguments: &[&str]| {
         let mut command = command(&broker.address(), arguments);
         command.env("XDG_CONFIG_HOME", &config).current_dir(home.path());
@@ -317,18 +317,18 @@ fn a_client_is_known_by_its_certificate() {
     let made = run("", &["user", "certificate", "admin"]).success().unwrap().stdout;
     assert_eq!(made, "the client certificate of admin is in admin.pem\n");
     run("", &["user", "certificate", "shop", "--out", "s.pem"]).success().unwrap();
-    let refused = failure(run("", &["user", "certificate", "shop", "--out", "s.pem"]));
-    assert!(refused.contains("choose another file with --out"), "{refused}");
+    let rejected = failure(run("", &["user", "certificate", "shop", "--out", "s.pem"]));
+    assert!(rejected.contains("choose another file with --out"), "{rejected}");
     run("admin.pem", &["topic", "create", "orders", "other"]).success().unwrap();
     run("admin.pem", &["acl", "add", "shop", "--allow", "describe", "--topic", "orders"]).success().unwrap();
     assert_eq!(run("s.pem", &["topic", "list"]).success().unwrap().stdout, "orders\t1\t1\n");
-    let refused = failure(run("", &["topic", "list", "--tls"]));
-    assert!(refused.contains("it requires a client certificate; specify one with --certificate"), "{refused}");
+    let rejected = failure(run("", &["topic", "list", "--tls"]));
+    assert!(rejected.contains("it requires a client certificate; specify one with --certificate"), "{rejected}");
     let mut foreign = command("", &["user", "certificate", "admin", "--out", "foreign.pem"]);
     foreign.env("XDG_CONFIG_HOME", home.path().join("elsewhere")).current_dir(home.path());
     Child::spawn(&mut foreign).unwrap().finish(LIMIT).unwrap().success().unwrap();
-    let refused = failure(run("foreign.pem", &["topic", "list"]));
-    assert!(refused.contains("it does not trust the CA of the client certificate"), "{refused}");
+    let rejected = failure(run("foreign.pem", &["topic", "list"]));
+    assert!(rejected.contains("it does not trust the CA of the client certificate"), "{rejected}");
 }
 
 /// Kafka's operators renew certificates like this.
@@ -338,8 +338,8 @@ fn a_listener_gets_another_certificate_while_the_broker_runs() {
     let file = secure.home.path().join("new.pem");
     let set = |path: &Path| format!("listener.name.sasl_ssl.ssl.keystore.location={}", path.display());
     let change = |setting: &str| secure.finish("admin", &secure.password, &["config", "set", "broker", "1", setting]);
-    let refused = failure(change(&set(&file)));
-    assert!(refused.contains("cannot read") && refused.contains("new.pem"), "{refused}");
+    let rejected = failure(change(&set(&file)));
+    assert!(rejected.contains("cannot read") && rejected.contains("new.pem"), "{rejected}");
     let key = KeyPair::generate().unwrap();
     let address = secure.broker.address();
     let new = CertificateParams::new([address.split(':').next().unwrap().to_owned()]).unwrap();
@@ -354,7 +354,7 @@ fn a_listener_gets_another_certificate_while_the_broker_runs() {
 }
 
 #[test]
-fn the_log_says_who_was_refused_what_and_who_changed_what() {
+fn the_log_says_who_was_rejected_what_and_who_changed_what() {
     let mut secure = Secure::start();
     secure.admin(&["topic", "create", "orders"]);
     let password = secure.home.path().join("password");

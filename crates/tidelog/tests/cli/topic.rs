@@ -41,7 +41,7 @@ fn several_topics_are_described_and_changed_at_once() {
 }
 
 #[test]
-fn what_cannot_be_made_or_found_is_said_with_the_remedy() {
+fn what_cannot_be_made_or_found_is_said_with_the_hint() {
     let broker = start_broker();
     let at = &broker.address();
     run(at, &["topic", "create", "orders"]);
@@ -118,8 +118,8 @@ fn a_topic_is_changed() {
     let described = run(at, &["topic", "describe", "orders"]);
     assert!(described.contains("partitions\t3\nsettings\tcleanup.policy=compact\n"), "{described}");
 
-    let refused = fail(at, &["topic", "alter", "orders", "--set", "retention.mss=1", "--partitions", "4"]);
-    assert!(refused.contains("retention.mss"), "{refused}");
+    let rejected = fail(at, &["topic", "alter", "orders", "--set", "retention.mss=1", "--partitions", "4"]);
+    assert!(rejected.contains("retention.mss"), "{rejected}");
     let fewer = fail(at, &["topic", "alter", "orders", "--partitions", "2"]);
     assert!(fewer.starts_with("adding partitions to orders failed: "), "{fewer}");
     assert_eq!(run(at, &["topic", "list"]), "orders\t3\t1\n", "nothing was added where a setting was refused");

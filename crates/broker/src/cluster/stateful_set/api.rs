@@ -120,7 +120,7 @@ impl Pod {
     /// namespace is deleted.
     pub(super) async fn running_set(&self) -> io::Result<Option<StatefulSet>> {
         let set = match self.stateful_set().await {
-            Err(why) if why.kind() == io::ErrorKind::NotFound => return Ok(None),
+            Err(err) if err.kind() == io::ErrorKind::NotFound => return Ok(None),
             set => set?,
         };
         // Kubernetes deletes a namespace's pods first, and its StatefulSets only when the pods are gone. The service
@@ -134,12 +134,12 @@ impl Pod {
     /// Reads the StatefulSet.
     pub(super) async fn stateful_set(&self) -> io::Result<StatefulSet> {
         let set = &self.set;
-        self.get("apis/apps/v1", &format!("/statefulsets/{set}")).await.map_err(|why| {
+        self.get("apis/apps/v1", &format!("/statefulsets/{set}")).await.map_err(|err| {
             let message = format!(
-                "can't read the StatefulSet {set} ({why}); the pod must reach the Kubernetes API, and its service \
+                "can't read the StatefulSet {set} ({err}); the pod must reach the Kubernetes API, and its service \
                  account needs the get permission on the StatefulSet"
             );
-            io::Error::new(why.kind(), message)
+            io::Error::new(err.kind(), message)
         })
     }
 
@@ -149,7 +149,7 @@ impl Pod {
         let read = move || {
             let read = |name: &str| {
                 let file = read_certificate(&*disk, &Path::new(ACCOUNT).join(name));
-                let file = file.map_err(|why| io::Error::new(io::ErrorKind::PermissionDenied, why))?;
+                let file = file.map_err(|err| io::Error::new(io::ErrorKind::PermissionDenied, err))?;
                 String::from_utf8(file.text).map_err(io::Error::other)
             };
             io::Result::Ok((read("namespace")?, read("token")?))

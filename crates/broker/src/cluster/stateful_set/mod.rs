@@ -30,7 +30,7 @@ use majority::Majorities;
 use scale_down::ScaleDown;
 
 /// The interval for polling the StatefulSet and the cluster.
-const PAUSE: Duration = Duration::from_secs(1);
+const BACKOFF: Duration = Duration::from_secs(1);
 
 /// How long a stop waits for the first response of the Kubernetes API.
 const API_TIMEOUT: Duration = Duration::from_secs(60);
@@ -43,22 +43,25 @@ impl Broker {
     /// its majority. Does not wait if all pods are stopping.
     pub async fn leave_stateful_set(self: &Arc<Self>) {
         let Some(pod) = Pod::of(&self.config(), &self.env) else { return };
-        let (mut scale_down, mut majorities) = (ScaleDown::default(), Majorities::default());
-        let (mut log, begun, mut known) = (WaitLog::default(), Instant::now(), None);
+        let mut scale_down = ScaleDown::default();
+        let mut majorities = Majorities::default();
+        let mut log = WaitLog::default();
+        let begun = Instant::now();
+        let mut known = None;
         loop {
             match pod.running_set().await {
                 Ok(None) => break,
                 Ok(Some(set)) => known = Some(set),
                 // An uninstall deletes the permission together with the StatefulSet.
-                Err(why)
-                    if why.kind() == io::ErrorKind::PermissionDenied
+                Err(err)
+                    if err.kind() == io::ErrorKind::PermissionDenied
                         || (known.is_none() && begun.elapsed() > API_TIMEOUT) =>
                 {
-                    tracing::warn!("this broker stops without waiting, and keeps its replicas: {why}");
+                    tracing::warn!("this broker stops without waiting, and keeps its replicas: {err}");
                     break;
                 }
-                Err(why) if known.is_none() => log.waiting(&why.to_string()),
-                Err(why) => tracing::debug!(%why, "the last known StatefulSet is used"),
+                Err(err) if known.is_none() => log.waiting(&err.to_string()),
+                Err(err) => tracing::debug!(%err, "the last known StatefulSet is used"),
             }
             if let Some(set) = &known {
                 let reason = match scale_down.step(self, set).await {
@@ -69,7 +72,7 @@ impl Broker {
                 log.waiting(&reason);
             }
             // Two brokers that have blocked each other must not try again at the same time.
-            sleep(PAUSE / 2 + PAUSE * u32::from(self.env.random.bytes()[0]) / 256).await;
+            sleep(BACKOFF / 2 + BACKOFF * u32::from(self.env.random.bytes()[0]) / 256).await;
         }
         scale_down.finish(self).await;
     }

@@ -38,8 +38,8 @@ impl ScaleDown {
         // The drain of a pod that stays is the operator's, unless the set was scaled up again.
         if (set.is_surplus(own) || self.has_drained) && own.drained != leaves {
             self.has_drained |= leaves;
-            if let Err(why) = broker.try_set_drained(leaves).await {
-                return Some(format!("the controller can't be told that this broker leaves or stays: {why}"));
+            if let Err(err) = broker.try_set_drained(leaves).await {
+                return Some(format!("the controller can't be told that this broker leaves or stays: {err}"));
             }
             self.has_drained = leaves;
         }
@@ -83,8 +83,8 @@ impl ScaleDown {
         // `tidelog cluster status` reports this broker and the fix.
         let unregister = Command::UnregisterBroker(UnregisterBroker { id: broker.id() });
         let submitted = timeout(UNREGISTER_TIMEOUT, broker.controller.submit(unregister)).await;
-        if let Ok(Err(why @ SubmitError::NotController { .. })) = submitted {
-            return Some(format!("the cluster has not let this broker leave yet: {why}"));
+        if let Ok(Err(err @ SubmitError::NotController { .. })) = submitted {
+            return Some(format!("the cluster has not let this broker leave yet: {err}"));
         }
         self.has_drained = false;
         tracing::info!("this broker has left the cluster");
@@ -94,9 +94,9 @@ impl ScaleDown {
     /// Cancels an unfinished drain, which would otherwise continue when the broker starts again.
     pub(super) async fn finish(self, broker: &Broker) {
         if self.has_drained
-            && let Err(why) = broker.try_set_drained(false).await
+            && let Err(err) = broker.try_set_drained(false).await
         {
-            tracing::warn!(%why, "this broker stays drained; run `tidelog cluster undrain {}` when it is back", broker.id());
+            tracing::warn!(%err, "this broker stays drained; run `tidelog cluster undrain {}` when it is back", broker.id());
         }
         if self.is_keeper {
             tracing::warn!(

@@ -6,13 +6,14 @@ use node::{Env, OtherBrokers};
 use tokio::time::sleep;
 
 use super::api::Pod;
-use super::{PAUSE, WaitLog};
+use super::{BACKOFF, WaitLog};
 
 /// Waits while the StatefulSet says that this pod has no Service for external clients. The broker would advertise an
 /// address that leads nowhere. A start does not wait for an unreachable Kubernetes API.
 pub(crate) async fn wait_for_service(config: &BrokerConfig, env: &Env) {
     let Some(pod) = Pod::of(config, env) else { return };
-    let (mut log, mut is_missing) = (WaitLog::default(), false);
+    let mut log = WaitLog::default();
+    let mut is_missing = false;
     loop {
         if let Ok(set) = pod.stateful_set().await {
             is_missing = set.external_services().is_some_and(|services| pod.ordinal >= services);
@@ -24,7 +25,7 @@ pub(crate) async fn wait_for_service(config: &BrokerConfig, env: &Env) {
             "it has no Service for external clients, because kubectl scale does not create one; run helm upgrade \
              with the new number of replicas",
         );
-        sleep(PAUSE).await;
+        sleep(BACKOFF).await;
     }
 }
 
@@ -36,7 +37,7 @@ pub(crate) fn other_pods(config: &BrokerConfig, env: &Env) -> Option<OtherBroker
     Some(Box::new(move || {
         let (pod, domain) = (pod.clone(), domain.clone());
         Box::pin(async move {
-            let set = pod.stateful_set().await.map_err(|why| why.to_string())?;
+            let set = pod.stateful_set().await.map_err(|err| err.to_string())?;
             let address = |ordinal| HostPort { host: format!("{}-{ordinal}{domain}", pod.set), port: own.port };
             Ok(set.ordinals().filter(|ordinal| *ordinal != pod.ordinal).map(address).collect())
         })

@@ -96,7 +96,7 @@ fn epochs_must_follow_each_other() {
 }
 
 #[test]
-fn an_unknown_session_is_refused() {
+fn an_unknown_session_is_rejected() {
     assert_eq!(plan(&sessions(), 9, 1, vec![]).err(), Some(ErrorCode::FetchSessionIdNotFound));
 }
 

@@ -19,7 +19,7 @@ fn room() -> DiskSpace {
 
 fn admits(room: &DiskSpace, live_bytes: u64, bytes: u64) -> bool {
     let admitted = room.admit(&Health::default(), live_bytes, bytes as usize);
-    admitted.inspect_err(|refused| assert_eq!(refused.code, ErrorCode::KafkaStorageError)).is_ok()
+    admitted.inspect_err(|rejected| assert_eq!(rejected.code, ErrorCode::KafkaStorageError)).is_ok()
 }
 
 #[test]

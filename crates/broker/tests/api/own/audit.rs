@@ -60,7 +60,7 @@ impl Log {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_producer_that_may_write_to_no_topic_is_refused_for_all_of_them() {
+async fn a_producer_that_may_write_to_no_topic_is_rejected_for_all_of_them() {
     let (log, _guard) = Log::record();
     let target = target("audit::producer", &Rc::new(start(&SimDisk::new(0), &[]).await));
     let request = InitProducerIdRequest::default().with_transactional_id(None).with_transaction_timeout_ms(60_000);

@@ -39,10 +39,10 @@ async fn each_shard_is_described_like_the_controller() {
 #[tokio::test(start_paused = true)]
 async fn a_broker_that_carries_something_is_not_forgotten() {
     let mut connection = alone().await.connect().await;
-    let refused = connection.call_unrecorded(0, &UnregisterBrokerRequest::default().with_broker_id(BrokerId(1))).await;
-    assert_eq!(error(refused.error_code), ErrorCode::InvalidRequest);
-    let why = refused.error_message.unwrap();
-    assert!(why.contains("replicas in 2 shard(s)") && why.contains("tidelog cluster drain 1"), "{why}");
+    let rejected = connection.call_unrecorded(0, &UnregisterBrokerRequest::default().with_broker_id(BrokerId(1))).await;
+    assert_eq!(error(rejected.error_code), ErrorCode::InvalidRequest);
+    let reason = rejected.error_message.unwrap();
+    assert!(reason.contains("replicas in 2 shard(s)") && reason.contains("tidelog cluster drain 1"), "{reason}");
 }
 
 #[tokio::test(start_paused = true)]

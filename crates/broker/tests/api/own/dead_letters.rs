@@ -6,7 +6,7 @@ use disk::SimDisk;
 use model::{Clock, ErrorCode, SystemClock};
 use record::{BatchBuilder, BatchView, Records};
 
-use crate::incremental_alter_configs::{GROUP, SET, TOPIC, alter, refused, value};
+use crate::incremental_alter_configs::{GROUP, SET, TOPIC, alter, rejected, value};
 use crate::own::{start, target};
 use crate::queues::{DEAD_LETTERS, REJECT, Worker, configure, write};
 use crate::support::requests::{fetch, list_offsets, produce, produced};
@@ -84,14 +84,14 @@ async fn a_large_record_is_in_its_dead_letter_if_the_topic_allows_that() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_topic_where_dead_letters_would_be_lost_or_come_again_is_refused() {
+async fn a_topic_where_dead_letters_would_be_lost_or_come_again_is_rejected() {
     let running = Rc::new(start(&SimDisk::new(0), &[]).await);
     let target = target("dead_letters::refused", &running);
     let source = target.topic_with("a", 1, &[ENABLE]).await;
     let queue = target.topic_with("queue", 1, &[ENABLE, ("queue.topic", &source.name)]).await;
     let compacted = target.topic_with("compacted", 1, &[ENABLE, ("cleanup.policy", "delete,compact")]).await;
     let mut connection = target.connect().await;
-    for (topic, why) in [
+    for (topic, reason) in [
         (&source, "can't go to NAME, where they would be delivered again; choose another topic"),
         (&queue, "the topic NAME is a queue, which can't store dead letters; choose another topic"),
         (
@@ -99,9 +99,9 @@ async fn a_topic_where_dead_letters_would_be_lost_or_come_again_is_refused() {
             "the topic NAME is compacted, which deletes dead letters with the same key; set its cleanup.policy to delete",
         ),
     ] {
-        let why = why.replace("can't go", "the dead letters of NAME can't go").replace("NAME", &topic.name);
+        let reason = reason.replace("can't go", "the dead letters of NAME can't go").replace("NAME", &topic.name);
         let settings = [(DEAD_LETTERS, SET, Some(topic.name.as_str())), (COPY_RECORD.0, SET, Some("true"))];
         let answer = alter(&mut connection, GROUP, &queue.name, &settings).await;
-        assert_eq!(answer, refused(ErrorCode::InvalidConfig, &why));
+        assert_eq!(answer, rejected(ErrorCode::InvalidConfig, &reason));
     }
 }

@@ -51,8 +51,8 @@ async fn a_client_logs_in_again_before_its_login_expires_or_is_cut_off() {
     }
     drop(target.connect_as("other").await);
     tokio::time::sleep(Duration::from_secs(2)).await;
-    let refused = log_in_again(&mut connection, "other").await;
-    assert_eq!(error(refused.error_code), ErrorCode::SaslAuthenticationFailed);
+    let rejected = log_in_again(&mut connection, "other").await;
+    assert_eq!(error(rejected.error_code), ErrorCode::SaslAuthenticationFailed);
     connection.expect_close().await;
 
     let mut late = target.connect_as("shop").await;
@@ -130,7 +130,7 @@ async fn a_client_with_a_signed_token_is_the_user_that_it_names() {
     log.wait_for("connection rejected").await;
 
     let (mut connection, _) = log_in_with(&target, &issuer.token("shop", "web", 60)).await;
-    let refused = say(&mut connection, vec![1]).await;
-    assert_eq!(error(refused.error_code), ErrorCode::SaslAuthenticationFailed);
+    let rejected = say(&mut connection, vec![1]).await;
+    assert_eq!(error(rejected.error_code), ErrorCode::SaslAuthenticationFailed);
     connection.expect_close().await;
 }

@@ -224,7 +224,7 @@ async fn a_commit_counts_though_the_first_references_of_the_lane_are_deleted() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_refused_commit_acknowledges_nothing() {
+async fn a_rejected_commit_acknowledges_nothing() {
     let running = Rc::new(start(&SimDisk::new(0), &[]).await);
     let target = target("queues::refused_commit", &running);
     let topic = target.topic("a").await;
@@ -237,8 +237,8 @@ async fn a_refused_commit_acknowledges_nothing() {
 
     // Only members of a group may commit with a generation, and this group has none.
     let stale = commit(9, &group, &queue, 0, 1).with_generation_id_or_member_epoch(5);
-    let refused = connection.call_unrecorded(9, &stale).await;
-    assert_eq!(error(refused.topics[0].partitions[0].error_code), ErrorCode::GroupIdNotFound);
+    let rejected = connection.call_unrecorded(9, &stale).await;
+    assert_eq!(error(rejected.topics[0].partitions[0].error_code), ErrorCode::GroupIdNotFound);
     let again = read(&mut connection, &queue, 0, 0).await;
     assert_eq!((&*again[0].value, again[0].header("queue.attempt")), ("a", Some("2")));
 }

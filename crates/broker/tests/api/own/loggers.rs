@@ -9,7 +9,7 @@ use disk::SimDisk;
 use model::{ErrorCode, Mutex};
 use tracing::level_filters::LevelFilter;
 
-use crate::incremental_alter_configs::{APPEND, DELETE, DONE, SET, alter, change, refused, request, value};
+use crate::incremental_alter_configs::{APPEND, DELETE, DONE, SET, alter, change, rejected, request, value};
 use crate::own::{start, target};
 
 /// Kafka's code of the resource type BROKER_LOGGER.
@@ -54,7 +54,7 @@ async fn levels_are_shown_set_and_taken_back() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_can_not_be_is_refused_in_kafkas_words() {
+async fn what_can_not_be_is_rejected_in_kafkas_words() {
     let running = Rc::new(start(&SimDisk::new(0), &[]).await);
     running.broker.set_loggers(Arc::<Levels>::default());
     let mut connection = target("loggers::refused", &running).connect().await;
@@ -71,7 +71,7 @@ async fn what_can_not_be_is_refused_in_kafkas_words() {
     ] {
         let found =
             alter(&mut connection, LOGGER, broker, &[("shard", SET, Some("ERROR")), (logger, operation, level)]).await;
-        assert_eq!(found, refused(code, message));
+        assert_eq!(found, rejected(code, message));
     }
     assert_eq!(value(&mut connection, LOGGER, "1", "shard").await, ("WARN".to_owned(), 6));
 }

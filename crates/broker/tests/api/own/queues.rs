@@ -12,7 +12,7 @@ use wire::messages::share_fetch_request::{AcknowledgementBatch, FetchPartition, 
 use wire::messages::{FetchRequest, ShareFetchRequest};
 
 use crate::clock::start_with_simulated_clock;
-use crate::incremental_alter_configs::{DONE, GROUP, SET, TOPIC, alter, refused};
+use crate::incremental_alter_configs::{DONE, GROUP, SET, TOPIC, alter, rejected};
 use crate::own::{start, target};
 use crate::support::requests::{append, fetch, produce, produced, str_bytes};
 use crate::support::{Connection, Target, Topic, a_moment, error};
@@ -129,7 +129,7 @@ pub(crate) async fn try_read(
     let partition = &response.responses[0].partitions[0];
     match error(partition.error_code) {
         ErrorCode::None => Ok(messages(partition.records.as_deref().unwrap_or_default())),
-        refused => Err(refused),
+        rejected => Err(rejected),
     }
 }
 
@@ -173,15 +173,15 @@ async fn each_waiting_worker_gets_one_of_the_records_that_come_together() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_worker_waits_before_it_is_refused_a_session() {
+async fn a_worker_waits_before_it_is_rejected_a_session() {
     let running = Rc::new(start(&SimDisk::new(0), &["group.share.max.share.sessions=1"]).await);
     let target = target("queues::sessions", &running);
     let (topic, group) = (target.topic("a").await, target.name("g"));
     let _first = Worker::new(&target, &group, &topic).await;
     let mut second = Worker::idle("another", &target, &group, &topic).await;
     let begun = Instant::now();
-    let refused = second.connection.call_unrecorded(2, &second.request).await;
-    assert_eq!(error(refused.error_code), ErrorCode::ShareSessionLimitReached);
+    let rejected = second.connection.call_unrecorded(2, &second.request).await;
+    assert_eq!(error(rejected.error_code), ErrorCode::ShareSessionLimitReached);
     assert!(begun.elapsed() >= Duration::from_secs(10), "it would ask again at once");
 }
 
@@ -243,17 +243,17 @@ async fn what_is_given_up_becomes_a_dead_letter_that_says_where_it_comes_from() 
     }
     let names: Vec<&str> = letters[0].headers.iter().map(|(name, _)| name.as_str()).collect();
     assert_eq!(names[..3], ["from", "__dlq.errors.topic", "__dlq.errors.partition"]);
-    let facts = |letter: &Message| {
+    let details = |letter: &Message| {
         let header = |name: &str| letter.header(name).unwrap().to_owned();
         let count = header("__dlq.errors.delivery.count");
         (letter.value.clone(), header("__dlq.errors.offset"), count, header("__dlq.errors.message"))
     };
-    let expected = |value: &str, offset: &str, count: &str, why: &str| {
-        (value.to_owned(), offset.to_owned(), count.to_owned(), why.to_owned())
+    let expected = |value: &str, offset: &str, count: &str, reason: &str| {
+        (value.to_owned(), offset.to_owned(), count.to_owned(), reason.to_owned())
     };
-    assert_eq!(facts(&letters[0]), expected("hopeless", "0", "1", "Offset rejected by client."));
-    let why = "Offset delivery count exceeded the threshold.";
-    assert_eq!(facts(&letters[1]), expected("failing", "2", "2", why));
+    assert_eq!(details(&letters[0]), expected("hopeless", "0", "1", "Offset rejected by client."));
+    let reason = "Offset delivery count exceeded the threshold.";
+    assert_eq!(details(&letters[1]), expected("failing", "2", "2", reason));
     assert_eq!(letters.len(), 2);
 }
 
@@ -339,7 +339,7 @@ async fn a_groups_places_in_a_deleted_topic_are_removed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_topic_that_takes_no_dead_letters_is_refused_when_it_is_set() {
+async fn a_topic_that_takes_no_dead_letters_is_rejected_when_it_is_set() {
     let running = Rc::new(start(&SimDisk::new(0), &[]).await);
     let target = target("queues::refused", &running);
     let (topic, group) = (target.topic("a").await, target.name("g"));
@@ -350,9 +350,9 @@ async fn a_topic_that_takes_no_dead_letters_is_refused_when_it_is_set() {
         "the topic {} does not accept dead letters; set its setting errors.deadletterqueue.group.enable to true",
         topic.name
     );
-    for (name, why) in [("nowhere", missing), (topic.name.as_str(), closed.as_str())] {
+    for (name, reason) in [("nowhere", missing), (topic.name.as_str(), closed.as_str())] {
         let answer = alter(&mut connection, GROUP, &group, &[(DEAD_LETTERS, SET, Some(name))]).await;
-        assert_eq!(answer, refused(ErrorCode::InvalidConfig, why));
+        assert_eq!(answer, rejected(ErrorCode::InvalidConfig, reason));
     }
 }
 

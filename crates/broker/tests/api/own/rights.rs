@@ -27,14 +27,14 @@ async fn a_queue_is_read_by_those_who_may_read_its_source_too() {
         let answer = shop.call_unrecorded(13, &fetch(13, &queue, 0, 0)).await;
         codes.push(error(answer.responses[0].partitions[0].error_code));
     }
-    let refused = ErrorCode::TopicAuthorizationFailed;
-    assert_eq!(codes, [refused, refused, ErrorCode::None]);
+    let rejected = ErrorCode::TopicAuthorizationFailed;
+    assert_eq!(codes, [rejected, rejected, ErrorCode::None]);
     // Whoever may describe a topic sees that it is a queue, and no other setting.
     let describe = acl(ResourceType::Topic, &queue.name, "cook").with_operation(Operation::Describe.code());
     let rules = CreateAclsRequest::default().with_creations(vec![describe]);
     target.connect().await.call_unrecorded(3, &rules).await;
     let mut cook = target.connect_as("cook").await;
-    for (names, expected) in [(vec!["queue.topic"], ErrorCode::None), (vec!["queue.topic", "retention.ms"], refused)] {
+    for (names, expected) in [(vec!["queue.topic"], ErrorCode::None), (vec!["queue.topic", "retention.ms"], rejected)] {
         let resource = DescribeConfigsResource::default()
             .with_resource_type(2)
             .with_resource_name(str_bytes(&queue.name))

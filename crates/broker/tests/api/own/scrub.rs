@@ -44,29 +44,29 @@ async fn next_search(broker: &Running) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn damaged_records_are_found_named_and_not_served_and_all_others_are() {
+async fn corrupt_records_are_found_named_and_not_served_and_all_others_are() {
     let disk = SimDisk::new(0);
     let (broker, mut client, file) = with_records(&disk).await;
     next_search(&broker).await;
-    assert_eq!(broker.broker.damaged_records(), []);
+    assert_eq!(broker.broker.corrupt_records(), []);
     assert_eq!(client.fetch("events", 3).await.error_code, 0);
     let head = disk::read_start(&disk, &file, 12).unwrap();
     let batch_bytes = 12 + u64::from(u32::from_be_bytes(head[8..].try_into().unwrap())); // the length is at byte 8
     disk.flip_bit(&file, 3 * batch_bytes + 100, 0).unwrap();
     next_search(&broker).await;
-    let damaged = broker.broker.damaged_records();
+    let corrupt = broker.broker.corrupt_records();
     let problems = broker.broker.problems().await;
     assert!(
         problems.iter().any(|problem| problem.what.ends_with("of events-0 are corrupt on this broker")),
         "{problems:?}"
     );
-    assert_eq!(damaged.len(), 1, "{damaged:?}");
-    let (topic, 0, lost) = &damaged[0] else { panic!("{damaged:?}") };
+    assert_eq!(corrupt.len(), 1, "{corrupt:?}");
+    let (topic, 0, lost) = &corrupt[0] else { panic!("{corrupt:?}") };
     assert_eq!((topic.as_str(), lost.clone()), ("events", 3..4));
     broker.stop().await;
 
     let (broker, mut client) = start(&disk).await;
-    while broker.broker.damaged_records().is_empty() {
+    while broker.broker.corrupt_records().is_empty() {
         tokio::time::sleep(Duration::from_millis(1)).await; // before a search begins
     }
     for offset in 0..RECORDS {
@@ -75,7 +75,7 @@ async fn damaged_records_are_found_named_and_not_served_and_all_others_are() {
     }
     disk.flip_bit(&file, 3 * batch_bytes + 100, 0).unwrap();
     next_search(&broker).await;
-    assert_eq!((broker.broker.damaged_records().len(), client.fetch("events", 3).await.error_code), (0, 0));
+    assert_eq!((broker.broker.corrupt_records().len(), client.fetch("events", 3).await.error_code), (0, 0));
     broker.stop().await;
 }
 
@@ -89,6 +89,6 @@ async fn a_wrong_leader_epoch_is_corrected_though_no_checksum_of_kafka_covers_it
     let good = read();
     disk.flip_bit(&file, LEADER_EPOCH, 5).unwrap();
     next_search(&broker).await;
-    assert!(read() == good && broker.broker.damaged_records().is_empty());
+    assert!(read() == good && broker.broker.corrupt_records().is_empty());
     broker.stop().await;
 }

@@ -6,7 +6,7 @@ use disk::SimDisk;
 use model::ErrorCode;
 
 use crate::incremental_alter_configs::{
-    APPEND, BROKER, DELETE, DONE, GROUP, SET, TOPIC, alter, change, refused, request, value,
+    APPEND, BROKER, DELETE, DONE, GROUP, SET, TOPIC, alter, change, rejected, request, value,
 };
 use crate::own::{start, target};
 use crate::support::Connection;
@@ -67,7 +67,7 @@ async fn the_nearest_word_about_a_setting_counts_and_at_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_broker_refuses_what_counts_only_at_its_start() {
+async fn a_broker_rejects_what_counts_only_at_its_start() {
     let running = Rc::new(start(&SimDisk::new(0), &[]).await);
     let mut connection = target("settings::read_only", &running).connect().await;
     let invalid = ErrorCode::InvalidRequest;
@@ -114,7 +114,7 @@ async fn what_changes_nothing_yet_is_kept() {
     assert_eq!(alter(&mut connection, GROUP, "g", &[("consumer.session.timeout.ms", SET, Some("50000"))]).await, DONE);
     assert_eq!(value(&mut connection, GROUP, "g", "consumer.session.timeout.ms").await, pair("50000", 8));
     let never = alter(&mut connection, GROUP, "g", &[("foo", SET, Some("1"))]).await;
-    assert_eq!(never, refused(ErrorCode::InvalidConfig, "Unknown group config name: foo"));
+    assert_eq!(never, rejected(ErrorCode::InvalidConfig, "Unknown group config name: foo"));
 }
 
 #[tokio::test(start_paused = true)]
@@ -137,7 +137,7 @@ async fn an_unknown_operation_is_a_bad_request() {
     let topic = target.topic("a").await;
     let mut connection = target.connect().await;
     let found = alter(&mut connection, TOPIC, &topic.name, &[("cleanup.policy", 7, Some("x"))]).await;
-    assert_eq!(found, refused(ErrorCode::InvalidRequest, "Unknown operation 7 for cleanup.policy."));
+    assert_eq!(found, rejected(ErrorCode::InvalidRequest, "Unknown operation 7 for cleanup.policy."));
 }
 
 #[tokio::test(start_paused = true)]
@@ -148,9 +148,9 @@ async fn groups_with_settings_are_bounded() {
     let as_it_is = [("consumer.session.timeout.ms", SET, Some("45000"))];
     let groups = (0..10_001).map(|n| change(GROUP, &format!("g{n}"), &as_it_is));
     let response = connection.call(1, &request(groups.collect())).await;
-    let refused: Vec<_> = response.responses.iter().filter(|result| result.error_code != 0).collect();
-    assert_eq!(refused.len(), 1);
-    assert_eq!(crate::support::error(refused[0].error_code), ErrorCode::PolicyViolation);
+    let rejected: Vec<_> = response.responses.iter().filter(|result| result.error_code != 0).collect();
+    assert_eq!(rejected.len(), 1);
+    assert_eq!(crate::support::error(rejected[0].error_code), ErrorCode::PolicyViolation);
     assert_eq!(alter(&mut connection, GROUP, "g5", &as_it_is).await, DONE, "those that are known may change");
     let take_back = [("consumer.session.timeout.ms", DELETE, None)];
     assert_eq!(alter(&mut connection, GROUP, "g5", &take_back).await, DONE);

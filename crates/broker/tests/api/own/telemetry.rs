@@ -61,8 +61,8 @@ async fn a_client_is_told_what_matches_it_and_its_last_push_is_kept() {
         ..ApiVersionsRequest::default()
     };
     let odd = ApiVersionsRequest { client_software_name: str_bytes("-no name-"), ..hello.clone() };
-    let refused = connection.call_unrecorded(4, &odd).await;
-    assert_eq!(error(refused.error_code), ErrorCode::InvalidRequest, "it leaves no trace");
+    let rejected = connection.call_unrecorded(4, &odd).await;
+    assert_eq!(error(rejected.error_code), ErrorCode::InvalidRequest, "it leaves no trace");
     connection.call_unrecorded(4, &hello).await;
     for (name, selector, metrics) in [
         ("one", "client_id=scen.*,client_software_name=some-.*", "b.,a."),
@@ -96,7 +96,7 @@ async fn a_client_is_told_what_matches_it_and_its_last_push_is_kept() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_push_that_breaks_a_rule_is_refused() {
+async fn a_push_that_breaks_a_rule_is_rejected() {
     let (running, clock) = broker().await;
     let mut connection = target("telemetry::rules", &running).connect().await;
     let subscribed = subscription(&mut connection, Uuid::nil()).await;

@@ -69,7 +69,7 @@ async fn no_user_can_be_named_like_all_of_them() {
     let everybody = ScramCredentialUpsertion::default().with_name(str_bytes("*")).with_mechanism(2);
     let everybody = everybody.with_iterations(4096).with_salt("salt".into()).with_salted_password(vec![7; 64].into());
     let request = AlterUserScramCredentialsRequest::default().with_upsertions(vec![everybody]);
-    let refused = target.connect().await.call_unrecorded(0, &request).await;
-    assert_eq!(error(refused.results[0].error_code), ErrorCode::UnacceptableCredential);
+    let rejected = target.connect().await.call_unrecorded(0, &request).await;
+    assert_eq!(error(rejected.results[0].error_code), ErrorCode::UnacceptableCredential);
     assert_eq!(remove(&target, "*", false).await, ErrorCode::ResourceNotFound, "one from before can be removed");
 }

@@ -30,7 +30,7 @@ pub(crate) fn packed(batch: &Bytes, attributes: i16, body: &[u8]) -> Bytes {
 }
 
 /// Changes one byte of a batch, but not the checksum.
-pub(crate) fn damaged(batch: &Bytes) -> Bytes {
+pub(crate) fn corrupt(batch: &Bytes) -> Bytes {
     let mut copy = BytesMut::from(&batch[..]);
     *copy.last_mut().unwrap() ^= 1;
     copy.freeze()

@@ -81,7 +81,7 @@ impl Connection {
         self.next_id += 1;
         let mut frame = match wire::encode_request(version, id, Some(&self.client), request) {
             Ok(frame) => frame,
-            Err(why) => panic!("a simulated client made a request that cannot be: {why}"),
+            Err(err) => panic!("a simulated client made a request that cannot be: {err}"),
         };
         self.in_flight.push_back((id, M::API, version));
         self.context.world.count(M::API.name());
@@ -101,8 +101,8 @@ impl Connection {
             self.context.world.report(Rule::UnexpectedAnswer, what);
             return Err(NoResponse);
         }
-        wire::decode_response::<M>(version, frame).map_err(|why| {
-            let what = format!("{}: {api} {version} cannot be read: {why}", self.client);
+        wire::decode_response::<M>(version, frame).map_err(|err| {
+            let what = format!("{}: {api} {version} cannot be read: {err}", self.client);
             self.context.world.report(Rule::UnexpectedAnswer, what);
             NoResponse
         })
@@ -129,10 +129,10 @@ impl Connection {
         &mut self,
         version: i16,
         request: &M,
-        patience: Duration,
+        time_limit: Duration,
     ) -> Result<M::Response, NoResponse> {
         self.send(version, request).await?;
-        timeout(patience, self.receive::<M>()).await.map_err(|_| NoResponse)?
+        timeout(time_limit, self.receive::<M>()).await.map_err(|_| NoResponse)?
     }
 
     /// Checks an error code, as [`Context::check_error`] does.

@@ -104,11 +104,11 @@ impl Contacts {
         address: &str,
         versions: (i16, i16),
         request: impl FnOnce(i16) -> M,
-        patience: Duration,
+        time_limit: Duration,
     ) -> Result<(i16, M::Response), NoResponse> {
         let connection = self.open(address).await?;
         let version = connection.choose_version(M::API, versions.0, versions.1);
-        let response = connection.call_for(version, &request(version), patience).await;
+        let response = connection.call_for(version, &request(version), time_limit).await;
         if response.is_err() {
             self.forget_broker(address);
         }

@@ -56,7 +56,7 @@ pub(crate) struct Polled {
     /// Partitions whose topic does not exist any more.
     pub(crate) gone: Vec<SimPartition>,
     /// Partitions with a corrupt batch, or with an error that says so.
-    pub(crate) damaged: Vec<SimPartition>,
+    pub(crate) corrupt: Vec<SimPartition>,
 }
 
 /// The fetching part of a consumer. It records all polled records in the history.
@@ -200,9 +200,9 @@ impl Fetcher {
         let request = self.request(address, epochs, max_wait_ms);
         let known: BTreeMap<_, _> =
             self.positions.iter().map(|(key, (place, _))| (key.clone(), self.known_bounds(place))).collect();
-        let patience = REQUEST_TIMEOUT + std::time::Duration::from_millis(max_wait_ms as u64);
+        let time_limit = REQUEST_TIMEOUT + std::time::Duration::from_millis(max_wait_ms as u64);
         let connection = self.contacts.open(address).await?;
-        let response = connection.call_for(version, &request, patience).await?;
+        let response = connection.call_for(version, &request, time_limit).await?;
         match ErrorCode::from_code(response.error_code) {
             ErrorCode::None => Ok(self.handle_response(address, &known, version, response)),
             error => {
@@ -343,7 +343,7 @@ impl Fetcher {
             error => {
                 self.context.check_error(&self.process, ApiKey::Fetch, error.code(), &[]).ok();
                 if error == ErrorCode::CorruptMessage {
-                    polled.damaged.push(place.clone());
+                    polled.corrupt.push(place.clone());
                 }
                 return offset;
             }
@@ -375,7 +375,7 @@ impl Fetcher {
             rest = behind;
             let head = batch.head();
             if batch.verify_crc().is_err() {
-                polled.damaged.push(place.clone());
+                polled.corrupt.push(place.clone());
                 return next;
             }
             world.check(|promises| promises.epochs.check_batch(&place.at, head.base_offset(), head.leader_epoch()));
@@ -401,7 +401,7 @@ impl Fetcher {
             next = next.max(head.last_offset() + 1);
         }
         if next == offset && !records.is_empty() {
-            polled.damaged.push(place.clone()); // the first batch is always whole, so this one could not be read
+            polled.corrupt.push(place.clone()); // the first batch is always whole, so this one could not be read
         }
         world.count_many("records read", (next - offset) as u64);
         if next > end {

@@ -93,7 +93,7 @@ impl Committer<'_> {
                     Ok(()) => world.count("offsets committed"),
                     Err(error) => outcome = Err(error),
                 }
-                if checked.is_ok() || is_refusal(answer.error_code) {
+                if checked.is_ok() || is_rejection(answer.error_code) {
                     let done = checked.is_ok();
                     world.promises(|promises| promises.commits.record_response(self.group, &place.at, commit, done));
                 }
@@ -104,7 +104,7 @@ impl Committer<'_> {
 }
 
 /// Returns true if an error means that the offset was certainly not written. After other errors, it may have been.
-fn is_refusal(code: i16) -> bool {
+fn is_rejection(code: i16) -> bool {
     use ErrorCode::{IllegalGeneration, RebalanceInProgress, StaleMemberEpoch, UnknownMemberId};
     matches!(ErrorCode::from_code(code), IllegalGeneration | RebalanceInProgress | StaleMemberEpoch | UnknownMemberId)
 }

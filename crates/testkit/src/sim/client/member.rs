@@ -115,8 +115,8 @@ impl Member {
             .with_protocol_type(text("consumer"))
             .with_protocols(vec![protocol]);
         let before = world.promises(|promises| promises.generations.known_at_send(&self.group));
-        let patience = REQUEST_TIMEOUT + Duration::from_millis(REBALANCE_TIMEOUT_MS as u64);
-        let joined = connection.call_for(version, &request, patience).await?;
+        let time_limit = REQUEST_TIMEOUT + Duration::from_millis(REBALANCE_TIMEOUT_MS as u64);
+        let joined = connection.call_for(version, &request, time_limit).await?;
         let expected = [REJOIN.as_slice(), &[ErrorCode::MemberIdRequired]].concat();
         match connection.check_error(ApiKey::JoinGroup, joined.error_code, &expected) {
             Err(ErrorCode::MemberIdRequired) => {

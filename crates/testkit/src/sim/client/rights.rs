@@ -56,7 +56,7 @@ pub(crate) struct Warden {
     /// know of the grant yet, and learn of it only after the revocation.
     know_of_grant: BTreeSet<String>,
     /// Those of them that have rejected since then.
-    refused: BTreeSet<String>,
+    rejected: BTreeSet<String>,
     /// True once a request to grant the right has failed. A frozen broker may still carry it out much later.
     may_be_granted_late: bool,
 }
@@ -68,7 +68,7 @@ impl Warden {
             contacts: Contacts::new(context, "warden"),
             rng: context.world.rng(),
             know_of_grant: BTreeSet::new(),
-            refused: BTreeSet::new(),
+            rejected: BTreeSet::new(),
             may_be_granted_late: false,
         }
     }
@@ -80,7 +80,7 @@ impl Warden {
         while self.context.world.phase() == Phase::Faults {
             self.grant(CLIENTS).await;
             self.know_of_grant.clear();
-            self.refused.clear();
+            self.rejected.clear();
             sleep(self.rng.millis(100..2_000)).await;
             for address in self.context.fleet.addresses().to_vec() {
                 self.is_allowed(&address).await;
@@ -124,14 +124,14 @@ impl Warden {
             ErrorCode::UnknownTopicOrPartition => true,
             _ => return None,
         };
-        if is_allowed && self.refused.contains(address) && !self.may_be_granted_late {
+        if is_allowed && self.rejected.contains(address) && !self.may_be_granted_late {
             let what = format!("{address} allows again what it has refused, and nobody has granted");
             self.context.world.report(Rule::RightNotRevoked, what);
         }
         if is_allowed {
             self.know_of_grant.insert(address.to_owned());
         } else if self.know_of_grant.contains(address) {
-            self.refused.insert(address.to_owned());
+            self.rejected.insert(address.to_owned());
         }
         Some(is_allowed)
     }

@@ -351,9 +351,10 @@ impl Sharer {
         let (world, id) = (&self.context.world, self.id());
         for ack in acks.iter().filter(|ack| ack.place == *place) {
             world.count("records of a share group acknowledged");
-            world.check(|promises| match promises.bounds.may_be_deleted(&place.at, ack.offset) {
-                true => None, // the acknowledgement of a deleted record is ignored
-                false => {
+            world.check(|promises| {
+                if promises.bounds.may_be_deleted(&place.at, ack.offset) {
+                    None // the acknowledgement of a deleted record is ignored
+                } else {
                     let accepts = ack.kind == ACCEPT;
                     promises.deliveries.check_acknowledgement(&ack.record(), &id, ack.got, accepts, span)
                 }

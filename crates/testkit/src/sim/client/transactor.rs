@@ -82,7 +82,7 @@ struct TransactionAborted;
 enum EndResult {
     Done,
     /// The request had no effect.
-    Refused,
+    Rejected,
     /// The last request was rejected, but an earlier one without a response may have ended the transaction.
     Unknown,
 }
@@ -136,10 +136,10 @@ impl Transactor {
         }
         match self.end(commits).await {
             EndResult::Done => self.record_outcome(transaction, commits),
-            refused => {
+            rejected => {
                 self.init_producer_id().await;
                 // If the commit's result is unknown, readers may see the transaction or not.
-                if !commits || matches!(refused, EndResult::Refused) {
+                if !commits || matches!(rejected, EndResult::Rejected) {
                     self.record_outcome(transaction, false);
                 }
             }
@@ -360,7 +360,7 @@ impl Transactor {
                         }
                         Ok(()) => return EndResult::Done,
                         Err(error) if error.is_retriable() => {}
-                        Err(_) if is_first => return EndResult::Refused,
+                        Err(_) if is_first => return EndResult::Rejected,
                         Err(_) => return EndResult::Unknown,
                     }
                 }

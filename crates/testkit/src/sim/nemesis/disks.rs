@@ -70,9 +70,9 @@ impl Worker {
         sleep(self.rng.millis(0..1_000)).await;
         if self.rng.one_in(2) {
             node.down(*self.rng.pick(&[Down::Stop, Down::Kill])).await;
-            if let Started::Failed(why) = node.start(CLUSTER_START_TIMEOUT).await {
+            if let Started::Failed(reason) = node.start(CLUSTER_START_TIMEOUT).await {
                 // This is no finding: a broker may refuse to start with corrupt files.
-                tracing::info!(%why, "the broker refused to start with a wrong bit");
+                tracing::info!(%reason, "the broker refused to start with a wrong bit");
                 world.count("starts refused for damage");
             }
             sleep(self.rng.millis(0..3_000)).await;

@@ -20,7 +20,7 @@ impl Worker {
         let routes = self.routes(node, cut);
         self.context.fleet.links().cut(routes.clone());
         sleep(self.rng.millis(200..8_000)).await;
-        self.context.fleet.links().mend(routes);
+        self.context.fleet.links().repair(routes);
     }
 
     /// Breaks some links of a healthy cluster, and checks that it serves all partitions: at once, and after a time in which a
@@ -37,9 +37,10 @@ impl Worker {
         let (shape, is_mtu) = (*self.rng.pick(&Shape::ALL), self.rng.one_in(3));
         let routes = shape.broken_links(&brokers[..brokers.len().min(5)]);
         tracing::info!(?shape, ?brokers, is_mtu, "links fail");
-        match is_mtu {
-            true => context.fleet.links().lower_mtu(routes.clone()),
-            false => context.fleet.links().cut(routes.clone()),
+        if is_mtu {
+            context.fleet.links().lower_mtu(routes.clone())
+        } else {
+            context.fleet.links().cut(routes.clone())
         }
         for (pause, when) in [(self.rng.millis(0..1_000), "soon"), (self.rng.millis(0..12_000), "later")] {
             sleep(pause).await;
@@ -50,7 +51,7 @@ impl Worker {
                 );
             }
         }
-        context.fleet.links().mend(routes);
+        context.fleet.links().repair(routes);
     }
 
     pub(super) async fn slow_links(&mut self, node: &Node) {
@@ -58,7 +59,7 @@ impl Worker {
         let routes = self.routes(node, Cut::Full);
         self.context.fleet.links().slow_down(routes.clone(), self.rng.millis(5..200));
         sleep(self.rng.millis(500..8_000)).await;
-        self.context.fleet.links().mend(routes);
+        self.context.fleet.links().repair(routes);
     }
 
     pub(super) async fn break_links(&mut self, node: &Node) {

@@ -48,7 +48,7 @@ impl Worker {
         sleep(self.rng.millis(2_000..4_000)).await;
         newest.pause();
         node.down(Down::PowerCut).await;
-        self.context.fleet.links().mend(routes);
+        self.context.fleet.links().repair(routes);
         self.up(node, false).await;
         sleep(self.rng.millis(3_000..6_000)).await;
         newest.resume();
@@ -101,7 +101,7 @@ impl Worker {
         }
         match how {
             "pause" => node.resume(),
-            "partition" => self.context.fleet.links().mend(routes),
+            "partition" => self.context.fleet.links().repair(routes),
             _ => self.up(node, false).await,
         }
     }
@@ -143,7 +143,7 @@ impl Worker {
             return false;
         };
         let (disk, groups) = (node.disk(), Path::new("data/groups"));
-        // The broker marks replicas that it can't trust after the power cut (`crates/shard/src/leave.rs`).
+        // The broker marks replicas that it can't trust after the power cut (`crates/cluster/shard/src/leave.rs`).
         let is_marked = |group: &Entry| disk.exists(&groups.join(&group.name).join("distrusted")).unwrap_or(true);
         disk.list(groups).is_ok_and(|members| !members.iter().any(is_marked))
             && matches!(Admin::new(&self.context, "electrician").shards_are_whole().await, Ok(true))
@@ -213,8 +213,8 @@ impl Worker {
                     self.context.world.report(Rule::Unavailable, format!("a start took more than {START_TIMEOUT:?}"));
                     break;
                 }
-                Started::Failed(why) => {
-                    let what = format!("broker {} did not start on a sound disk: {why}", node.id());
+                Started::Failed(reason) => {
+                    let what = format!("broker {} did not start on a sound disk: {reason}", node.id());
                     self.context.world.report(Rule::Unavailable, what);
                     break;
                 }

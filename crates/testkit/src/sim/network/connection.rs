@@ -92,7 +92,7 @@ impl Direction {
             if self.rng.one_in(4) || !slowness.is_zero() {
                 sleep(self.rng.millis(0..slowest_ms) + slowness).await;
             }
-            self.until_mended(&mut changes, burst + read).await;
+            self.until_repaired(&mut changes, burst + read).await;
             burst = if read == piece { burst + read } else { 0 };
             if read == 0 || to.write_all(&buffer[..read]).await.is_err() {
                 return;
@@ -100,7 +100,7 @@ impl Direction {
         }
     }
 
-    async fn until_mended(&self, changes: &mut watch::Receiver<()>, bytes: usize) {
+    async fn until_repaired(&self, changes: &mut watch::Receiver<()>, bytes: usize) {
         while self.links.loses(self.from.id, self.to, bytes) {
             if changes.changed().await.is_err() {
                 return;

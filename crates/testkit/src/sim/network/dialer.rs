@@ -43,12 +43,13 @@ async fn connect(links: &Arc<Links>, me: &BrokerProcess, to: i32) -> io::Result<
     let mut changes = links.changes();
     loop {
         sleep(rng.millis(0..MAX_CONNECT_MS) + links.slowness(me.id, to)).await;
-        let attempt = match *me.state.borrow() == ProcessState::Alive && !me.power.crashed() {
-            true => links.attempt(me.id, to),
-            false => Attempt::Silence, // the process is dead, but the simulation still runs this task
+        let attempt = if *me.state.borrow() == ProcessState::Alive && !me.power.crashed() {
+            links.attempt(me.id, to)
+        } else {
+            Attempt::Silence // the process is dead, but the simulation still runs this task
         };
         match attempt {
-            Attempt::Refused => return Err(io::ErrorKind::ConnectionRefused.into()),
+            Attempt::Rejected => return Err(io::ErrorKind::ConnectionRefused.into()),
             Attempt::Accepted(process, listener) => {
                 let (mine, theirs) = connect_pair(links, me.clone(), process, rng.fork());
                 let number = links.next_number();

@@ -52,7 +52,7 @@ pub(crate) struct Links {
     changed: watch::Sender<()>,
     last_number: Mutex<u64>,
     /// False if a cut link stays cut.
-    mends: bool,
+    repairs: bool,
 }
 
 #[derive(Default)]
@@ -73,15 +73,15 @@ struct State {
 pub(super) enum Attempt {
     /// The process that listens there, and the channel for the connection.
     Accepted(BrokerProcess, Listener),
-    Refused,
+    Rejected,
     /// No response. A later attempt may succeed.
     Silence,
 }
 
 impl Links {
-    pub(crate) fn new(trace: Arc<Trace>, rng: Rng, mends: bool) -> Arc<Links> {
+    pub(crate) fn new(trace: Arc<Trace>, rng: Rng, repairs: bool) -> Arc<Links> {
         let (rng, state) = (Mutex::new(rng), Mutex::default());
-        Arc::new(Links { trace, rng, state, changed: watch::Sender::default(), last_number: Mutex::default(), mends })
+        Arc::new(Links { trace, rng, state, changed: watch::Sender::default(), last_number: Mutex::default(), repairs })
     }
 
     pub(super) fn rng(&self) -> Rng {
@@ -122,7 +122,7 @@ impl Links {
         // TCP's handshake needs both directions.
         let is_cut = state.cut.contains(&(from, to)) || state.cut.contains(&(to, from));
         match state.listeners.get(&to) {
-            None => Attempt::Refused,
+            None => Attempt::Rejected,
             Some((process, _))
                 if is_cut || process.power.crashed() && *process.state.borrow() != ProcessState::Dead =>
             {
@@ -132,7 +132,7 @@ impl Links {
             Some((process, Some(listener))) if *process.state.borrow() == ProcessState::Alive => {
                 Attempt::Accepted(process.clone(), listener.clone())
             }
-            Some(_) => Attempt::Refused,
+            Some(_) => Attempt::Rejected,
         }
     }
 
@@ -156,7 +156,7 @@ impl Links {
         self.changed.subscribe()
     }
 
-    /// Cuts links, each given as sender and receiver. Connections stay open, and their bytes wait for [`Links::mend`].
+    /// Cuts links, each given as sender and receiver. Connections stay open, and their bytes wait for [`Links::repair`].
     pub(crate) fn cut(&self, routes: impl IntoIterator<Item = (i32, i32)>) {
         self.state.lock().cut.extend(routes);
     }
@@ -187,9 +187,9 @@ impl Links {
     }
 
     /// Restores links and their usual speed.
-    pub(crate) fn mend(&self, routes: impl IntoIterator<Item = (i32, i32)>) {
+    pub(crate) fn repair(&self, routes: impl IntoIterator<Item = (i32, i32)>) {
         let mut state = self.state.lock();
-        for route in routes.into_iter().filter(|_| self.mends) {
+        for route in routes.into_iter().filter(|_| self.repairs) {
             state.cut.remove(&route);
             state.small_mtu.remove(&route);
             state.slow.remove(&route);

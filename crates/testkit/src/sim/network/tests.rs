@@ -68,7 +68,7 @@ async fn bytes_get_through_both_ways() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cut_in_one_direction_holds_up_what_goes_that_way_until_it_is_mended() {
+async fn a_cut_in_one_direction_holds_up_what_goes_that_way_until_it_is_repaired() {
     let links = network();
     let (one, mut two) = (Machine::start(&links, 1), Machine::start(&links, 2));
     let (mut mine, mut theirs) = one.connect(&mut two).await;
@@ -77,14 +77,14 @@ async fn a_cut_in_one_direction_holds_up_what_goes_that_way_until_it_is_mended()
     assert!(delivers(&mut theirs, &mut mine).await);
     let dialling = timeout(A_WHILE, two.dialer.dial(&cluster_address(1).parse().unwrap())).await;
     assert!(dialling.is_err(), "the answer to the handshake does not come back");
-    links.mend([(1, 2)]);
+    links.repair([(1, 2)]);
     let mut heard = [0; 4];
     timeout(A_WHILE, theirs.read_exact(&mut heard)).await.unwrap().unwrap();
     assert_eq!(&heard, b"word");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_dead_process_is_told_of_and_refuses_and_a_machine_without_power_is_silent() {
+async fn a_dead_process_is_told_of_and_rejects_and_a_machine_without_power_is_silent() {
     let links = network();
     let (one, mut two, mut three) = (Machine::start(&links, 1), Machine::start(&links, 2), Machine::start(&links, 3));
     let (mut to_two, _at_two) = one.connect(&mut two).await;
@@ -92,8 +92,8 @@ async fn a_dead_process_is_told_of_and_refuses_and_a_machine_without_power_is_si
     two.state.send_replace(ProcessState::Dead);
     links.close(2);
     assert!(has_ended(&mut to_two).await);
-    let refused = one.dialer.dial(&cluster_address(2).parse().unwrap()).await.err().unwrap();
-    assert_eq!(refused.kind(), io::ErrorKind::ConnectionRefused);
+    let rejected = one.dialer.dial(&cluster_address(2).parse().unwrap()).await.err().unwrap();
+    assert_eq!(rejected.kind(), io::ErrorKind::ConnectionRefused);
 
     three.disk.crash();
     assert!(!delivers(&mut at_three, &mut to_three).await, "nothing leaves a machine without power");

@@ -30,7 +30,7 @@ struct Write {
     /// returned it. `None` if there was neither.
     done: Option<Time>,
     /// True if the commit was certainly not written.
-    refused: bool,
+    rejected: bool,
 }
 
 /// All commits of a run.
@@ -44,7 +44,7 @@ impl Commits {
     /// Records a commit. Call it before the request is sent.
     pub(crate) fn record_request(&mut self, group: &str, at: &Partition, commit: Commit, offset: i64) {
         self.now += 1;
-        let write = Write { commit, offset, requested: self.now, done: None, refused: false };
+        let write = Write { commit, offset, requested: self.now, done: None, rejected: false };
         self.writes.entry((group.to_owned(), at.clone())).or_default().push(write);
     }
 
@@ -56,7 +56,7 @@ impl Commits {
         let writes = self.writes.entry((group.to_owned(), at.clone())).or_default();
         if let Some(write) = writes.iter_mut().find(|write| write.commit == commit) {
             write.done = done.then_some(now);
-            write.refused = !done;
+            write.rejected = !done;
         }
     }
 
@@ -83,7 +83,7 @@ impl Commits {
             None => 0,
             Some((commit, offset)) => match writes.iter().find(|write| write.commit == commit) {
                 None => return broken(format!("commit {commit} is shown, which nobody made")),
-                Some(write) if write.refused => return broken(format!("commit {commit} is shown, which was refused")),
+                Some(write) if write.rejected => return broken(format!("commit {commit} is shown, which was refused")),
                 Some(write) if write.offset != offset => {
                     return broken(format!("commit {commit} of offset {} shows offset {offset}", write.offset));
                 }

@@ -101,7 +101,7 @@ fn a_move_that_does_not_end_is_noticed() {
 #[test]
 fn a_network_that_stays_cut_has_not_healed() {
     let faults = Some(vec![Fault::Partition(Cut::Full)]);
-    let cut = Tampering { never_mends: true, faults, ..Tampering::default() };
+    let cut = Tampering { never_repairs: true, faults, ..Tampering::default() };
     assert_found_in_three(&cut, &[Rule::NotHealed]);
 }
 

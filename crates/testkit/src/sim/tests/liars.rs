@@ -55,9 +55,8 @@ pub(super) fn liars_of(
     lies: impl Fn(i32) -> bool + Send + Sync + 'static,
     lie: Lie,
 ) -> impl Fn(i32, SimDisk) -> Arc<dyn Disk> + Send + Sync + 'static {
-    move |broker, disk| match lies(broker) {
-        true => Arc::new(Liar { disk, lie, was_full: AtomicBool::new(false) }),
-        false => Arc::new(disk),
+    move |broker, disk| {
+        if lies(broker) { Arc::new(Liar { disk, lie, was_full: AtomicBool::new(false) }) } else { Arc::new(disk) }
     }
 }
 

@@ -32,9 +32,10 @@ async fn assert_served_during(brokers: &[i32], shape: Shape, is_mtu: bool) {
     let topic = make_topic(&context, Admin::new(&context, "admin"), "orders").await;
     tokio::spawn(Transactor::new(&context, "transactor", topic.places().collect()).run());
     sleep(BALANCING_TIME).await;
-    match is_mtu {
-        true => context.fleet.links().lower_mtu(shape.broken_links(brokers)),
-        false => context.fleet.links().cut(shape.broken_links(brokers)),
+    if is_mtu {
+        context.fleet.links().lower_mtu(shape.broken_links(brokers))
+    } else {
+        context.fleet.links().cut(shape.broken_links(brokers))
     }
     // The last rounds are after `broker.session.timeout.ms`.
     for round in 0..3 {
@@ -102,7 +103,7 @@ fn a_client_that_keeps_writing_to_the_wrong_broker_is_disconnected() {
 }
 
 #[test]
-fn a_leader_that_is_cut_off_ends_a_waiting_write_with_a_timeout_and_refuses_the_retry() {
+fn a_leader_that_is_cut_off_ends_a_waiting_write_with_a_timeout_and_rejects_the_retry() {
     for is_one_way in [false, true] {
         in_simulated_time(1, async {
             let context = cluster_of(3).await;

@@ -62,9 +62,12 @@ pub(super) fn commit_response(request: OffsetCommitRequest) -> OffsetCommitRespo
 
 #[test]
 fn an_acknowledgement_of_what_was_never_written_is_noticed() {
-    let acknowledges = |header: &RequestHeader, body: Bytes| match is_chosen(header, ApiKey::Produce) {
-        true => answer(header, produce_response(wire::decode(header.version, body).unwrap(), ErrorCode::None, 0)),
-        false => Meddling::Pass,
+    let acknowledges = |header: &RequestHeader, body: Bytes| {
+        if is_chosen(header, ApiKey::Produce) {
+            answer(header, produce_response(wire::decode(header.version, body).unwrap(), ErrorCode::None, 0))
+        } else {
+            Meddling::Pass
+        }
     };
     let rules = [Rule::History(Check::InconsistentOffsets), Rule::History(Check::LostWrite)];
     assert_found(&meddler(acknowledges, &[Fault::CutConnections]), &rules);
@@ -111,22 +114,22 @@ fn a_commit_that_is_answered_and_dropped_is_noticed() {
 }
 
 #[test]
-fn a_record_that_was_refused_and_is_read_all_the_same_is_noticed() {
+fn a_record_that_was_rejected_and_is_read_all_the_same_is_noticed() {
     // The client is told that its batch is corrupt, but the broker has written the batch.
-    let refuses = |header: &RequestHeader, body: Bytes| {
+    let rejects = |header: &RequestHeader, body: Bytes| {
         let chosen = is_chosen(header, ApiKey::Produce);
         let request: Option<ProduceRequest> = chosen.then(|| wire::decode(header.version, body).unwrap());
         match request {
             Some(request) if request.acks != 0 => {
-                let refusal = produce_response(request.clone(), ErrorCode::CorruptMessage, -1);
+                let rejection = produce_response(request.clone(), ErrorCode::CorruptMessage, -1);
                 let client = header.client_id.as_ref().map(|client| client.as_str());
                 let silent = request.with_acks(0); // so the broker does not answer
                 let passed = wire::encode_request(header.version, header.correlation_id, client, &silent).unwrap();
-                let response = wire::encode_response(header.version, header.correlation_id, refusal).unwrap();
+                let response = wire::encode_response(header.version, header.correlation_id, rejection).unwrap();
                 Meddling::Both(passed, response)
             }
             _ => Meddling::Pass,
         }
     };
-    assert_found(&meddler(refuses, &[Fault::CutConnections]), &[Rule::History(Check::AbortedRead)]);
+    assert_found(&meddler(rejects, &[Fault::CutConnections]), &[Rule::History(Check::AbortedRead)]);
 }

@@ -19,10 +19,7 @@ fn reversed(commits: bool) -> impl Fn(&RequestHeader, Bytes) -> Meddling + Send 
             return Meddling::Pass;
         }
         let request: EndTxnRequest = wire::decode(header.version, body).unwrap();
-        match request.committed == commits {
-            true => replace(header, &request.with_committed(!commits)),
-            false => Meddling::Pass,
-        }
+        if request.committed == commits { replace(header, &request.with_committed(!commits)) } else { Meddling::Pass }
     }
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::commands::bench::load::Latencies;
 
-use crate::commands::output::{Facts, Output, Table};
+use crate::commands::output::{Details, Output, Table};
 
 /// The results of a run.
 pub(super) struct Report {
@@ -25,18 +25,18 @@ impl Report {
         let seconds = self.took.as_secs_f64().max(1e-9);
         let per_second = self.records as f64 / seconds;
         let mib = (self.records * self.record_bytes) as f64 / (1024.0 * 1024.0);
-        let mut facts = Facts::new();
-        facts.fact("topic", self.topic.as_str());
-        facts.fact("records", self.records);
-        facts.fact("record bytes", self.record_bytes);
-        facts.fact("seconds", rounded(seconds, 3));
-        facts.fact("records per second", per_second.round() as u64);
-        facts.fact("mib per second", rounded(mib / seconds, 2));
+        let mut details = Details::new();
+        details.field("topic", self.topic.as_str());
+        details.field("records", self.records);
+        details.field("record bytes", self.record_bytes);
+        details.field("seconds", rounded(seconds, 3));
+        details.field("records per second", per_second.round() as u64);
+        details.field("mib per second", rounded(mib / seconds, 2));
         if let Some(missed) = self.missed {
-            facts.fact("missed", missed);
+            details.field("missed", missed);
         }
-        facts.fact("latency is", self.latency_is);
-        output.print_facts(&facts, Some(&table(&self.latencies)))
+        details.field("latency is", self.latency_is);
+        output.print_details(&details, Some(&table(&self.latencies)))
     }
 }
 

@@ -37,7 +37,7 @@ impl BenchTopic {
         }
         let removed = self.client.delete_topic(&self.topic.name).await;
         let outcome = outcome?;
-        removed.map_err(|why| format!("the temporary topic {} could not be deleted: {why}", self.topic.name))?;
+        removed.map_err(|err| format!("the temporary topic {} could not be deleted: {err}", self.topic.name))?;
         Ok(outcome)
     }
 }

@@ -59,11 +59,11 @@ async fn drain(client: Client, id: BrokerId, waits: bool, output: Output) -> Res
     check_broker_exists(&state, id)?;
     client.drain_broker(id, true).await?;
     if !state.has_successors(id) {
-        let why = format!(
+        let err = format!(
             "broker {id} gets no new replicas, but keeps its old ones: there are too few other brokers to take them \
              over; add a broker (`tidelog cluster add`), or cancel the drain (`tidelog cluster undrain {id}`)"
         );
-        return Err(why.into());
+        return Err(err.into());
     }
     let mut left = state.count_groups(id);
     while waits && left > 0 {

@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 
 use crate::commands::Failure;
 use crate::commands::connect::Connect;
-use crate::commands::output::{Facts, Output, Table};
+use crate::commands::output::{Details, Output, Table};
 
 /// Arguments of `tidelog cluster info`.
 #[derive(Args)]
@@ -29,20 +29,20 @@ async fn print_info(client: Client, output: Output) -> Result<(), Failure> {
     let cluster = client.describe_cluster().await?;
     let topics = client.topics().await?;
     let internal = topics.iter().filter(|topic| topic.is_internal).count();
-    let mut facts = Facts::new();
-    facts.fact("cluster", cluster.id.as_str());
-    facts.fact("controller", cluster.controller.map(|id| id.0));
-    facts.count("brokers", cluster.brokers.len());
-    facts.fact("topics", topics.len() - internal);
-    facts.fact("internal topics", internal);
-    facts.fact("partitions", topics.iter().map(|topic| topic.partitions.len()).sum::<usize>());
-    facts.fact("features", features(&cluster));
-    facts.fact("client", concat!("tidelog ", env!("CARGO_PKG_VERSION")));
+    let mut details = Details::new();
+    details.field("cluster", cluster.id.as_str());
+    details.field("controller", cluster.controller.map(|id| id.0));
+    details.count("brokers", cluster.brokers.len());
+    details.field("topics", topics.len() - internal);
+    details.field("internal topics", internal);
+    details.field("partitions", topics.iter().map(|topic| topic.partitions.len()).sum::<usize>());
+    details.field("features", features(&cluster));
+    details.field("client", concat!("tidelog ", env!("CARGO_PKG_VERSION")));
     let mut brokers = Table::new("brokers", &["broker", "address", "rack"]);
     for broker in cluster.brokers {
         brokers.row([broker.id.0.into(), broker.address.to_string().into(), broker.rack.into()]);
     }
-    Ok(output.print_facts(&facts, Some(&brokers))?)
+    Ok(output.print_details(&details, Some(&brokers))?)
 }
 
 fn features(cluster: &Described) -> Map<String, Value> {

@@ -49,12 +49,12 @@ async fn replicate(client: Client, waits: bool, output: Output) -> Result<(), Fa
         report.step(&format!("{topic} has three replicas now"), json!({ "topic": topic, "replicas": REPLICAS }))?;
     }
     if !remaining.is_empty() {
-        let why = format!(
+        let err = format!(
             "these topics still have fewer than three replicas: {}; each partition needs a leader (see `tidelog \
              cluster status`), and the brokers must run a version of Tidelog that has this command",
             remaining.join(", ")
         );
-        return report.end(Err(why.into()));
+        return report.end(Err(err.into()));
     }
     if waits {
         wait_for_copies(&client).await?;

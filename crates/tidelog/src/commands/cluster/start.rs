@@ -78,7 +78,7 @@ struct NewLogin {
 impl Start {
     pub(crate) fn run(self) -> Result<(), Box<dyn Error>> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        runtime.block_on(self.supervise()).map_err(|why| -> Box<dyn Error> { why })
+        runtime.block_on(self.supervise()).map_err(|err| -> Box<dyn Error> { err })
     }
 
     async fn supervise(self) -> Result<(), Failure> {
@@ -112,7 +112,7 @@ impl Start {
                 .recursive(true)
                 .mode(0o700)
                 .create(&dir)
-                .map_err(|why| format!("cannot create {}: {why}", dir.display()))?;
+                .map_err(|err| format!("cannot create {}: {err}", dir.display()))?;
             let log = self.dir.join(format!("node-{id}.log"));
             let ready = self.dir.join(format!("node-{id}.ready"));
             let http = self.http_port.checked_add(id - 1).filter(|port| is_free(*port));
@@ -129,7 +129,7 @@ impl Start {
         }
         // The brokers read the environment and the configuration file, too, so this must do the same.
         let config = Settings::of_secure_cluster(self.founders(nodes)?, &self.set).load();
-        let config = config.map_err(|why| why.to_string())?;
+        let config = config.map_err(|err| err.to_string())?;
         Ok(secure::administrator_name(&config).map(|user| NewLogin { user, password: admin::random_password() }))
     }
 
@@ -146,7 +146,7 @@ impl Start {
 
     fn spawn(&self, node: &Node, nodes: &[Node], new_login: Option<&NewLogin>) -> Result<Child, Failure> {
         match fs::remove_file(&node.ready) {
-            Err(why) if why.kind() != std::io::ErrorKind::NotFound => return Err(why.into()),
+            Err(err) if err.kind() != std::io::ErrorKind::NotFound => return Err(err.into()),
             _ => {}
         }
         let log = File::options().create(true).append(true).open(&node.log)?;
@@ -224,7 +224,7 @@ async fn report_exits(nodes: &[Node], processes: &mut [Child], stop: &mut Stop) 
             () = stop.next_signal() => return,
             next = running.next() => match next {
                 Some((node, Ok(status))) => eprintln!("{}", exit_message(node, status)),
-                Some((node, Err(why))) => eprintln!("broker {}: {why}", node.id),
+                Some((node, Err(err))) => eprintln!("broker {}: {err}", node.id),
                 None => return,
             },
         }

@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::upgrade::{possible_upgrades, upgrade_table, upgrade_text};
 use crate::commands::Failure;
 use crate::commands::connect::Connect;
-use crate::commands::output::{Facts, Output, Table, count, print_text};
+use crate::commands::output::{Details, Output, Table, count, print_text};
 
 /// The most under-replicated partitions that text lists. JSON has all of them.
 const MAX_PARTITIONS_SHOWN: usize = 20;
@@ -35,12 +35,12 @@ async fn print_status(client: Client, output: Output) -> Result<(), Failure> {
     let state = ClusterState::fetch(&client).await?;
     let (problems, notices) = (state.problems(), state.notices());
     let upgrades = possible_upgrades(&client).await?;
-    let mut facts = Facts::new();
-    facts.fact("cluster", state.cluster.id.as_str());
-    facts.fact("healthy", problems.is_empty());
-    facts.fact("controller", state.controller.as_ref().and_then(|group| group.leader).map(|id| id.0));
+    let mut details = Details::new();
+    details.field("cluster", state.cluster.id.as_str());
+    details.field("healthy", problems.is_empty());
+    details.field("controller", state.controller.as_ref().and_then(|group| group.leader).map(|id| id.0));
     let voters = state.controller.iter().flat_map(|group| &group.voters).map(|voter| voter.id.0);
-    facts.fact("controller voters", voters.collect::<Vec<i32>>());
+    details.field("controller voters", voters.collect::<Vec<i32>>());
     let tables = [
         brokers(&state, output),
         shards(&state),
@@ -50,11 +50,11 @@ async fn print_status(client: Client, output: Output) -> Result<(), Failure> {
         upgrade_table(&upgrades),
     ];
     let shown = if output.is_json() { &tables[..] } else { &tables[..3] };
-    output.print_facts(&facts, shown)?;
+    output.print_details(&details, shown)?;
     if !output.is_json() {
-        let line = |mark: char, what: &str, remedy: &str| format!("\n{mark} {what}\n  {remedy}\n");
-        let problems = problems.iter().map(|it| line('!', &it.what, &it.remedy));
-        let notices = notices.iter().map(|it| line('*', &it.what, &it.remedy));
+        let line = |mark: char, what: &str, hint: &str| format!("\n{mark} {what}\n  {hint}\n");
+        let problems = problems.iter().map(|it| line('!', &it.what, &it.hint));
+        let notices = notices.iter().map(|it| line('*', &it.what, &it.hint));
         print_text(&problems.chain(notices).collect::<String>())?;
         print_text(&upgrade_text(&upgrades))?;
     }
@@ -126,8 +126,8 @@ fn under_replicated(state: &ClusterState, output: Output) -> Table {
 
 fn problem_table(name: &'static str, heading: &'static str, problems: &[Problem]) -> Table {
     let mut table = Table::new(name, &[heading, "remedy"]);
-    for Problem { what, remedy } in problems {
-        table.row([what.as_str().into(), remedy.as_str().into()]);
+    for Problem { what, hint } in problems {
+        table.row([what.as_str().into(), hint.as_str().into()]);
     }
     table
 }

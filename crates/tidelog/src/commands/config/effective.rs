@@ -25,9 +25,10 @@ impl Effective {
         let config = self.settings.load()?;
         let is_shown = |value: &EffectiveValue| self.all || value.origin != Origin::Default;
         let shown: Vec<EffectiveValue> = config.effective().into_iter().filter(is_shown).collect();
-        match self.output.is_json() {
-            true => self.output.print_table(&table(&shown))?,
-            false => print_text(&file(&shown))?,
+        if self.output.is_json() {
+            self.output.print_table(&table(&shown))?
+        } else {
+            print_text(&file(&shown))?
         }
         Ok(())
     }

@@ -45,18 +45,18 @@ pub(super) async fn start_and_end(
 /// Fails if the topic is a queue, because reading its records would take them away from the workers.
 pub(super) async fn reject(client: &Client, topic: &str) -> Result<(), Halt> {
     let Some(source) = source_of(client, topic).await? else { return Ok(()) };
-    let why = format!(
+    let reason = format!(
         "{topic} is a queue, so reading it takes records from its workers; print them with `tidelog consume {source}`, \
          see the queue's state with `tidelog queue describe {topic}`, or consume it with --group"
     );
-    Err(Halt::Failed(why.into()))
+    Err(Halt::Failed(reason.into()))
 }
 
 /// Returns the source topic if `topic` is a queue.
 async fn source_of(client: &Client, topic: &str) -> Result<Option<String>, ClientError> {
     match source_topic(client, topic).await {
         // Apache Kafka requires a separate permission to describe configs, and has no queues.
-        Err(why) if why.code().is_some() => Ok(None),
+        Err(err) if err.code().is_some() => Ok(None),
         source => source,
     }
 }

@@ -57,7 +57,7 @@ impl Start {
         if let Some(offset) = self.offset {
             // With --read-committed, `ends` may be before the last records. Their offsets are valid, too.
             positions = client.list_offsets(topic, partitions, OffsetAt::End).await?;
-            check_offset(offset, positions.values().copied()).map_err(|why| format!("{why}, with --from"))?;
+            check_offset(offset, positions.values().copied()).map_err(|err| format!("{err}, with --from"))?;
         }
         let starts = client.list_offsets(topic, partitions, OffsetAt::Start).await?;
         for (partition, position) in &mut positions {
@@ -79,10 +79,9 @@ fn within(topic: &Topic, partition: i32, offset: i64, start: i64, end: i64) -> R
         return Ok(offset);
     }
     let name = &topic.name;
-    Err(match start == end {
-        true => {
-            format!("{name}-{partition} has no offset {offset}: it is empty, and its next record gets offset {end}")
-        }
-        false => format!("{name}-{partition} has no offset {offset}: it holds {start} to {}", end - 1),
+    Err(if start == end {
+        format!("{name}-{partition} has no offset {offset}: it is empty, and its next record gets offset {end}")
+    } else {
+        format!("{name}-{partition} has no offset {offset}: it holds {start} to {}", end - 1)
     })
 }

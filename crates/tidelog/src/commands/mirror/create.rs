@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 
 use super::super::Failure;
 use super::super::connect::{Connect, read_source};
-use super::super::output::{Facts, Output, Table};
+use super::super::output::{Details, Output, Table};
 use super::{describe, unexpected, warn};
 
 /// The maximum wait for the open transactions of reversed topics: Kafka's `transaction.max.timeout.ms`, and a margin.
@@ -169,15 +169,15 @@ async fn wait_until_read_only(client: &Client, name: &str) -> Result<(), Failure
 
 fn print_plan(output: Output, name: &str, result: &str, response: Response) -> Result<(), Failure> {
     let Response::Plan(Plan { topics, groups, warnings }) = response else { return Err(unexpected(&response)) };
-    let (mut facts, mut table) = (Facts::new(), Table::new("topics", &["topic", "partitions", "offsets"]));
-    facts.fact("mirror", name);
-    facts.fact("result", result);
-    facts.fact("groups", groups);
+    let (mut details, mut table) = (Details::new(), Table::new("topics", &["topic", "partitions", "offsets"]));
+    details.field("mirror", name);
+    details.field("result", result);
+    details.field("groups", groups);
     if output.is_json() {
-        facts.fact("warnings", &warnings[..]);
+        details.field("warnings", &warnings[..]);
     }
     topics.into_iter().for_each(|topic| table.row([topic.name.into(), topic.partitions.into(), topic.records.into()]));
-    output.print_facts(&facts, [&table])?;
+    output.print_details(&details, [&table])?;
     warn(&warnings);
     Ok(())
 }

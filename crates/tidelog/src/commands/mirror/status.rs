@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 
 use super::super::Failure;
 use super::super::connect::Connect;
-use super::super::output::{Facts, Output, Table, count};
+use super::super::output::{Details, Output, Table, count};
 use super::{describe, warn};
 
 /// The interval of the checks of `--wait`.
@@ -45,7 +45,7 @@ impl Status {
         if mirrors.is_empty() && !self.output.is_json() {
             eprintln!("there are no mirrors; create one with `tidelog mirror create`");
         }
-        self.output.print_all(&mirrors.iter().map(|it| (self.facts(it), self.table(it))).collect::<Vec<_>>())?;
+        self.output.print_all(&mirrors.iter().map(|it| (self.details(it), self.table(it))).collect::<Vec<_>>())?;
         let problems: Vec<String> = mirrors.into_iter().flat_map(|mirror| mirror.problems).collect();
         warn(&problems);
         match problems.len() {
@@ -55,27 +55,30 @@ impl Status {
         }
     }
 
-    fn facts(&self, mirror: &mirror_api::Status) -> Facts {
-        let (mut facts, options, is_json) = (Facts::new(), &mirror.options, self.output.is_json());
-        let rate = |bytes: u64| match is_json {
-            true => Value::from(bytes),
-            false => format!("{}/s", print_size(bytes.try_into().unwrap_or(i64::MAX))).into(),
+    fn details(&self, mirror: &mirror_api::Status) -> Details {
+        let (mut details, options, is_json) = (Details::new(), &mirror.options, self.output.is_json());
+        let rate = |bytes: u64| {
+            if is_json {
+                Value::from(bytes)
+            } else {
+                format!("{}/s", print_size(bytes.try_into().unwrap_or(i64::MAX))).into()
+            }
         };
-        facts.fact("mirror", &*mirror.name);
-        facts.fact("source", &*mirror.source);
-        facts.fact("source cluster id", &*mirror.cluster_id);
-        facts.fact("topic patterns", &options.topics[..]);
-        facts.fact("excluded topics", &options.exclude[..]);
-        facts.fact("group patterns", &options.groups[..]);
-        facts.fact("acls", options.acls);
-        facts.fact("paused", mirror.is_paused);
-        facts.fact("rate limit", options.rate_limit.map(rate));
-        facts.fact("rate", rate(mirror.bytes_per_second));
-        facts.fact("seconds remaining", mirror.remaining_ms.map(|ms| (ms + 999) / 1000));
+        details.field("mirror", &*mirror.name);
+        details.field("source", &*mirror.source);
+        details.field("source cluster id", &*mirror.cluster_id);
+        details.field("topic patterns", &options.topics[..]);
+        details.field("excluded topics", &options.exclude[..]);
+        details.field("group patterns", &options.groups[..]);
+        details.field("acls", options.acls);
+        details.field("paused", mirror.is_paused);
+        details.field("rate limit", options.rate_limit.map(rate));
+        details.field("rate", rate(mirror.bytes_per_second));
+        details.field("seconds remaining", mirror.remaining_ms.map(|ms| (ms + 999) / 1000));
         if is_json {
-            facts.fact("problems", &mirror.problems[..]);
+            details.field("problems", &mirror.problems[..]);
         }
-        facts
+        details
     }
 
     fn table(&self, mirror: &mirror_api::Status) -> Table {

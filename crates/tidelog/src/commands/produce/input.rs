@@ -37,11 +37,11 @@ pub(super) async fn open_all(files: &[String]) -> Result<Vec<Input>, Failure> {
     for name in files {
         inputs.push(match name.as_str() {
             "-" => standard_input(),
-            _ => open(name).await.map_err(|why| {
-                let is_text = why.kind() == io::ErrorKind::NotFound && !name.contains('/');
-                let remedy =
+            _ => open(name).await.map_err(|err| {
+                let is_text = err.kind() == io::ErrorKind::NotFound && !name.contains('/');
+                let hint =
                     if is_text { "; to send a string, pipe it in: echo hello | tidelog produce TOPIC" } else { "" };
-                format!("cannot read {name}: {}{remedy}", in_words(&why))
+                format!("cannot read {name}: {}{hint}", in_words(&err))
             })?,
         });
     }
@@ -78,14 +78,14 @@ impl Input {
     /// Fails for UTF-32, and for UTF-16 without a mark, which may also be binary data.
     pub(super) async fn detect_encoding(&mut self) -> Result<(), Failure> {
         let name = &self.name;
-        let start = self.bytes.fill_buf().await.map_err(|why| format!("cannot read {name}: {}", in_words(&why)))?;
+        let start = self.bytes.fill_buf().await.map_err(|err| format!("cannot read {name}: {}", in_words(&err)))?;
         let (encoding, mark_bytes) = Encoding::detect(start);
         match encoding {
             Encoding::Utf8 => {}
             Encoding::Utf16(order) if mark_bytes > 0 => self.utf16 = Some(Utf16Decoder::new(order)),
             Encoding::Utf16(_) => {
-                let remedy = "convert it with `iconv -f UTF-16LE -t UTF-8` (or UTF-16BE), or use --whole";
-                return Err(format!("{name} is in UTF-16 without a byte order mark: {remedy}").into());
+                let hint = "convert it with `iconv -f UTF-16LE -t UTF-8` (or UTF-16BE), or use --whole";
+                return Err(format!("{name} is in UTF-16 without a byte order mark: {hint}").into());
             }
             Encoding::Utf32 => return Err(format!("cannot read {name}: {}", InvalidText::Utf32).into()),
         }
@@ -98,7 +98,7 @@ impl Input {
         let name = self.name;
         let mut all = Vec::new();
         let read = self.bytes.take(MAX_WHOLE_BYTES + 1).read_to_end(&mut all).await;
-        read.map_err(|why| format!("cannot read {name}: {}", in_words(&why)))?;
+        read.map_err(|err| format!("cannot read {name}: {}", in_words(&err)))?;
         if all.len() as u64 > MAX_WHOLE_BYTES {
             return Err(
                 format!("{name} is longer than {MAX_WHOLE_BYTES} bytes, this command's limit for a record").into()

@@ -10,7 +10,7 @@ use serde_json::json;
 use super::super::Failure;
 use super::super::confirm::Confirm;
 use super::super::connect::Connect;
-use super::super::output::{Facts, Output, Table, count};
+use super::super::output::{Details, Output, Table, count};
 use crate::text;
 
 /// The option that selects a virtual host.
@@ -101,7 +101,7 @@ impl Replay {
 
 impl Import {
     pub(super) async fn run(&self, client: Client) -> Result<(), Failure> {
-        let file = text::read(&self.file).map_err(|why| format!("cannot read {}: {why}", self.file.display()))?;
+        let file = text::read(&self.file).map_err(|err| format!("cannot read {}: {err}", self.file.display()))?;
         let counts = import_definitions(&client, self.vhost.as_deref(), file.into_bytes()).await?;
         let counted = |key: &str, noun| count(counts[key].as_i64().unwrap_or_default(), noun);
         let declared = [("exchanges", "exchange"), ("queues", "queue"), ("bindings", "binding")];
@@ -120,15 +120,15 @@ impl Import {
 }
 
 /// Returns the figures and the bindings of a queue.
-pub(super) async fn describe(client: &Client, queue: &AmqpQueue) -> Result<(Facts, Table), Failure> {
-    let mut facts = Facts::new();
+pub(super) async fn describe(client: &Client, queue: &AmqpQueue) -> Result<(Details, Table), Failure> {
+    let mut details = Details::new();
     for ((heading, _), value) in Listing::QUEUES.columns.iter().zip(Listing::QUEUES.row(&queue.details)) {
-        facts.fact(heading, value);
+        details.field(heading, value);
     }
     for (heading, key) in [("exclusive", "exclusive"), ("auto delete", "auto_delete"), ("arguments", "arguments")] {
-        facts.fact(heading, queue.details[key].clone());
+        details.field(heading, queue.details[key].clone());
     }
-    Ok((facts, table(&Listing::BINDINGS, &queue.bindings(client).await?)))
+    Ok((details, table(&Listing::BINDINGS, &queue.bindings(client).await?)))
 }
 
 fn table(listing: &Listing, objects: &[serde_json::Value]) -> Table {

@@ -35,8 +35,8 @@ impl Delete {
         ))?;
         let mut report = self.output.step_report();
         for queue in &self.queues {
-            if let Err(why) = self.delete(&client, queue).await {
-                return report.end(Err(why));
+            if let Err(err) = self.delete(&client, queue).await {
+                return report.end(Err(err));
             }
             report.step(&format!("deleted {queue}"), json!({ "queue": queue, "deleted": true }))?;
         }

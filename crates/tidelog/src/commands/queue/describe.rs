@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::super::Failure;
 use super::super::connect::Connect;
-use super::super::output::{Facts, Output, Table};
+use super::super::output::{Details, Output, Table};
 use super::amqp::{self, Vhost};
 
 /// The type of share groups in a list of groups, as Kafka writes it.
@@ -96,7 +96,7 @@ impl Describe {
     }
 }
 
-async fn describe_one(client: &Client, queue: &str) -> Result<(Facts, Table), Failure> {
+async fn describe_one(client: &Client, queue: &str) -> Result<(Details, Table), Failure> {
     let partitions = client.share_group(queue).await?;
     let settings = client.settings(&Resource::Group(queue.to_owned())).await?;
     let setting = |name: &str| {
@@ -119,28 +119,28 @@ async fn describe_one(client: &Client, queue: &str) -> Result<(Facts, Table), Fa
             figures.and_then(|figures| age(figures.oldest_ms, now_ms)).into(),
         ]);
     }
-    let mut facts = Facts::new();
-    facts.fact("queue", queue);
-    facts.fact("workers", workers(client, queue).await.ok().flatten());
-    facts.fact("attempts", setting(ATTEMPTS));
-    facts.fact("ready", sum(&partitions, |figures| figures.ready));
-    facts.fact("in work", sum(&partitions, |figures| figures.acquired));
-    facts.fact("delayed", sum(&partitions, |figures| figures.later));
-    facts.fact("failed", sum(&partitions, |figures| figures.failed));
+    let mut details = Details::new();
+    details.field("queue", queue);
+    details.field("workers", workers(client, queue).await.ok().flatten());
+    details.field("attempts", setting(ATTEMPTS));
+    details.field("ready", sum(&partitions, |figures| figures.ready));
+    details.field("in work", sum(&partitions, |figures| figures.acquired));
+    details.field("delayed", sum(&partitions, |figures| figures.later));
+    details.field("failed", sum(&partitions, |figures| figures.failed));
     let dead_letters = setting(DEAD_LETTERS);
     if let Some(topic) = &dead_letters {
         // The number stays unknown if, for example, the dead-letter topic does not exist.
-        facts.fact("dead", count_dead_letters(client, queue, topic).await.ok());
+        details.field("dead", count_dead_letters(client, queue, topic).await.ok());
     }
-    facts.fact("dead letters", dead_letters);
+    details.field("dead letters", dead_letters);
     if let Some(problem) = partitions.iter().find_map(|partition: &SharePartition| partition.problem.clone()) {
-        facts.fact("problem", problem);
+        details.field("problem", problem);
     }
     let uncounted = partitions.iter().filter(|partition| partition.figures.is_none()).count();
     if uncounted > 0 {
-        facts.fact("partitions not counted", uncounted);
+        details.field("partitions not counted", uncounted);
     }
-    Ok((facts, table))
+    Ok((details, table))
 }
 
 /// Returns the number of records in a state, in all partitions.

@@ -32,8 +32,8 @@ impl Purge {
         self.confirm.ask(&format!("This discards all pending records of these queues: {}", self.queues.join(", ")))?;
         let mut report = self.output.step_report();
         for queue in &self.queues {
-            if let Err(why) = self.purge(&client, queue).await {
-                return report.end(Err(why));
+            if let Err(err) = self.purge(&client, queue).await {
+                return report.end(Err(err));
             }
             report.step(&format!("emptied {queue}"), json!({ "queue": queue, "purged": true }))?;
         }

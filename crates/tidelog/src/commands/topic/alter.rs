@@ -58,8 +58,8 @@ impl Alter {
         }
         let mut report = self.output.step_report();
         for name in &self.topics {
-            if let Err(why) = self.alter_one(&client, name, &mut report).await {
-                return report.end(Err(why));
+            if let Err(err) = self.alter_one(&client, name, &mut report).await {
+                return report.end(Err(err));
             }
         }
         report.end(Ok(()))

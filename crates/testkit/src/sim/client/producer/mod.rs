@@ -421,10 +421,10 @@ impl Producer {
             let expected =
                 if self.unresolved[at].is_corrupt { &[ErrorCode::UnsupportedCompressionType][..] } else { &[] };
             self.context.check_error(&self.name, ApiKey::Produce, error.code(), expected).ok();
-            let is_refused = error == ErrorCode::CorruptMessage || expected.contains(&error);
-            let refused = self.unresolved.remove(at).filter(|_| is_refused);
+            let is_rejected = error == ErrorCode::CorruptMessage || expected.contains(&error);
+            let rejected = self.unresolved.remove(at).filter(|_| is_rejected);
             // After these errors the batch is certainly not in the log. After any other error it may be.
-            refused.iter().flat_map(|batch| &batch.values).for_each(|value| self.context.world.history.failed(*value));
+            rejected.iter().flat_map(|batch| &batch.values).for_each(|value| self.context.world.history.failed(*value));
             return;
         }
         let is_first = !self.unresolved.iter().take(at).any(|batch| batch.place == place);

@@ -8,4 +8,4 @@ mod write;
 pub(crate) use latencies::Latencies;
 pub(crate) use read::{Read, read_to};
 pub(crate) use schedule::Schedule;
-pub(crate) use write::{Writer, Written, fill};
+pub(crate) use write::{Writer, fill};

@@ -35,20 +35,20 @@ pub(crate) enum Halt {
 }
 
 impl From<Failure> for Halt {
-    fn from(why: Failure) -> Self {
-        Halt::Failed(why)
+    fn from(reason: Failure) -> Self {
+        Halt::Failed(reason)
     }
 }
 
 impl From<ClientError> for Halt {
-    fn from(why: ClientError) -> Self {
-        Halt::Client(why)
+    fn from(reason: ClientError) -> Self {
+        Halt::Client(reason)
     }
 }
 
 impl From<io::Error> for Halt {
-    fn from(why: io::Error) -> Self {
-        Halt::Output(why)
+    fn from(reason: io::Error) -> Self {
+        Halt::Output(reason)
     }
 }
 

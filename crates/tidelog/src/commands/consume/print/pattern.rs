@@ -138,12 +138,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_wrong_letter_is_refused_with_those_there_are() {
+    fn a_wrong_letter_is_rejected_with_those_there_are() {
         for (text, said) in
             [("%q", "no %q"), ("x%", "no % at its end"), ("\\q", "no \\q"), ("\\xzz", "\\xzz is not a byte")]
         {
-            let refused = Pattern::parse(text).unwrap_err();
-            assert!(refused.contains(said), "{text}: {refused}");
+            let rejected = Pattern::parse(text).unwrap_err();
+            assert!(rejected.contains(said), "{text}: {rejected}");
         }
     }
 

@@ -17,15 +17,15 @@ impl Encoder {
     pub(crate) async fn find(client: &Client, subject: &str) -> Result<Self, Failure> {
         let registry = Schemas::default().now(client).await?;
         let version = registry.version(subject, Selector::Latest, Shown::Live);
-        let version = version.map_err(|why| format!("{why} Add it with `tidelog schema register {subject} FILE`"))?;
+        let version = version.map_err(|err| format!("{err} Add it with `tidelog schema register {subject} FILE`"))?;
         Ok(Encoder { id: version.id, schema: registry.parsed(version)? })
     }
 
     /// Encodes a value. Error messages are worded to follow a prefix such as "line 7".
     pub(super) fn encode(&self, value: &[u8]) -> Result<Vec<u8>, String> {
         let json: Json = serde_json::from_slice(&text_file::to_utf8(value))
-            .map_err(|why| format!("has a value that is not JSON: {why}"))?;
-        let value = self.schema.encode(&json).map_err(|why| format!("does not match the schema: {why}"))?;
+            .map_err(|err| format!("has a value that is not JSON: {err}"))?;
+        let value = self.schema.encode(&json).map_err(|err| format!("does not match the schema: {err}"))?;
         Ok(payload::join(self.id, &value))
     }
 }

@@ -74,7 +74,7 @@ impl<'de> Visitor<'de> for BytesVisitor {
             _ => return Err(A::Error::custom("an object other than {\"base64\": \"...\"}")),
         };
         let bytes = BASE64.decode(text.as_bytes());
-        let bytes = bytes.map_err(|why| A::Error::custom(format!("'{text}' is not valid base64: {why}")))?;
+        let bytes = bytes.map_err(|err| A::Error::custom(format!("'{text}' is not valid base64: {err}")))?;
         match object.next_key::<IgnoredAny>()? {
             None => Ok(Cow::Owned(bytes)),
             Some(_) => Err(A::Error::custom("an object with more than base64")),

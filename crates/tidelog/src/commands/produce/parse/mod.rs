@@ -70,7 +70,7 @@ impl<'a> Parser<'a> {
         let is_end = chunk.is_empty();
         Box::pin(async move {
             while let Some(line) = if is_end { lines.last() } else { lines.next(&mut chunk) } {
-                let parsed = self.parse(line.bytes).map_err(|why| format!("{prefix}line {} {why}", line.number))?;
+                let parsed = self.parse(line.bytes).map_err(|err| format!("{prefix}line {} {err}", line.number))?;
                 if let Some(parsed) = parsed {
                     producer.send(parsed.record(&self.headers(&parsed))).await?;
                 }
@@ -84,9 +84,9 @@ impl<'a> Parser<'a> {
 
     /// Sends the content of the file `name` as one record.
     pub(crate) async fn send_whole(&self, name: &str, content: &[u8], producer: &mut Producer) -> Result<(), Failure> {
-        let parsed = self.whole(content).map_err(|why| format!("{name} {why}"))?;
+        let parsed = self.whole(content).map_err(|err| format!("{name} {err}"))?;
         let sent = producer.send(parsed.record(&self.headers(&parsed))).await;
-        Ok(sent.map_err(|why| format!("{name}: {why}"))?)
+        Ok(sent.map_err(|err| format!("{name}: {err}"))?)
     }
 
     /// Parses a line. Empty lines are skipped, unless lines are plain values. Error messages are worded to follow a
@@ -164,7 +164,7 @@ impl<'a> Parser<'a> {
                 "is not a record: it is an array, and must be an object such as {\"value\": \"...\"}".to_owned()
             );
         }
-        let record: JsonRecord<'l> = serde_json::from_slice(line).map_err(|why| format!("is not a record: {why}"))?;
+        let record: JsonRecord<'l> = serde_json::from_slice(line).map_err(|err| format!("is not a record: {err}"))?;
         Ok(Parsed {
             partition: if self.input_format.keep_partitions { record.partition } else { self.partition },
             timestamp: record.timestamp,
@@ -267,8 +267,8 @@ mod tests {
             (r#"{"value":7}"#, "expected a text, or {\"base64\""),
             (r#"{"headers":[{"value":"x"}]}"#, "missing field `key`"),
         ] {
-            let why = parsed(&input_format(Format::Json), line).unwrap_err();
-            assert!(why.contains(said), "{line}: {why}");
+            let reason = parsed(&input_format(Format::Json), line).unwrap_err();
+            assert!(reason.contains(said), "{line}: {reason}");
         }
     }
 }

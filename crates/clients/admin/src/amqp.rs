@@ -1,0 +1,215 @@
+//! The queues, exchanges, bindings, connections and consumers of AMQP, through the management API. Each is a JSON object
+//! with RabbitMQ's keys.
+
+use std::collections::BTreeMap;
+
+use client::{Client, ClientError, ManagementRequest, ManagementResponse, NO_AMQP, OffsetAt};
+use config::AMQP_GROUP_PREFIX;
+use model::ErrorCode;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use serde_json::Value;
+
+use crate::progress::offsets_of;
+use crate::{Reset, Target, reset_offsets};
+
+/// A list of the management API, and the columns in which tables show it.
+pub struct Listing {
+    /// The list's URL after `/api/`.
+    pub name: &'static str,
+    /// The heading and the JSON pointer of each column.
+    pub columns: &'static [(&'static str, &'static str)],
+}
+
+#[expect(missing_docs, reason = "each constant is the list with its name")]
+impl Listing {
+    pub const QUEUES: Listing = Listing {
+        name: "queues",
+        columns: &[
+            ("queue", "/name"),
+            ("vhost", "/vhost"),
+            ("topic", "/topic"),
+            ("consumers", "/consumers"),
+            ("ready", "/messages_ready"),
+            ("unacknowledged", "/messages_unacknowledged"),
+            ("unstored dead letters", "/messages_dlx"),
+        ],
+    };
+    pub const EXCHANGES: Listing = Listing {
+        name: "exchanges",
+        columns: &[
+            ("exchange", "/name"),
+            ("vhost", "/vhost"),
+            ("type", "/type"),
+            ("auto delete", "/auto_delete"),
+            ("internal", "/internal"),
+            ("arguments", "/arguments"),
+        ],
+    };
+    pub const BINDINGS: Listing = Listing {
+        name: "bindings",
+        columns: &[
+            ("exchange", "/source"),
+            ("vhost", "/vhost"),
+            ("key", "/routing_key"),
+            ("destination", "/destination"),
+            ("type", "/destination_type"),
+            ("arguments", "/arguments"),
+        ],
+    };
+    pub const CONNECTIONS: Listing = Listing {
+        name: "connections",
+        columns: &[
+            ("connection", "/name"),
+            ("vhost", "/vhost"),
+            ("user", "/user"),
+            ("library", "/client_properties/product"),
+            ("name", "/client_properties/connection_name"),
+        ],
+    };
+    pub const CONSUMERS: Listing = Listing {
+        name: "consumers",
+        columns: &[
+            ("queue", "/queue/name"),
+            ("vhost", "/queue/vhost"),
+            ("tag", "/consumer_tag"),
+            ("connection", "/channel_details/connection_name"),
+            ("prefetch", "/prefetch_count"),
+            ("acknowledges", "/ack_required"),
+        ],
+    };
+
+    /// Returns the objects of all virtual hosts. A cluster without AMQP has none.
+    ///
+    /// # Errors
+    /// Returns the cluster's error.
+    pub async fn fetch(&self, client: &Client) -> Result<Vec<Value>, ClientError> {
+        match call(client, &format!("listing the {}", self.name), "GET", &[self.name], Vec::new()).await? {
+            Some(Value::Array(objects)) => Ok(objects),
+            _ => Ok(Vec::new()),
+        }
+    }
+
+    /// Returns the cells of an object's row.
+    pub fn row(&self, object: &Value) -> Vec<Value> {
+        self.columns.iter().map(|(_, pointer)| object.pointer(pointer).cloned().unwrap_or_default()).collect()
+    }
+}
+
+/// An AMQP queue, as it was when it was looked up.
+pub struct AmqpQueue {
+    /// The virtual host.
+    pub vhost: String,
+    /// The name.
+    pub name: String,
+    /// The declaration and the figures.
+    pub details: Value,
+}
+
+impl AmqpQueue {
+    /// Looks up a queue. Returns `None` if it does not exist.
+    ///
+    /// # Errors
+    /// Returns the cluster's error.
+    pub async fn find(client: &Client, vhost: &str, name: &str) -> Result<Option<Self>, ClientError> {
+        match call(client, &format!("describing the queue {name}"), "GET", &["queues", vhost, name], Vec::new()).await {
+            Err(err) if err.code() == Some(ErrorCode::UnknownTopicOrPartition) => Ok(None),
+            details => {
+                Ok(details?.map(|details| AmqpQueue { vhost: vhost.to_owned(), name: name.to_owned(), details }))
+            }
+        }
+    }
+
+    /// Returns the topic with the queue's messages, or `None` if they are in memory.
+    pub fn topic(&self) -> Option<&str> {
+        self.details["topic"].as_str()
+    }
+
+    /// Returns the bindings to the queue.
+    ///
+    /// # Errors
+    /// Returns the cluster's error.
+    pub async fn bindings(&self, client: &Client) -> Result<Vec<Value>, ClientError> {
+        let bindings = self.call(client, "describing", "GET", Some("bindings")).await?;
+        Ok(bindings.as_array().cloned().unwrap_or_default())
+    }
+
+    /// Discards the ready messages. They stay in the topic.
+    ///
+    /// # Errors
+    /// Returns the cluster's error.
+    pub async fn purge(&self, client: &Client) -> Result<(), ClientError> {
+        self.call(client, "purging", "DELETE", Some("contents")).await.map(drop)
+    }
+
+    /// Deletes the queue, and its topic if that was created for it.
+    ///
+    /// # Errors
+    /// Returns the cluster's error.
+    pub async fn delete(&self, client: &Client) -> Result<(), ClientError> {
+        self.call(client, "deleting", "DELETE", None).await.map(drop)
+    }
+
+    /// Makes the queue continue at a position of its topic, and returns that offset. Earlier messages count as processed.
+    ///
+    /// # Errors
+    /// Returns the cluster's error, or an error if the queue has no topic, or no message from that position on.
+    pub async fn replay(&self, client: &Client, from: Target) -> Result<i64, ClientError> {
+        let in_memory = || format!("{} keeps its messages in memory, so it can't be replayed", self.name);
+        let topic = self.topic().ok_or_else(|| ClientError::Invalid(in_memory()))?;
+        let partition = (topic.to_owned(), 0);
+        let planned =
+            reset_offsets(client, &BTreeMap::new(), std::slice::from_ref(&partition), Reset::To(from)).await?;
+        let (offset, ends) =
+            (planned[&partition].to, offsets_of(client, std::slice::from_ref(&partition), OffsetAt::End).await?);
+        if ends.get(&partition) == Some(&offset) {
+            let name = &self.name;
+            return Err(ClientError::Invalid(format!(
+                "{name} has no message at or after that position; choose an earlier one"
+            )));
+        }
+        client.move_share_group(&format!("{AMQP_GROUP_PREFIX}{topic}"), &[(partition, offset)].into()).await?;
+        Ok(offset)
+    }
+
+    async fn call(&self, client: &Client, verb: &str, method: &str, part: Option<&str>) -> Result<Value, ClientError> {
+        let path: Vec<&str> = ["queues", &self.vhost, &self.name].into_iter().chain(part).collect();
+        let what = format!("{verb} the queue {}", self.name);
+        call(client, &what, method, &path, Vec::new()).await?.ok_or_else(no_amqp)
+    }
+}
+
+/// Declares the exchanges, queues and bindings of a RabbitMQ definitions file, and returns their numbers. With `vhost`,
+/// the virtual hosts in the file are ignored.
+///
+/// # Errors
+/// Returns the cluster's error.
+pub async fn import_definitions(client: &Client, vhost: Option<&str>, file: Vec<u8>) -> Result<Value, ClientError> {
+    let path: Vec<&str> = std::iter::once("definitions").chain(vhost).collect();
+    call(client, "importing the definitions", "POST", &path, file).await?.ok_or_else(no_amqp)
+}
+
+fn no_amqp() -> ClientError {
+    ClientError::Invalid(NO_AMQP.to_owned())
+}
+
+/// Returns the JSON of a response, or `None` if the broker has no management API.
+async fn call(
+    client: &Client,
+    what: &str,
+    method: &str,
+    path: &[&str],
+    body: Vec<u8>,
+) -> Result<Option<Value>, ClientError> {
+    let segments: Vec<String> = path.iter().map(|it| utf8_percent_encode(it, NON_ALPHANUMERIC).to_string()).collect();
+    let request = ManagementRequest { method: method.to_owned(), target: segments.join("/"), body: body.into() };
+    let Some(ManagementResponse { status, body }) = client.management(request).await? else { return Ok(None) };
+    let body: Value = serde_json::from_slice(&body).unwrap_or_default();
+    let code = match status {
+        ..300 => return Ok(Some(body)),
+        403 => ErrorCode::TopicAuthorizationFailed,
+        404 => ErrorCode::UnknownTopicOrPartition,
+        503 => ErrorCode::LeaderNotAvailable,
+        _ => ErrorCode::InvalidRequest,
+    };
+    Err(ClientError::Rejected { what: what.to_owned(), code, message: body["reason"].as_str().map(str::to_owned) })
+}

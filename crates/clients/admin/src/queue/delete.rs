@@ -1,0 +1,40 @@
+//! Deleting a queue: the topic that workers read, the share group with its progress, and its settings.
+
+use client::{Client, ClientError, Resource, SettingChange};
+use config::redrive_group;
+use model::ErrorCode;
+
+use super::{own_settings, workers};
+
+/// Deletes a queue, or a plain share group. An interrupted call can be repeated, because the group, which defines the
+/// queue, is deleted last.
+///
+/// # Errors
+/// Returns the cluster's error, or an error if the queue still has members.
+pub async fn delete_queue(client: &Client, queue: &str) -> Result<(), ClientError> {
+    client.share_group(queue).await?;
+    let state = client.groups().await?.into_iter().find(|group| group.id == queue).map(|group| group.state);
+    if state.is_some_and(|state| state != "Empty") {
+        return Err(ClientError::Invalid(format!("{queue} has members: stop them first")));
+    }
+    // A topic with the same name as the share group is not necessarily a queue. Such a topic is kept.
+    if workers(client, queue).await?.is_some() {
+        client.delete_topic(queue).await?;
+    }
+    let group = Resource::Group(queue.to_owned());
+    let own = own_settings(client, &group).await?.into_iter();
+    let defaults: Vec<SettingChange> = own.map(|(name, value)| SettingChange { name, value }).collect();
+    if !defaults.is_empty() {
+        client.change_settings(&group, &defaults, false).await?;
+    }
+    if_known(client.delete_group(&redrive_group(queue)).await)?;
+    client.delete_group(queue).await
+}
+
+/// Ignores the error for a group that does not exist.
+fn if_known(deleted: Result<(), ClientError>) -> Result<(), ClientError> {
+    match deleted {
+        Err(err) if err.code() == Some(ErrorCode::GroupIdNotFound) => Ok(()),
+        deleted => deleted,
+    }
+}

@@ -1,0 +1,86 @@
+//! Tests of the command that changes mirrors.
+
+use mirror_api::{MirrorOptions, Source, Stop, TopicState};
+use model::{PartitionId, RaftGroupId};
+use security::{Acl, Operation, Pattern, Permission, ResourceType};
+
+use super::*;
+use crate::features::MIRROR_VERSION;
+
+const ORDERS: TopicId = TopicId(Uuid::from_u128(7));
+
+fn create() -> MirrorChange {
+    MirrorChange::Create { source: Source::default(), options: MirrorOptions::default(), reversed: Vec::new() }
+}
+
+impl Trial {
+    /// Creates a cluster whose mirror `old` has the topic `orders`, with two partitions.
+    fn with_mirror() -> Trial {
+        let mut trial = Trial::with_brokers(1);
+        let level = |level| Command::SetFeatures(SetFeatures { levels: [(MIRROR_VERSION.to_owned(), level)].into() });
+        trial.apply(level(0)).unwrap();
+        assert_eq!(trial.change(create()), Err(ErrorCode::UnsupportedVersion));
+        trial.apply(level(1)).unwrap();
+        trial.change(create()).unwrap();
+        let (name, partitions) = (TopicName::parse("orders").unwrap(), vec![PartitionImage::new(RaftGroupId(1)); 2]);
+        let topic = NewTopic { id: ORDERS, name, partitions, configs: Settings::new() };
+        trial.change(MirrorChange::AddTopics(vec![(topic, TopicId::NIL)])).unwrap();
+        trial
+    }
+
+    fn change(&mut self, change: MirrorChange) -> Result<(), ErrorCode> {
+        let command = ChangeMirror { name: "old".into(), cluster_id: "source".into(), change };
+        self.apply(Command::ChangeMirror(command)).map(drop).map_err(|rejection| rejection.code)
+    }
+
+    fn orders(&self) -> &mirror_api::MirroredTopic {
+        self.image().topic("orders").unwrap().mirror.as_ref().unwrap()
+    }
+}
+
+#[test]
+fn only_a_loss_can_be_accepted_and_late_commands_leave_a_promoted_topic_alone() {
+    let mut trial = Trial::with_mirror();
+    let stop = |index, is_loss| (PartitionId { topic: ORDERS, index }, Stop { reason: "why".into(), is_loss });
+    trial.change(MirrorChange::Stop(vec![stop(0, true), stop(1, false), stop(2, true)])).unwrap();
+    trial.change(MirrorChange::Resume { topics: Vec::new(), accept_loss: true }).unwrap();
+    assert_eq!((trial.orders().stopped.len(), &trial.orders().accepts_loss), (0, &[0].into()));
+
+    trial.change(MirrorChange::Promote(vec![(ORDERS, [(0, 7)].into())])).unwrap();
+    for late in [MirrorChange::Stop(vec![stop(0, true)]), MirrorChange::Pause(vec![ORDERS])] {
+        trial.change(late).unwrap();
+    }
+    assert_eq!((trial.orders().state, trial.orders().stopped.len()), (TopicState::Promoted, 0));
+}
+
+#[test]
+fn deleting_a_mirror_keeps_promoted_topics_and_deletes_others_only_on_request() {
+    let mut trial = Trial::with_mirror();
+    assert_eq!(trial.change(MirrorChange::Delete { delete_topics: false }), Err(ErrorCode::InvalidRequest));
+    trial.change(MirrorChange::Delete { delete_topics: true }).unwrap();
+    assert!(trial.image().topic("orders").is_none() && trial.image().mirror("old").is_none());
+
+    let mut trial = Trial::with_mirror();
+    trial.change(MirrorChange::Promote(vec![(ORDERS, [(0, 7)].into())])).unwrap();
+    trial.change(MirrorChange::Delete { delete_topics: true }).unwrap();
+    assert_eq!(trial.image().topic("orders").unwrap().mirror, None);
+}
+
+#[test]
+fn a_mirror_removes_only_the_acls_that_it_has_added() {
+    let acl = |user: &str| Acl {
+        resource: ResourceType::Topic,
+        name: "orders".into(),
+        pattern: Pattern::Literal,
+        principal: format!("User:{user}"),
+        host: "*".into(),
+        operation: Operation::Read,
+        permission: Permission::Allow,
+    };
+    let (mut trial, both) = (Trial::with_mirror(), vec![acl("local"), acl("copied")]);
+    trial.apply(Command::ChangeAcls(ChangeAcls { add: vec![acl("local")], remove: Vec::new() })).unwrap();
+    trial.change(MirrorChange::CopyAcls { add: both.clone(), remove: Vec::new() }).unwrap();
+    assert_eq!(trial.image().acls().iter().count(), 2);
+    trial.change(MirrorChange::CopyAcls { add: Vec::new(), remove: both }).unwrap();
+    assert_eq!(trial.image().acls().iter().collect::<Vec<_>>(), [acl("local")]);
+}

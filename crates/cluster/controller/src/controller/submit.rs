@@ -1,0 +1,190 @@
+//! Submits a command to the leader of the controller's Raft group, and waits until this broker's image has the change.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use model::{BrokerId, RaftGroupId};
+use raft::{ProposeError, Status};
+use tokio::time::timeout;
+
+use super::{Controller, is_settled};
+use crate::answer::{Applied, CommandAnswer, NotLeader, Unknown};
+use crate::apply::{Outcome, Rejection};
+use crate::command::{Command, CreateShards, MAX_COMMAND_BYTES};
+use crate::error::{SubmitError, too_large};
+use crate::forward::ForwardError;
+use crate::fsm::unreadable;
+
+/// The maximum backoff before a command is resent. A change of the group's status ends the wait early. An election
+/// takes a few hundred milliseconds.
+const RETRY_BACKOFF: Duration = Duration::from_millis(50);
+
+/// The result of one attempt to submit a command.
+enum Attempt {
+    /// The command was applied, or rejected.
+    Applied(Applied),
+    /// The command was not written, so it can be resent. `leader` is the current leader, if the responding broker knows
+    /// it.
+    NotWritten { leader: Option<BrokerId> },
+    /// The command may have been written.
+    Unknown(SubmitError),
+}
+
+impl Controller {
+    /// Submits a command to the leader of the controller's group, on whichever broker that is.
+    ///
+    /// When this returns, the image of *this* broker includes the change, or the state that caused the rejection. A
+    /// rejected registration is the exception, because the log is not replicated to an unregistered broker.
+    ///
+    /// Waits while the group elects a leader or replays its log. Sends the command again if it was not written, or if
+    /// it [may be applied twice](Command::is_repeatable).
+    ///
+    /// The command may still be applied after a timeout, after an [unknown](SubmitError::Unknown) result, or if the
+    /// caller drops the future. Read the image before you plan again.
+    ///
+    /// Returns POLICY_VIOLATION 44 for a command above [`MAX_COMMAND_BYTES`].
+    pub async fn submit(&self, command: Command) -> Result<Outcome, SubmitError> {
+        let entry = command.encode();
+        check_size(&entry)?;
+        let mut may_be_written = false;
+        let done = async {
+            let Applied { outcome, index } = self.deliver(entry, command.is_repeatable(), &mut may_be_written).await?;
+            let will_get_log = outcome.is_ok() || !matches!(command, Command::RegisterBroker(_));
+            if will_get_log {
+                self.wait_for_image(index).await?;
+            }
+            Ok(outcome?)
+        };
+        match timeout(self.inner.config.submit_timeout, done).await {
+            Ok(outcome) => outcome,
+            Err(_) if may_be_written => Err(SubmitError::TimedOut),
+            Err(_) => Err(SubmitError::NotController { leader: self.leader() }),
+        }
+    }
+
+    /// Brings this broker's image up to date with all changes that any broker acknowledged before this call. Call it
+    /// before rejecting a request because an item is missing or already exists.
+    ///
+    /// This is free on a leader with a valid lease. Otherwise it writes an entry that changes only the version of the
+    /// image, and waits until this broker has applied it.
+    pub async fn refresh(&self) -> Result<(), SubmitError> {
+        if self.group().holds_lease() {
+            return Ok(());
+        }
+        self.submit(Command::CreateShards(CreateShards { wishes: Vec::new() })).await.map(drop)
+    }
+
+    /// Answers a command that another broker [forwarded](crate::Forward). If this broker leads the controller's group,
+    /// the command is applied. Otherwise the response names the leader, if known.
+    ///
+    /// A command that this version can't decode is rejected without being written, because in the log it would halt the
+    /// controller on every broker that can't decode it.
+    pub async fn receive(&self, entry: Bytes) -> Bytes {
+        self.answer(entry).await.encode()
+    }
+
+    async fn answer(&self, entry: Bytes) -> CommandAnswer {
+        if let Err(rejection) = check_size(&entry) {
+            return CommandAnswer::rejected(rejection);
+        }
+        if let Err(error) = Command::decode(&entry) {
+            return CommandAnswer::rejected(unreadable(&error));
+        }
+        // Copied, because the log keeps the entry and must not keep the whole message in memory.
+        let entry = Bytes::copy_from_slice(&entry);
+        match timeout(self.inner.config.submit_timeout, self.propose(entry)).await {
+            Ok(Attempt::Applied(applied)) => CommandAnswer::Applied(applied),
+            Ok(Attempt::NotWritten { leader }) => CommandAnswer::NotLeader(NotLeader { leader }),
+            Ok(Attempt::Unknown(error)) => CommandAnswer::Unknown(Unknown { reason: error.to_string() }),
+            Err(_) => CommandAnswer::Unknown(Unknown { reason: SubmitError::TimedOut.to_string() }),
+        }
+    }
+
+    /// Sends an entry to the leader until it was applied, or until it may have been written without a response. Sets
+    /// `may_be_written` while an attempt could have written it.
+    async fn deliver(
+        &self,
+        entry: Bytes,
+        is_repeatable: bool,
+        may_be_written: &mut bool,
+    ) -> Result<Applied, SubmitError> {
+        let mut status = self.status();
+        let mut redirect = None;
+        loop {
+            let now = *status.borrow_and_update();
+            *may_be_written = true;
+            let attempt = match self.remote_leader(now, redirect) {
+                Some(leader) => self.forward(leader, entry.clone()).await,
+                // A group that has stopped or failed returns its own error.
+                None if is_settled(&now) => self.propose(entry.clone()).await,
+                None => Attempt::NotWritten { leader: None },
+            };
+            match attempt {
+                Attempt::Applied(applied) => return Ok(applied),
+                Attempt::NotWritten { leader } => (redirect, *may_be_written) = (leader, false),
+                Attempt::Unknown(_) if is_repeatable && !status.borrow().stopped => redirect = None,
+                Attempt::Unknown(error) => return Err(error),
+            }
+            timeout(RETRY_BACKOFF, status.changed()).await.ok();
+        }
+    }
+
+    /// Returns the broker to send a command to. `None` if this broker leads, knows no leader, or has a group that has
+    /// ended.
+    ///
+    /// In order of preference: the leader named in the last response (`redirect`), the leader that the local Raft group
+    /// knows, and the leader that other brokers report.
+    fn remote_leader(&self, status: Status, redirect: Option<BrokerId>) -> Option<BrokerId> {
+        let reported = || self.inner.config.forward.leader().filter(|_| !is_settled(&status));
+        let leader = redirect.or(status.leader).or_else(reported);
+        leader.filter(|leader| *leader != self.inner.config.raft.me.broker() && !status.stopped && !status.failed)
+    }
+
+    async fn propose(&self, entry: Bytes) -> Attempt {
+        let written = match self.group().propose(entry).await {
+            Ok(proposal) => proposal.await,
+            Err(error) => Err(error),
+        };
+        match written {
+            Ok((id, outcome)) => Attempt::Applied(Applied { index: id.index, outcome }),
+            Err(ProposeError::NotLeader { leader, .. }) => Attempt::NotWritten { leader },
+            Err(ProposeError::NotReady { .. }) => Attempt::NotWritten { leader: None },
+            Err(ProposeError::TooLarge { bytes, limit, .. }) => {
+                Attempt::Applied(Applied { index: 0, outcome: Err(too_large(bytes, limit)) })
+            }
+            Err(error) => Attempt::Unknown(SubmitError::Unavailable(error)),
+        }
+    }
+
+    async fn forward(&self, leader: BrokerId, entry: Bytes) -> Attempt {
+        let unknown = |reason: String| Attempt::Unknown(SubmitError::Unknown { leader, reason });
+        match self.inner.config.forward.forward(leader, entry).await.map(|answer| CommandAnswer::decode(&answer)) {
+            Ok(Ok(CommandAnswer::Applied(applied))) => Attempt::Applied(applied),
+            Ok(Ok(CommandAnswer::NotLeader(NotLeader { leader }))) => Attempt::NotWritten { leader },
+            Err(ForwardError::NotSent(_)) => Attempt::NotWritten { leader: None },
+            Ok(Ok(CommandAnswer::Unknown(Unknown { reason }))) => unknown(reason),
+            Ok(Err(error)) => unknown(error.to_string()),
+            Err(error @ ForwardError::Unanswered(_)) => unknown(error.to_string()),
+        }
+    }
+
+    /// Waits until this broker has applied the entry at `index`, so that its image is at least as new as the leader's
+    /// answer. Returns an error if that will never happen.
+    async fn wait_for_image(&self, index: u64) -> Result<(), SubmitError> {
+        let (mut images, mut status) = (self.watch(), self.status());
+        let published = &self.inner.published;
+        let stopped = || SubmitError::Unavailable(ProposeError::Stopped { group: RaftGroupId::CONTROLLER });
+        tokio::select! {
+            biased;
+            image = images.wait_for(|image| image.version() >= index || published.halted().is_some()) => {
+                image.map_err(|_| stopped())?;
+            }
+            _ = status.wait_for(|status| status.stopped) => return Err(stopped()),
+        }
+        published.halted().map_or(Ok(()), |error| Err(unreadable(error).into()))
+    }
+}
+
+fn check_size(entry: &Bytes) -> Result<(), Rejection> {
+    if entry.len() > MAX_COMMAND_BYTES { Err(too_large(entry.len(), MAX_COMMAND_BYTES)) } else { Ok(()) }
+}

@@ -1,0 +1,90 @@
+//! Divides the file descriptors of this process between segment files and client connections.
+//!
+//! Segment files come first. A client that is rejected connects again later, but a segment that can't be opened stops
+//! the writes to its whole shard.
+
+use log::FILES_PER_SEGMENT;
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+
+/// The descriptors for everything else: journal, manifests, threads, other brokers, and files that are open for a
+/// moment.
+const RESERVED_DESCRIPTORS: usize = 200;
+
+/// The maximum number of segments that are open at a time. Each may be mapped twice, and the kernel allows 65,530 maps.
+const MAX_SEGMENTS: usize = 16_384;
+
+/// The number of connections below which a broker logs a warning at start.
+const FEW_CONNECTIONS: usize = 1000;
+
+/// Raises this process's limit of open files to the highest value that it may set, as the JVM and Go programs do. The
+/// usual limit exists for programs that use `select`.
+pub fn raise_descriptor_limit() {
+    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
+    if current != maximum
+        && let Err(err) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum })
+    {
+        tracing::warn!(%err, "the limit of open files could not be raised");
+    }
+}
+
+/// Returns the current limit of open files.
+pub(crate) fn limit() -> usize {
+    getrlimit(Resource::Nofile).current.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX)
+}
+
+/// The division of the file descriptor limit between segments and connections.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Descriptors {
+    /// The maximum number of segments that are open at a time.
+    pub(crate) segments: usize,
+    /// The maximum number of clients that are connected at a time.
+    pub connections: usize,
+}
+
+impl Descriptors {
+    /// Divides the limit. Segments get half of the descriptors that are not reserved, up to [`MAX_SEGMENTS`] segments.
+    /// Connections get the rest.
+    pub fn within(limit: usize) -> Self {
+        let left = limit.saturating_sub(RESERVED_DESCRIPTORS);
+        let segments = (left / 2 / FILES_PER_SEGMENT).clamp(1, MAX_SEGMENTS);
+        Descriptors { segments, connections: left.saturating_sub(segments * FILES_PER_SEGMENT) }
+    }
+
+    /// Logs a warning if only few clients can connect.
+    pub fn tell_if_few(self, limit: usize) {
+        let Descriptors { connections, .. } = self;
+        if connections < FEW_CONNECTIONS {
+            tracing::warn!(
+                limit,
+                connections,
+                "few clients can connect: raise the hard limit of open files (ulimit -Hn, LimitNOFILE=)"
+            );
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_limit_is_raised_as_far_as_it_may_be() {
+        let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
+        // The hard limit minus one does not disturb the other tests of this process.
+        setrlimit(Resource::Nofile, Rlimit { current: maximum.map(|most| most - 1), maximum }).unwrap();
+        raise_descriptor_limit();
+        assert_eq!(getrlimit(Resource::Nofile).current, maximum);
+    }
+
+    #[test]
+    fn files_and_clients_share_what_there_is() {
+        let shares = |limit| {
+            let Descriptors { segments, connections } = Descriptors::within(limit);
+            (segments, connections)
+        };
+        assert_eq!(shares(1024), (137, 413));
+        assert_eq!(shares(20_000), (3300, 9900));
+        assert_eq!(shares(1 << 20), (16_384, 999_224));
+        assert_eq!(shares(100), (1, 0));
+    }
+}

@@ -1,0 +1,182 @@
+//! Registers this broker with the cluster. The bootstrapping broker first creates the cluster's image.
+//!
+//! A broker gets the controller's log only after it is registered. So it asks the brokers in its settings for the
+//! addresses of all others, keeps connections with them, and learns from their heartbeats who leads the controller.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use config::BrokerConfig;
+use controller::{Bootstrap, ClusterImage, Command, Controller, ControllerError, Registration, SubmitError};
+use futures::future::join;
+use model::{BrokerId, RaftGroupId};
+use peer::{Address, CallError, Message, Peers};
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep};
+
+use crate::calls::kinds;
+use crate::calls::links::Links;
+use crate::error::StartError;
+use crate::joining::broker_addresses;
+use crate::joining::founding::{Pauses, address, founders};
+use crate::node::Node;
+
+/// The interval at which this broker checks if the controller has a leader.
+const LEADER_BACKOFF: Duration = Duration::from_millis(50);
+
+/// The pause after a rejection. It is longer, since a rejection costs an entry in the controller's log.
+const REFUSED_BACKOFF: Duration = Duration::from_millis(250);
+
+/// The delay before a pending registration is logged. A short wait is normal when brokers start together.
+const FIRST_WARNING_AFTER: Duration = Duration::from_secs(3);
+
+/// The fix if the controller will never have a leader again.
+const LOST_DISKS: &str = "; if most brokers have lost their disks, see `tidelog repair --help` for --lost-brokers";
+
+/// Registers this broker. Resolves when its local image contains the registration. Only the broker that bootstraps the
+/// cluster passes `bootstrap`.
+pub(crate) async fn register(
+    links: &Arc<Links>,
+    config: &BrokerConfig,
+    controller: &Controller,
+    bootstrap: Option<Bootstrap>,
+    registration: Registration,
+) -> Result<(), StartError> {
+    let Some(peers) = links.peers() else {
+        controller.ready().await?;
+        return Ok(try_register(controller, bootstrap.as_ref(), &registration).await?);
+    };
+    let failures = watch::Sender::new(String::new());
+    let registered = register_among_others(links, controller, bootstrap.as_ref(), &registration, &failures);
+    tokio::select! {
+        biased;
+        registered = registered => registered?,
+        never = discover_brokers(links, peers, config, &failures) => match never {},
+    }
+    let mut images = controller.watch();
+    let is_known =
+        |image: &Arc<ClusterImage>| image.broker(registration.id).is_some_and(|known| registration.is_same_as(known));
+    images.wait_for(is_known).await.map_err(|_| StartError::Controller(ControllerError::Stopped))?;
+    // The registration in the image may date from an earlier run. The image may then be stale, and lack the revocation
+    // of permissions while this broker was down.
+    if config.authorizer().is_some() {
+        // Nobody connects to a removed broker, or sends it the image.
+        let rejoin = join(discover_brokers(links, peers, config, &failures), confirm(links, controller, &registration));
+        tokio::select! {
+            biased;
+            refreshed = controller.refresh() => if let Err(err) = refreshed {
+                tracing::warn!(%err, "this broker can't reach the controller, and starts with the ACLs that it knows");
+            },
+            (never, ()) = rejoin => match never {},
+        }
+    }
+    Ok(())
+}
+
+/// Tries to register until it succeeds. `failures` are the brokers that did not answer, as text for the log.
+async fn register_among_others(
+    links: &Links,
+    controller: &Controller,
+    bootstrap: Option<&Bootstrap>,
+    registration: &Registration,
+    failures: &watch::Sender<String>,
+) -> Result<(), StartError> {
+    let mut status = controller.status();
+    let (begun, mut last_warning) = (Instant::now(), String::new());
+    loop {
+        let leader = status.borrow_and_update().leader.or_else(|| controller_leader(links));
+        let (err, pause) = match leader {
+            Some(_) => match try_register(controller, bootstrap, registration).await {
+                Ok(()) => return Ok(()),
+                Err(err) => (err.to_string(), REFUSED_BACKOFF),
+            },
+            None => (format!("the controller has no leader yet{}{LOST_DISKS}", *failures.borrow()), LEADER_BACKOFF),
+        };
+        if last_warning != err && begun.elapsed() > FIRST_WARNING_AFTER {
+            tracing::warn!(err, "this broker is not registered yet");
+            last_warning = err;
+        }
+        tokio::select! {
+            biased;
+            changed = status.changed() => if changed.is_err() { return Ok(controller.ready().await?) },
+            () = sleep(pause) => {}
+        }
+    }
+}
+
+/// Registers this broker again if the cluster removed it before its start. The log is not replicated to a removed
+/// broker, so its own image may still list it, and [`register`] then had nothing to do.
+pub(crate) async fn rejoin_if_removed(node: Arc<Node>) {
+    let Some(registration) = node.image().broker(node.id()).map(|own| Registration::of(own)) else { return };
+    tokio::select! {
+        biased;
+        () = node.stop.requested() => {}
+        () = confirm(&node.links, &node.controller, &registration) => {}
+    }
+}
+
+/// Asks the controller's leader if it lists this broker, and registers if not. Retries until both have succeeded.
+async fn confirm(links: &Arc<Links>, controller: &Controller, registration: &Registration) {
+    let attempt = async || {
+        let listed = links.ask(controller_leader(links)?, kinds::BROKER_ADDRESSES, Bytes::new()).await.ok()?;
+        if !broker_addresses::decode(&listed)?.contains_key(&registration.id) {
+            controller.submit(Command::RegisterBroker(registration.clone())).await.ok()?;
+            tracing::info!("this broker was removed from the cluster, and has joined it again");
+        }
+        Some(())
+    };
+    while attempt().await.is_none() {
+        sleep(REFUSED_BACKOFF).await;
+    }
+}
+
+fn controller_leader(links: &Links) -> Option<BrokerId> {
+    links.leaders.of(RaftGroupId::CONTROLLER).map(|lead| lead.leader)
+}
+
+/// Sends the registration once. The bootstrapping broker first creates the cluster image, unless it exists already.
+async fn try_register(
+    controller: &Controller,
+    bootstrap: Option<&Bootstrap>,
+    broker: &Registration,
+) -> Result<(), SubmitError> {
+    if let Some(bootstrap) = bootstrap.filter(|_| !controller.image().is_bootstrapped()) {
+        controller.bootstrap(bootstrap.clone()).await?;
+    }
+    controller.register(broker.clone()).await
+}
+
+/// Maintains connections to the known brokers, and asks the configured brokers for the addresses of further ones. Never
+/// returns. Publishes the brokers that did not respond to `failures`.
+pub(crate) async fn discover_brokers(
+    links: &Links,
+    peers: &Peers,
+    config: &BrokerConfig,
+    failures: &watch::Sender<String>,
+) -> Infallible {
+    let cluster = config.cluster_config();
+    let listed = cluster.into_iter().flat_map(|cluster| cluster.join.iter().chain(cluster.nodes.values()));
+    let listed: Vec<Address> = listed.map(address).collect();
+    let mut known = founders(config);
+    let mut pauses = Pauses::joining();
+    loop {
+        known.extend(links.broker_addresses());
+        let mut failed = String::new();
+        for place in &listed {
+            match peers.ask(place, kinds::BROKER_ADDRESSES, Message::default()).await {
+                Ok((identity, brokers)) => {
+                    known.insert(identity.broker, identity.address);
+                    known.extend(broker_addresses::decode(&brokers).unwrap_or_default());
+                }
+                Err(CallError::Myself) => {}
+                Err(err) => failed.push_str(&format!("; {place}: {err}")),
+            }
+        }
+        known.remove(&peers.me().broker);
+        peers.set_addresses(known.clone());
+        failures.send_replace(failed);
+        pauses.wait().await;
+    }
+}

@@ -1,0 +1,67 @@
+//! The part of a broker that does not deal with clients: its data directory, its replicas, and its cluster membership.
+//!
+//! The crate `broker` puts the handlers of clients' requests on top.
+//!
+//! | module | job |
+//! |---|---|
+//! | `node`, `shard_replica` | the state that all parts share |
+//! | `open`, `error` | starts a node on its data directory; the errors of a start |
+//! | `host` | the machine: threads, open files, sockets |
+//! | `directory` | the data directory: its lock, its identity, its repair |
+//! | `bucket_access` | checks that the bucket is the right one, and can be written |
+//! | `joining` | discovering, bootstrapping and joining the cluster; the cluster port |
+//! | `calls` | the calls between brokers |
+//! | `leadership` | who leads each partition |
+//! | `members` | membership changes, and replicas that must be replaced |
+//! | `copies` | state and batches that are copied from other brokers |
+//! | `moves` | moving partitions from one shard to another |
+//! | `live_config`, `topics` | settings that change while the broker runs; topic settings |
+//! | `image_sync` | waiting until all brokers have the newest image |
+
+mod bucket_access;
+mod calls;
+mod copies;
+mod directory;
+mod error;
+mod host;
+mod image_sync;
+mod joining;
+mod leadership;
+mod live_config;
+mod members;
+mod moves;
+mod node;
+mod open;
+mod shard_replica;
+mod topics;
+
+pub use bucket_access::BucketAccess;
+pub use calls::kinds;
+pub use calls::links::{AnswerCall, CLOSE_BEHIND, Links};
+pub use copies::repair_requests::RepairRequests;
+pub use directory::Lock;
+pub use directory::meta::{FORMAT, Meta};
+pub use directory::permissions::{first_denied, hint as hint_for_denied};
+pub use directory::repair::{Finding, repair};
+pub use directory::restore::{RestoreEvent, RestoreOptions, Restored, restore};
+pub use directory::sizes::Sizes;
+pub use directory::watch::LOST_DIRECTORY_FIX;
+pub use error::StartError;
+pub use host::authorities::public_authorities;
+pub use host::bucket::open_bucket;
+pub use host::descriptors::{Descriptors, raise_descriptor_limit};
+pub use host::env::Env;
+pub use host::memory::Memory;
+pub use host::sockets::bind_sockets;
+pub use host::stable_clock::StableClock;
+pub use host::workers::{Workers, thread};
+pub use joining::certificates::read as read_certificate;
+pub use joining::founding::OtherBrokers;
+pub use joining::port::{Incoming, Port};
+pub use leadership::leaders::{Lead, Leaders};
+pub use leadership::report::{MemberReport, Report};
+pub use leadership::{ByLeader, Leadership, Replica};
+pub use live_config::LiveConfig;
+pub use node::{Node, Stop};
+pub use shard_replica::{ShardReplica, Shards};
+pub use topics::{TopicSettings, Topics};

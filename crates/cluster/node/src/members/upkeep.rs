@@ -1,0 +1,217 @@
+//! Executes the automatic cluster changes that the controller's planner decides on: fencing unresponsive brokers,
+//! replacing lost or drained brokers, giving new brokers their share of the replicas, and moving leadership to the
+//! preferred members.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use controller::plan::{
+    GroupSeen, Known, LeadershipTransfer, Policy, Seen, commands, leadership_transfers, unused_shards,
+};
+use controller::{ClusterImage, Command};
+use model::{BrokerId, RaftGroupId};
+use peer::PeerState;
+use tokio::time::{Instant, sleep};
+
+use crate::directory::sizes::shards_per_broker;
+use crate::members::is_as_wanted;
+use crate::node::Node;
+
+/// The interval at which the cluster is checked.
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+
+/// How long a restarted StatefulSet pod must be up before it leads again. The pod has a new IP address, and Java
+/// clients cache the old one for 30 seconds.
+const STEADY_IN_STATEFUL_SET: Duration = Duration::from_secs(35);
+
+/// Periodically observes the cluster and executes the planned changes, until the broker stops.
+pub(crate) async fn run(node: Arc<Node>) {
+    let mut observer = Observer::new();
+    loop {
+        tokio::select! {
+            biased;
+            () = node.stop.requested() => return,
+            () = sleep(CHECK_INTERVAL) => {}
+        }
+        let image = node.image();
+        // Called for its side effect: it records which groups this broker leads. Heartbeats do that too, but a broker
+        // without connections sends none.
+        node.links.gossip();
+        let (brokers, empty) = (observer.look(&node, &image), observer.look_for_empty(&image));
+        let groups = groups(&node, &image);
+        let leaderless = observer.look_for_leaderless(&image, &groups);
+        let mut known = Known { brokers, groups, empty, leaderless };
+        let policy = policy(&node);
+        act(&node, &image, &mut known, &policy).await;
+        if node.config().auto_leader_rebalance_enable() {
+            transfer_leadership(&node, leadership_transfers(&image, &known, &policy)).await;
+        }
+    }
+}
+
+fn policy(node: &Node) -> Policy {
+    let config = node.config();
+    let ms = |value: i64| Duration::from_millis(u64::try_from(value).unwrap_or(0));
+    let default = Policy::default();
+    Policy {
+        steady: if config.stateful_set().is_some() { STEADY_IN_STATEFUL_SET } else { default.steady },
+        session_timeout: ms(config.broker_session_timeout_ms().into()),
+        replacement: ms(config.broker_replacement_ms()),
+        internal_replicas: usize::try_from(config.offsets_topic_replication_factor()).unwrap_or(1),
+        shards_per_broker: shards_per_broker(&config),
+        ..default
+    }
+}
+
+/// Executes the planned changes, if this broker leads the controller.
+async fn act(node: &Node, image: &ClusterImage, known: &mut Known, policy: &Policy) {
+    let leads = node.links.led().iter().any(|(group, _, _)| *group == RaftGroupId::CONTROLLER);
+    if !leads {
+        return;
+    }
+    if node.bucket.is_some() && unused_shards(image, known, policy).is_some() {
+        node.keep_shards_with_objects(known, policy).await;
+    }
+    for command in commands(image, known, policy, node.env.stable_clock.now_ms()) {
+        log_change(&command);
+        if let Err(err) = node.controller.submit(command).await {
+            tracing::warn!(%err, "a planned change of the cluster failed; the broker retries");
+        }
+    }
+}
+
+fn log_change(command: &Command) {
+    let shown = |ids: &[BrokerId]| ids.iter().map(BrokerId::to_string).collect::<Vec<_>>().join(",");
+    match command {
+        Command::FenceBroker(change) if change.fenced => tracing::info!(broker = %change.id, "a broker is fenced"),
+        Command::FenceBroker(change) => tracing::info!(broker = %change.id, "a broker is unfenced"),
+        Command::SetControllers(change) => {
+            tracing::info!(from = shown(&change.from), to = shown(&change.to), "the controller's voters change");
+        }
+        Command::ChangeShardMembers(change) => {
+            for change in &change.shards {
+                let (from, to) = (shown(&change.from), shown(&change.to));
+                tracing::info!(shard = %change.shard, from, to, "the members of a shard change");
+            }
+        }
+        Command::CreateShards(create) => {
+            for wish in &create.wishes {
+                tracing::info!(members = shown(&wish.members), in_all = wish.at_least, "shards are added");
+            }
+        }
+        Command::RemoveShards(remove) => {
+            remove.shards.iter().for_each(|shard| tracing::info!(%shard, "an empty shard is removed"));
+        }
+        Command::MovePartitions(change) => {
+            for it in &change.moves {
+                tracing::info!(partition = %it.partition, from = %it.from, "a partition leaves a surplus shard");
+            }
+        }
+        other => tracing::info!(kind = other.kind(), "a change is planned"),
+    }
+}
+
+/// Executes those of the `wanted` leadership transfers in which this broker is the current leader.
+async fn transfer_leadership(node: &Node, wanted: Vec<LeadershipTransfer>) {
+    for LeadershipTransfer { shard, to, .. } in wanted.into_iter().filter(|it| it.from == node.id()) {
+        tracing::info!(%shard, %to, "leadership of a shard is transferred, for balance");
+        node.links.transfer_leadership_to(shard, to).await;
+    }
+}
+
+fn groups(node: &Node, image: &ClusterImage) -> BTreeMap<RaftGroupId, GroupSeen> {
+    let seen = |group: RaftGroupId| {
+        let lead = node.lead_of(group)?;
+        let members = lead.members?;
+        let in_sync = lead.in_sync.iter().copied().collect();
+        let is_changing = !is_as_wanted(&members, &members.all_voters(), &image.learners(group));
+        Some((group, GroupSeen { leader: lead.leader, voters: members.all_voters(), is_changing, in_sync }))
+    };
+    image.shards().map(|shard| shard.id).chain([RaftGroupId::CONTROLLER]).filter_map(seen).collect()
+}
+
+/// Tracks how long each broker has been connected or unreachable, and how long each shard has been empty or leaderless.
+struct Observer {
+    begun: Instant,
+    brokers: BTreeMap<BrokerId, Track>,
+    empty: BTreeMap<RaftGroupId, Instant>,
+    leaderless: BTreeMap<RaftGroupId, Instant>,
+}
+
+/// The connection history of a broker. `last` is the last time at which it was connected.
+#[derive(Clone, Copy)]
+struct Track {
+    last: Instant,
+    /// The time since which the broker has been connected without interruption. `None` while it is offline.
+    up_since: Option<Instant>,
+}
+
+impl Observer {
+    fn new() -> Self {
+        Observer {
+            begun: Instant::now(),
+            brokers: BTreeMap::new(),
+            empty: BTreeMap::new(),
+            leaderless: BTreeMap::new(),
+        }
+    }
+
+    /// Returns the empty shards, and the time for which each has been empty.
+    fn look_for_empty(&mut self, image: &ClusterImage) -> BTreeMap<RaftGroupId, Duration> {
+        times_of(&mut self.empty, &image.empty_shards())
+    }
+
+    /// Returns the shards without a live leader, and the time for which each has had none.
+    fn look_for_leaderless(
+        &mut self,
+        image: &ClusterImage,
+        groups: &BTreeMap<RaftGroupId, GroupSeen>,
+    ) -> BTreeMap<RaftGroupId, Duration> {
+        let is_live = |id: BrokerId| image.broker(id).is_some_and(|broker| !broker.fenced);
+        let has_leader = |shard: &RaftGroupId| groups.get(shard).is_some_and(|seen| is_live(seen.leader));
+        let leaderless = image.shards().map(|shard| shard.id).filter(|shard| !has_leader(shard)).collect();
+        times_of(&mut self.leaderless, &leaderless)
+    }
+
+    /// Updates the connection history, and returns for each broker in the image how long it has been up or unreachable.
+    fn look(&mut self, node: &Node, image: &ClusterImage) -> BTreeMap<BrokerId, Seen> {
+        let (now, begun) = (Instant::now(), self.begun);
+        let states = node.links.peers().map(|peers| peers.states().borrow().clone()).unwrap_or_default();
+        self.brokers.retain(|id, _| image.broker(*id).is_some());
+        let seen = image.brokers().map(|known| {
+            let state = states.get(&known.id);
+            let identity = state.and_then(PeerState::identity);
+            let track = self.brokers.entry(known.id).or_insert(Track { last: begun, up_since: None });
+            if known.id == node.id() || identity.is_some() {
+                track.last = now;
+                track.up_since.get_or_insert(now);
+            } else {
+                track.up_since = None;
+            }
+            let seen = Seen {
+                silent: now.duration_since(track.last),
+                steady: track.up_since.map_or(Duration::ZERO, |since| now.duration_since(since)),
+                gone: state.is_some_and(PeerState::is_gone),
+                directory: if known.id == node.id() {
+                    Some(node.meta.directory_id)
+                } else {
+                    identity.map(|identity| identity.directory)
+                },
+            };
+            (known.id, seen)
+        });
+        seen.collect()
+    }
+}
+
+/// Returns how long each of these shards has been in the set `shards` without interruption. `since` stores the start
+/// times between calls.
+fn times_of(
+    since: &mut BTreeMap<RaftGroupId, Instant>,
+    shards: &BTreeSet<RaftGroupId>,
+) -> BTreeMap<RaftGroupId, Duration> {
+    let now = Instant::now();
+    since.retain(|shard, _| shards.contains(shard));
+    shards.iter().map(|shard| (*shard, now.duration_since(*since.entry(*shard).or_insert(now)))).collect()
+}

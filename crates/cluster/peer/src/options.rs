@@ -1,0 +1,41 @@
+//! The limits of connections between brokers.
+
+use std::sync::Arc;
+
+use model::TimerDelay;
+
+/// The limits of connections between brokers.
+#[derive(Clone, Debug)]
+pub struct Options {
+    /// How late this process's timers fire, measured at each heartbeat. The greater the delay, the longer a connection
+    /// may stay silent.
+    pub lateness: Arc<TimerDelay>,
+    /// Bytes of unanswered bulk calls that this broker accepts from another. The other broker is told, and sends no
+    /// more until some are answered. Urgent calls have a sixteenth of this.
+    pub window_bytes: usize,
+    /// Bytes of bulk calls to one broker that may wait to be sent. Further calls fail with [`crate::CallError::Busy`].
+    /// Urgent calls have a sixteenth of this.
+    pub queue_bytes: usize,
+    /// The maximum number of concurrent handshakes. A further connection closes the oldest of them, since a legitimate
+    /// handshake takes only milliseconds.
+    pub max_handshakes: usize,
+    /// The maximum number of incoming connections that were opened for a single call (see [`crate::Peers::ask`]).
+    pub max_asking: usize,
+    /// True if a process counts as dead when its connection broke and its port refuses a new one. This is correct only
+    /// if the brokers reach each other directly. A proxy or firewall that refuses connections on a broker's behalf
+    /// would make a live broker look dead.
+    pub rejection_means_gone: bool,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Options {
+            lateness: Arc::default(),
+            window_bytes: 32 << 20,
+            queue_bytes: 64 << 20,
+            max_handshakes: 64,
+            max_asking: 64,
+            rejection_means_gone: true,
+        }
+    }
+}

@@ -1,0 +1,236 @@
+//! Changes the leader without waiting for an election timeout: by a leadership transfer, or when the leader's process
+//! is known to be dead. Also has the queries about the group: its members, their progress, the majority and the lease.
+
+use std::time::Duration;
+
+use futures::future::join_all;
+use openraft::async_runtime::watch::WatchReceiver;
+use openraft::raft::TransferLeaderRequest;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::progress::Moment;
+use super::types::{Vote, entry_id};
+use super::{Raft, SharedMember, messages};
+use crate::transport::{ElectionRequest, Reply, Request};
+use crate::{ChangeError, Follower, LogProgress, MemberId, Members};
+
+/// Entries that a voter may lack when leadership is transferred to it. The group writes nothing until it has them.
+const MAX_SUCCESSOR_LAG: u64 = 1000;
+/// The maximum time for a voter to come within [`MAX_SUCCESSOR_LAG`].
+const SUCCESSOR_TIMEOUT: Duration = Duration::from_secs(1);
+/// The interval at which the voters' progress is polled.
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// The maximum time for other voters to report their last entry after the leader has died.
+const LAST_ENTRY_TIMEOUT: Duration = Duration::from_millis(50);
+/// How long this member delays its candidacy for each voter that is a better candidate: one with more entries, or with
+/// as many and a lower id. The delay lets the better candidate win its election, which takes two disk writes.
+const ELECTION_DELAY: Duration = Duration::from_millis(100);
+
+/// Transfers leadership to the voter with the longest log, among those that `may` accepts. Returns that voter.
+pub(super) async fn transfer_leadership(
+    raft: &Raft,
+    shared: &SharedMember,
+    may: &(dyn Fn(MemberId) -> bool + Sync),
+) -> Result<MemberId, ChangeError> {
+    let group = shared.group;
+    let (to, term) = successor(raft, shared, may).await?;
+    // Must come before the transfer: as soon as the others hear of it, they no longer wait for our lease to end.
+    shared.end_own_lease(term);
+    let stopped = |_| ChangeError::Stopped { group };
+    raft.trigger().transfer_leader(to).await.map_err(stopped)?;
+    let mut server = raft.server_metrics();
+    let elected = async {
+        loop {
+            let (leader, now) = {
+                let server = server.borrow_watched();
+                (server.current_leader, server.vote.leader_id.term)
+            };
+            match leader {
+                Some(leader) if leader == to => return Ok(to),
+                Some(leader) if now > term => {
+                    return Err(ChangeError::NotLeader { group, leader: Some(leader.broker()) });
+                }
+                _ => {}
+            }
+            server.changed().await.map_err(|_| ChangeError::Stopped { group })?;
+        }
+    };
+    // If that voter does not stand for election, another will, since this member no longer acts as the leader.
+    let time_limit = Duration::from_millis(shared.timings.election_max_ms * 3);
+    timeout(time_limit, elected).await.unwrap_or(Err(ChangeError::TimedOut { group }))
+}
+
+/// Finds a voter that responds and has nearly all entries. Returns that voter and the current term.
+async fn successor(
+    raft: &Raft,
+    shared: &SharedMember,
+    may: &(dyn Fn(MemberId) -> bool + Sync),
+) -> Result<(MemberId, u64), ChangeError> {
+    let group = shared.group;
+    let deadline = Instant::now() + SUCCESSOR_TIMEOUT;
+    loop {
+        let (leader, term, voters) = {
+            let server = raft.server_metrics();
+            let server = server.borrow_watched();
+            // During a change of voters only the newer set counts: the others are about to lose their votes.
+            let newest = server.membership_config.membership().get_joint_config().last().cloned();
+            (server.current_leader, server.vote.leader_id.term, newest.unwrap_or_default())
+        };
+        if leader != Some(shared.me) {
+            return Err(ChangeError::NotLeader { group, leader: leader.map(MemberId::broker) });
+        }
+        let (followers, end) = followers(raft, shared);
+        let answers = |follower: &&Follower| follower.heard.is_some_and(|at| at.elapsed() < shared.timings.lease());
+        let best = followers.iter().filter(|follower| voters.contains(&follower.member) && may(follower.member));
+        let best = best.filter(answers).max_by_key(|follower| follower.matched.map(|id| id.index));
+        match best {
+            Some(best) if best.matched.map_or(0, |id| id.index + 1) + MAX_SUCCESSOR_LAG >= end => {
+                return Ok((best.member, term));
+            }
+            _ if Instant::now() >= deadline => return Err(ChangeError::NoSuccessor { group }),
+            _ => sleep(POLL_INTERVAL).await,
+        }
+    }
+}
+
+/// Starts an election immediately if this member's leader was the process `incarnation` of `broker`, which is known to
+/// be dead.
+///
+/// Nobody needs to wait for the lease of a dead leader, so the request for votes is marked as a leadership transfer. A
+/// lease lets a leader answer reads by itself. A dead process answers nothing, and the broker's next process never
+/// resumes the old term. The other voters must have heard of the death too, see [`lease`](super::lease).
+///
+/// The leader's appends carry its incarnation. So a late report of a death can't disturb a broker that has restarted
+/// and was elected again. Even if the report is wrong, Raft's usual rules on terms and majorities decide who leads and
+/// which entries survive.
+pub(super) async fn leader_died(raft: &Raft, shared: &SharedMember, broker: i32, incarnation: u64) {
+    let Some(gone) = shared.dead_leader(incarnation).filter(|term_vote| term_vote.candidate.broker == broker) else {
+        return;
+    };
+    let state = raft.with_raft_state(|state| {
+        let voters: Vec<MemberId> = state.membership_state.effective().voter_ids().collect();
+        (*state.vote_ref(), voters)
+    });
+    let Ok((vote, voters)) = state.await else { return };
+    let last = raft.data_metrics().borrow_watched().last_log;
+    if vote != messages::vote(gone) {
+        return; // this member has heard of another leader or candidate since
+    }
+    shared.lease.end(gone); // so that this member may vote for another one at once
+    if !voters.contains(&shared.me) {
+        return; // learners do not stand for election
+    }
+    let better = better_placed(shared, &vote, last.map(entry_id), &voters).await;
+    sleep(ELECTION_DELAY * better).await;
+    // The request names the vote that it replaces. If this member has voted for another candidate meanwhile, nothing
+    // happens.
+    let stand = TransferLeaderRequest::new(vote, shared.me, last);
+    if let Ok(Err(err)) = raft.handle_transfer_leader(stand).await {
+        tracing::debug!("raft group {}: does not stand for election: {err}", shared.group);
+    }
+}
+
+/// Counts the other voters that have more entries than this member, or as many and a lower id. They are asked for a
+/// pre-vote: the response contains their last entry, and the request changes nothing.
+async fn better_placed(shared: &SharedMember, gone: &Vote, last: Option<journal::EntryId>, voters: &[MemberId]) -> u32 {
+    let mut term_vote = messages::term_vote(gone);
+    (term_vote.term, term_vote.candidate, term_vote.elected) = (term_vote.term + 1, shared.me, false);
+    let others = voters.iter().filter(|voter| **voter != shared.me && **voter != gone.leader_id.voter);
+    let ask = |voter: &MemberId| {
+        let request = Request::PreVote(ElectionRequest { term_vote, last, transferred: true });
+        let voter = *voter;
+        let reply = timeout(LAST_ENTRY_TIMEOUT, shared.transport.call(shared.group, voter, request));
+        async move { (voter, reply.await) }
+    };
+    let replies = join_all(others.map(ask)).await;
+    let better = replies.iter().filter(|(voter, reply)| match reply {
+        Ok(Ok(Reply::Vote { last: theirs, .. })) => *theirs > last || (*theirs == last && *voter < shared.me),
+        _ => false,
+    });
+    better.count() as u32
+}
+
+/// Returns the other members as the leader knows them, and the index after the log's last entry. The list is empty if
+/// this member does not lead.
+pub(crate) fn followers(raft: &Raft, shared: &SharedMember) -> (Vec<Follower>, u64) {
+    let (term, data) = (raft.server_metrics().borrow_watched().vote.leader_id.term, raft.data_metrics());
+    let data = data.borrow_watched();
+    let Some(matched) = &data.replication else { return (Vec::new(), 0) };
+    let progress = shared.progress.lock();
+    let others = matched.iter().filter(|(voter, _)| **voter != shared.me);
+    let followers = others.map(|(member, matched)| Follower {
+        member: *member,
+        matched: matched.map(entry_id),
+        caught_up: progress.caught_up(term, *member),
+        heard: progress.heard(term, *member),
+    });
+    (followers.collect(), data.last_log.map_or(0, |id| id.index + 1))
+}
+
+/// Returns the index after this member's last entry, and the index after the last entry passed to the state machine.
+pub(crate) fn reach(raft: &Raft) -> LogProgress {
+    let data = raft.data_metrics();
+    let data = data.borrow_watched();
+    let after = |id: Option<super::types::LogId>| id.map_or(0, |id| id.index + 1);
+    LogProgress { end: after(data.last_log), applied: after(data.last_applied) }
+}
+
+/// Returns the members according to the last membership in the log.
+pub(crate) fn members(raft: &Raft) -> Members {
+    let server = raft.server_metrics();
+    let server = server.borrow_watched();
+    let (now, committed) = (&server.membership_config, &server.committed_membership_config);
+    let membership = now.membership();
+    Members {
+        voters: membership.get_joint_config().clone(),
+        learners: membership.learner_ids().collect(),
+        committed: now.log_id() == committed.log_id(),
+    }
+}
+
+/// Returns the size of a majority. During a change of voters it is the majority of the larger set.
+pub(crate) fn majority(raft: &Raft) -> usize {
+    let server = raft.server_metrics();
+    let server = server.borrow_watched();
+    let configs = server.membership_config.membership().get_joint_config();
+    configs.iter().map(|voters| voters.len() / 2 + 1).max().unwrap_or(0)
+}
+
+/// Returns true if a majority has answered messages that this leader sent within the lease. None of that majority votes
+/// for another candidate yet.
+pub(crate) fn is_in_lease(raft: &Raft, shared: &SharedMember) -> bool {
+    let server = raft.server_metrics();
+    let server = server.borrow_watched();
+    let (term, progress) = (server.vote.leader_id.term, shared.progress.lock());
+    let now = Moment::now(&*shared.clock);
+    let answered = |voter: &&MemberId| {
+        let heard = || progress.answered_at(term, **voter).is_some_and(|sent| now.since(sent) < shared.timings.lease());
+        **voter == shared.me || heard()
+    };
+    let mut configs = server.membership_config.membership().get_joint_config().iter();
+    configs.all(|voters| voters.iter().filter(answered).count() > voters.len() / 2)
+}
+
+/// Waits until this many members have the entry at `index`.
+pub(super) async fn replicated_to(
+    raft: &Raft,
+    shared: &SharedMember,
+    index: u64,
+    members: usize,
+) -> Result<(), ChangeError> {
+    let group = shared.group;
+    let mut data = raft.data_metrics();
+    loop {
+        let holders = {
+            let data = data.borrow_watched();
+            data.replication
+                .as_ref()
+                .map(|matched| matched.values().flatten().filter(|matched| matched.index >= index).count())
+        };
+        match holders {
+            None => return Err(ChangeError::NotLeader { group, leader: None }),
+            Some(holders) if holders >= members => return Ok(()),
+            Some(_) => data.changed().await.map_err(|_| ChangeError::Stopped { group })?,
+        }
+    }
+}

@@ -1,0 +1,283 @@
+//! The state that a Raft group's handle, its transport and its worker share.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
+
+use journal::{EntryId, GroupLog};
+use model::{Clock, Histogram, Mutex, RaftGroupId, TimerDelay};
+use tokio::time::Instant;
+
+use super::encoding::decode_vote;
+use super::follower_lag::FollowerLag;
+use super::install_snapshot::Installation;
+use super::lease::Lease;
+use super::progress::Progress;
+use crate::transport::{Append, ElectionRequest, TermVote, Transport};
+use crate::{CatchUp, Config, Follower, MemberId, Timings};
+
+/// The shared state of one member of a group.
+#[derive(Debug)]
+pub(crate) struct SharedMember {
+    pub(crate) group: RaftGroupId,
+    pub(crate) me: MemberId,
+    pub(crate) incarnation: u64,
+    pub(crate) timings: Timings,
+    pub(super) clock: Arc<dyn Clock>,
+    pub(super) lateness: Arc<TimerDelay>,
+    pub(crate) transport: Arc<dyn Transport>,
+    /// Held during a membership change, so that only one runs at a time.
+    pub(crate) changing: tokio::sync::Mutex<()>,
+    /// The leader's record of its followers' progress.
+    pub(super) progress: Mutex<Progress>,
+    /// The index below which no member needs entries any more. The leader computes it and sends it to the followers.
+    needed_from: AtomicU64,
+    /// The index below which this leader no longer sends entries, because the journal has retained them for too long or
+    /// can't read them. A member that lacks them must install the leader's state.
+    given_up: AtomicU64,
+    /// The index up to which the last checkpoint asked openraft to purge.
+    purging: AtomicU64,
+    /// The members that are installing our state now, each with the index after the last entry in that state.
+    offered: Mutex<BTreeMap<MemberId, u64>>,
+    /// The leader's state that this member is installing.
+    pub(super) installation: Mutex<Option<Installation>>,
+    /// Held during an installation, so that only one runs at a time.
+    pub(super) installing: tokio::sync::Mutex<()>,
+    /// The last logged reason why a leader's state could not be installed.
+    logged_problem: Mutex<String>,
+    pub(super) catch_up: Arc<dyn CatchUp>,
+    pub(super) max_retained_bytes: u64,
+    /// The latest term in which this member was the leader and ended its own lease, to transfer its leadership.
+    own_lease_ended: AtomicU64,
+    /// The last leader that this member has heard from since it started.
+    followed: Mutex<Option<Followed>>,
+    pub(super) lease: Lease,
+    /// The lag of this member behind the leader.
+    lag: Mutex<FollowerLag>,
+    /// The group's part of the journal.
+    log: GroupLog,
+    /// True if a leader's log conflicts with entries that are committed here.
+    contradicted: AtomicBool,
+    /// True once the error about a missed repair (see `has_missed_repair`) has been logged.
+    has_logged_missed_repair: AtomicBool,
+    /// Apply durations, with one sample for each batch of committed entries.
+    pub(crate) applies: Histogram,
+}
+
+impl SharedMember {
+    pub(super) fn new(config: &Config, log: GroupLog) -> Self {
+        SharedMember {
+            group: config.group,
+            me: config.me,
+            incarnation: config.incarnation,
+            timings: config.timings,
+            clock: config.clock.clone(),
+            lateness: config.lateness.clone(),
+            transport: config.transport.clone(),
+            changing: tokio::sync::Mutex::default(),
+            progress: Mutex::default(),
+            needed_from: AtomicU64::new(0),
+            given_up: AtomicU64::new(0),
+            purging: AtomicU64::new(0),
+            offered: Mutex::default(),
+            installation: Mutex::default(),
+            installing: tokio::sync::Mutex::default(),
+            logged_problem: Mutex::default(),
+            catch_up: config.catch_up.clone(),
+            max_retained_bytes: config.max_retained_bytes,
+            own_lease_ended: AtomicU64::new(0),
+            followed: Mutex::new(None),
+            lease: Lease::new(config.me, log.state().vote.as_deref()),
+            lag: Mutex::default(),
+            log,
+            contradicted: AtomicBool::new(false),
+            has_logged_missed_repair: AtomicBool::new(false),
+            applies: Histogram::default(),
+        }
+    }
+
+    /// Returns true if the candidate was repaired after the loss of a majority (its log has a membership from
+    /// `force_voters`), and this member was not.
+    pub(super) fn has_missed_repair(&self, candidacy: &ElectionRequest) -> bool {
+        let has_missed = super::stopped::lacks_forced_voters(self.log.state().last, candidacy.last);
+        if has_missed && !self.has_logged_missed_repair.swap(true, Ordering::Relaxed) {
+            tracing::error!(
+                raft_group = %self.group, repaired = candidacy.term_vote.candidate.broker,
+                "another broker was repaired with --lost-brokers, and this one was not; stop this one, and repair it too"
+            );
+        }
+        has_missed
+    }
+
+    /// Returns true if the leader's log conflicts with entries that are committed here, and records the conflict for
+    /// [`Self::is_contradicted`]. Such a conflict arises when a majority has lost entries that it had acknowledged.
+    /// openraft assumes that this is impossible, and would continue as if the entries were the same.
+    pub(super) fn contradicts(&self, append: &Append) -> bool {
+        let state = self.log.state();
+        let Some(EntryId { index: committed, .. }) = state.committed else { return false };
+        let mut theirs = append.previous.into_iter().chain(append.entries.iter().map(|entry| entry.id));
+        let is_other = |id: EntryId| self.log.entry_id(id.index).is_some_and(|ours| ours != id);
+        // Appends of older terms do not count: an old leader may have entries that were never committed.
+        let term = || state.vote.as_deref().and_then(decode_vote).map_or(0, |vote| vote.leader_id.term);
+        let contradicts =
+            theirs.by_ref().take_while(|id| id.index <= committed).any(is_other) && append.term_vote.term >= term();
+        if contradicts && !self.contradicted.swap(true, Ordering::SeqCst) {
+            let (group, leader) = (self.group, append.term_vote.candidate);
+            tracing::error!(
+                raft_group = %group,
+                %leader,
+                "the leader has other entries than those that are committed here"
+            );
+        }
+        contradicts
+    }
+
+    pub(crate) fn is_contradicted(&self) -> bool {
+        self.contradicted.load(Ordering::SeqCst)
+    }
+
+    /// Notes the parts of an append that openraft does not keep: the leader's process, its commit index, and the index
+    /// from which members need entries.
+    pub(super) fn heard(&self, append: &Append) {
+        let mut followed = self.followed.lock();
+        if followed.is_none_or(|before| before.term_vote.term <= append.term_vote.term) {
+            let at = Instant::now();
+            *followed = Some(Followed { term_vote: append.term_vote, incarnation: append.incarnation, at });
+            self.needed_from.store(append.needed_from, Ordering::Relaxed);
+            if let Some(committed) = append.committed {
+                self.lag.lock().heard(at, committed.index + 1);
+            }
+        }
+    }
+
+    /// Returns the time since this follower had applied all entries that the leader reported as committed. `applied` is
+    /// the index after its last applied entry.
+    pub(crate) fn kept_up_ago(&self, applied: u64) -> Option<Duration> {
+        self.lag.lock().kept_up(applied).map(|at| at.elapsed())
+    }
+
+    /// Returns the vote of the last leader heard from, if that leader's process is `incarnation`. Call this only for a
+    /// process that is known to be dead. The caller must also check that the vote names the dead process's broker.
+    ///
+    /// If this member has not heard from a leader since it started, returns the leader from before the restart, whose
+    /// incarnation is unknown. This is safe: the dead process was alive after this member started. So if the brokers
+    /// match, that leader was either the dead process or an earlier one, and is dead too.
+    pub(super) fn dead_leader(&self, incarnation: u64) -> Option<TermVote> {
+        match *self.followed.lock() {
+            Some(last) => (last.incarnation == incarnation).then_some(last.term_vote),
+            None => self.lease.before_start(),
+        }
+    }
+
+    /// Returns the time at which the leader of this term was heard last, as far as this member knows.
+    pub(super) fn leader_heard(&self, term: u64) -> Option<Instant> {
+        let heard = self.followed.lock().filter(|last| last.term_vote.term == term).map(|last| last.at);
+        heard.or_else(|| self.lease.granted(term))
+    }
+
+    pub(super) fn needed_from(&self) -> u64 {
+        self.needed_from.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn given_up(&self) -> u64 {
+        self.given_up.load(Ordering::Relaxed)
+    }
+
+    /// Stops sending the entry at `index` and all earlier entries to followers, because the journal can't read that
+    /// entry.
+    pub(super) fn give_up_unreadable(&self, index: u64, error: &io::Error) {
+        if self.given_up.fetch_max(index + 1, Ordering::Relaxed) <= index {
+            tracing::error!(
+                raft_group = %self.group,
+                index,
+                %error,
+                "an entry can't be read from the journal; members that lack it must install a snapshot"
+            );
+        }
+    }
+
+    /// Records that the entries below `end` are to be purged. openraft postpones a purge while it is sending some of
+    /// the affected entries to a member. If the previous checkpoint's purge is still postponed, that member is too slow
+    /// and would keep the journal full. The leader then stops sending the entries of that purge (see `given_up`).
+    pub(super) fn begin_purge(&self, end: u64) {
+        let asked = self.purging.swap(end, Ordering::Relaxed);
+        if self.purged() < asked && self.given_up.fetch_max(asked, Ordering::Relaxed) < asked {
+            tracing::info!(
+                raft_group = %self.group,
+                end = asked,
+                "a slow member keeps the journal full, and must install a snapshot"
+            );
+        }
+    }
+
+    /// Returns the index after the last purged entry.
+    pub(super) fn purged(&self) -> u64 {
+        self.log.state().purged.map_or(0, |id| id.index + 1)
+    }
+
+    /// On the leader: records the lowest index that any follower still needs. `end` is the index after the log's last
+    /// entry.
+    pub(super) fn note_needed(&self, followers: &[Follower], end: u64) {
+        let offered = self.offered.lock();
+        let needs = |follower: &Follower| {
+            let has = follower.matched.map_or(0, |id| id.index + 1);
+            has.max(offered.get(&follower.member).copied().unwrap_or(0))
+        };
+        let needed_from = followers.iter().map(needs).min().unwrap_or(end).min(end);
+        self.needed_from.store(needed_from, Ordering::Relaxed);
+    }
+
+    /// Notes that a member is installing our state up to `end`. While the returned guard lives, that member needs the
+    /// entries from `end` on and none before.
+    pub(super) fn offer(self: &Arc<Self>, to: MemberId, end: u64) -> Offered {
+        self.offered.lock().insert(to, end);
+        Offered { shared: self.clone(), to }
+    }
+
+    /// Logs why a leader's state can't be installed. The same reason is logged only once, since the installation is
+    /// retried every few seconds.
+    pub(super) fn log_problem(&self, reason: Option<&String>) {
+        let mut logged = self.logged_problem.lock();
+        match reason {
+            Some(reason) if *reason != *logged => {
+                tracing::warn!(raft_group = %self.group, reason, "the leader's state can't be copied; the broker retries");
+                logged.clone_from(reason);
+            }
+            Some(_) => {}
+            None => logged.clear(),
+        }
+    }
+
+    /// Ends this leader's lease for the rest of its term, even if nobody else is elected. Call it before other members
+    /// hear of the leadership transfer: from then on they may vote for another leader at any time.
+    pub(super) fn end_own_lease(&self, term: u64) {
+        self.own_lease_ended.fetch_max(term, Ordering::SeqCst);
+    }
+
+    pub(crate) fn has_ended_own_lease(&self, term: u64) -> bool {
+        self.own_lease_ended.load(Ordering::SeqCst) >= term
+    }
+}
+
+/// The last leader that was heard.
+#[derive(Debug, Clone, Copy)]
+struct Followed {
+    term_vote: TermVote,
+    /// The number of the leader's process.
+    incarnation: u64,
+    at: Instant,
+}
+
+/// The guard that [`SharedMember::offer`] returns.
+pub(super) struct Offered {
+    shared: Arc<SharedMember>,
+    to: MemberId,
+}
+
+impl Drop for Offered {
+    fn drop(&mut self) {
+        self.shared.offered.lock().remove(&self.to);
+    }
+}

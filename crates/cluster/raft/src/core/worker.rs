@@ -1,0 +1,374 @@
+//! The life of a Raft group on its worker (a dedicated thread or task): replay, start, elect, watch, stop. openraft is
+//! configured here.
+
+use std::future;
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use futures::StreamExt;
+use journal::Journal;
+use model::{Executor, RaftGroupId};
+use openraft::async_runtime::watch::WatchReceiver;
+use openraft::errors::Fatal;
+use openraft::storage::{RaftLogReader, RaftLogStorage};
+use openraft::{SnapshotPolicy, StepDownPolicy};
+use tokio::sync::{mpsc, oneshot, watch};
+use tokio::task::unconstrained;
+use tokio::time::{Instant, MissedTickBehavior, sleep_until, timeout};
+
+use super::fsm::{CheckpointWaiter, ErasedMachine, Machine};
+use super::log_store::LogStore;
+use super::network::Network;
+use super::types::{LogId, Types, log_id};
+use super::{Raft, SharedMember, catch_up, followers, is_in_lease, runtime};
+use crate::{Config, MemberId, RaftError, Status, Timings};
+
+/// The pauses before the next calls to a member that can't be reached, in the notation of openraft's configuration.
+const BACK_OFF: &str = "20ms 40ms ... 320ms";
+/// The maximum number of messages queued to openraft's core. The byte budget for proposals runs out long before, so
+/// this limit only bounds other calls.
+const MAX_QUEUED_CALLS: u64 = 1 << 20;
+
+/// The maximum number of entries in one append. The payloads are already bounded by the size of one log read. This
+/// limit bounds the rest of the append.
+const MAX_ENTRIES_PER_APPEND: u64 = 4096;
+
+/// The maximum time for the journal to write what an earlier run of the group has queued.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The maximum time for openraft to report why a group ends.
+const REASON_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The time without a lease after which a leader is no longer [ready](Status::ready). The other members may have elected
+/// a new one by then.
+const CUT_OFF_AFTER: Duration = Duration::from_millis(500);
+
+/// The maximum number of callers that wait for one checkpoint. Callers take turns, so there is more than one only if
+/// earlier callers stopped waiting.
+const CHECKPOINT_WAITERS: usize = 16;
+
+/// A running group, as its handle needs it.
+pub(crate) struct Running {
+    pub(crate) raft: Raft,
+    pub(crate) shared: Arc<SharedMember>,
+    pub(crate) status: watch::Receiver<Status>,
+    /// Takes the callers that wait for the next checkpoint.
+    pub(super) checkpoints: mpsc::Sender<CheckpointWaiter>,
+    /// Held by the caller of a checkpoint, so that only one runs at a time.
+    pub(super) checkpointing: tokio::sync::Mutex<()>,
+    /// Ends the group when set to true or dropped. The group has ended when the sender of `status` is dropped.
+    pub(crate) stop: watch::Sender<bool>,
+}
+
+/// Starts the group on a worker, and resolves once the group runs or has failed to start. The group's future is boxed
+/// here so that it is compiled only once (see the module `calls`).
+pub(crate) fn start(
+    config: Config,
+    journal: Journal,
+    machine: ErasedMachine,
+    executor: Arc<dyn Executor>,
+) -> impl Future<Output = Result<Running, RaftError>> {
+    let group = config.group;
+    let (started, outcome) = oneshot::channel();
+    let name = format!("raft-{group}");
+    let seed = seed(&config);
+    let work = run(config, journal, machine, executor.clone(), started);
+    executor.worker(&name, Box::pin(runtime::seeded(seed, work)));
+    async move { outcome.await.map_err(|_| RaftError::Stopped { group })? }
+}
+
+async fn run(
+    config: Config,
+    journal: Journal,
+    machine: ErasedMachine,
+    executor: Arc<dyn Executor>,
+    started: oneshot::Sender<Result<Running, RaftError>>,
+) {
+    let (checkpoints, waiters) = mpsc::channel(CHECKPOINT_WAITERS);
+    let (term_started, terms) = watch::channel(0);
+    let (alive, mut all_gone) = mpsc::channel(1);
+    let shared = Arc::new(SharedMember::new(&config, journal.group(config.group)));
+    let store = LogStore::new(journal.group(config.group), executor.clone(), shared.clone());
+    let machine = Machine::new(machine, store.clone(), executor, waiters, term_started, alive, shared.clone())
+        .ok_or(RaftError::Unreadable { group: config.group, what: "membership" });
+    let raft = match machine {
+        Ok(machine) => open(&config, &shared, store, machine).await,
+        Err(error) => Err(error),
+    };
+    let (raft, is_new) = match raft {
+        Ok(opened) => opened,
+        Err(error) => return drop(started.send(Err(error))),
+    };
+    let (status, for_handles) = watch::channel(Status::default());
+    let (stop, stopping) = watch::channel(false);
+    let checkpointing = tokio::sync::Mutex::default();
+    let running =
+        Running { raft: raft.clone(), shared: shared.clone(), status: for_handles, checkpoints, checkpointing, stop };
+    // Report the start without waiting for the disk, so that the caller can start other groups meanwhile. But a new
+    // group's initial membership must be written before another member can request a vote, since a member that has
+    // voted may no longer write it. So `take_part` is polled first, and `unconstrained` keeps tokio from postponing
+    // that poll. If the caller has gone, its handle is dropped here, which ends the group.
+    let taking_part = unconstrained(take_part(&raft, &config, is_new));
+    let (taken_part, ()) = futures::join!(taking_part, async { drop(started.send(Ok(running))) });
+    if let Err(reason) = taken_part {
+        tracing::error!("raft group {} does not take part in elections: {reason}", config.group);
+    }
+    Watcher { shared, raft, journal, terms, status: &status, lease_lost: None }.run(stopping).await;
+    // Waits until the last apply and the last checkpoint have released the state machine's files. Handles wait in turn
+    // until `status` is dropped.
+    all_gone.recv().await;
+    drop(status);
+}
+
+/// Applies all entries that are known to be committed, then starts openraft. Returns openraft's handle, and true if the
+/// group has no history at all.
+async fn open(
+    config: &Config,
+    shared: &Arc<SharedMember>,
+    mut store: LogStore,
+    mut machine: Machine,
+) -> Result<(Raft, bool), RaftError> {
+    let group = config.group;
+    let failed = |error: &dyn std::fmt::Display| RaftError::Storage { group, reason: error.to_string().into() };
+    let fatal = |error: Fatal<Types>| failed(&error);
+    check_history(group, store.log(), machine.applied_id())?;
+    settle(&mut store).await.map_err(|error| failed(&error))?;
+    replay(&mut store, &mut machine).await.map_err(|error| failed(&error))?;
+
+    let is_new = store.log().state() == journal::GroupState::default() && machine.applied_id().is_none();
+    let network = Network { shared: shared.clone() };
+    let settings = openraft_config(group, config.timings).map_err(|reason| RaftError::Config { group, reason })?;
+    let runs = machine.runs();
+    let raft = Raft::new(config.me, settings, network, store, machine).await.map_err(fatal)?;
+    runs.store(true, Ordering::Release);
+    Ok((raft, is_new))
+}
+
+/// Writes the first members of a new group. Then stands for election, if this member is the only voter.
+async fn take_part(raft: &Raft, config: &Config, is_new: bool) -> Result<(), String> {
+    if is_new && !config.bootstrap.is_empty() {
+        raft.initialize(config.bootstrap.clone()).await.map_err(|error| error.to_string())?;
+    }
+    let me = config.me;
+    let alone = raft.with_raft_state(move |state| state.membership_state.effective().voter_ids().eq([me])).await;
+    if alone.map_err(|error| error.to_string())? {
+        // Each start begins a new term. With no other voter there is no timeout to wait for.
+        raft.trigger().elect(false).await.map_err(|error| error.to_string())?;
+    }
+    Ok(())
+}
+
+/// Refuses to start from a journal and a manifest that do not belong together.
+fn check_history(group: RaftGroupId, log: &journal::GroupLog, applied: Option<LogId>) -> Result<(), RaftError> {
+    let lost = |what: String| Err(RaftError::Lost { group, what: what.into() });
+    if let Some(corruption) = log.corruption() {
+        return lost(corruption.to_string());
+    }
+    let state = log.state();
+    let applied = applied.map(|id| id.index);
+    if let Some(purged) = state.purged.map(|id| id.index).filter(|purged| applied < Some(*purged)) {
+        let applied = applied.map_or("nothing".to_owned(), |index| format!("entry {index}"));
+        return lost(format!("the journal begins after entry {purged}, but the manifest ends with {applied}"));
+    }
+    match applied {
+        // Before anything was applied, a leader was elected, and votes are always synced.
+        Some(index) if state.vote.is_none() => {
+            lost(format!("the manifest ends with entry {index}, but the journal knows nothing of the group"))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Waits until the journal has written what an earlier run of this group in the same process has queued. openraft
+/// assumes that all entries in the log are durable, and would acknowledge them to a leader.
+async fn settle(store: &mut LogStore) -> io::Result<()> {
+    if !store.log().has_unwritten() {
+        return Ok(());
+    }
+    // This truncation removes nothing. It serves as a barrier, since it is written after all earlier requests.
+    let last = store.log().state().last.map(log_id);
+    let written = timeout(SETTLE_TIMEOUT, store.truncate_after(last)).await;
+    written.unwrap_or_else(|_| Err(io::Error::other("the journal has no space for earlier entries of this group")))
+}
+
+/// Applies the entries that are known to be committed, in pieces bounded in bytes. openraft would do that too, but its
+/// pieces are bounded only by the number of entries.
+async fn replay(store: &mut LogStore, machine: &mut Machine) -> io::Result<()> {
+    let next = |index: Option<u64>| index.map_or(0, |index| index + 1);
+    let committed = next(store.log().state().committed.map(|id| id.index));
+    let entries = store.entries_stream(next(machine.applied_id().map(|id| id.index))..committed).await;
+    let mut entries = Box::pin(entries);
+    while let Some(entry) = entries.next().await {
+        let entry = entry?;
+        // The proposer is gone.
+        drop(machine.apply_entry(&entry));
+        if machine.applied_id() != Some(entry.id) {
+            break; // this entry and all later ones wait for the disk
+        }
+    }
+    Ok(())
+}
+
+fn openraft_config(group: RaftGroupId, timings: Timings) -> Result<Arc<openraft::Config>, Arc<str>> {
+    let config = openraft::Config {
+        cluster_name: group.to_string(),
+        // `Watcher::run` triggers the heartbeats. openraft still uses the interval for two things. It is the timeout of
+        // one heartbeat. And a follower notices within about a fifth of it that it must stand for election. A leader
+        // whose heartbeats take 250 ms or more keeps losing its lease, which is why the documentation requires round
+        // trips of at most 200 ms.
+        enable_heartbeat: false,
+        heartbeat_interval: timings.election_min_ms - 1, // the longest that openraft accepts
+        election_timeout_min: timings.election_min_ms,
+        election_timeout_max: timings.election_max_ms,
+        // A leader that reaches some members but no majority falls silent for this long, so that these members can
+        // elect another leader. The last heartbeat before the silence may go out late, after the one before it has
+        // timed out.
+        quorum_loss_probe_interval: Some(3 * timings.election_max_ms),
+        // A leader that openraft makes step down would not call `SharedMember::end_own_lease`. `change::set_members`
+        // transfers its leadership instead.
+        removed_leader_step_down: StepDownPolicy::Never,
+        backoff: BACK_OFF.to_owned(),
+        // The tick runs only while a leader is missing, see `Watcher::publish`.
+        enable_tick: false,
+        enable_pre_vote: Some(true),
+        // A leader that crashed before flushing its own entries, and then resumed its term, would write a different
+        // entry at an index that it has already used.
+        enable_leader_restore: Some(false),
+        // Members that did not wait for their disks may come back with fewer entries than they confirmed. The leader
+        // must send them the missing entries, and must not fail.
+        allow_log_reversion: Some(true),
+        // Callers ask for checkpoints, and only `catch_up::purge` purges the log after them.
+        snapshot_policy: SnapshotPolicy::Never,
+        max_in_snapshot_log_to_keep: u64::MAX,
+        api_channel_size: Some(MAX_QUEUED_CALLS),
+        max_payload_entries: MAX_ENTRIES_PER_APPEND,
+        ..openraft::Config::default()
+    };
+    config.validate().map(Arc::new).map_err(|error| error.to_string().into())
+}
+
+/// Returns the seed for random numbers. It differs between members: two members with the same election timeouts would
+/// stand against each other in every term. It is the same in each run of a simulation.
+fn seed(config: &Config) -> u64 {
+    let (high, low) = config.me.directory.as_u64_pair();
+    let parts = [high, low, u64::from(config.me.broker.cast_unsigned()), u64::from(config.group.0)];
+    parts.into_iter().fold(0, |seed: u64, part| (seed ^ part).wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(29))
+}
+
+/// The periodic work of a member while its status does not change.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Duty {
+    /// None, since there are no other members.
+    Nothing,
+    /// Sends heartbeats.
+    Lead,
+    /// Checks at `until` whether the leader is still alive.
+    Follow { until: Instant },
+}
+
+/// Publishes the state of openraft as a [`Status`], until the group ends.
+struct Watcher<'a> {
+    shared: Arc<SharedMember>,
+    raft: Raft,
+    journal: Journal,
+    /// The latest term whose first entry has gone to the state machine.
+    terms: watch::Receiver<u64>,
+    status: &'a watch::Sender<Status>,
+    /// The time since which this member has led without a lease.
+    lease_lost: Option<Instant>,
+}
+
+impl Watcher<'_> {
+    async fn run(mut self, mut stopping: watch::Receiver<bool>) {
+        let mut server = self.raft.server_metrics();
+        let mut beats = tokio::time::interval(Duration::from_millis(self.shared.timings.heartbeat_ms));
+        beats.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        while !*stopping.borrow() {
+            let duty = self.publish();
+            let due = async {
+                match duty {
+                    Duty::Nothing => future::pending().await,
+                    Duty::Lead => drop(beats.tick().await),
+                    Duty::Follow { until } => sleep_until(until).await,
+                }
+            };
+            let ended = tokio::select! {
+                biased;
+                changed = server.changed() => changed.is_err(),
+                changed = self.terms.changed() => changed.is_err(),
+                changed = stopping.changed() => changed.is_err(),
+                () = due => duty == Duty::Lead && {
+                    self.note_progress();
+                    self.raft.trigger().heartbeat().await.is_err()
+                        || catch_up::purge_given_up(&self.raft, &self.shared).await.is_err()
+                }
+            };
+            if ended {
+                break;
+            }
+        }
+        // Published first, so that calls that are under way end at once (`Running::while_it_runs`).
+        self.status.send_modify(|status| (status.ready, status.stopped) = (false, true));
+        drop(self.shared.installation.lock().take()); // ends the copying of a leader's state
+        if !*stopping.borrow() {
+            // A state machine that fails ends before openraft. A shutdown in between would hide the reason.
+            let ended = async { while server.changed().await.is_ok() {} };
+            timeout(REASON_TIMEOUT, ended).await.ok();
+        }
+        let raft = self.raft;
+        // The result does not matter: a panic was already logged.
+        raft.shutdown().await.ok();
+        let ended = raft.metrics().borrow_watched().running_state.clone();
+        if let Err(err @ (Fatal::StorageError(_) | Fatal::Panicked)) = &ended
+            && !self.journal.is_shut_down()
+        {
+            tracing::error!(group = %self.shared.group, %err, "this broker's replica of a Raft group has failed");
+        }
+        let failed = matches!(ended, Err(Fatal::StorageError(_)));
+        self.status.send_modify(|status| status.failed = failed);
+    }
+
+    /// Publishes the status, switches openraft's tick on or off, and returns the next regular work.
+    fn publish(&mut self) -> Duty {
+        let (leader, term, members) = {
+            let server = self.raft.server_metrics();
+            let server = server.borrow_watched();
+            (server.current_leader, server.vote.leader_id.term, server.membership_config.nodes().count())
+        };
+        let leads = leader == Some(self.shared.me);
+        let has_begun = leads && *self.terms.borrow() == term;
+        let lacks_lease = has_begun && members > 1 && !is_in_lease(&self.raft, &self.shared);
+        self.lease_lost = lacks_lease.then(|| self.lease_lost.unwrap_or_else(Instant::now));
+        let is_cut_off =
+            self.lease_lost.is_some_and(|at| at.elapsed() >= CUT_OFF_AFTER + self.shared.lateness.time_limit());
+        let ready = if leads { has_begun && !is_cut_off } else { leader.is_some() };
+        let now = Status { leader: leader.map(MemberId::broker), term, ready, stopped: false, failed: false };
+        self.status.send_if_modified(|status| std::mem::replace(status, now) != now);
+
+        let now = Instant::now();
+        let time_limit = Duration::from_millis(self.shared.timings.election_max_ms) + self.shared.lateness.time_limit();
+        let until = self.shared.leader_heard(term).map(|heard| heard + time_limit).filter(|until| *until > now);
+        let follows = members > 1 && !leads;
+        // openraft's tick is on only while a follower is not hearing from a leader, because the tick causes most of the
+        // cost of an idle group.
+        self.raft.runtime_config().tick(follows && until.is_none());
+        if follows {
+            Duty::Follow { until: until.unwrap_or(now + time_limit) }
+        } else if members > 1 {
+            Duty::Lead
+        } else {
+            Duty::Nothing
+        }
+    }
+
+    /// On the leader: records the followers' progress, which determines the in-sync replicas and the entries that
+    /// journals must retain.
+    fn note_progress(&self) {
+        let term = self.raft.server_metrics().borrow_watched().vote.leader_id.term;
+        let (followers, end) = followers(&self.raft, &self.shared);
+        self.shared.note_needed(&followers, end);
+        self.shared.progress.lock().note(term, Instant::now(), end, &followers);
+    }
+}

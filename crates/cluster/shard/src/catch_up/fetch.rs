@@ -1,0 +1,278 @@
+//! Catch-up transfer: a member fetches the snapshot that its leader has offered, piece by piece, into its stage
+//! (staging directory). The leader's side of these requests is here too.
+//!
+//! The requests go between brokers, also of different versions: no field or variant of [`Request`] may be renamed.
+
+use std::io;
+use std::path::Path;
+use std::pin::Pin;
+use std::sync::Arc;
+
+use bytes::{Buf, Bytes, BytesMut};
+use disk::Disk;
+use log::{CompactionHold, LogDescription, LogError, PIECE_BYTES, Piece, Transfer};
+use model::{Executor, Mutex, PartitionId};
+use serde::{Deserialize, Serialize};
+use tokio::sync::{OwnedMutexGuard, oneshot};
+
+use super::StagingDir;
+use super::offer::{Offer, OfferedState, Replica};
+use crate::garbage::PinId;
+use crate::pending_checkpoint::PendingCheckpoint;
+use crate::view::View;
+
+/// The future that resolves to the bytes of a requested piece.
+pub type Reading = Pin<Box<dyn Future<Output = io::Result<Bytes>> + Send>>;
+
+/// The source of pieces: the leader's [`Shard::read_offered`](crate::Shard::read_offered), over the network.
+pub trait Source: Send + Sync {
+    /// Sends a request and returns the reply. There is one request at a time, so a source can slow down the whole
+    /// fetch.
+    fn read(&self, request: Bytes) -> Reading;
+}
+
+/// A request for a piece, in MessagePack with named fields.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Request {
+    pin: PinId,
+    pub(crate) what: Part,
+}
+
+/// The part of the offered state that a request asks for.
+#[derive(Serialize, Deserialize)]
+pub(crate) enum Part {
+    /// The description of the state, from this position on.
+    State(u64),
+    /// A part of a partition's file.
+    File { replica: Replica, piece: Piece },
+}
+
+/// Length of the checksum after each piece: CRC-32 (IEEE), little-endian. Batches have their own checksum, but indexes
+/// and descriptions have none.
+const CHECKSUM_BYTES: usize = 4;
+
+/// Answers a request for a piece of an offered state, with at most `max_bytes` bytes.
+pub(crate) fn serve(
+    disk: &dyn Disk,
+    topics: &Path,
+    unsaved: &Mutex<PendingCheckpoint>,
+    request: &[u8],
+    max_bytes: usize,
+) -> io::Result<Bytes> {
+    let Request { pin, what } = rmp_serde::from_slice(request).map_err(io::Error::other)?;
+    let state = unsaved.lock().garbage.use_pin(pin);
+    let gone = || io::Error::new(io::ErrorKind::NotFound, "the offer is no longer valid: request another");
+    let state = state.ok_or_else(gone)?;
+    let max_bytes = max_bytes.min(PIECE_BYTES);
+    let mut piece = match what {
+        Part::State(position) => {
+            let rest = usize::try_from(position).ok().and_then(|position| state.get(position..)).unwrap_or_default();
+            rest[..rest.len().min(max_bytes)].to_vec()
+        }
+        Part::File { replica, piece } => piece.read(disk, &replica.dir(topics), max_bytes)?,
+    };
+    piece.extend_from_slice(&crc32fast::hash(&piece).to_le_bytes());
+    Ok(piece.into())
+}
+
+/// The parts of the fetching member's local shard that a fetch uses.
+pub(crate) struct LocalShard {
+    pub(crate) disk: Arc<dyn Disk>,
+    pub(crate) view: Arc<View>,
+    pub(crate) stage: StagingDir,
+    /// Bytes that must stay free on the disk.
+    pub(crate) reserve_bytes: u64,
+}
+
+/// A guard for a fetched state, which can be installed only while the guard exists. No other fetch uses the stage
+/// meanwhile. Dropping the guard discards a state that was not installed, but its files stay for the next fetch.
+pub(crate) struct Fetched {
+    here: Arc<LocalShard>,
+    pin: PinId,
+    /// Blocks compaction: segments that the member already has were not fetched, so they must not change.
+    _uncompacted: Vec<CompactionHold>,
+    _alone: Arc<OwnedMutexGuard<()>>,
+}
+
+impl Drop for Fetched {
+    fn drop(&mut self) {
+        drop(self.here.stage.take_fetched(self.pin));
+    }
+}
+
+/// Fetches the offered state into the stage. Skips data that this member already has.
+pub(crate) async fn fetch(
+    here: LocalShard,
+    offer: Bytes,
+    source: &dyn Source,
+    executor: &dyn Executor,
+) -> io::Result<Fetched> {
+    let Offer { pin, state_bytes } = Offer::decode(&offer)?;
+    let alone = Arc::new(here.stage.lock().await);
+    let fetch = Fetch { here: Arc::new(here), pin, alone, source, executor };
+    let state = fetch.state(state_bytes).await?;
+    let _uncompacted = fetch.partitions(&state).await?;
+    let Fetch { here, alone: _alone, .. } = fetch;
+    here.stage.put_fetched(pin, state);
+    Ok(Fetched { here, pin, _uncompacted, _alone })
+}
+
+/// Corrupt records on the leader's disk. [`fetch_offered`](crate::Shard::fetch_offered) returns this error wrapped in
+/// its `io::Error`. The leader can repair the records from another replica.
+#[derive(Debug, thiserror::Error)]
+#[error("{what}")]
+pub struct CorruptAtSource {
+    /// The partition.
+    pub partition: PartitionId,
+    /// The first offset that could not be fetched.
+    pub offset: i64,
+    what: String,
+}
+
+impl CorruptAtSource {
+    fn at(partition: PartitionId, offset: i64, reason: &LogError) -> io::Error {
+        let what = reason.to_string();
+        io::Error::new(io::ErrorKind::InvalidData, CorruptAtSource { partition, offset, what })
+    }
+}
+
+/// Adds the partition's name to an error.
+fn named(replica: &Replica, reason: io::Error) -> io::Error {
+    match reason.downcast::<CorruptAtSource>() {
+        Ok(CorruptAtSource { partition, offset, what }) => {
+            let what = format!("{replica}: {what}");
+            io::Error::new(io::ErrorKind::InvalidData, CorruptAtSource { partition, offset, what })
+        }
+        Err(reason) => io::Error::new(reason.kind(), format!("{replica}: {reason}")),
+    }
+}
+
+/// A running fetch. It holds the lock of the stage.
+struct Fetch<'a> {
+    here: Arc<LocalShard>,
+    pin: PinId,
+    alone: Arc<OwnedMutexGuard<()>>,
+    source: &'a dyn Source,
+    executor: &'a dyn Executor,
+}
+
+impl Fetch<'_> {
+    async fn state(&self, state_bytes: u64) -> io::Result<OfferedState> {
+        let mut bytes = BytesMut::new();
+        while (bytes.len() as u64) < state_bytes {
+            let piece = self.request(Part::State(bytes.len() as u64)).await?;
+            if piece.is_empty() || (bytes.len() + piece.len()) as u64 > state_bytes {
+                let reason = "the description of the leader's state has another length";
+                return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
+            }
+            bytes.extend_from_slice(&piece);
+        }
+        self.blocking(move |_| OfferedState::decode(&bytes)).await
+    }
+
+    async fn partitions(&self, state: &OfferedState) -> io::Result<Vec<CompactionHold>> {
+        let logs: Vec<(Replica, LogDescription)> =
+            state.partitions.iter().map(|offered| (offered.replica(), offered.record.log.clone())).collect();
+        let held = self.blocking(move |here| here.prepare(&logs)).await?;
+        for offered in &state.partitions {
+            let replica = offered.replica();
+            self.partition(&replica, offered.record.log.clone()).await.map_err(|err| named(&replica, err))?;
+        }
+        Ok(held)
+    }
+
+    async fn partition(&self, replica: &Replica, log: LogDescription) -> io::Result<()> {
+        let (of, pin) = (replica.clone(), self.pin);
+        let mut transfer = self.blocking(move |here| here.begin(&of, &log, pin)).await?;
+        while let Some(piece) = transfer.next() {
+            let bytes = self.request(Part::File { replica: replica.clone(), piece }).await?;
+            let (partition, offset) = (replica.id, transfer.next_offset());
+            // The piece's checksum was correct, so any corruption is in the leader's log. The leader can repair it.
+            let taken = self.blocking(move |_| match (transfer.take(&bytes), offset) {
+                (Ok(()), _) => Ok(transfer),
+                (Err(err), Some(offset)) if err.is_corruption() => Err(CorruptAtSource::at(partition, offset, &err)),
+                (Err(err), _) => Err(io::Error::other(err)),
+            });
+            transfer = taken.await?;
+        }
+        Ok(())
+    }
+
+    /// Requests a piece from the leader, and verifies its checksum.
+    async fn request(&self, what: Part) -> io::Result<Bytes> {
+        let request = rmp_serde::to_vec_named(&Request { pin: self.pin, what }).map_err(io::Error::other)?;
+        let mut piece = self.source.read(request.into()).await?;
+        let mut sum = piece.split_off(piece.len().saturating_sub(CHECKSUM_BYTES));
+        if sum.len() < CHECKSUM_BYTES || sum.get_u32_le() != crc32fast::hash(&piece) {
+            let reason = "the leader's state was corrupted in transit: its checksum is wrong";
+            return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
+        }
+        Ok(piece)
+    }
+
+    /// Runs a job that does blocking file I/O. The stage stays locked until the job ends, even if the caller is
+    /// cancelled.
+    async fn blocking<T: Send + 'static>(
+        &self,
+        job: impl FnOnce(&LocalShard) -> io::Result<T> + Send + 'static,
+    ) -> io::Result<T> {
+        let (here, alone) = (self.here.clone(), self.alone.clone());
+        blocking(self.executor, move || {
+            let done = job(&here);
+            drop(alone);
+            done
+        })
+        .await
+    }
+}
+
+impl LocalShard {
+    /// Prepares the stage: removes files that are not needed, checks that the missing data fits on the disk, and stops
+    /// compaction of the partitions.
+    fn prepare(&self, logs: &[(Replica, LogDescription)]) -> io::Result<Vec<CompactionHold>> {
+        self.stage.remove_others(&*self.disk, logs.iter().map(|(replica, _)| replica))?;
+        let (mut held, mut needed) = (Vec::new(), 0);
+        for (replica, theirs) in logs {
+            let ours = replica.find(&self.view);
+            held.extend(ours.as_ref().map(|partition| partition.log.hold_compaction()));
+            let log = ours.as_ref().map(|partition| &partition.log);
+            needed += log::disk_bytes_needed(log, theirs).map_err(io::Error::other)?;
+        }
+        self.check_space(needed.saturating_sub(self.stage.size_bytes(&*self.disk)?))?;
+        Ok(held)
+    }
+
+    /// Returns an error unless `needed` bytes are free on the disk, in addition to the reserve.
+    fn check_space(&self, needed: u64) -> io::Result<()> {
+        let free = self.stage.available_bytes(&*self.disk)?.saturating_sub(self.reserve_bytes);
+        if needed > free {
+            let (needed, free) = (needed.div_ceil(1 << 20), free >> 20);
+            let reason = format!(
+                "it needs {needed} MiB on the disk, but only {free} MiB are free beyond disk.reserve.bytes: free \
+                 some space"
+            );
+            return Err(io::Error::new(io::ErrorKind::StorageFull, reason));
+        }
+        Ok(())
+    }
+
+    /// Begins the transfer of one partition.
+    fn begin(&self, replica: &Replica, theirs: &LogDescription, pin: PinId) -> io::Result<Transfer> {
+        let ours = replica.find(&self.view);
+        let log = ours.as_ref().map(|partition| &partition.log);
+        let transfer = Transfer::begin(self.disk.clone(), log, theirs, &self.stage.fetching(replica), &pin.tag());
+        let transfer = transfer.map_err(io::Error::other)?;
+        self.check_space(transfer.room_bytes())?;
+        Ok(transfer)
+    }
+}
+
+/// Runs a job that may block on files, on a thread for such jobs.
+pub(crate) async fn blocking<T: Send + 'static>(
+    executor: &dyn Executor,
+    job: impl FnOnce() -> io::Result<T> + Send + 'static,
+) -> io::Result<T> {
+    let (done, outcome) = oneshot::channel();
+    executor.blocking(Box::new(move || drop(done.send(job())))); // the caller may have gone
+    outcome.await.unwrap_or_else(|_| Err(io::Error::other("the broker is being stopped")))
+}

@@ -1,0 +1,195 @@
+//! Repairs a shard whose journal has corrupt entries, for the case that no other replica has these entries.
+//!
+//! A corrupt shard is not started, so that nothing gets worse while its data may still be restored. If the data cannot
+//! be restored, an operator accepts the loss: the shard then continues without the first unreadable entry and all later
+//! ones.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::ops::Range;
+
+use journal::{Entry, GroupLog, Journal};
+use model::{PartitionId, RaftGroupId, TopicName};
+use raft::{EntryId, StateMachine};
+use record::BatchView;
+use tokio::sync::oneshot;
+
+use crate::entry::{self, Command};
+use crate::fsm::Machine;
+use crate::restore::Home;
+use crate::{Options, ShardError};
+
+/// The byte limit of a journal read. A read returns at least one entry, so this limit reads entries one by one.
+const READ_BYTES: usize = 1;
+
+/// The corruption of a shard, and the data that a repair would lose.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Loss {
+    /// The shard.
+    pub group: RaftGroupId,
+    /// The corruption in words, with file and position.
+    pub corruption: String,
+    /// Lost entries that cannot be read. Their content is unknown.
+    pub unreadable_entries: u64,
+    /// Lost entries that can be read. They come after an unreadable entry, and entries are applied in order.
+    pub readable_entries: u64,
+    /// The partitions of the shard, as they would be after the repair.
+    pub partitions: Vec<LostRecords>,
+    /// The last entry that the manifest covers. The journal's entries up to here are not needed.
+    checkpointed: Option<EntryId>,
+    /// The first lost entry. `None` if the manifest covers all corrupt entries, so that none is lost.
+    from: Option<u64>,
+}
+
+/// The loss of one partition.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct LostRecords {
+    /// The topic.
+    pub topic: TopicName,
+    /// The partition.
+    pub partition: i32,
+    /// The offset after the last record that stays.
+    pub kept_below: i64,
+    /// Known number of lost records, without those that coordinators wrote. Unreadable entries may have held more.
+    pub known_records: u64,
+}
+
+impl Loss {
+    /// Returns the number of lost entries.
+    pub fn entries(&self) -> u64 {
+        self.unreadable_entries + self.readable_entries
+    }
+}
+
+/// Returns the loss that a repair of the shard would cause, or `None` if nothing is corrupt. The shard must not be
+/// running. No entry is removed, but the intact entries are applied to the partition logs, as at startup.
+///
+/// # Errors
+/// The errors of starting a shard; [`ShardError::BeyondRepair`] if the corruption is not limited to journal entries.
+pub fn examine(options: Options, journal: &Journal) -> Result<Option<Loss>, ShardError> {
+    let group = options.raft.group;
+    let log = journal.group(group);
+    let Options { disk, files, dir, topics, .. } = options;
+    let mut machine = Machine::restore(group, Home { disk, files, dir, topics })?;
+    let beyond = |reason: &str| ShardError::BeyondRepair { group, reason: reason.to_owned() };
+    let applied = machine.applied().map(|applied| applied.id.index);
+    if let Some(purged) = log.state().purged.filter(|purged| Some(purged.index) > applied) {
+        return Err(beyond(&format!(
+            "the journal begins after entry {}, which its manifest does not hold",
+            purged.index
+        )));
+    }
+    let Some(corruption) = log.corruption() else { return Ok(None) };
+    let bad = log.corrupt_entries().ok_or_else(|| beyond(&corruption.to_string()))?;
+    let checkpointed = machine.applied().map(|applied| applied.id);
+    let first = checkpointed.map_or(0, |id| id.index + 1);
+    let end = log.state().last.map_or(0, |id| id.index + 1);
+    let from = bad.into_iter().find(|index| *index >= first);
+    if from == Some(0) {
+        return Err(beyond(&format!("{corruption}, and with it the group's members")));
+    }
+    replay(&mut machine, &log, first..from.unwrap_or(end))?;
+    let mut loss = Loss {
+        group,
+        corruption: corruption.to_string(),
+        unreadable_entries: 0,
+        readable_entries: 0,
+        partitions: Vec::new(),
+        checkpointed,
+        from,
+    };
+    let mut records: BTreeMap<PartitionId, u64> = BTreeMap::new();
+    for index in from.unwrap_or(end)..end {
+        match read(&log, index) {
+            Ok(entry) => {
+                loss.readable_entries += 1;
+                count(&entry, &mut records);
+            }
+            Err(_) => loss.unreadable_entries += 1,
+        }
+    }
+    loss.partitions = partitions(&machine, &records);
+    Ok(Some(loss))
+}
+
+/// Returns the time of a replica's newest entry, and the log end offsets of its partitions. Like [`examine`], this
+/// function applies the journal's entries.
+///
+/// # Errors
+/// The errors of starting a shard.
+pub fn newest_state(options: Options, journal: &Journal) -> Result<(i64, Vec<LostRecords>), ShardError> {
+    let (group, Options { disk, files, dir, topics, .. }) = (options.raft.group, options);
+    let (mut machine, log) = (Machine::restore(group, Home { disk, files, dir, topics })?, journal.group(group));
+    let first = machine.applied().map_or(0, |applied| applied.id.index + 1);
+    replay(&mut machine, &log, first..log.state().last.map_or(0, |id| id.index + 1))?;
+    Ok((machine.clock_ms, partitions(&machine, &BTreeMap::new())))
+}
+
+fn replay(machine: &mut Machine, log: &GroupLog, indexes: Range<u64>) -> Result<(), ShardError> {
+    let group = machine.group;
+    let beyond = |reason: String| ShardError::BeyondRepair { group, reason };
+    for index in indexes {
+        let entry = read(log, index).map_err(|reason| beyond(format!("entry {index} can't be read: {reason}")))?;
+        if entry.kind == Entry::NORMAL {
+            let applied = machine.apply(entry.id, &entry.payload);
+            applied.ok_or_else(|| beyond(format!("the disk rejects entry {index}: {}", machine.health.reason())))?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the partitions of a shard, sorted by name. `records` are the numbers of their lost records.
+fn partitions(machine: &Machine, records: &BTreeMap<PartitionId, u64>) -> Vec<LostRecords> {
+    let lost = machine.partitions.values().map(|state| LostRecords {
+        topic: state.partition.topic.clone(),
+        partition: state.partition.id.index,
+        kept_below: state.partition.log.log_end(),
+        known_records: records.get(&state.partition.id).copied().unwrap_or(0),
+    });
+    let mut partitions: Vec<LostRecords> = lost.collect();
+    partitions.sort_by(|a, b| (&a.topic, a.partition).cmp(&(&b.topic, b.partition)));
+    partitions
+}
+
+/// Removes the entries that [`examine`] found to be lost. The next start finds the shard without corruption.
+///
+/// # Errors
+/// Errors of the journal.
+pub async fn accept(loss: &Loss, journal: &Journal) -> io::Result<()> {
+    let log = journal.group(loss.group);
+    let end = log.state().last.map_or(0, |id| id.index + 1);
+    let mut results = Vec::new();
+    let mut callback = || {
+        let (sender, receiver) = oneshot::channel();
+        results.push(receiver);
+        Box::new(move |result| drop(sender.send(result))) // the receivers are awaited below
+    };
+    log.discard_corrupt_from(loss.from.unwrap_or(end), callback());
+    if let Some(upto) = loss.checkpointed {
+        log.purge(upto, callback());
+    }
+    for result in results {
+        result.await.map_err(io::Error::other)??;
+    }
+    Ok(())
+}
+
+fn read(log: &GroupLog, index: u64) -> io::Result<Entry> {
+    log.read(index..index + 1, READ_BYTES)?.pop().ok_or_else(|| io::ErrorKind::NotFound.into())
+}
+
+/// Adds the number of records in an entry to the counts of their partitions. A coordinator's records do not count.
+fn count(entry: &Entry, records: &mut BTreeMap<PartitionId, u64>) {
+    if entry.kind != Entry::NORMAL {
+        return;
+    }
+    let mut add = |partition: PartitionId, batches: &[u8]| {
+        let counts = BatchView::all(batches).map(|batch| u64::try_from(batch.count()).unwrap_or(0));
+        *records.entry(partition).or_default() += counts.sum::<u64>();
+    };
+    match entry::decode(&entry.payload) {
+        Ok((_, Command::Append(appends))) => appends.for_each(|(partition, batch)| add(partition, &batch)),
+        Ok((_, Command::Copy(copies))) => copies.for_each(|(partition, _, batches)| add(partition, &batches)),
+        _ => {}
+    }
+}

@@ -1,0 +1,198 @@
+//! An exchange, a queue and a binding. They are stored in the cluster image, so fields and variants must keep their
+//! names, and a new field needs a default.
+
+use std::fmt;
+use std::sync::Arc;
+
+use model::{BrokerId, PartitionId, TopicId};
+use push_queue::{Options, QueueId};
+use serde::{Deserialize, Serialize};
+
+use crate::table::Table;
+
+/// The name of an exchange or a queue.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Name {
+    /// The virtual host.
+    pub vhost: Arc<str>,
+    /// The name within the virtual host.
+    pub name: Arc<str>,
+}
+
+impl Name {
+    /// Returns another name in the same virtual host.
+    #[must_use]
+    pub fn sibling(&self, name: impl Into<Arc<str>>) -> Name {
+        Name { vhost: self.vhost.clone(), name: name.into() }
+    }
+}
+
+impl fmt::Display for Name {
+    /// Writes the name as RabbitMQ's errors do, since some clients parse them.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "'{}' in vhost '{}'", self.name, self.vhost)
+    }
+}
+
+/// An exchange, without its name.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Exchange {
+    /// The routing rule.
+    pub kind: ExchangeKind,
+    /// The flag of the declaration. All exchanges survive a restart.
+    pub is_durable: bool,
+    /// True if the exchange is deleted when its last binding is removed.
+    pub is_auto_delete: bool,
+    /// True if only other exchanges may route messages to it.
+    pub is_internal: bool,
+    /// The exchange that gets the messages for which no binding matches.
+    pub alternate: Option<Arc<str>>,
+    /// The queue in which delayed messages wait, if this is an `x-delayed-message` exchange.
+    pub delay_queue: Option<QueueId>,
+    /// The arguments of the declaration.
+    pub arguments: Table,
+}
+
+impl Exchange {
+    /// Returns a durable exchange without options.
+    pub const fn plain(kind: ExchangeKind) -> Self {
+        Exchange {
+            kind,
+            is_durable: true,
+            is_auto_delete: false,
+            is_internal: false,
+            alternate: None,
+            delay_queue: None,
+            arguments: Table::EMPTY,
+        }
+    }
+}
+
+/// The routing rule of an exchange.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ExchangeKind {
+    /// A binding matches if its key is the routing key.
+    Direct,
+    /// Every binding matches.
+    Fanout,
+    /// A binding's key is a pattern of words, in which `*` matches one word and `#` any number.
+    Topic,
+    /// A binding's arguments are compared with the message's headers.
+    Headers,
+}
+
+/// A queue.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct QueueDefinition {
+    /// The index of the controller's command that has created the queue.
+    pub id: QueueId,
+    /// The queue's name.
+    pub name: Name,
+    /// The location of its messages.
+    pub storage: Storage,
+    /// The flag of the declaration. Only [`storage`](Self::storage) decides what survives a restart.
+    pub is_durable: bool,
+    /// The number of the only connection that may use the queue, at the broker that stores it.
+    pub exclusive_to: Option<u64>,
+    /// The settings that the arguments ask for.
+    pub options: Options,
+    /// The exchange for dead letters.
+    pub dead_letter_exchange: Option<Arc<str>>,
+    /// The routing key of dead letters. Without one they keep their own.
+    pub dead_letter_key: Option<Arc<str>>,
+    /// The arguments of the declaration.
+    pub arguments: Table,
+}
+
+impl QueueDefinition {
+    /// Returns a durable queue without options. The controller assigns its id.
+    pub fn plain(name: Name, storage: Storage) -> Self {
+        QueueDefinition {
+            id: QueueId(0),
+            name,
+            storage,
+            is_durable: true,
+            exclusive_to: None,
+            options: Options::default(),
+            dead_letter_exchange: None,
+            dead_letter_key: None,
+            arguments: Table::EMPTY,
+        }
+    }
+
+    /// Returns the partition with the queue's messages, or `None` if they are in memory.
+    pub fn partition(&self) -> Option<PartitionId> {
+        match self.storage {
+            Storage::Topic { id, .. } => Some(PartitionId { topic: id, index: 0 }),
+            Storage::Memory { .. } => None,
+        }
+    }
+}
+
+/// The location of a queue's messages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Storage {
+    /// A topic with one partition.
+    Topic {
+        /// The topic's id.
+        id: TopicId,
+        /// True if the topic was created for the queue, and is deleted with it.
+        is_owned: bool,
+    },
+    /// The memory of a broker. The queue is deleted when that process ends.
+    Memory {
+        /// The broker.
+        broker: BrokerId,
+        /// A random number that identifies the broker's process.
+        process: u64,
+    },
+}
+
+/// A rule by which an exchange routes messages.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Binding {
+    /// The exchange.
+    pub source: Name,
+    /// The binding key.
+    pub key: Arc<str>,
+    /// The queue or exchange that gets the matching messages.
+    pub destination: Destination,
+    /// The arguments, sorted by name.
+    pub arguments: Table,
+}
+
+/// The destination of a binding.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Destination {
+    /// A queue.
+    Queue(QueueId),
+    /// An exchange.
+    Exchange(Name),
+}
+
+/// A part of a topology that is stored separately.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Definition {
+    /// An exchange.
+    Exchange(Name, Arc<Exchange>),
+    /// A queue.
+    Queue(Arc<QueueDefinition>),
+    /// A binding.
+    Binding(Binding),
+}
+
+/// The identity of a [`Definition`].
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Key {
+    /// An exchange.
+    Exchange(Name),
+    /// A queue.
+    Queue(QueueId),
+    /// A binding.
+    Binding(Binding),
+}

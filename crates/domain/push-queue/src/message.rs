@@ -1,0 +1,104 @@
+//! A message: the content of a record, in one buffer.
+
+use bytes::{BufMut, Bytes};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
+use serde_bytes::ByteBuf;
+
+/// The header with a message's priority, as a decimal number. Higher priorities are delivered first.
+pub const PRIORITY_HEADER: &[u8] = b"queue.priority";
+
+/// The header with the milliseconds after its timestamp at which a message expires, as a decimal number.
+pub const TTL_HEADER: &[u8] = b"queue.ttl.ms";
+
+const TIMESTAMP_BYTES: usize = 8;
+const LENGTH_BYTES: usize = 4;
+
+/// A message. A clone shares the buffer.
+///
+/// The buffer has the timestamp, followed by fields that each start with their length: the body, the key, and the name
+/// and value of each header. Numbers are little-endian. Brokers send this buffer to each other.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Message(Bytes);
+
+impl Message {
+    /// Copies the parts into a new message. An empty key means no key.
+    pub fn new<'a>(
+        timestamp_ms: i64,
+        key: &'a [u8],
+        body: &'a [u8],
+        headers: impl Iterator<Item = (&'a [u8], &'a [u8])> + Clone,
+    ) -> Self {
+        let fields = [body, key].into_iter().chain(headers.flat_map(|(name, value)| [name, value]));
+        let size: usize = fields.clone().map(|field| LENGTH_BYTES + field.len()).sum();
+        let mut buffer = Vec::with_capacity(TIMESTAMP_BYTES + size);
+        buffer.put_i64_le(timestamp_ms);
+        for field in fields {
+            buffer.put_u32_le(u32::try_from(field.len()).expect("no protocol accepts 4 GiB"));
+            buffer.put_slice(field);
+        }
+        Message(buffer.into())
+    }
+
+    /// Returns the time at which the message was published, in milliseconds since 1970.
+    pub fn timestamp_ms(&self) -> i64 {
+        self.0.first_chunk().map_or(0, |bytes| i64::from_le_bytes(*bytes))
+    }
+
+    /// Returns the body.
+    pub fn body(&self) -> &[u8] {
+        self.fields().next().unwrap_or_default()
+    }
+
+    /// Returns the key, which is empty if there is none.
+    pub fn key(&self) -> &[u8] {
+        self.fields().nth(1).unwrap_or_default()
+    }
+
+    /// Returns the names and values of the headers, in order.
+    pub fn headers(&self) -> impl Iterator<Item = (&[u8], &[u8])> + Clone {
+        let mut fields = self.fields().skip(2);
+        std::iter::from_fn(move || Some((fields.next()?, fields.next()?)))
+    }
+
+    /// Returns the value of the last header with this name.
+    pub fn header(&self, name: &[u8]) -> Option<&[u8]> {
+        self.headers().filter(|(key, _)| *key == name).last().map(|(_, value)| value)
+    }
+
+    /// Returns the size of the whole message, which is what credits and memory limits count.
+    pub fn size_bytes(&self) -> usize {
+        self.0.len()
+    }
+
+    /// Returns the value of a header that holds a decimal number.
+    pub(crate) fn number(&self, name: &[u8]) -> Option<i64> {
+        std::str::from_utf8(self.header(name)?).ok()?.trim().parse().ok()
+    }
+
+    fn fields(&self) -> impl Iterator<Item = &[u8]> + Clone {
+        let mut rest = &self.0[TIMESTAMP_BYTES..];
+        std::iter::from_fn(move || {
+            let (length, after) = rest.split_first_chunk::<LENGTH_BYTES>()?;
+            let field;
+            (field, rest) = after.split_at_checked(u32::from_le_bytes(*length) as usize)?;
+            Some(field)
+        })
+    }
+}
+
+impl Serialize for Message {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        to.serialize_bytes(&self.0)
+    }
+}
+
+impl<'de> Deserialize<'de> for Message {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        let buffer = ByteBuf::deserialize(from)?.into_vec();
+        if buffer.len() >= TIMESTAMP_BYTES {
+            Ok(Message(buffer.into()))
+        } else {
+            Err(de::Error::custom("a message without a timestamp"))
+        }
+    }
+}

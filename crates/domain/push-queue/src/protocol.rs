@@ -1,0 +1,207 @@
+//! The commands that a gateway sends to the owner of a queue, and the events that it gets back.
+//!
+//! The transport keeps the order between two brokers. Brokers of different versions exchange these types, so fields and
+//! variants must keep their names.
+
+use serde::{Deserialize, Serialize};
+
+use crate::message::Message;
+
+/// Identifies a queue. A queue that is deleted and declared again gets a new id.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct QueueId(pub u64);
+
+/// Identifies a consumer among those of its gateway.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct ConsumerId(pub u64);
+
+/// The unit that is sent between brokers. A session begins with [`Command::Attach`], and replaces the gateway's earlier
+/// session with the queue. Both sides ignore what belongs to an earlier session.
+#[derive(Debug, Serialize, Deserialize)]
+pub enum Envelope {
+    /// A command for a queue, with the number of the session.
+    Command(QueueId, u64, Command),
+    /// An event of a queue, with the number of the session.
+    Event(QueueId, u64, Event),
+    /// A message for the client that listens at this address. It is not stored.
+    Direct(u64, Message),
+}
+
+/// A command from a gateway. The `id`s grow within a session.
+#[derive(Debug, Serialize, Deserialize)]
+#[expect(missing_docs, reason = "the variants describe their fields")]
+pub enum Command {
+    /// Begins a session with the gateway's consumers and the offsets that it holds. All others are released.
+    Attach { consumers: Vec<Consumer>, held: Vec<i64> },
+    /// Answers [`Event::Recover`] if the gateway does not use the queue.
+    Absent,
+    /// Adds a message. The owner answers with [`Event::Published`].
+    Publish { id: u64, message: Message },
+    /// Ends the hold on messages. The owner answers with [`Event::Saved`].
+    Settle { id: u64, offsets: Vec<i64>, verdict: Verdict },
+    /// Sets the totals up to which a consumer gets messages.
+    Grant { consumer: ConsumerId, limit: Credit },
+    /// A request, which the owner answers with [`Event::Reply`].
+    Request { id: u64, request: Request },
+}
+
+/// An event from the owner of a queue.
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+#[expect(missing_docs, reason = "the variants describe their fields")]
+pub enum Event {
+    /// A new owner asks the gateway to attach. `epoch` is the leader epoch of the queue's partition.
+    Recover { epoch: i32 },
+    /// The session has begun. The `lost` offsets had been released already, so other consumers may hold them.
+    Attached { lost: Vec<i64> },
+    /// The session has ended. The gateway must look for the owner, and attach again.
+    Detached,
+    /// The queue no longer exists.
+    Deleted,
+    /// A message for a consumer.
+    Deliver { consumer: ConsumerId, delivery: Delivery },
+    /// The result of a publish.
+    Published { id: u64, result: Result<(), QueueError> },
+    /// All settlements up to this id are durable.
+    Saved { through: u64 },
+    /// Publishes wait for free disk space (true), or continue (false).
+    Blocked(bool),
+    /// The result of a request.
+    Reply { id: u64, result: Result<Reply, QueueError> },
+}
+
+/// A request to the owner of a queue.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[expect(missing_docs, reason = "the variants describe their fields")]
+pub enum Request {
+    /// Adds a consumer, which has no credit yet.
+    Subscribe(Consumer),
+    /// Removes a consumer. Its messages stay held.
+    Unsubscribe(ConsumerId),
+    /// Holds and returns the next message, if there is one.
+    Take,
+    /// Counts messages and consumers. With `is_use`, it restarts the queue's idle timeout.
+    Count { is_use: bool },
+    /// Discards all ready messages.
+    Purge,
+    /// Makes the messages from this offset on ready, and finishes all earlier ones. Held messages stay held.
+    Seek(i64),
+    /// Deletes the queue, optionally only if it has no consumers or no ready messages.
+    Delete { if_unused: bool, if_empty: bool },
+    /// Returns when all earlier settlements are durable.
+    Flush,
+}
+
+/// The response to any request.
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Reply {
+    /// The number of ready messages: after [`Request::Take`], and before any other request.
+    pub ready: u64,
+    /// The number of consumers.
+    pub consumers: u64,
+    /// The message of [`Request::Take`].
+    pub delivery: Option<Delivery>,
+    /// The [`Consumer::seniority`] after [`Request::Subscribe`].
+    pub seniority: u64,
+}
+
+/// A consumer of a queue.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Consumer {
+    /// The consumer's id.
+    pub id: ConsumerId,
+    /// A consumer gets messages only while all those with a higher priority have no credit.
+    pub priority: i32,
+    /// True if the queue may have no other consumer.
+    pub is_exclusive: bool,
+    /// The position in the order of subscriptions. The owner assigns it.
+    pub seniority: u64,
+    /// The totals that the consumer has received.
+    pub delivered: Credit,
+    /// The consumer gets messages while both its totals are below these.
+    pub limit: Credit,
+}
+
+impl Consumer {
+    /// Returns a consumer without credit.
+    pub fn new(id: ConsumerId, priority: i32, is_exclusive: bool) -> Self {
+        Consumer { id, priority, is_exclusive, seniority: 0, delivered: Credit::default(), limit: Credit::default() }
+    }
+
+    /// Returns the number of messages that the consumer may still get, unless their size stops them earlier.
+    pub fn spare_messages(&self) -> u64 {
+        if self.delivered.bytes < self.limit.bytes {
+            self.limit.messages.saturating_sub(self.delivered.messages)
+        } else {
+            0
+        }
+    }
+}
+
+/// Totals of deliveries since a consumer subscribed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Credit {
+    /// The number of messages.
+    pub messages: u64,
+    /// The sum of their [`Message::size_bytes`].
+    pub bytes: u64,
+}
+
+impl Credit {
+    /// Counts a delivered message.
+    pub fn add(&mut self, message: &Message) {
+        self.messages += 1;
+        self.bytes += message.size_bytes() as u64;
+    }
+}
+
+/// A message that is held for a consumer.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Delivery {
+    /// The message's offset, which identifies it in its queue.
+    pub offset: i64,
+    /// False if the message has certainly not been delivered before.
+    pub is_redelivered: bool,
+    /// The number of times that the message was released.
+    pub releases: u32,
+    /// The message.
+    pub message: Message,
+}
+
+/// The outcome for a held message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Verdict {
+    /// The message is processed.
+    Accept,
+    /// The message can't be processed. It is discarded.
+    Reject,
+    /// The message returns to its position in the queue.
+    Release,
+    /// Like `Release`, for a message that no client has seen. It does not count as a delivery.
+    Undelivered,
+}
+
+/// The reason why a publish or a request has failed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+pub enum QueueError {
+    /// The queue no longer exists.
+    #[error("the queue was deleted")]
+    Deleted,
+    /// The owner did not answer in time. The operation may have taken effect.
+    #[error("the queue has no leader, or its leader does not respond; see `tidelog cluster status`")]
+    Unavailable,
+    /// The queue is at its length limit.
+    #[error("the queue is at its length limit")]
+    Full,
+    /// The message can't be stored, for this reason.
+    #[error("{0}")]
+    NotStored(String),
+    /// An exclusive consumer would not be the only one.
+    #[error("the queue is in exclusive use")]
+    Exclusive,
+    /// The queue was not deleted, because it has consumers.
+    #[error("the queue has consumers")]
+    InUse,
+    /// The queue was not deleted, because it has ready messages.
+    #[error("the queue is not empty")]
+    NotEmpty,
+}

@@ -1,0 +1,115 @@
+//! Handles failed deliveries. The record is redelivered, immediately or after a backoff (a "pause"), or it is
+//! dead-lettered.
+
+use super::runs::{Run, State};
+use super::{Failure, InFlight, Now, ShareLimits};
+
+/// The largest backward jump of the wall clock that does not cause retry backoffs to be adjusted.
+const MAX_CLOCK_NOISE_MS: i64 = 1000;
+
+/// A range of consecutive records: (first offset, last offset, delivery count).
+pub(super) type Selected = (i64, i64, i16);
+
+/// The failed deliveries since the last call of [`take_failures`](InFlight::take_failures).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
+pub struct Failures {
+    /// True if any delivery has failed. The caller should then persist the delivery counts, so that a record that
+    /// crashes its consumers eventually reaches the delivery limit.
+    pub any: bool,
+    /// The number of records that were dropped: they failed permanently, and the group has no dead-letter topic.
+    pub dropped: i64,
+    /// The offset of the last dropped record.
+    pub last_dropped: Option<i64>,
+    /// The number of offsets that were deleted from the log before they were acknowledged or archived.
+    pub deleted: i64,
+}
+
+impl InFlight {
+    /// Returns the failures since the last call.
+    pub fn take_failures(&mut self) -> Failures {
+        std::mem::take(&mut self.failures)
+    }
+
+    /// Releases all records held by a member that has left. Returns false if the member held none.
+    pub fn release(&mut self, member: &str, now: Now, limits: &ShareLimits) -> bool {
+        let in_window = self.runs.iter().filter(|(_, run)| run.is_acquired_by(member));
+        let held: Vec<Selected> = in_window.chain(self.later.due().acquired_by(member)).map(whole_run).collect();
+        self.give_back(&held, now, limits);
+        !held.is_empty()
+    }
+
+    /// Shortens retry backoffs that would last too long because the wall clock was set back, either on this broker or
+    /// before this broker became the leader.
+    pub(super) fn follow_clock(&mut self, now: Now, limits: &ShareLimits) {
+        let offset_ms = now.wall_ms.saturating_sub(now.steady_ms);
+        if std::mem::replace(&mut self.clock_offset_ms, offset_ms).saturating_sub(offset_ms) > MAX_CLOCK_NOISE_MS {
+            self.later.shorten_pauses(|deliveries| now.wall_ms.saturating_add(limits.pause.after(deliveries)));
+        }
+    }
+
+    /// Releases the records whose locks have expired.
+    pub(super) fn expire(&mut self, now: Now, limits: &ShareLimits) {
+        let is_over = |run: &Run| matches!(run.state, State::Acquired { until_ms, .. } if until_ms <= now.steady_ms);
+        let in_window = self.runs.iter().filter(|(_, run)| is_over(run));
+        let expired: Vec<Selected> = in_window.chain(self.later.due().expired(now.steady_ms)).map(whole_run).collect();
+        self.give_back(&expired, now, limits);
+    }
+
+    /// Releases records that were not processed. They are redelivered, after a backoff if one is configured, unless
+    /// they have reached the delivery limit.
+    pub(super) fn give_back(&mut self, records: &[Selected], now: Now, limits: &ShareLimits) {
+        for &(first, last, deliveries) in records {
+            let pause_ms = limits.pause.after(deliveries);
+            self.failures.any = true;
+            if deliveries >= limits.deliveries {
+                self.fail(first, last, Failure::DeliveredTooOften, limits);
+            } else if pause_ms > 0 {
+                self.postpone(first, last, deliveries, now.wall_ms.saturating_add(pause_ms));
+            } else {
+                self.change(first, last, |run| run.state = State::Available);
+            }
+        }
+    }
+
+    /// Returns the subranges of `first..=last` that a member holds.
+    pub(super) fn held_by(&self, member: &str, first: i64, last: i64) -> Vec<Selected> {
+        let all = self.runs.overlapping(first, last).chain(self.later.due().range(first, last));
+        let held = all.filter(|(_, run)| run.is_acquired_by(member));
+        held.map(|(at, run)| (at.max(first), run.last.min(last), run.deliveries)).collect()
+    }
+
+    /// Forgets the records before `offset`, which were deleted from the log.
+    pub fn forget_before(&mut self, offset: i64) {
+        let deleted = self.runs.forget_before(offset) + self.later.forget_before(offset);
+        self.failures.deleted += deleted;
+        self.failures.any |= deleted > 0;
+        self.forget_ranks(i64::MIN, offset - 1);
+    }
+
+    /// Fails records permanently: they wait to be dead-lettered, or are dropped if there is no dead-letter topic. The
+    /// range is either entirely in the window, or one due record outside the window.
+    pub(super) fn fail(&mut self, first: i64, last: i64, reason: Failure, limits: &ShareLimits) {
+        self.failures.any = true;
+        if limits.has_dead_letters {
+            return self.change(first, last, |run| run.state = State::Archiving(reason));
+        }
+        self.failures.dropped += last - first + 1;
+        self.failures.last_dropped = Some(last);
+        self.change(first, last, |run| run.state = State::Archived);
+    }
+
+    /// Moves records out of the window, to wait in `later` until `due_ms`.
+    fn postpone(&mut self, first: i64, last: i64, deliveries: i16, due_ms: i64) {
+        if self.later.due().get(first).is_some() {
+            return self.later.postpone(first, due_ms);
+        }
+        for offset in first..=last {
+            self.later.add(offset, due_ms, deliveries, self.rank(offset));
+        }
+        self.change(first, last, |run| run.state = State::Archived);
+    }
+}
+
+fn whole_run((first, run): (i64, &Run)) -> Selected {
+    (first, run.last, run.deliveries)
+}

@@ -1,0 +1,108 @@
+//! Tracks published messages until all their copies are stored, and confirms them in order.
+
+use std::collections::VecDeque;
+
+use push_queue::QueueError;
+
+use super::{Channel, Shared};
+use crate::codec::{MethodId, Response};
+use crate::exception::{Code, Exception};
+use crate::limits::OVERHEAD_BYTES;
+
+/// A ticket has the channel above these bits, and the message's number in them.
+const NUMBER_BITS: u32 = 48;
+
+/// The published messages of a channel whose results are not reported yet.
+#[derive(Default)]
+pub(super) struct Confirms {
+    /// The number of messages whose results are reported.
+    reported: u64,
+    unreported: VecDeque<Unconfirmed>,
+    /// The value of `reported` when the client enabled confirms.
+    enabled_at: Option<u64>,
+}
+
+struct Unconfirmed {
+    missing_copies: usize,
+    bytes: usize,
+    error: Option<QueueError>,
+}
+
+pub(crate) fn channel_of_ticket(ticket: u64) -> u16 {
+    (ticket >> NUMBER_BITS) as u16
+}
+
+impl Confirms {
+    pub(super) fn is_empty(&self) -> bool {
+        self.unreported.is_empty()
+    }
+
+    pub(super) fn are_enabled(&self) -> bool {
+        self.enabled_at.is_some()
+    }
+
+    /// Notes the result of one copy. A deleted queue needs no copy.
+    pub(super) fn note(&mut self, ticket: u64, result: Result<(), QueueError>) {
+        let position = (ticket & ((1 << NUMBER_BITS) - 1)).checked_sub(self.reported);
+        let Some(message) = position.and_then(|position| self.unreported.get_mut(position as usize)) else { return };
+        message.missing_copies -= 1;
+        match result {
+            Ok(()) | Err(QueueError::Deleted) => {}
+            Err(QueueError::Full) if message.error.is_some() => {}
+            Err(error) => message.error = Some(error),
+        }
+    }
+}
+
+impl Channel {
+    pub(super) fn enable_confirms(&mut self) -> Result<(), Exception> {
+        if self.transaction.is_some() {
+            return Err(Code::PreconditionFailed.because("cannot switch from tx to confirm mode"));
+        }
+        self.confirms.enabled_at.get_or_insert(self.confirms.reported);
+        Ok(())
+    }
+
+    /// Adds a message, and returns the ticket for its copies.
+    pub(super) fn await_confirm(&mut self, shared: &mut Shared, copies: usize, bytes: usize) -> u64 {
+        let (confirms, bytes) = (&mut self.confirms, bytes + (copies + 1) * OVERHEAD_BYTES);
+        shared.in_flight_bytes += bytes;
+        shared.unconfirmed += 1;
+        confirms.unreported.push_back(Unconfirmed { missing_copies: copies, bytes, error: None });
+        u64::from(self.number) << NUMBER_BITS | (confirms.reported + confirms.unreported.len() as u64 - 1)
+    }
+
+    /// Reports the results that are complete. One frame confirms consecutive messages.
+    pub(super) fn send_confirms(&mut self, shared: &mut Shared) {
+        let mut stored = 0;
+        while let Some(message) = self.confirms.unreported.pop_front_if(|message| message.missing_copies == 0) {
+            shared.in_flight_bytes -= message.bytes;
+            shared.unconfirmed -= 1;
+            if message.error.is_some() {
+                self.confirm(shared, std::mem::take(&mut stored), true);
+            }
+            self.confirms.reported += 1;
+            match (message.error, &mut self.transaction) {
+                (None, _) => stored += 1,
+                (Some(_), _) if self.confirms.are_enabled() => self.confirm(shared, 1, false),
+                (Some(error), Some(transaction)) => transaction.error = Some(error),
+                // The application has asked for this with the queue's arguments.
+                (Some(QueueError::Full), None) => {}
+                // Without confirms, only an error can tell the client.
+                (Some(error), None) => {
+                    let exception = Code::PreconditionFailed.because(format!("a message was not stored: {error}"));
+                    self.fail(shared, exception, MethodId::PUBLISH);
+                }
+            }
+        }
+        self.confirm(shared, stored, true);
+    }
+
+    /// Confirms the last `count` reported messages, if the client has asked for confirms.
+    fn confirm(&self, shared: &mut Shared, count: u64, is_stored: bool) {
+        if let Some(enabled_at) = self.confirms.enabled_at.filter(|_| count > 0) {
+            let tag = self.confirms.reported - enabled_at;
+            shared.output.method(self.number, Response::Confirm { tag, is_multiple: count > 1, is_stored });
+        }
+    }
+}

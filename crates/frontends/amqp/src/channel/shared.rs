@@ -1,0 +1,108 @@
+//! The state that all channels of a connection share.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use amqp_routing::Topology;
+use futures::future::BoxFuture;
+use futures::stream::FuturesUnordered;
+use push_queue::{QueueId, Verdict};
+
+use super::Done;
+use crate::codec::{MethodId, Output};
+use crate::context::Context;
+use crate::exception::Exception;
+use crate::handshake::ClientTraits;
+use crate::limits::{CONGESTED_BYTES, MAX_GETS};
+
+/// The channel of a job, and its result.
+pub(crate) type Completed = (u16, Result<Done, Exception>);
+
+/// The state that all channels of a connection share.
+pub(crate) struct Shared {
+    pub(crate) context: Arc<Context>,
+    pub(crate) client: ClientTraits,
+    pub(crate) output: Output,
+    pub(crate) jobs: FuturesUnordered<BoxFuture<'static, Completed>>,
+    /// The time, as of the current round of work.
+    pub(super) now_ms: i64,
+    /// The channel of each consumer id, and of each address for direct replies.
+    pub(super) receivers: BTreeMap<u64, u16>,
+    /// The size of the waiting methods and unconfirmed messages.
+    pub(crate) in_flight_bytes: usize,
+    /// The size of the incomplete and uncommitted messages.
+    pub(super) incomplete_bytes: usize,
+    /// The number of `basic.get` methods that wait for their queues.
+    pub(super) gets: usize,
+    /// The number of unconfirmed messages.
+    pub(crate) unconfirmed: usize,
+    /// The bytes of messages that are not charged to quotas yet, for each kind of [`Traffic`](crate::Traffic).
+    pub(crate) traffic: [usize; 2],
+    pub(crate) is_throttled: bool,
+    /// True once the connection ends. Each channel then closes after its last method.
+    pub(crate) is_closing: bool,
+    /// True if no client waits for results any more.
+    pub(crate) is_abandoned: bool,
+    /// An error of a channel that must close the connection.
+    pub(crate) connection_error: Option<(Exception, MethodId)>,
+}
+
+impl Shared {
+    pub(crate) fn new(context: Arc<Context>, output: Output, client: ClientTraits) -> Self {
+        Shared {
+            context,
+            client,
+            output,
+            jobs: FuturesUnordered::new(),
+            now_ms: 0,
+            receivers: BTreeMap::new(),
+            in_flight_bytes: 0,
+            incomplete_bytes: 0,
+            gets: 0,
+            unconfirmed: 0,
+            traffic: [0, 0],
+            is_throttled: false,
+            is_closing: false,
+            is_abandoned: false,
+            connection_error: None,
+        }
+    }
+
+    /// Begins a round of work.
+    pub(crate) fn refresh(&mut self) {
+        self.now_ms = self.context.backend.now_ms();
+    }
+
+    pub(super) fn topology(&self) -> Arc<Topology> {
+        self.context.backend.topology()
+    }
+
+    pub(super) fn queues(&self) -> &push_queue::Client {
+        self.context.backend.queues()
+    }
+
+    pub(crate) fn channel_of(&self, receiver: u64) -> Option<u16> {
+        self.receivers.get(&receiver).copied()
+    }
+
+    pub(crate) fn may_deliver(&self) -> bool {
+        self.output.bytes.len() < CONGESTED_BYTES && !(self.is_throttled || self.is_closing || self.output.is_closed)
+    }
+
+    /// Returns true if channels may ask queues for more messages.
+    pub(crate) fn has_space(&self) -> bool {
+        self.output.is_closed || (self.output.bytes.len() < CONGESTED_BYTES && self.gets < MAX_GETS)
+    }
+
+    pub(crate) fn settle(&self, queue: QueueId, offsets: Vec<i64>, verdict: Verdict) {
+        self.queues().settle(queue, offsets, verdict, &self.context.inbox);
+    }
+
+    pub(crate) fn start_job(
+        &mut self,
+        channel: u16,
+        job: impl Future<Output = Result<Done, Exception>> + Send + 'static,
+    ) {
+        self.jobs.push(Box::pin(async move { (channel, job.await) }));
+    }
+}

@@ -1,0 +1,93 @@
+//! Transactions. As in RabbitMQ, a commit is not atomic across queues. Its messages are stored before its
+//! acknowledgements take effect, so a failure in between causes duplicates, and no loss.
+
+use push_queue::{QueueError, Request, Verdict};
+
+use super::settle::Unacknowledged;
+use super::{Channel, Done, Shared};
+use crate::codec::{MethodId, Publish};
+use crate::exception::{Code, Exception};
+use crate::limits::OVERHEAD_BYTES;
+
+const COMMIT: MethodId = MethodId(90, 20);
+
+/// The open transaction of a channel.
+#[derive(Default)]
+pub(super) struct Transaction {
+    pub(super) publishes: Vec<Publish>,
+    /// The verdicts, each with its delivery tag.
+    pub(super) verdicts: Vec<(u64, Unacknowledged, Verdict)>,
+    /// True while a commit waits for its messages to be stored.
+    is_committing: bool,
+    /// The reason why one of them was not stored.
+    pub(super) error: Option<QueueError>,
+}
+
+impl Channel {
+    pub(super) fn begin_transactions(&mut self) -> Result<(), Exception> {
+        if self.confirms.are_enabled() {
+            return Err(Code::PreconditionFailed.because("cannot switch from confirm to tx mode"));
+        }
+        self.transaction.get_or_insert_default();
+        Ok(())
+    }
+
+    pub(super) fn is_committing(&self) -> bool {
+        self.transaction.as_ref().is_some_and(|transaction| transaction.is_committing)
+    }
+
+    pub(super) fn begin_commit(&mut self, shared: &mut Shared) -> Result<(), Exception> {
+        let transaction = self.transaction.as_mut().ok_or_else(not_transactional)?;
+        transaction.is_committing = true;
+        take_publishes(shared, transaction).iter().try_for_each(|publish| self.route(shared, publish))
+    }
+
+    /// Applies the verdicts of a commit whose messages are stored.
+    pub(super) fn finish_commit(&mut self, shared: &mut Shared) {
+        let Some(transaction) = &mut self.transaction else { return };
+        transaction.is_committing = false;
+        // An abandoned connection does not wait for its messages, so they may still fail.
+        if let Some(error) = transaction.error.take().or((!self.confirms.is_empty()).then_some(QueueError::Unavailable))
+        {
+            return self.fail(shared, partial(&error), COMMIT);
+        }
+        for (_, message, verdict) in std::mem::take(&mut transaction.verdicts) {
+            self.end_hold(message, verdict);
+        }
+        self.send_verdicts(shared);
+        let flushes = std::mem::take(&mut self.unflushed).into_iter();
+        let flushes: Vec<_> = flushes.map(|queue| shared.context.request(queue, Request::Flush)).collect();
+        self.start(shared, COMMIT, false, async move {
+            for flush in flushes {
+                flush
+                    .await
+                    .map(drop)
+                    .or_else(|error| if error == QueueError::Deleted { Ok(()) } else { Err(partial(&error)) })?;
+            }
+            Ok(Done::Committed)
+        });
+    }
+
+    /// Discards the messages of the transaction. Its acknowledged messages are unacknowledged again.
+    pub(super) fn roll_back(&mut self, shared: &mut Shared) -> Result<(), Exception> {
+        let transaction = self.transaction.as_mut().ok_or_else(not_transactional)?;
+        take_publishes(shared, transaction);
+        transaction.is_committing = false;
+        self.unacknowledged.extend(transaction.verdicts.drain(..).map(|(tag, message, _)| (tag, message)));
+        Ok(())
+    }
+}
+
+fn take_publishes(shared: &mut Shared, transaction: &mut Transaction) -> Vec<Publish> {
+    let publishes = std::mem::take(&mut transaction.publishes);
+    shared.incomplete_bytes -= publishes.iter().map(|publish| publish.size_bytes() + OVERHEAD_BYTES).sum::<usize>();
+    publishes
+}
+
+fn not_transactional() -> Exception {
+    Code::PreconditionFailed.because("channel is not transactional")
+}
+
+fn partial(error: &QueueError) -> Exception {
+    Code::PreconditionFailed.because(format!("partial tx completion: {error}"))
+}

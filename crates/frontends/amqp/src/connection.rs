@@ -1,0 +1,263 @@
+//! Reads and writes the socket of a connection, and keeps its timers.
+
+use std::future::poll_fn;
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::task::{self, Poll};
+use std::time::Duration;
+
+use bytes::{Buf, BytesMut};
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use push_queue::Notice;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::sync::mpsc;
+use tokio::time::{Instant, Sleep, sleep, timeout};
+
+use crate::backend::{Backend, Traffic};
+use crate::codec::{Frame, MethodId, Output, Payload, Response};
+use crate::context::Context;
+use crate::exception::{Code, Exception};
+use crate::handshake::{Failure, Handshake};
+use crate::limits::{CONGESTED_BYTES, MAX_FRAME_BYTES};
+use crate::session::Session;
+
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The time for which a closed connection waits for the client to read the last frames and to disconnect. Closing a
+/// socket with unread input would discard those frames.
+const LINGER: Duration = Duration::from_secs(3);
+
+/// The heartbeat timer fires twice per interval. A client is dead after two silent intervals.
+const MAX_SILENT_TICKS: u32 = 4;
+
+/// The smallest and the largest read. A connection keeps no larger buffer while it is idle.
+const MIN_READ_BYTES: usize = 4096;
+const MAX_READ_BYTES: usize = 256 << 10;
+
+/// The number of rounds after which a busy connection lets other tasks run.
+const MAX_ROUNDS: usize = 8;
+
+/// A client's socket, with or without TLS.
+pub trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
+
+impl<S: AsyncRead + AsyncWrite + Unpin + Send> Stream for S {}
+
+/// Serves a client until the connection ends. Returns the error with which the server has closed it, if any.
+pub fn serve(stream: Box<dyn Stream>, backend: Arc<dyn Backend>) -> BoxFuture<'static, Option<Exception>> {
+    Box::pin(run(stream, backend))
+}
+
+async fn run(mut stream: Box<dyn Stream>, backend: Arc<dyn Backend>) -> Option<Exception> {
+    let (mut input, mut output) = (BytesMut::new(), Output::new(MAX_FRAME_BYTES));
+    let handshake = Handshake { stream: &mut stream, input: &mut input, output: &mut output, backend: &*backend };
+    let (exception, id) = match timeout(HANDSHAKE_TIMEOUT, handshake.run()).await {
+        Ok(Ok(negotiated)) => {
+            let (inbox, notices) = mpsc::unbounded_channel();
+            let (user, vhost) = (negotiated.user, negotiated.vhost);
+            let context = Arc::new(Context { backend: backend.clone(), inbox, vhost, user });
+            let tick = Duration::from_secs(negotiated.tuning.heartbeat_seconds.into()) / 2;
+            let mut connection = Connection {
+                session: Session::new(context, output, negotiated.tuning, negotiated.client),
+                stream,
+                backend: &*backend,
+                closing: Some(backend.closing()),
+                input,
+                read_bytes: MIN_READ_BYTES,
+                notices,
+                heartbeat: (!tick.is_zero()).then(|| (tick, Box::pin(sleep(tick)))),
+                silent_ticks: 0,
+                needs_flush: false,
+                throttles: [None, None],
+            };
+            poll_fn(|task| connection.poll(task)).await;
+            let Connection { session, mut notices, input, mut stream, .. } = connection;
+            notices.close();
+            let (output, exception) = session.finish(std::iter::from_fn(|| notices.try_recv().ok()));
+            let last = if exception.is_some() { LastOutput::Close } else { LastOutput::CloseOk };
+            linger(&mut stream, input, output, last).await;
+            return exception;
+        }
+        Ok(Err(Failure::Gone)) => return None,
+        Ok(Err(Failure::OtherProtocol)) => {
+            linger(&mut stream, input, output, LastOutput::ProtocolHeader).await;
+            return Some(
+                Code::FrameError
+                    .because("the client does not speak AMQP 0-9-1; check its protocol version, TLS setting and port"),
+            );
+        }
+        Ok(Err(Failure::Rejected(exception, id))) => (exception, id),
+        Err(_) => (Code::ConnectionForced.because("the handshake has timed out"), MethodId::default()),
+    };
+    output.method(0, Response::Close(&exception, id));
+    linger(&mut stream, input, output, LastOutput::Close).await;
+    Some(exception)
+}
+
+/// The last output of a connection.
+#[derive(PartialEq)]
+enum LastOutput {
+    ProtocolHeader,
+    Close,
+    CloseOk,
+}
+
+/// Sends the last output, and discards input until the client disconnects.
+async fn linger(stream: &mut Box<dyn Stream>, mut input: BytesMut, mut output: Output, last: LastOutput) {
+    let mut awaits_close_ok = last == LastOutput::Close;
+    let work = async {
+        stream.write_all_buf(&mut output.bytes).await?;
+        stream.flush().await?;
+        // Some clients report an early end of the stream instead of the error that they were sent.
+        while awaits_close_ok && let Ok(frame) = Frame::parse(&input, MAX_FRAME_BYTES as usize) {
+            if let Some(frame) = frame {
+                awaits_close_ok = !matches!(frame.payload, Payload::Method([0, 10, 0, 50 | 51, ..]));
+                input.advance(frame.size_bytes);
+            } else {
+                input.reserve(MIN_READ_BYTES);
+                awaits_close_ok = stream.read_buf(&mut input).await? > 0;
+            }
+        }
+        // The client closes the socket first, as with RabbitMQ. Otherwise lapin reports a failed close.
+        if last == LastOutput::CloseOk {
+            tokio::io::copy(stream, &mut tokio::io::sink()).await?;
+        }
+        stream.shutdown().await?;
+        tokio::io::copy(stream, &mut tokio::io::sink()).await
+    };
+    timeout(LINGER, work).await.ok();
+}
+
+/// An open connection.
+struct Connection<'a> {
+    session: Session,
+    stream: Box<dyn Stream>,
+    backend: &'a dyn Backend,
+    closing: Option<BoxFuture<'a, Exception>>,
+    input: BytesMut,
+    /// The size of the next read, which follows the client's rate.
+    read_bytes: usize,
+    notices: mpsc::UnboundedReceiver<Notice>,
+    /// Half of the heartbeat interval, and its timer.
+    heartbeat: Option<(Duration, Pin<Box<Sleep>>)>,
+    silent_ticks: u32,
+    needs_flush: bool,
+    /// The ends of the pauses that quotas impose, for each kind of [`Traffic`].
+    throttles: [Option<Pin<Box<Sleep>>>; 2],
+}
+
+impl Connection<'_> {
+    /// Does all work that is possible now. Returns ready when the session has ended.
+    fn poll(&mut self, task: &mut task::Context<'_>) -> Poll<()> {
+        self.poll_timers(task);
+        for _ in 0..MAX_ROUNDS {
+            let mut has_progressed = self.poll_read(task);
+            has_progressed |= self.session.receive(&mut self.input);
+            while let Poll::Ready(Some(notice)) = self.notices.poll_recv(task) {
+                self.session.notice(notice);
+            }
+            while let Poll::Ready(result) = self.session.poll_job(task) {
+                // A reply must not overtake the deliveries that its queue has sent before it.
+                while let Ok(notice) = self.notices.try_recv() {
+                    self.session.notice(notice);
+                }
+                self.session.complete(result);
+            }
+            has_progressed |= self.session.advance(self.throttles[Traffic::Delivered as usize].is_some());
+            has_progressed |= self.poll_write(task);
+            has_progressed |= self.charge(task);
+            if self.session.has_ended() {
+                return Poll::Ready(());
+            }
+            if !has_progressed {
+                return Poll::Pending;
+            }
+        }
+        task.waker().wake_by_ref();
+        Poll::Pending
+    }
+
+    fn poll_timers(&mut self, task: &mut task::Context<'_>) {
+        if let Some(Poll::Ready(exception)) = self.closing.as_mut().map(|closing| closing.poll_unpin(task)) {
+            self.closing = None;
+            self.session.fail(exception, MethodId::default());
+        }
+        for throttle in &mut self.throttles {
+            throttle.take_if(|timer| timer.poll_unpin(task).is_ready());
+        }
+        let is_reading = self.may_read();
+        while let Some((tick, timer)) = &mut self.heartbeat
+            && timer.poll_unpin(task).is_ready()
+        {
+            timer.as_mut().reset(Instant::now() + *tick);
+            self.silent_ticks = if is_reading { self.silent_ticks + 1 } else { 0 };
+            if self.silent_ticks > MAX_SILENT_TICKS {
+                let reason = format!("missed heartbeats from the client, whose interval is {:?}", *tick * 2);
+                self.session.disconnect(Some(Code::ConnectionForced.because(reason)));
+            } else if self.session.output().is_closed && !is_reading {
+                self.session.disconnect(None); // a write has failed, and no read will notice
+            } else if self.session.output().bytes.is_empty() {
+                (self.session.output().bytes, self.read_bytes) = (BytesMut::new(), MIN_READ_BYTES); // frees the buffers
+                self.session.output().heartbeat();
+            }
+        }
+    }
+
+    fn may_read(&self) -> bool {
+        self.session.wants_input() && self.throttles[Traffic::Published as usize].is_none()
+    }
+
+    fn poll_read(&mut self, task: &mut task::Context<'_>) -> bool {
+        if !self.may_read() {
+            return false;
+        }
+        if self.input.is_empty() && self.input.capacity() > 2 * self.read_bytes {
+            self.input = BytesMut::new();
+        }
+        self.input.reserve(self.read_bytes);
+        match pin!(self.stream.read_buf(&mut self.input)).poll(task) {
+            Poll::Pending => return false,
+            Poll::Ready(Ok(count @ 1..)) => {
+                self.silent_ticks = 0;
+                self.read_bytes = (2 * count).max(self.read_bytes / 2).clamp(MIN_READ_BYTES, MAX_READ_BYTES);
+            }
+            Poll::Ready(_) => {
+                while self.session.receive(&mut self.input) {}
+                self.session.disconnect(None);
+            }
+        }
+        true
+    }
+
+    fn poll_write(&mut self, task: &mut task::Context<'_>) -> bool {
+        let (output, mut has_written) = (self.session.output(), false);
+        while !output.bytes.is_empty() {
+            match Pin::new(&mut self.stream).poll_write(task, &output.bytes) {
+                Poll::Pending => return has_written,
+                Poll::Ready(Ok(count @ 1..)) => output.bytes.advance(count),
+                // The input may still have messages from before the client left. Reading them ends the connection.
+                Poll::Ready(_) => (output.bytes, output.is_closed) = (BytesMut::new(), true),
+            }
+            (has_written, self.needs_flush) = (true, true);
+        }
+        if has_written && output.bytes.try_reclaim(4 * CONGESTED_BYTES) {
+            output.bytes = BytesMut::new(); // frees the space of a large message
+        }
+        self.needs_flush = self.needs_flush && Pin::new(&mut self.stream).poll_flush(task).is_pending();
+        has_written
+    }
+
+    /// Charges the traffic to the client's quotas. Returns true if a pause was so short that it is over.
+    fn charge(&mut self, task: &mut task::Context<'_>) -> bool {
+        let mut is_over = false;
+        for (traffic, bytes) in self.session.take_traffic().into_iter().filter(|(_, bytes)| *bytes > 0) {
+            let pause = self.backend.charge(traffic, bytes);
+            if !pause.is_zero() {
+                let throttle = &mut self.throttles[traffic as usize];
+                *throttle = Some(Box::pin(sleep(pause)));
+                is_over |= throttle.take_if(|timer| timer.poll_unpin(task).is_ready()).is_some();
+            }
+        }
+        is_over
+    }
+}

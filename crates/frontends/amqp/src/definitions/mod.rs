@@ -1,0 +1,68 @@
+//! The methods for exchanges, queues and bindings. Each runs as a job of its channel.
+//!
+//! | module | job |
+//! |---|---|
+//! | `exchanges` | declares and deletes exchanges; bindings |
+//! | `queues` | declares, purges and deletes queues |
+//! | `arguments` | checks and compares the arguments of declarations |
+
+mod arguments;
+mod exchanges;
+mod queues;
+
+use std::sync::Arc;
+
+use amqp_routing::Name;
+pub(crate) use arguments::Arguments;
+pub use arguments::is_hint;
+use futures::future::BoxFuture;
+use tokio::sync::mpsc;
+
+use crate::backend::Backend;
+use crate::codec::DefinitionMethod;
+use crate::context::Context;
+use crate::exception::{Code, Exception};
+
+/// The result of a method.
+pub(crate) enum Defined {
+    Nothing,
+    Queue { name: Arc<str>, ready: u64, consumers: u64 },
+    Removed { messages: u64 },
+}
+
+/// Executes a method without a connection.
+pub fn define(
+    backend: Arc<dyn Backend>,
+    user: String,
+    vhost: Arc<str>,
+    method: DefinitionMethod,
+) -> BoxFuture<'static, Result<(), Exception>> {
+    Box::pin(async move {
+        let (inbox, _notices) = mpsc::unbounded_channel();
+        execute(&Context { backend, inbox, vhost, user }, method).await.map(drop)
+    })
+}
+
+/// Executes a method.
+pub(crate) async fn execute(context: &Context, method: DefinitionMethod) -> Result<Defined, Exception> {
+    let nothing = |()| Defined::Nothing;
+    let removed = |messages| Defined::Removed { messages };
+    match method {
+        DefinitionMethod::DeclareExchange(declare) => exchanges::declare(context, declare).await.map(nothing),
+        DefinitionMethod::DeleteExchange { name, if_unused } => {
+            exchanges::delete(context, context.name(name), if_unused).await.map(nothing)
+        }
+        DefinitionMethod::Bind(bind) => exchanges::bind(context, bind).await.map(nothing),
+        DefinitionMethod::DeclareQueue(declare) => queues::declare(context, declare).await,
+        DefinitionMethod::PurgeQueue { name } => queues::purge(context, &context.name(name)).await.map(removed),
+        DefinitionMethod::DeleteQueue { name, if_unused, if_empty } => {
+            queues::delete(context, &context.name(name), if_unused, if_empty).await.map(removed)
+        }
+    }
+}
+
+/// Rejects a new name that only the server may use.
+fn check_not_reserved(kind: &str, name: &Name) -> Result<(), Exception> {
+    let reason = || format!("{kind} name '{}' contains reserved prefix 'amq.*'", name.name);
+    if name.name.starts_with("amq.") { Err(Code::AccessRefused.because(reason())) } else { Ok(()) }
+}

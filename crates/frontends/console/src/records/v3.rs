@@ -1,0 +1,169 @@
+//! Produces records with version 3 of Confluent's REST proxy API, which Confluent Cloud offers too.
+
+use std::borrow::Cow;
+
+use axum::body::Body;
+use axum::extract::Path;
+use axum::http::header::{CONTENT_TYPE, HeaderMap};
+use axum::response::IntoResponse;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use jiff::Timestamp;
+use model::{Clock, SystemClock};
+use record::Header;
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+
+use super::MAX_BODY_BYTES;
+use super::write::{Batches, send, topic_to_write};
+use crate::shared::context::{HttpResult, RequestContext};
+use crate::shared::failure::Failure;
+use crate::shared::json::Object;
+
+/// One record of a request. The body is a sequence of any number of these JSON objects.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Record<'a> {
+    partition_id: Option<i32>,
+    headers: Option<Vec<NamedValue>>,
+    #[serde(borrow)]
+    key: Option<Data<'a>>,
+    #[serde(borrow)]
+    value: Option<Data<'a>>,
+    timestamp: Option<String>,
+}
+
+#[derive(Deserialize)]
+struct NamedValue {
+    name: String,
+    /// The bytes in base64.
+    value: Option<String>,
+}
+
+/// A key or a value. Fields that specify a schema are rejected, because the schema would be ignored.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Data<'a> {
+    #[serde(rename = "type")]
+    format: Format,
+    #[serde(borrow)]
+    data: Option<&'a RawValue>,
+}
+
+#[derive(Clone, Copy, Deserialize, Serialize)]
+#[serde(rename_all = "UPPERCASE")]
+enum Format {
+    Binary,
+    Json,
+    String,
+}
+
+/// The response for one record.
+#[derive(Serialize)]
+struct Report<'a> {
+    error_code: u16,
+    cluster_id: &'a str,
+    topic_name: &'a str,
+    partition_id: i32,
+    offset: i64,
+    timestamp: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key: Option<Size>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    value: Option<Size>,
+}
+
+#[derive(Serialize)]
+struct Size {
+    #[serde(rename = "type")]
+    format: Format,
+    size: usize,
+}
+
+/// Returns true for a path of the v3 API, whose errors use the REST proxy's format.
+pub(crate) fn is_v3(path: &str) -> bool {
+    path.starts_with("/v3/") || path.starts_with("/kafka/v3/")
+}
+
+/// Writes the records of a request. The cluster's id is not checked, as in the proxy.
+pub(crate) async fn write_v3(
+    context: RequestContext,
+    Path((cluster, name)): Path<(String, String)>,
+    request: HeaderMap,
+    content: Body,
+) -> HttpResult {
+    let content = context.site.bodies.read(&request, content, MAX_BODY_BYTES).await?;
+    let topic = topic_to_write(&context, &name).await?;
+    let mut batches = Batches::new(&context, &topic, &request, None)?;
+    let mut details = Vec::new();
+    for record in serde_json::Deserializer::from_slice(&content.text()).into_iter::<Object<Record<'_>>>() {
+        let invalid = |err: String| Failure::Invalid(format!("record {} is invalid: {err}", details.len() + 1));
+        let Object(record) = record.map_err(|err| invalid(explain(&err)))?;
+        let (key, value) = (bytes(&record.key).map_err(invalid)?, bytes(&record.value).map_err(invalid)?);
+        let (headers, time) = (record.header_values().map_err(invalid)?, record.time().map_err(invalid)?);
+        let headers: Vec<Header<'_>> =
+            headers.iter().map(|(name, value)| Header { key: name.as_bytes(), value: value.as_deref() }).collect();
+        batches.push(record.partition_id, Some(time.as_millisecond()), key.as_deref(), value.as_deref(), &headers)?;
+        let size = |data: &Option<Data<'_>>, bytes: Option<Cow<'_, [u8]>>| {
+            data.as_ref().map(|data| Size { format: data.format, size: bytes.map_or(0, |bytes| bytes.len()) })
+        };
+        details.push((time, size(&record.key, key), size(&record.value, value)));
+    }
+    let mut answer = String::new();
+    for (place, (time, key, value)) in send(&context, batches).await?.into_iter().zip(details) {
+        let report = Report {
+            error_code: 200,
+            cluster_id: &cluster,
+            topic_name: &name,
+            partition_id: place.partition,
+            offset: place.offset,
+            timestamp: format!("{time:.3}"),
+            key,
+            value,
+        };
+        answer += &serde_json::to_string(&report).unwrap_or_default();
+        answer += "\r\n";
+    }
+    Ok(([(CONTENT_TYPE, "application/json")], answer).into_response())
+}
+
+/// The names of headers with their bytes.
+fn explain(reason: &serde_json::Error) -> String {
+    let reason = reason.to_string();
+    if ["unknown field `schema", "unknown field `subject"].iter().any(|start| reason.starts_with(start)) {
+        "schemas are not supported here; use a Kafka client, or `tidelog produce --schema`".to_owned()
+    } else {
+        reason
+    }
+}
+
+type HeaderValues<'a> = Vec<(&'a str, Option<Vec<u8>>)>;
+
+impl Record<'_> {
+    fn header_values(&self) -> Result<HeaderValues<'_>, String> {
+        let headers = self.headers.iter().flatten();
+        headers.map(|it| Ok((it.name.as_str(), it.value.as_deref().map(from_base64).transpose()?))).collect()
+    }
+
+    fn time(&self) -> Result<Timestamp, String> {
+        let time = match &self.timestamp {
+            Some(text) => text.parse(),
+            None => Timestamp::from_millisecond(SystemClock.now_ms()),
+        };
+        time.map_err(|_| "its timestamp must be like 2026-05-01T12:30:00Z".to_owned())
+    }
+}
+
+fn bytes<'a>(data: &Option<Data<'a>>) -> Result<Option<Cow<'a, [u8]>>, String> {
+    let Some(Data { format, data: Some(json) }) = *data else { return Ok(None) };
+    let text = || serde_json::from_str::<String>(json.get()).map_err(|_| "its data must be a string".to_owned());
+    Ok(Some(match format {
+        Format::Json => Cow::Borrowed(json.get().as_bytes()),
+        Format::String => Cow::Owned(text()?.into_bytes()),
+        Format::Binary => Cow::Owned(from_base64(&text()?)?),
+    }))
+}
+
+fn from_base64(text: &str) -> Result<Vec<u8>, String> {
+    BASE64.decode(text).map_err(|_| "binary data and the values of headers must be in base64".to_owned())
+}

@@ -1,0 +1,282 @@
+//! Produces records over HTTP: the request body verbatim as one record, or many records as lines of JSON.
+//!
+//! The response is sent when all in-sync replicas have the records. A sender that gets no response can't tell whether
+//! they were written. With an `Idempotency-Key`, it can retry without creating duplicates: the key is hashed into the
+//! batch's producer id, which partitions use to detect duplicates (KIP-98).
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use axum::Json;
+use axum::body::Body;
+use axum::extract::{Path, Query};
+use axum::http::header::{
+    AUTHORIZATION, CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, COOKIE, HeaderMap, PROXY_AUTHORIZATION,
+};
+use axum::response::IntoResponse;
+use client::{ClientError, Topic, partition_for_key};
+use futures::future::join_all;
+use model::{Clock, ErrorCode, Random, SystemClock, SystemRandom};
+use record::{BatchBuilder, Header};
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+
+use super::MAX_BODY_BYTES;
+use super::line::Line;
+use crate::shared::bodies::is_gzip;
+use crate::shared::context::{HttpResult, RequestContext};
+use crate::shared::failure::Failure;
+use crate::shared::recent::Recent;
+
+/// The lowest producer id that is derived from an idempotency key. Brokers allocate their producer ids from 0 upwards.
+const FIRST_PRODUCER: u64 = 1 << 62;
+
+/// The maximum length of an idempotency key, in bytes.
+const MAX_KEY_BYTES: usize = 255;
+
+/// The content types of a body with one record per line.
+const JSON_LINES_TYPES: [&str; 3] = ["application/x-ndjson", "application/jsonl", "application/json-lines"];
+
+/// The maximum size of all keys, values and headers of a request. Each line repeats the key and the headers of the request.
+const MAX_RECORD_BYTES: usize = 2 * MAX_BODY_BYTES;
+
+/// The size that each record adds to a request besides its contents, so that the number of empty records is limited too.
+const RECORD_OVERHEAD_BYTES: usize = 32;
+
+/// The query parameters of a request to write records.
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct WriteParams {
+    key: Option<String>,
+    partition: Option<i32>,
+    /// The HTTP headers to copy into the record: a comma-separated list of names, or `all`.
+    headers: String,
+    /// The name of the HTTP header that holds the idempotency key, for senders that do not use `Idempotency-Key`.
+    once: Option<String>,
+}
+
+/// The partition and offset of a written record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub(super) struct RecordPosition {
+    pub(super) partition: i32,
+    pub(super) offset: i64,
+}
+
+/// The positions of the written records, in the order of the request.
+#[derive(Serialize)]
+struct Places {
+    records: Vec<RecordPosition>,
+}
+
+/// The batch for one partition, and the indexes of its records in the request.
+struct Part {
+    batch: BatchBuilder,
+    numbers: Vec<usize>,
+}
+
+/// The records of a request, by partition.
+pub(super) struct Batches<'a> {
+    topic: &'a Topic,
+    producer: Option<i64>,
+    /// The partition for records without a key.
+    any: i32,
+    parts: BTreeMap<i32, Part>,
+    count: usize,
+    bytes: usize,
+}
+
+impl<'a> Batches<'a> {
+    /// Begins to gather the records of a request.
+    pub(super) fn new(
+        context: &RequestContext,
+        topic: &'a Topic,
+        request: &HeaderMap,
+        once: Option<&str>,
+    ) -> Result<Self, Failure> {
+        let once = idempotency_key(request, once)?.map(|key| hash(context, key));
+        // A retry with the same idempotency key must choose the same partition.
+        let seed = once.unwrap_or_else(|| u64::from_be_bytes(first_eight(&SystemRandom.bytes())));
+        Ok(Batches {
+            topic,
+            producer: once.and_then(|hash| i64::try_from(FIRST_PRODUCER | hash >> 2).ok()),
+            any: i32::try_from(seed % topic.partitions.len().max(1) as u64).unwrap_or(0),
+            parts: BTreeMap::new(),
+            count: 0,
+            bytes: 0,
+        })
+    }
+
+    pub(super) fn push(
+        &mut self,
+        partition: Option<i32>,
+        timestamp: Option<i64>,
+        key: Option<&[u8]>,
+        value: Option<&[u8]>,
+        headers: &[Header<'_>],
+    ) -> Result<(), Failure> {
+        let size = |bytes: Option<&[u8]>| bytes.map_or(0, <[u8]>::len);
+        self.bytes += size(key) + size(value) + headers.iter().map(|it| it.key.len() + size(it.value)).sum::<usize>();
+        if self.bytes + self.count * RECORD_OVERHEAD_BYTES > MAX_RECORD_BYTES {
+            return Err(Failure::TooLarge(MAX_RECORD_BYTES));
+        }
+        let by_key = || key.map(|key| partition_for_key(key, self.topic.partitions.len().max(1)));
+        let partition = partition.or_else(by_key).unwrap_or(self.any);
+        self.topic.partition(partition)?;
+        let part = self.parts.entry(partition).or_insert_with(|| {
+            let batch = BatchBuilder::new();
+            Part { batch: self.producer.map_or(batch.clone(), |id| batch.producer(id, 0, 0)), numbers: Vec::new() }
+        });
+        part.batch.push(timestamp.unwrap_or_else(|| SystemClock.now_ms()), key, value, headers);
+        part.numbers.push(self.count);
+        self.count += 1;
+        Ok(())
+    }
+}
+
+pub(crate) async fn write(
+    context: RequestContext,
+    Path(name): Path<String>,
+    Query(wanted): Query<WriteParams>,
+    request: HeaderMap,
+    content: Body,
+) -> HttpResult {
+    // `Query` replaces the bytes of a parameter that are not UTF-8.
+    let replacements = |key: &str| key.matches(char::REPLACEMENT_CHARACTER).count();
+    if wanted.key.as_deref().map_or(0, replacements) > context.address.to_uppercase().matches("%EF%BF%BD").count() {
+        return Err(Failure::Invalid(
+            "the parameter key is not UTF-8; send a binary key as base64 in a JSON line".to_owned(),
+        ));
+    }
+    let content = context.site.bodies.read(&request, content, MAX_BODY_BYTES).await?;
+    let topic = topic_to_write(&context, &name).await?;
+    let mut batches = Batches::new(&context, &topic, &request, wanted.once.as_deref())?;
+    let (key, kept) = (wanted.key.as_deref().map(str::as_bytes), kept_headers(&request, &wanted.headers));
+    let kind = content_type(&request);
+    let is_lines = JSON_LINES_TYPES.iter().any(|it| kind.starts_with(it));
+    if is_lines {
+        let text = content.text();
+        let lines = text.split(|byte| *byte == b'\n');
+        for (number, line) in (1..).zip(lines).filter(|(_, line)| !line.trim_ascii().is_empty()) {
+            let invalid = |reason: String| Failure::Invalid(format!("line {number} {reason}"));
+            let line = Line::parse(line).map_err(invalid)?;
+            let (own_key, value, own_headers) =
+                (line.key().map_err(invalid)?, line.value().map_err(invalid)?, line.headers().map_err(invalid)?);
+            let own_headers = own_headers.iter().map(|(key, value)| Header { key, value: value.as_deref() });
+            let headers: Vec<Header<'_>> = own_headers.chain(kept.iter().copied()).collect();
+            let partition = line.partition.or(wanted.partition);
+            batches.push(partition, line.timestamp, own_key.as_deref().or(key), value.as_deref(), &headers)?;
+        }
+    } else {
+        batches.push(wanted.partition, None, key, Some(&content), &kept)?;
+    }
+    let places = send(&context, batches).await?;
+    Ok(match places[..] {
+        [place] if !is_lines => Json(place).into_response(),
+        _ => Json(Places { records: places }).into_response(),
+    })
+}
+
+/// Returns a request's `Content-Type` in lower case.
+pub(super) fn content_type(request: &HeaderMap) -> String {
+    request.get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default().to_ascii_lowercase()
+}
+
+/// Describes a topic, which the broker may create.
+pub(super) async fn topic_to_write(context: &RequestContext, name: &str) -> Result<Arc<Topic>, ClientError> {
+    let (recent, version) = (context.user_state.get::<Recent<Arc<Topic>>>(), context.site.metadata_version());
+    if let Some(topic) = recent.get(name, version) {
+        return Ok(topic);
+    }
+    let topic = Arc::new(context.client.topic_or_create(name).await?);
+    recent.insert(name, version, topic.clone());
+    Ok(topic)
+}
+
+/// Writes the batches, and returns the partition and offset of each record.
+pub(super) async fn send(context: &RequestContext, batches: Batches<'_>) -> Result<Vec<RecordPosition>, Failure> {
+    let Batches { topic, producer, parts, count, .. } = batches;
+    let written = parts.into_iter().map(|(partition, Part { batch, numbers })| async move {
+        let batch = batch.build().map_err(|reason| ClientError::Invalid(reason.to_string()))?;
+        let first = context.client.append(topic, partition, batch).await?;
+        Ok::<_, ClientError>((partition, first, numbers))
+    });
+    let mut places = vec![RecordPosition { partition: -1, offset: -1 }; count];
+    let mut failed = None;
+    for written in join_all(written).await {
+        match written {
+            Ok((partition, first, numbers)) => {
+                for (offset, number) in (first..).zip(numbers) {
+                    places[number] = RecordPosition { partition, offset };
+                }
+            }
+            Err(reason) => failed = Some(reason),
+        }
+    }
+    let Some(reason) = failed else { return Ok(places) };
+    if producer.is_some() && reason.code() == Some(ErrorCode::OutOfOrderSequenceNumber) {
+        return Err(Failure::Conflict(
+            "this Idempotency-Key was already used with other records; choose a new one".to_owned(),
+        ));
+    }
+    let missing: Vec<usize> =
+        (1..).zip(&places).filter(|(_, place)| place.offset < 0).map(|(number, _)| number).collect();
+    if missing.len() == count {
+        return Err(reason.into());
+    }
+    let advice = match producer {
+        Some(_) => "repeat the request with the same Idempotency-Key, or send only these records with a new one",
+        None => "send only these records again",
+    };
+    let (written, missing) = (count - missing.len(), ranges(&missing));
+    let what = format!("{written} of {count} records were written; {advice}: {missing}");
+    Err(Failure::Partly { reason: Box::new(reason), what })
+}
+
+/// Formats ascending numbers as in `2, 5-7`.
+fn ranges(numbers: &[usize]) -> String {
+    let runs = numbers.chunk_by(|one, next| one + 1 == *next).map(|run| match run {
+        [first, .., last] => format!("{first}-{last}"),
+        _ => run[0].to_string(),
+    });
+    runs.collect::<Vec<_>>().join(", ")
+}
+
+/// Returns the request's idempotency key, from the header `header` or else from `Idempotency-Key`.
+fn idempotency_key<'a>(request: &'a HeaderMap, header: Option<&str>) -> Result<Option<&'a [u8]>, Failure> {
+    let name = header.unwrap_or("idempotency-key");
+    match request.get(name).map(|key| key.as_bytes()) {
+        None if header.is_some() => {
+            Err(Failure::Invalid(format!("the request has no header {name}, which the parameter once specifies")))
+        }
+        Some(key) if key.is_empty() || key.len() > MAX_KEY_BYTES => {
+            Err(Failure::Invalid(format!("the header {name} must have 1 to {MAX_KEY_BYTES} characters")))
+        }
+        key => Ok(key),
+    }
+}
+
+/// Hashes an idempotency key together with the user's name, so that the keys of different users do not collide.
+fn hash(context: &RequestContext, key: &[u8]) -> u64 {
+    let mut hash = Sha256::new();
+    hash.update(context.user.as_deref().unwrap_or_default());
+    hash.update([0]);
+    hash.update(key);
+    u64::from_be_bytes(first_eight(&hash.finalize()))
+}
+
+fn first_eight(bytes: &[u8]) -> [u8; 8] {
+    bytes.first_chunk().copied().unwrap_or_default()
+}
+
+/// Returns the HTTP headers that become record headers. Authorization headers and cookies are never included, and
+/// neither are the encoding and the length of a body that was decompressed.
+fn kept_headers<'a>(request: &'a HeaderMap, wanted: &str) -> Vec<Header<'a>> {
+    let names: Vec<String> = wanted.split(',').map(|name| name.trim().to_lowercase()).collect();
+    let is_kept = |name: &str| names.iter().any(|wanted| wanted == name || wanted == "all");
+    let mut omitted = vec![AUTHORIZATION, COOKIE, PROXY_AUTHORIZATION];
+    if is_gzip(request).unwrap_or(false) {
+        omitted.extend([CONTENT_ENCODING, CONTENT_LENGTH]);
+    }
+    let headers = request.iter().filter(|(name, _)| !omitted.contains(name) && is_kept(name.as_str()));
+    headers.map(|(name, value)| Header { key: name.as_str().as_bytes(), value: Some(value.as_bytes()) }).collect()
+}

@@ -1,0 +1,192 @@
+//! Explains the lag of one consumer group.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use admin::PartitionProgress;
+use client::{Client, Group, OffsetAt, Topic, TopicPartition, Transaction};
+
+use super::Warning;
+use super::stuck::{NextRecord, NextRecords, Verdict, is_assigned};
+use crate::shared::context::RequestContext;
+use crate::web::History;
+use crate::web::format::{now_ms, number, rate, span};
+use crate::web::lag_history::Speed;
+
+/// The maximum number of partitions for which the age of the next record is looked up: those with the largest lags.
+const MAX_AGES: usize = 16;
+
+/// The minimum time over which rates are measured before they are reported as a cause. Consumers commit at intervals.
+const MIN_RATE_SPAN: Duration = Duration::from_secs(15);
+
+/// The fraction of the total lag above which a single partition is reported as a cause.
+const UNEVEN: f64 = 0.5;
+
+/// Returns a warning if a committed offset is beyond the end of its partition, which would look like no lag.
+pub(crate) fn beyond_end(
+    group: &str,
+    (topic, partition): &TopicPartition,
+    committed: i64,
+    end: i64,
+) -> Option<Warning> {
+    (committed > end).then(|| {
+        let what = format!("the offset {committed} of the group {group} is beyond the end of {topic}-{partition}");
+        Warning::new(what, "its consumers may skip records: reset the offset")
+    })
+}
+
+/// Returns the number of records that were deleted before a group read them. A single offset is not reported: a group
+/// that has read all of a transactional topic stays before the last marker.
+pub(super) fn lost_records(committed: i64, start: i64) -> Option<i64> {
+    Some(start - committed).filter(|records| *records > 1)
+}
+
+/// Returns a message if retention has deleted records before the group read them.
+pub(crate) async fn lost(
+    client: &Client,
+    topics: &[Topic],
+    progress: &BTreeMap<TopicPartition, PartitionProgress>,
+) -> Option<String> {
+    let starts = client.known_offsets(topics, OffsetAt::Start).await;
+    let overtaken = progress.iter().filter_map(|(at, it)| Some((at, lost_records(it.committed?, *starts.get(at)?)?)));
+    let overtaken: Vec<(&TopicPartition, i64)> = overtaken.collect();
+    let (first, _) = overtaken.first()?;
+    let records: i64 = overtaken.iter().map(|(_, records)| records).sum();
+    Some(format!(
+        "{} records were deleted before the group read them, in {}-{}{}. Increase retention.ms or \
+         retention.bytes, or consume faster.",
+        number(records),
+        first.0,
+        first.1,
+        if overtaken.len() > 1 { " and other partitions" } else { "" }
+    ))
+}
+
+/// The records that a group reads next, in the partitions with the highest lag.
+#[derive(Default)]
+pub(crate) struct Unread {
+    pub(crate) next: BTreeMap<TopicPartition, NextRecord>,
+    pub(crate) stuck: Vec<Warning>,
+    /// The partitions that are not known to be stuck, but whose offsets have not moved recently.
+    idle: Vec<TopicPartition>,
+}
+
+impl Unread {
+    pub(crate) async fn find(
+        context: &RequestContext,
+        history: &History,
+        group: &Group,
+        progress: &BTreeMap<TopicPartition, PartitionProgress>,
+    ) -> Self {
+        let behind = progress.iter().filter(|(_, it)| it.lag() > Some(0));
+        let behind: Vec<_> = behind.filter_map(|(at, it)| Some((at.clone(), it.committed?))).collect();
+        let mut stalls = history.stalls.observe(&group.id, &behind);
+        stalls
+            .sort_by_key(|(at, stall)| Reverse((progress[at].lag() > Some(1), stall.is_suspect(), progress[at].lag())));
+        let (mut unread, mut records) = (Unread::default(), NextRecords::default());
+        for (at, stall) in stalls.into_iter().take(MAX_AGES) {
+            let Ok(Some(next)) = records.find(context, &at, stall.offset).await else { continue };
+            match stall.verdict(next) {
+                _ if !is_assigned(group, &at) => {}
+                Verdict::Stuck => unread.stuck.push(stall.warning(&group.id, &at, next)),
+                _ if stall.is_idle(next) => unread.idle.push(at.clone()),
+                _ => {}
+            }
+            unread.next.insert(at, next);
+        }
+        unread
+    }
+}
+
+/// Returns the open transactions that block the group: it has reached the last stable offset in one of their
+/// partitions.
+pub(crate) async fn transactions_ahead(
+    client: &Client,
+    topics: &[Topic],
+    progress: &BTreeMap<TopicPartition, PartitionProgress>,
+) -> Vec<Transaction> {
+    let Ok(open) = client.open_transactions().await else { return Vec::new() };
+    let is_read = |at: &TopicPartition| progress.contains_key(at);
+    let open: Vec<Transaction> = open.into_iter().filter(|it| it.partitions.iter().any(is_read)).collect();
+    if open.is_empty() {
+        return open;
+    }
+    let stable = client.known_offsets(topics, OffsetAt::LastStable).await;
+    let waits = |at: &TopicPartition| {
+        let committed = progress.get(at).and_then(|it| it.committed);
+        committed.zip(stable.get(at)).is_some_and(|(committed, stable)| committed >= *stable)
+    };
+    open.into_iter().filter(|it| it.partitions.iter().any(waits)).collect()
+}
+
+/// Returns the causes of a lag, as far as they can be told.
+pub(crate) fn causes(
+    group: &Group,
+    progress: &BTreeMap<TopicPartition, PartitionProgress>,
+    unread: &Unread,
+    speed: Option<Speed>,
+    held_up: &[Transaction],
+) -> Vec<String> {
+    let mut causes = Vec::new();
+    let lag: i64 = progress.values().filter_map(PartitionProgress::lag).sum();
+    if lag == 0 {
+        return causes;
+    }
+    if group.members.is_empty() {
+        causes.push("The group has no members. Start a consumer with this group.id.".to_owned());
+        return causes;
+    }
+    for transaction in held_up {
+        let age = transaction.started_ms.map(|ms| format!(" for {}", span(now_ms() - ms))).unwrap_or_default();
+        causes
+            .push(format!("The transaction of {} is open{age}, and blocks read_committed consumers.", transaction.id));
+    }
+    if group.state.contains("Rebalance") || matches!(group.state.as_str(), "Assigning" | "Reconciling") {
+        causes.push(
+            "The group is rebalancing, and may not consume until the rebalance ends. If it never ends, members keep \
+             joining and leaving: look for restarts, and for processing that takes longer than max.poll.interval.ms."
+                .to_owned(),
+        );
+    }
+    if let Some((topic, partition)) = unread.idle.first() {
+        causes.push(format!(
+            "No recent commit was seen in partition {partition} of {topic}. Its consumer may be slow, or fail on a record."
+        ));
+    }
+    // The advice below is for consumers that make progress. More of them don't help a blocked partition.
+    if !causes.is_empty() || !unread.stuck.is_empty() {
+        return causes;
+    }
+    if let Some((at, most)) = progress.iter().filter_map(|(at, it)| Some((at, it.lag()?))).max_by_key(|(_, lag)| *lag)
+        && progress.len() >= 3
+        && most as f64 > lag as f64 * UNEVEN
+    {
+        causes.push(format!(
+            "Partition {} of {} has {}% of the lag. It may have a hot key, or its consumer may be slow.",
+            at.1,
+            at.0,
+            most * 100 / lag
+        ));
+    }
+    if let Some(Speed { read, written, span: over }) = speed.filter(|it| it.span >= MIN_RATE_SPAN) {
+        let over = span(i64::try_from(over.as_millis()).unwrap_or(i64::MAX));
+        if read == 0.0 {
+            causes.push(format!(
+                "No offset was committed in the last {over}, although the group has members: they hang, fail, or don't commit."
+            ));
+        } else if read <= written {
+            let advice = if group.members.len() < progress.len() {
+                "Add consumers, up to one per partition."
+            } else {
+                "Each partition has a consumer, so make them faster, or add partitions."
+            };
+            let (written, read) = (rate(written), rate(read));
+            causes.push(format!("Producers write {written} records per second, and the group reads {read}. {advice}"));
+        } else {
+            let left = span((lag as f64 / (read - written) * 1000.0) as i64);
+            causes.push(format!("At this rate, the group catches up in {left}."));
+        }
+    }
+    causes
+}

@@ -1,0 +1,132 @@
+//! Finds the records at which a group's consumers are stuck.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use client::{Group, Outcome, TopicPartition};
+
+use super::Warning;
+use super::stalls::Stall;
+use crate::shared::context::RequestContext;
+use crate::shared::failure::Failure;
+use crate::shared::queues::queue_source;
+use crate::web::browse::reader::TopicReader;
+use crate::web::format::{now_ms, span};
+use crate::web::urls::{part, record_url};
+
+/// A partition is stuck if its committed offset has not moved, and its next record has waited, for this long. This is
+/// the default `max.poll.interval.ms`.
+const STUCK_AFTER: Duration = Duration::from_secs(5 * 60);
+
+/// The time for which an offset is watched instead, if it was never seen to move: twice the default commit interval.
+const MIN_OBSERVATION: Duration = Duration::from_secs(10);
+
+/// The record that a consumer reads next.
+#[derive(Clone, Copy)]
+pub(crate) struct NextRecord {
+    pub(crate) offset: i64,
+    /// `None` if the timestamp is missing or in the future.
+    pub(crate) age_ms: Option<i64>,
+    /// True if the record's transaction is open, so that consumers may be waiting for it.
+    is_uncommitted: bool,
+}
+
+/// The result of checking a partition.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Verdict {
+    NotStuck,
+    /// The offset must be watched for longer.
+    Undecided,
+    Stuck,
+}
+
+/// Looks up next records, with one reader for each topic. A queue has none.
+#[derive(Default)]
+pub(crate) struct NextRecords(BTreeMap<String, Option<TopicReader>>);
+
+impl NextRecords {
+    /// Returns `None` for a queue, and if only transaction markers and aborted records follow the offset.
+    pub(crate) async fn find(
+        &mut self,
+        context: &RequestContext,
+        (topic, partition): &TopicPartition,
+        committed: i64,
+    ) -> Result<Option<NextRecord>, Failure> {
+        if !self.0.contains_key(topic) {
+            let is_queue = queue_source(&context.client, topic).await?.is_some();
+            self.0.insert(topic.clone(), if is_queue { None } else { Some(TopicReader::open(context, topic).await?) });
+        }
+        let Some(Some(reader)) = self.0.get(topic) else { return Ok(None) };
+        Ok(reader.next_record(*partition, committed).await?.map(|row| NextRecord {
+            offset: row.offset,
+            age_ms: (0..=now_ms()).contains(&row.timestamp).then(|| now_ms() - row.timestamp),
+            is_uncommitted: row.transaction == Some(Outcome::Open),
+        }))
+    }
+}
+
+impl Stall {
+    /// Returns false if the offset has moved recently, so that its next record need not be looked up.
+    pub(crate) fn is_suspect(&self) -> bool {
+        !self.has_moved || self.since.elapsed() >= STUCK_AFTER
+    }
+
+    /// Returns true if the offset has not moved for longer than consumers usually take to commit.
+    pub(crate) fn is_idle(&self, next: NextRecord) -> bool {
+        self.since.elapsed() >= MIN_OBSERVATION && !next.is_uncommitted || self.verdict(next) == Verdict::Undecided
+    }
+
+    pub(crate) fn verdict(&self, next: NextRecord) -> Verdict {
+        let waited = next.age_ms.map_or(self.since.elapsed(), |ms| Duration::from_millis(ms.unsigned_abs()));
+        match self.is_suspect() && waited >= STUCK_AFTER && !next.is_uncommitted {
+            true if self.since.elapsed() >= MIN_OBSERVATION => Verdict::Stuck,
+            true => Verdict::Undecided,
+            false => Verdict::NotStuck,
+        }
+    }
+
+    /// Returns the warning for a stuck partition.
+    pub(crate) fn warning(&self, group: &str, (topic, partition): &TopicPartition, next: NextRecord) -> Warning {
+        let offset = next.offset;
+        let what = format!("the group {group} is stuck at offset {offset} in partition {partition} of {topic}");
+        let age = next.age_ms.map(|ms| format!("this record is {} old, and ", span(ms))).unwrap_or_default();
+        let hint = format!(
+            "{age}the committed offset has not moved for at least {}. The consumer may hang, or keep failing on this \
+             record or a later one of the same poll: check its log",
+            span(i64::try_from(self.since.elapsed().as_millis()).unwrap_or(i64::MAX))
+        );
+        let skip = format!("/groups/{}/move?topic={topic}&partition={partition}&to={}", part(group), offset + 1);
+        Warning::new(what, &hint).link("View the record", record_url(topic, *partition, offset)).link("Skip it…", skip)
+    }
+}
+
+/// Returns true if a member should be reading a partition. A group keeps the offsets of topics that it no longer reads.
+pub(crate) fn is_assigned(group: &Group, partition: &TopicPartition) -> bool {
+    group.members.iter().any(|member| member.partitions.contains(partition))
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::advance;
+
+    use super::*;
+    use crate::web::health::Stalls;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_partition_is_stuck_only_if_an_old_record_waits_at_an_unchanged_offset() {
+        let stalls = Stalls::default();
+        let observe = |offset| stalls.observe("g", &[(("t".to_owned(), 0), offset)])[0].1;
+        let old = NextRecord { offset: 7, age_ms: Some(1_800_000), is_uncommitted: false };
+        assert_eq!(observe(7).verdict(old), Verdict::Undecided);
+        advance(MIN_OBSERVATION).await;
+        assert_eq!(observe(7).verdict(old), Verdict::Stuck);
+        assert_eq!(observe(8).verdict(old), Verdict::NotStuck);
+        advance(STUCK_AFTER - MIN_OBSERVATION).await;
+        assert_eq!(observe(8).verdict(old), Verdict::NotStuck, "it may be slow");
+        advance(MIN_OBSERVATION).await;
+        assert_eq!(observe(8).verdict(old), Verdict::Stuck);
+        assert_eq!(observe(8).verdict(NextRecord { age_ms: None, ..old }), Verdict::Stuck);
+        assert_eq!(observe(8).verdict(NextRecord { age_ms: Some(1_000), ..old }), Verdict::NotStuck);
+        assert_eq!(observe(8).verdict(NextRecord { is_uncommitted: true, ..old }), Verdict::NotStuck);
+    }
+}

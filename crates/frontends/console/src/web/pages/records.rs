@@ -1,0 +1,220 @@
+//! The records of a topic: the newest, those from an offset or a time, and search results.
+
+use std::time::Duration;
+
+use axum::extract::{Path, Query};
+use client::{Outcome, Topic};
+use maud::{Markup, html};
+use serde::Serialize;
+
+use super::topic::{heading, tabs};
+use super::topics;
+use crate::shared::context::{HttpResult, RequestContext};
+use crate::shared::failure::Failure;
+use crate::shared::queues::queue_source;
+use crate::web::browse::query::{RecordQuery, Selection};
+use crate::web::browse::reader::TopicReader;
+use crate::web::browse::row::{Part, Row};
+use crate::web::browse::scan::Scan;
+use crate::web::form::{field_error, position_input};
+use crate::web::format::{ROWS, live, moment, number};
+use crate::web::layout::notice;
+use crate::web::urls::{part, record_url};
+
+/// The maximum number of bytes of a key or a value in a list, and in the same list as JSON.
+const LINE_BYTES: usize = 300;
+const JSON_BYTES: usize = 64 * 1024;
+
+/// The time after which a page shows what a search has found so far.
+const TIME: Duration = Duration::from_millis(400);
+
+#[derive(Serialize)]
+struct Records {
+    topic: String,
+    records: Vec<Row>,
+    /// The number of offsets scanned so far. `of` is the number of offsets in the whole search.
+    looked_at: i64,
+    of: i64,
+    /// The URL that continues the scan. `None` if the scan has ended.
+    next: Option<String>,
+    /// A message for everything that could not be read: corrupt batches, partitions and schemas.
+    #[serde(rename = "damage")]
+    corruption: Vec<String>,
+    /// The partitions that could not be read.
+    unavailable: Vec<i32>,
+    omits_late: bool,
+    #[serde(skip)]
+    is_search: bool,
+}
+
+pub(crate) async fn show(
+    context: RequestContext,
+    Path(name): Path<String>,
+    Query(query): Query<RecordQuery>,
+) -> HttpResult {
+    let topic = match context.client.topic(&name).await {
+        // This URL is also an alias of the form for a new topic.
+        Err(_) if name == "new" => return topics::form(context).await,
+        topic => topic?,
+    };
+    if !context.wants_json()
+        && let Some(source) = queue_source(&context.client, &name).await?
+    {
+        return context.show(&name, &(), |()| view_queue(&topic, &source));
+    }
+    match search(&context, &name, &query).await {
+        Ok(found) => context.show(&name, &found, |found| html! { (form(&topic, &query, None)) (view(&query, found)) }),
+        Err(failure) if failure.status() == 403 && context.is_browser => context.show(&name, &(), |()| {
+            html! { (heading(&topic, html! {})) (tabs(&topic, "")) (notice("you may not read the records of this topic")) }
+        }),
+        Err(failure) => context.show_invalid(&name, failure, &|failure| form(&topic, &query, Some(failure))),
+    }
+}
+
+async fn search(context: &RequestContext, name: &str, query: &RecordQuery) -> Result<Records, Failure> {
+    let mut reader = TopicReader::open(context, name).await?;
+    let Selection { filter, ranges, unavailable, omits_late } = query.select(context, &reader).await?;
+    let of = ranges.count().max(if query.left.is_empty() { 0 } else { query.of });
+    let max_bytes = if context.wants_json() { JSON_BYTES } else { LINE_BYTES };
+    let newest_first = query.order != "oldest";
+    let mut scan = Scan { reader: &mut reader, filter: &filter, newest_first, limit: ROWS, max_bytes, time: TIME };
+    let mut found = scan.run(ranges).await?;
+    if !unavailable.is_empty() {
+        found.corruption.push(format!("records are missing from this list: {}", reader.unavailable(&unavailable)));
+    }
+    found.corruption.extend(reader.schema_error.map(|error| format!("records with a schema are not decoded: {error}")));
+    if query.incomplete && found.corruption.is_empty() {
+        found
+            .corruption
+            .push("an earlier page could not read everything; start again for a complete result".to_owned());
+    }
+    let incomplete = ("incomplete", if found.corruption.is_empty() { "" } else { "true" });
+    let remaining = found.left.count();
+    let next = query.url(
+        &format!("/topics/{}", part(name)),
+        &[("left", &found.left.to_string()), ("of", &of.to_string()), incomplete],
+    );
+    Ok(Records {
+        topic: name.to_owned(),
+        records: found.rows,
+        looked_at: of - remaining,
+        of,
+        next: (remaining > 0).then_some(next),
+        corruption: found.corruption,
+        unavailable,
+        omits_late,
+        is_search: !filter.is_empty(),
+    })
+}
+
+fn view_queue(topic: &Topic, source: &str) -> Markup {
+    html! {
+        (heading(topic, html! {}))
+        (tabs(topic, ""))
+        p { "This topic is a queue. Reading it would take jobs from its workers, so its records are not shown here." }
+        div.actions {
+            a.button href={ "/queues/" (part(&topic.name)) } { "View the queue" }
+            a href={ "/topics/" (part(source)) } { "Browse its source topic, " (source) }
+        }
+    }
+}
+
+fn form(topic: &Topic, query: &RecordQuery, failure: Option<&Failure>) -> Markup {
+    let hint = "Search keys, values and headers";
+    let fields = [
+        ("JSON fields", "filter", &query.filter, "amount > 100 and customer.id = 7"),
+        ("Key is exactly", "exact_key", &query.exact_key, ""),
+        ("Key contains", "key", &query.key, ""),
+        ("Value contains", "value", &query.value, ""),
+        ("Header", "header", &query.header, "name=text"),
+        ("Partition", "partition", &query.partition, "all"),
+    ];
+    html! {
+        (heading(topic, html! { a.button href={ "/topics/" (part(&topic.name)) "/send" } { "Send a record" } }))
+        (tabs(topic, ""))
+        form.search role="search" {
+            input type="search" name="find" value=(query.find) placeholder=(hint) aria-label=(hint) autocomplete="off";
+            button { "Find" }
+            details open[failure.is_some()] {
+                summary {
+                    "More filters"
+                    @for (name, value) in query.advanced_fields() {
+                        @if !value.is_empty() { span.badge { (name.replace('_', " ")) ": " (value) } }
+                    }
+                }
+                div.fields {
+                    @for (label, name, value, example) in fields { label {
+                        (label)
+                        input name=(name) value=(value) placeholder=(example) autocomplete="off";
+                        (field_error(name, failure))
+                    } }
+                    label { "From" (position_input("from", &query.from, failure)) }
+                    label { "Until (exclusive)" (position_input("until", &query.until, failure)) }
+                    label { "Sort order" select name="order" {
+                        option value="" { "newest first" }
+                        option value="oldest" selected[query.order == "oldest"] { "oldest first" }
+                    } }
+                }
+            }
+        }
+    }
+}
+
+fn view(query: &RecordQuery, found: &Records) -> Markup {
+    // A list of the newest records shows new ones as they come. A search and its further pages stay as they are.
+    let is_live = !found.is_search && query.left.is_empty() && query.until.is_empty() && query.order.is_empty();
+    let results = html! {
+        div #missing { @for message in &found.corruption { (notice(message)) } }
+        @if found.records.is_empty() && found.next.is_none() && found.corruption.is_empty() {
+            p.none { @if found.is_search { "No record matches." } @else { "There are no records here." } }
+        }
+        table.records #records hidden[found.records.is_empty()] {
+            thead { tr { th { "Time" } th.number { "Partition" } th.number { "Offset" } th.key { "Key" } th { "Value" } } }
+            tbody { @for row in &found.records { (line(&found.topic, row)) } }
+        }
+        p.progress #progress data-search[found.is_search] {
+            @if found.is_search {
+                span { "Searched " (number(found.looked_at)) " of " (number(found.of)) " offsets." }
+                progress max=(found.of) value=(found.looked_at) aria-label="Progress" {}
+            }
+            @if let Some(next) = &found.next {
+                a #more href=(next) {
+                    @if found.is_search { "Continue" }
+                    @else if query.order == "oldest" { "Newer records" } @else { "Older records" }
+                }
+            } @else if found.is_search && found.corruption.is_empty() { span #complete { "The search is complete." } }
+        }
+    };
+    let download = format!("/topics/{}/download", part(&found.topic));
+    html! {
+        @if found.omits_late { p.cause {
+            "This list and its download end at the first record after the time range, so they omit records that "
+            "arrived late. " a href=(query.url("", &[("late", "true")])) { "Search to the end of the topic" }
+        } }
+        @if is_live { (live("live", 2, &results)) } @else { (results) }
+        @if found.of > 0 {
+            p.none {
+                a href=(query.url(&download, &[])) { "Download as JSON lines" } ", which "
+                code { "tidelog produce --input json --keep-partitions" } " reads. "
+                "Records of aborted and open transactions are omitted ("
+                a href=(query.url(&download, &[("uncommitted", "true")])) { "include them" } ")."
+            }
+        }
+    }
+}
+
+fn line(topic: &str, row: &Row) -> Markup {
+    html! {
+        tr {
+            td { (moment(row.timestamp)) }
+            td.number { (row.partition) }
+            td.number { a.open href=(record_url(topic, row.partition, row.offset)) { (row.offset) } }
+            td.text { (row.line(Part::Key)) }
+            td.text {
+                @if row.transaction == Some(Outcome::Aborted) { span.badge.wrong { "aborted" } " " }
+                @if row.transaction == Some(Outcome::Open) { span.badge.notice { "open transaction" } " " }
+                (row.line(Part::Value))
+            }
+        }
+    }
+}

@@ -1,0 +1,67 @@
+//! The calls between brokers. Brokers of different versions exchange them, so names can't change, and a new field needs
+//! a default.
+
+use std::sync::Arc;
+
+use futures::future::BoxFuture;
+use mirror_api::{decode, encode};
+use model::{BrokerId, PartitionId, TopicId};
+use node::kinds;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::link::Link;
+use crate::requests::compare;
+use crate::sync::copy_here;
+use crate::{Host, report};
+
+/// A call about one mirror.
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Call {
+    /// Asks for the progress of some topics, or of all.
+    Report(Option<Vec<TopicId>>),
+    /// Tells the coordinator of these groups to copy their offsets.
+    CopyCommits(Vec<String>),
+    /// Tells a partition's leader to compare it with the source, from an offset on.
+    Compare(PartitionId, i64),
+}
+
+/// Sends a call to a broker, which may be this one.
+pub(crate) async fn ask<T: DeserializeOwned>(
+    host: &dyn Host,
+    link: &Link,
+    to: BrokerId,
+    call: Call,
+) -> Result<T, String> {
+    let node = host.node();
+    let response = if to == node.id() {
+        serve(host, link, call).await
+    } else {
+        let request = encode(&(&link.definition.name, call)).into();
+        let response = node.links.ask(to, kinds::MIRROR, request).await;
+        response.map_err(|err| format!("broker {to} does not respond ({err}); see `tidelog cluster status`"))?.into()
+    };
+    decode(&response)?
+}
+
+/// Answers the call of another broker.
+///
+/// # Errors
+/// The call is malformed, or this broker does not know the mirror yet.
+pub async fn answer_call(host: Arc<dyn Host>, request: &[u8]) -> Result<Vec<u8>, String> {
+    let (name, call): (String, Call) = decode(request)?;
+    let link = host.mirrors().link(host.node(), &name)?;
+    Ok(serve(&*host, &link, call).await)
+}
+
+/// Returns an encoded `Result`. The future is boxed, because a call may lead to other calls.
+fn serve<'a>(host: &'a dyn Host, link: &'a Link, call: Call) -> BoxFuture<'a, Vec<u8>> {
+    Box::pin(async move {
+        match call {
+            Call::Report(topics) => encode(&Ok::<_, String>(report::local(host.node(), link, topics.as_deref()))),
+            Call::CopyCommits(groups) => encode(&copy_here(host, link, &groups).await),
+            Call::Compare(partition, from) => encode(&compare(host.node(), link, partition, from).await),
+        }
+    })
+}

@@ -1,0 +1,110 @@
+//! Answers the requests of tools. The caller has checked the permissions.
+//!
+//! | module | job |
+//! |---|---|
+//! | `create` | checks a source, and creates or alters a mirror |
+//! | `status` | describes a mirror |
+//! | `promote` | opens topics for writes |
+//! | `verify` | compares a partition with the source |
+
+mod create;
+mod promote;
+mod status;
+mod verify;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use controller::{MirrorChange, SubmitError, TopicImage};
+use mirror_api::{Definition, Request, Response};
+use model::PartitionId;
+use node::Node;
+
+pub(crate) use verify::compare;
+
+use crate::Host;
+use crate::calls::{Call, ask};
+use crate::link::Link;
+
+/// Answers a request.
+pub async fn answer(host: Arc<dyn Host>, request: Request) -> Response {
+    try_answer(&*host, request).await.unwrap_or_else(Response::Failed)
+}
+
+async fn try_answer(host: &dyn Host, request: Request) -> Result<Response, String> {
+    let node = host.node();
+    let link = |name: &str| host.mirrors().link(node, name);
+    // The previous request may have gone to another broker. Looking needs no majority, and writes no entry.
+    match &request {
+        Request::Status { name: None } => {}
+        Request::Status { name: Some(name) } | Request::Verify { name, .. } if link(name).is_ok() => {}
+        _ => node.controller.refresh().await.map_err(not_changed)?,
+    }
+    match request {
+        Request::Create { name, source, options, reverse, dry_run } => {
+            let mirror = Definition { name, source, options, ..Definition::default() };
+            create::create(host, mirror, reverse, dry_run).await.map(Response::Plan)
+        }
+        Request::Alter { name, source, options } => {
+            let old = link(&name)?.definition.clone();
+            create::alter(host, Definition { source: source.unwrap_or(old.source), options, ..old })
+                .await
+                .map(Response::Plan)
+        }
+        Request::Status { name } => {
+            let links = name.map_or_else(|| Ok(host.mirrors().links(node)), |name| link(&name).map(|it| vec![it]))?;
+            Ok(Response::Status(futures::future::join_all(links.iter().map(|link| status::status(host, link))).await))
+        }
+        Request::Pause { name, topics } => {
+            let link = link(&name)?;
+            change(node, &link, MirrorChange::Pause(read_only_topics(node, &link, &topics)?)).await
+        }
+        Request::Resume { name, topics, accept_loss } => {
+            let link = link(&name)?;
+            change(node, &link, MirrorChange::Resume { topics: read_only_topics(node, &link, &topics)?, accept_loss })
+                .await
+        }
+        Request::Promote { name, topics, quiet_ms, force } => {
+            promote::promote(host, &*link(&name)?, &topics, Duration::from_millis(quiet_ms), force).await
+        }
+        Request::Verify { name, topic, partition: index, from } => {
+            let link = link(&name)?;
+            let id = PartitionId { topic: find_topic(node, &link, &topic)?.id, index };
+            let leader = node.leader_at(id).map_err(|_| format!("{topic}-{index} has no leader; try again"))?;
+            ask(host, &link, leader, Call::Compare(id, from)).await.map(Response::Compared)
+        }
+        Request::Delete { name, delete_topics } => {
+            change(node, &*link(&name)?, MirrorChange::Delete { delete_topics }).await
+        }
+    }
+}
+
+async fn change(node: &Node, link: &Link, change: MirrorChange) -> Result<Response, String> {
+    node.controller.change_mirror(&link.definition, change).await.map_err(not_changed)?;
+    Ok(Response::Done)
+}
+
+fn not_changed(error: SubmitError) -> String {
+    match error {
+        SubmitError::Rejected(rejection) => rejection.message,
+        other => other.to_string(),
+    }
+}
+
+/// Returns a topic of the mirror.
+fn find_topic(node: &Node, link: &Link, name: &str) -> Result<Arc<TopicImage>, String> {
+    let (image, mirror) = (node.image(), &link.definition.name);
+    let topic = image.topic(name).filter(|topic| topic.mirror.as_ref().is_some_and(|it| it.mirror == *mirror));
+    topic.cloned().ok_or_else(|| format!("the mirror has no topic '{name}'; see `tidelog mirror status {mirror}`"))
+}
+
+fn read_only_topics(node: &Node, link: &Link, names: &[String]) -> Result<Vec<model::TopicId>, String> {
+    let id = |name: &String| {
+        let topic = find_topic(node, link, name)?;
+        topic
+            .mirrored()
+            .map(|_| topic.id)
+            .ok_or_else(|| format!("{name} is promoted, and no longer follows the source"))
+    };
+    names.iter().map(id).collect()
+}

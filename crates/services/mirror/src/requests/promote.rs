@@ -1,0 +1,291 @@
+//! Opens mirrored topics for writes.
+//!
+//! The source can't be locked, so a promotion waits until the source has been quiet, and checks afterwards that it has
+//! stayed quiet.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use client::OffsetAt;
+use controller::{MirrorChange, TopicImage};
+use mirror_api::{Progress, Promotion, Response, TopicState};
+use model::PartitionId;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::status::describe_stop;
+use super::{find_topic, not_changed};
+use crate::link::Link;
+use crate::report::{self, Report};
+use crate::source::origin;
+use crate::{Host, shortened, sync};
+
+/// The maximum time for which the source must be quiet.
+const MAX_QUIET: Duration = Duration::from_secs(600);
+
+/// The time for which a forced promotion waits for the source, in each step.
+const FORCED_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The maximum wait for the copy's last records, and for partitions to accept writes. The interval of the checks.
+const LAG_TIMEOUT: Duration = Duration::from_secs(2);
+const OPEN_TIMEOUT: Duration = Duration::from_secs(15);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// The maximum age of a leader's confirmation that its copy equals the source.
+const MAX_CONFIRMATION_AGE_MS: i64 = 3_000;
+
+/// The maximum number of lines of one kind in a response.
+const MAX_LINES: usize = 50;
+
+/// The source's high watermarks.
+type Ends = BTreeMap<PartitionId, i64>;
+
+/// The promotion of some read-only topics.
+struct Switch<'a> {
+    host: &'a dyn Host,
+    link: &'a Link,
+    topics: Vec<Arc<TopicImage>>,
+}
+
+pub(super) async fn promote(
+    host: &dyn Host,
+    link: &Link,
+    names: &[String],
+    quiet: Duration,
+    force: bool,
+) -> Result<Response, String> {
+    if quiet > MAX_QUIET {
+        return Err(format!("the quiet period is at most {} s", MAX_QUIET.as_secs()));
+    }
+    // Partitions and settings are copied once more.
+    let mut problems = Vec::new();
+    let before = Switch::of(host, link, names)?.read_only();
+    if !force && !before.topics.is_empty() {
+        before.check_states()?;
+        problems =
+            sync::copy_topics(host, link).await.map_err(|err| format!("{err}; if the source is gone, add --force"))?;
+    }
+    let (all, switch) = (Switch::of(host, link, names)?, Switch::of(host, link, names)?.read_only());
+    problems.retain(|(topic, _)| names.is_empty() || names.contains(topic));
+    fail_if_any(problems.into_iter().map(|(_, problem)| problem).collect())?;
+    let (mut warnings, mut ends) = (Vec::new(), None);
+    if force {
+        warnings = switch.prepare_forced().await;
+    } else if !switch.topics.is_empty() {
+        let ends = ends.insert(switch.wait_until_quiet(quiet).await?);
+        let is_complete = |id, progress: Progress| {
+            let is_confirmed = progress.source_end_age_ms.is_some_and(|age_ms| age_ms <= MAX_CONFIRMATION_AGE_MS);
+            is_confirmed && ends.get(&id) == Some(&progress.end)
+        };
+        let (report, is_complete) = switch.wait_for(LAG_TIMEOUT, &is_complete).await;
+        if !is_complete {
+            switch.check_quiet(ends).await?;
+            let lags = ends.iter().map(|(id, end)| (end - report.of(*id).map_or(0, |it| it.end)).max(0));
+            return Ok(Response::Lagging(lags.fold(0, i64::saturating_add)));
+        }
+        warnings = [switch.copy_last_commits().await?, switch.open_transactions(&report)].concat();
+    }
+    let (report, _) = switch.wait_for(Duration::ZERO, &|_, _| true).await;
+    if let Some(ends) = &ends {
+        switch.check_quiet(ends).await?;
+    }
+    let ends_of = |topic: &TopicImage| topic.ids().filter_map(|id| Some((id.index, report.of(id)?.end))).collect();
+    let change = MirrorChange::Promote(switch.topics.iter().map(|topic| (topic.id, ends_of(topic))).collect());
+    host.node().controller.change_mirror(&link.definition, change).await.map_err(not_changed)?;
+    if !all.wait_for(OPEN_TIMEOUT, &|_, progress| progress.is_writable).await.1 {
+        warnings
+            .push("some partitions accept writes only when they have a leader; see `tidelog cluster status`".into());
+    }
+    if let Some(ends) = ends {
+        warnings.extend(switch.late_writes(&ends).await?);
+    }
+    Ok(Response::Promoted(Promotion {
+        topics: all.topics.iter().map(|topic| topic.name.to_string()).collect(),
+        warnings,
+    }))
+}
+
+impl<'a> Switch<'a> {
+    fn of(host: &'a dyn Host, link: &'a Link, names: &[String]) -> Result<Self, String> {
+        let topics = match names {
+            [] => host.node().image().mirrored_topics(&link.definition.name).map(|(topic, _)| topic.clone()).collect(),
+            names => names.iter().map(|name| find_topic(host.node(), link, name)).collect::<Result<_, _>>()?,
+        };
+        Ok(Switch { host, link, topics })
+    }
+
+    fn read_only(mut self) -> Self {
+        self.topics.retain(|topic| topic.mirrored().is_some());
+        self
+    }
+
+    /// Returns each partition with its name.
+    fn partitions(&self) -> impl Iterator<Item = (PartitionId, String)> {
+        self.topics.iter().flat_map(|topic| topic.ids().map(|id| (id, format!("{}-{}", topic.name, id.index))))
+    }
+
+    /// Fails if a topic can't catch up.
+    fn check_states(&self) -> Result<(), String> {
+        let (mirror, mut problems) = (&self.link.definition.name, Vec::new());
+        for (name, mirrored) in self.topics.iter().filter_map(|topic| Some((topic.name.as_str(), topic.mirrored()?))) {
+            problems.extend(mirrored.stopped.iter().map(|(index, stop)| describe_stop(mirror, name, *index, stop)));
+            if mirrored.state == TopicState::Reversing {
+                problems
+                    .push(format!("{name} waits for its promotion at the source; add --force to cancel the reversal"));
+            } else if mirrored.state == TopicState::Paused || self.link.is_paused(self.host.node()) {
+                problems.push(format!("{name} is paused; run `tidelog mirror resume {mirror}` first"));
+            }
+        }
+        fail_if_any(problems)
+    }
+
+    /// Returns the source's high watermarks of all partitions.
+    async fn source_ends(&self) -> Result<Ends, String> {
+        let names: Vec<&str> = self.topics.iter().map(|topic| topic.name.as_str()).collect();
+        let catalog = self.link.source.catalog(Some(&names)).await?;
+        let known = self.link.source.offsets(&catalog, &|_, _| true, OffsetAt::End).await;
+        let mut ends = Ends::new();
+        for (topic, mirrored) in self.topics.iter().filter_map(|topic| Some((topic, topic.mirror.as_ref()?))) {
+            let name = &topic.name;
+            if origin(&catalog, name.as_str(), mirrored)?.partitions.len() != topic.partitions.len() {
+                return Err(format!("{name} has another number of partitions at the source; try again"));
+            }
+            for id in topic.ids() {
+                let unknown = || format!("{name}-{} has no leader at the source; try again, or add --force", id.index);
+                ends.insert(id, *known.get(&(name.to_string(), id.index)).ok_or_else(unknown)?);
+            }
+        }
+        Ok(ends)
+    }
+
+    async fn wait_until_quiet(&self, quiet: Duration) -> Result<Ends, String> {
+        let ends = self.source_ends().await?;
+        sleep(quiet).await;
+        self.check_quiet(&ends).await.map(|()| ends)
+    }
+
+    async fn check_quiet(&self, before: &Ends) -> Result<(), String> {
+        match &self.grown_topics(before, &self.source_ends().await?)[..] {
+            "" => Ok(()),
+            topics => Err(format!("the source still gets writes to {topics}; stop the producers, and try again")),
+        }
+    }
+
+    /// Returns the names of the topics whose ends differ, separated by commas.
+    fn grown_topics(&self, before: &Ends, now: &Ends) -> String {
+        let grown = self.topics.iter().filter(|topic| topic.ids().any(|id| before.get(&id) != now.get(&id)));
+        shortened(grown.map(|topic| topic.name.to_string()).collect(), MAX_LINES).join(", ")
+    }
+
+    /// Fails if the source got records during the promotion. Returns a warning if that is unknown.
+    async fn late_writes(&self, before: &Ends) -> Result<Option<String>, String> {
+        match self.source_ends().await.map(|now| self.grown_topics(before, &now)) {
+            Ok(topics) if topics.is_empty() => Ok(None),
+            Ok(topics) => Err(format!(
+                "the topics are promoted, but the source got writes to {topics} meanwhile, which may be missing here; \
+                 `tidelog mirror verify {}` shows where",
+                self.link.definition.name
+            )),
+            Err(err) => Ok(Some(format!("the source could not be checked for writes during the promotion: {err}"))),
+        }
+    }
+
+    /// Polls the leaders until all partitions meet a condition. Returns the last report, and whether they do.
+    async fn wait_for(
+        &self,
+        limit: Duration,
+        is_met: &(dyn Fn(PartitionId, Progress) -> bool + Sync),
+    ) -> (Report, bool) {
+        let deadline = Instant::now() + limit;
+        loop {
+            let report = report::gather(self.host, self.link, Some(self.topics.iter().map(|it| it.id).collect())).await;
+            let are_met =
+                self.topics.iter().flat_map(|it| it.ids()).all(|id| report.of(id).is_some_and(|it| is_met(id, it)));
+            if are_met || Instant::now() >= deadline {
+                return (report, are_met);
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Copies the offsets of all groups. Returns a warning for each reader of the topics whose offsets may be old.
+    async fn copy_last_commits(&self) -> Result<Vec<String>, String> {
+        let outcome = sync::copy_all_commits(self.host, self.link).await;
+        fail_if_any(outcome.failures)?;
+        let mut concerns: BTreeMap<String, &str> = BTreeMap::new();
+        for group in sync::source_groups(self.link).await?.into_iter().filter(|group| group.kind != "share") {
+            let is_running = match group.state.as_str() {
+                // Kafka lists groups with their states since 2.6.
+                "" => self.link.source.client.group(&group.id).await.is_ok_and(|it| !it.members.is_empty()),
+                state => !["Empty", "Dead"].contains(&state),
+            };
+            if is_running {
+                concerns.insert(group.id, "has members at the source; its later commits there are not copied");
+            }
+        }
+        let ahead = "has offsets at the source that the copy was not known to have; it may read records again";
+        concerns.extend(outcome.ahead.into_iter().map(|group| (group, ahead)));
+        let active = "has members here, so its newer offsets at the source were not copied";
+        concerns.extend(outcome.active.into_iter().map(|group| (group, active)));
+        let (commits, _) = sync::read_commits(self.link, &concerns.keys().cloned().collect::<Vec<_>>()).await;
+        let names: BTreeSet<&str> = self.topics.iter().map(|topic| topic.name.as_str()).collect();
+        let readers = commits.iter().filter(|(_, offsets)| offsets.keys().any(|(topic, _)| names.contains(&**topic)));
+        let warnings = readers.filter_map(|(group, _)| Some(format!("the group {group} {}", concerns.get(group)?)));
+        Ok(shortened(warnings.collect(), MAX_LINES))
+    }
+
+    fn open_transactions(&self, report: &Report) -> Vec<String> {
+        let open = self.partitions().filter_map(|(id, name)| Some((name, report.of(id)?.open_transactions)));
+        let lines = open.filter(|(_, count)| *count > 0).map(|(name, count)| match count {
+            1 => format!("{name}: 1 open transaction was aborted"),
+            count => format!("{name}: {count} open transactions were aborted"),
+        });
+        shortened(lines.collect(), MAX_LINES)
+    }
+
+    /// Copies what the source still gives, and returns what may be missing.
+    async fn prepare_forced(&self) -> Vec<String> {
+        if self.topics.is_empty() {
+            return Vec::new();
+        }
+        let ends = timeout(FORCED_TIMEOUT, self.source_ends()).await.ok().and_then(Result::ok);
+        let commits = match ends {
+            Some(_) => timeout(FORCED_TIMEOUT, self.copy_last_commits()).await.ok().and_then(Result::ok),
+            None => None,
+        };
+        let (report, _) = self.wait_for(Duration::ZERO, &|_, _| true).await;
+        let missing = self.partitions().filter_map(|(id, name)| {
+            Some(format!("{name}: {}", missing(report.of(id), ends.as_ref().map(|ends| ends[&id]))?))
+        });
+        let stale =
+            || vec!["the last commits of groups were not copied, so consumers may read records again".to_owned()];
+        let mut warnings = [shortened(missing.collect(), MAX_LINES), commits.unwrap_or_else(stale)].concat();
+        let aborted = self.open_transactions(&report);
+        if !aborted.is_empty() {
+            warnings.extend(aborted);
+            warnings.push("an aborted transaction may be committed at the source, and in other partitions".to_owned());
+        }
+        warnings
+    }
+}
+
+/// Describes what a partition may lack. `source_end` is the source's high watermark, if the source responds.
+fn missing(progress: Option<Progress>, source_end: Option<i64>) -> Option<String> {
+    let Some(progress) = progress else { return Some("it has no leader, so its lag is unknown".to_owned()) };
+    let end = progress.end;
+    match (source_end, progress.lag().zip(progress.source_end_age_ms)) {
+        (Some(source_end), _) if source_end > end => {
+            Some(format!("the offsets {end} to {} may be missing", source_end - 1))
+        }
+        (Some(_), _) => None,
+        (None, Some((lag, age_ms))) => Some(format!(
+            "records from offset {end} on may be missing; the lag was {lag} at the last contact, {} s ago",
+            age_ms / 1000
+        )),
+        (None, None) => Some(format!("records from offset {end} on may be missing")),
+    }
+}
+
+fn fail_if_any(problems: Vec<String>) -> Result<(), String> {
+    if problems.is_empty() { Ok(()) } else { Err(shortened(problems, MAX_LINES).join("\n")) }
+}

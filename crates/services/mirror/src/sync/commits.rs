@@ -1,0 +1,255 @@
+//! Copies the committed offsets of groups. A group's coordinator in this cluster does the copying.
+//!
+//! A copied offset is replaced by any newer one. An offset that a client has committed here is replaced only while the
+//! source's is ahead and advancing, which means that the consumers have moved back.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use client::{Committed, GroupListing, TopicPartition};
+use controller::{ClusterImage, TopicImage};
+use futures::future::join_all;
+use mirror_api::TopicState;
+use model::{BrokerId, ErrorCode, PartitionId};
+use serde::{Deserialize, Serialize};
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::calls::{Call, ask};
+use crate::link::Link;
+use crate::source::{explain, origin};
+use crate::{Host, LocalCommit, report};
+
+/// The maximum number of groups in one call to a coordinator.
+const GROUPS_PER_CALL: usize = 200;
+
+/// The maximum delay of a consumer that looks for its coordinator, and the interval of the retries within it.
+const REFRESH_TIMEOUT: Duration = Duration::from_secs(3);
+const REFRESH_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The offsets of one group.
+type Commits = BTreeMap<TopicPartition, Committed>;
+
+/// The time after which the offsets of a group that the source no longer lists are forgotten.
+const SEEN_FOR: Duration = Duration::from_secs(600);
+
+/// The time of each group's previous round, and the source's offsets in it.
+pub(crate) type SeenCommits = BTreeMap<String, (Instant, BTreeMap<TopicPartition, i64>)>;
+
+/// The groups that were not copied exactly. Brokers send this to each other.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct CommitsOutcome {
+    /// The groups with offsets beyond the end of the copy. They got its end.
+    pub(crate) ahead: Vec<String>,
+    /// The groups that have members in this cluster, and were left alone.
+    pub(crate) active: Vec<String>,
+    /// The errors.
+    pub(crate) failures: Vec<String>,
+}
+
+/// Copies the offsets of a group whose consumer has just connected, so that it continues exactly where it has stopped at
+/// the source. If that takes too long, the consumer starts from the offsets of the last periodic copy.
+pub async fn refresh_group(host: Arc<dyn Host>, group: &str) {
+    let (host, node) = (&*host, host.node());
+    let is_wanted = |link: &Arc<Link>| link.selection.has_group(group) && !link.is_source_down();
+    let refreshes = host.mirrors().links(node).into_iter().filter(is_wanted).map(async |link| {
+        while has_topics(&node.image(), &link) && !copy_groups(host, &link, &[group.to_owned()]).await.ahead.is_empty()
+        {
+            sleep(REFRESH_INTERVAL).await;
+        }
+    });
+    timeout(REFRESH_TIMEOUT, join_all(refreshes)).await.ok();
+}
+
+/// Copies the offsets of all groups once.
+pub(crate) async fn copy_all_commits(host: &dyn Host, link: &Link) -> CommitsOutcome {
+    if !has_topics(&host.node().image(), link) {
+        return CommitsOutcome::default();
+    }
+    match source_groups(link).await {
+        Ok(groups) => {
+            let names: Vec<String> = groups.into_iter().filter(|it| it.kind != "share").map(|it| it.id).collect();
+            copy_groups(host, link, &names).await
+        }
+        Err(err) => CommitsOutcome { failures: vec![err], ..CommitsOutcome::default() },
+    }
+}
+
+/// Returns the source's groups that match the mirror's patterns.
+pub(crate) async fn source_groups(link: &Link) -> Result<Vec<GroupListing>, String> {
+    let mut groups = link.source.client.groups().await.map_err(explain)?;
+    groups.retain(|group| link.selection.has_group(&group.id));
+    Ok(groups)
+}
+
+/// Reads the offsets of groups at the source. Also returns an error for each group that can't be read.
+pub(crate) async fn read_commits(link: &Link, groups: &[String]) -> (BTreeMap<String, Commits>, Vec<String>) {
+    let (client, mut failures) = (&link.source.client, Vec::new());
+    let mut commits = match client.commits_of(groups, None).await {
+        Ok(commits) => commits,
+        Err(err) => return (BTreeMap::new(), vec![explain(err)]),
+    };
+    // A request for one group is retried, and has an error.
+    let missing: Vec<&String> = groups.iter().filter(|group| !commits.contains_key(*group)).collect();
+    for some in missing.chunks(GROUPS_PER_CALL) {
+        for (group, result) in some.iter().zip(join_all(some.iter().map(|it| client.committed_with_metadata(it))).await)
+        {
+            match result {
+                Ok(offsets) => drop(commits.insert((*group).clone(), offsets)),
+                Err(err) if err.code() == Some(ErrorCode::GroupIdNotFound) => {}
+                Err(err) => failures.push(explain(err)),
+            }
+        }
+    }
+    (commits, failures)
+}
+
+fn has_topics(image: &ClusterImage, link: &Link) -> bool {
+    image.mirrored_topics(&link.definition.name).any(|(_, mirrored)| is_followed(mirrored.state))
+}
+
+fn is_followed(state: TopicState) -> bool {
+    matches!(state, TopicState::Copying | TopicState::Paused)
+}
+
+async fn copy_groups(host: &dyn Host, link: &Link, groups: &[String]) -> CommitsOutcome {
+    let (mut all, mut by_coordinator) = (CommitsOutcome::default(), BTreeMap::<BrokerId, Vec<String>>::new());
+    for group in groups {
+        match host.coordinator(group).await {
+            Some(broker) => by_coordinator.entry(broker).or_default().push(group.clone()),
+            None => all.failures.push(format!("the group {group} has no coordinator; see `tidelog cluster status`")),
+        }
+    }
+    for (broker, groups) in by_coordinator {
+        for some in groups.chunks(GROUPS_PER_CALL) {
+            match ask(host, link, broker, Call::CopyCommits(some.to_vec())).await {
+                Ok(CommitsOutcome { ahead, active, failures }) => {
+                    all.ahead.extend(ahead);
+                    all.active.extend(active);
+                    all.failures.extend(failures);
+                }
+                Err(err) => all.failures.push(err),
+            }
+        }
+    }
+    all
+}
+
+/// An offset to copy.
+struct Change {
+    topic: Arc<TopicImage>,
+    id: PartitionId,
+    source: Committed,
+    local: Option<LocalCommit>,
+}
+
+/// Copies the offsets of groups that this broker coordinates.
+pub(crate) async fn copy_here(host: &dyn Host, link: &Link, groups: &[String]) -> Result<CommitsOutcome, String> {
+    let mut seen = link.seen_commits.lock().await;
+    let (commits, failures) = read_commits(link, groups).await;
+    let (image, mut outcome) = (host.node().image(), CommitsOutcome { failures, ..CommitsOutcome::default() });
+    let failed =
+        |group: &str, error: ErrorCode| format!("the offsets of group {group} can't be stored: {}", error.name());
+    let (mut changed, mut now_seen) = (Vec::new(), SeenCommits::new());
+    for (group, source) in commits {
+        match host.commits(&group) {
+            Ok(local) => {
+                let copied = source.iter().filter(|(key, _)| image.topic(&key.0).is_some());
+                let offsets = copied.map(|(key, it)| (key.clone(), it.offset)).collect();
+                now_seen.insert(group.clone(), (Instant::now(), offsets));
+                let changes = changes(&image, link, source, local, seen.get(&group).map(|(_, offsets)| offsets));
+                changed.extend((!changes.is_empty()).then_some((group, changes)));
+            }
+            Err(error) => outcome.failures.push(failed(&group, error)),
+        }
+    }
+    let ends = copy_ends(host, link, changed.iter().flat_map(|(_, changes)| changes)).await?;
+    let commits = changed.iter().map(async |(group, changes)| {
+        let ends = || changes.iter().filter_map(|change| Some((change, *ends.get(&change.id)?)));
+        let is_ahead = ends().any(|(change, end)| end.is_none_or(|end| change.source.offset > end));
+        let offsets: Vec<_> = ends().filter_map(|(change, end)| Some((change.id, change.up_to(end?)?))).collect();
+        (group, is_ahead, if offsets.is_empty() { Ok(true) } else { host.commit(group, offsets).await })
+    });
+    for (group, is_ahead, result) in join_all(commits).await {
+        match result {
+            Ok(false) => outcome.active.push(group.clone()),
+            Ok(true) if !is_ahead => {}
+            unfinished => {
+                now_seen.remove(group); // so that the next round tries again
+                match unfinished {
+                    Err(error) => outcome.failures.push(failed(group, error)),
+                    Ok(_) => outcome.ahead.push(group.clone()),
+                }
+            }
+        }
+    }
+    seen.extend(now_seen);
+    seen.retain(|_, (at, _)| at.elapsed() < SEEN_FOR);
+    Ok(outcome)
+}
+
+/// Returns the offsets of one group that must be copied.
+fn changes(
+    image: &ClusterImage,
+    link: &Link,
+    source: Commits,
+    mut local: BTreeMap<TopicPartition, LocalCommit>,
+    seen: Option<&BTreeMap<TopicPartition, i64>>,
+) -> Vec<Change> {
+    let change = |(key, source): (TopicPartition, Committed)| {
+        let topic = image.topic(&key.0).filter(|topic| topic.partition(key.1).is_some())?;
+        let mirrored = topic.mirrored().filter(|it| it.mirror == link.definition.name && is_followed(it.state))?;
+        let local = local.remove(&key);
+        let is_wanted = match &local {
+            // The offsets of a source that has diverged mean other records.
+            _ if mirrored.stopped.get(&key.1).is_some_and(|stop| !stop.is_loss) => false,
+            None => true,
+            Some(LocalCommit { committed, is_copy: true }) => *committed != source,
+            // After a restart nothing is known of the previous round, and a local reset must not be undone.
+            Some(own) => {
+                source.offset > own.committed.offset && seen.is_some_and(|it| it.get(&key) != Some(&source.offset))
+            }
+        };
+        is_wanted.then(|| Change {
+            topic: topic.clone(),
+            id: PartitionId { topic: topic.id, index: key.1 },
+            source,
+            local,
+        })
+    };
+    source.into_iter().filter_map(change).collect()
+}
+
+/// Returns the log end offset of each changed partition, or `None` if its leader does not respond. Omits the topics that
+/// the source has recreated.
+async fn copy_ends<'a>(
+    host: &dyn Host,
+    link: &Link,
+    changes: impl Iterator<Item = &'a Change>,
+) -> Result<BTreeMap<PartitionId, Option<i64>>, String> {
+    let mut changes: Vec<&Change> = changes.collect();
+    if changes.is_empty() {
+        return Ok(BTreeMap::new());
+    }
+    let names: BTreeSet<&str> = changes.iter().map(|change| change.topic.name.as_str()).collect();
+    let catalog = link.source.catalog(Some(&names.into_iter().collect::<Vec<_>>())).await?;
+    changes
+        .retain(|it| it.topic.mirror.as_ref().is_some_and(|of| origin(&catalog, it.topic.name.as_str(), of).is_ok()));
+    let topics: BTreeSet<_> = changes.iter().map(|change| change.id.topic).collect();
+    let report = report::gather(host, link, Some(topics.into_iter().collect())).await;
+    Ok(changes.iter().map(|change| (change.id, report.of(change.id).map(|it| it.end))).collect())
+}
+
+impl Change {
+    /// Returns the offset to store in a copy that ends at `end`, if any. A consumer would reset a larger offset, and
+    /// could skip records.
+    fn up_to(&self, end: i64) -> Option<Committed> {
+        let wanted = Committed { offset: self.source.offset.min(end), ..self.source.clone() };
+        let is_new = match &self.local {
+            Some(LocalCommit { committed, is_copy: true }) => *committed != wanted,
+            Some(own) => wanted.offset > own.committed.offset,
+            None => true,
+        };
+        is_new.then_some(wanted)
+    }
+}

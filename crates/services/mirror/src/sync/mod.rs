@@ -1,0 +1,87 @@
+//! Copies the source's metadata. The controller's leader does it periodically. Every step can be repeated, and two
+//! brokers may take it at the same time.
+//!
+//! | module | job |
+//! |---|---|
+//! | `survey` | finds the source's topics that a mirror copies |
+//! | `topics`, `settings` | creates topics, adds partitions, raises leader epochs, and copies settings |
+//! | `reversal` | turns originals into copies, after a switch between two Tidelog clusters |
+//! | `commits` | copies the committed offsets of groups |
+//! | `acls` | copies ACLs |
+
+mod acls;
+mod commits;
+mod reversal;
+mod settings;
+mod survey;
+mod topics;
+
+use std::time::Duration;
+
+use node::Node;
+use tokio::time::sleep;
+
+pub(crate) use acls::source_acls;
+pub use commits::refresh_group;
+pub(crate) use commits::{SeenCommits, copy_all_commits, copy_here, read_commits, source_groups};
+pub use settings::COPIED_SETTINGS;
+pub(crate) use settings::Defaults;
+pub(crate) use survey::{Survey, survey};
+pub(crate) use topics::{conflict, copy_topics, replication_factor};
+
+use crate::link::{Activity, Link};
+use crate::report::MAX_LISTED;
+use crate::{Host, shortened};
+
+/// The interval for topics, settings and ACLs. It grows with the number of topics, whose settings are all read.
+const TOPICS_INTERVAL: Duration = Duration::from_secs(3);
+const INTERVAL_PER_TOPIC: Duration = Duration::from_millis(10);
+
+/// The interval for committed offsets.
+const COMMITS_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Copies metadata until the task is aborted.
+pub(crate) async fn run(host: &dyn Host, link: &Link) {
+    let node = host.node();
+    let topics = async {
+        loop {
+            let problems = if is_in_charge(node, link) { copy_topics_and_acls(host, link).await } else { Vec::new() };
+            link.set_problems(Activity::Topics, shortened(problems, MAX_LISTED));
+            let count = node.image().mirrored_topics(&link.definition.name).count();
+            sleep(TOPICS_INTERVAL + INTERVAL_PER_TOPIC * u32::try_from(count).unwrap_or(u32::MAX)).await;
+        }
+    };
+    let commits = async {
+        loop {
+            let has_work = is_in_charge(node, link) && !link.is_source_down();
+            let problems = if has_work { copy_all_commits(host, link).await.failures } else { Vec::new() };
+            link.set_problems(Activity::Commits, shortened(problems, MAX_LISTED));
+            sleep(COMMITS_INTERVAL).await;
+        }
+    };
+    futures::join!(topics, commits);
+}
+
+fn is_in_charge(node: &Node, link: &Link) -> bool {
+    node.controller.leader() == Some(node.id()) && !link.is_paused(node) && !is_finished(node, link)
+}
+
+/// Returns true if the mirror has topics, and all are promoted. It then leaves its source alone, which may be switched
+/// off or emptied.
+fn is_finished(node: &Node, link: &Link) -> bool {
+    let image = node.image();
+    let mut topics = image.mirrored_topics(&link.definition.name).peekable();
+    topics.peek().is_some() && topics.all(|(topic, _)| topic.mirrored().is_none())
+}
+
+/// Returns the problems.
+pub(crate) async fn copy_topics_and_acls(host: &dyn Host, link: &Link) -> Vec<String> {
+    let mut problems: Vec<String> = match copy_topics(host, link).await {
+        Ok(problems) => problems.into_iter().map(|(_, problem)| problem).collect(),
+        Err(err) => return vec![err],
+    };
+    if link.definition.options.acls {
+        problems.extend(acls::copy_acls(host.node(), link).await.err());
+    }
+    problems
+}

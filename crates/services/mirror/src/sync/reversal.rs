@@ -1,0 +1,50 @@
+//! Completes a reversal: an original becomes a copy when the source has promoted its own copy of it.
+
+use std::collections::BTreeMap;
+
+use controller::MirrorChange;
+use mirror_api::{Stop, TopicState, TopicStatus};
+use model::TopicId;
+
+use crate::link::Link;
+use crate::source::explain;
+use crate::{Host, report};
+
+/// Starts copying the topics that the source no longer copies from this cluster.
+///
+/// A partition stops if it has more than the source had at its promotion. Comparing batches does not always find this,
+/// because the source may have compacted or deleted its own records at those offsets.
+pub(super) async fn finish(host: &dyn Host, link: &Link) -> Result<(), String> {
+    let (node, image) = (host.node(), host.node().image());
+    let waiting = image.mirrored_topics(&link.definition.name).filter(|(_, it)| it.state == TopicState::Reversing);
+    let waiting: Vec<_> = waiting.map(|(topic, _)| topic).collect();
+    if waiting.is_empty() {
+        return Ok(());
+    }
+    let mirrors = link.source.client.mirrors(None).await.map_err(explain)?;
+    let copies: BTreeMap<TopicId, &TopicStatus> =
+        mirrors.iter().flat_map(|mirror| &mirror.topics).map(|copy| (copy.source_id, copy)).collect();
+    let report = report::gather(host, link, Some(waiting.iter().map(|topic| topic.id).collect())).await;
+    let has_ended = |id| report.of(id).is_some_and(|it| !it.is_writable && it.open_transactions == 0);
+    let (mut ready, mut stops) = (Vec::new(), Vec::new());
+    for topic in waiting.into_iter().filter(|topic| topic.ids().all(has_ended)) {
+        let copy = copies.get(&topic.id);
+        if copy.is_some_and(|copy| copy.state != TopicState::Promoted) {
+            continue;
+        }
+        ready.push(topic.id);
+        for (id, copy) in topic.ids().zip(copy.iter().flat_map(|copy| &copy.partitions)) {
+            let missing = copy.promoted_at.zip(report.of(id)).map(|(from, progress)| from..progress.end);
+            if let Some(missing) = missing.filter(|missing| !missing.is_empty()) {
+                let (first, last) = (missing.start, missing.end - 1);
+                let reason = format!("the source was promoted without this cluster's offsets {first} to {last}");
+                stops.push((id, Stop { reason, is_loss: false }));
+            }
+        }
+    }
+    let stops = (!stops.is_empty()).then_some(MirrorChange::Stop(stops));
+    for change in stops.into_iter().chain((!ready.is_empty()).then_some(MirrorChange::Reversed(ready))) {
+        node.controller.change_mirror(&link.definition, change).await.map_err(|err| err.to_string())?;
+    }
+    Ok(())
+}

@@ -1,0 +1,129 @@
+//! Prepares a log at its first use after a restart: compares the partition's directory with the description in the
+//! manifest, and records the data that a crash has left behind.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::MutexGuard;
+use std::sync::atomic::Ordering;
+
+use disk::Open;
+
+use crate::LogError;
+use crate::log_state::{Leftover, SharedLog};
+use crate::segments::name::{Kind, Name};
+use crate::segments::segment::Segment;
+
+impl SharedLog {
+    /// Prepares the log for a reader. Takes `write_lock` only at the first use.
+    pub(crate) fn prepare_once(&self) -> Result<(), LogError> {
+        if self.prepared.load(Ordering::Acquire) {
+            return Ok(());
+        }
+        self.prepare(&self.write_lock())
+    }
+
+    /// Compares the files with the description. Undescribed files are removed, unless they may come from appends after
+    /// the checkpoint. Such files, and bytes beyond the described length of a file, are recorded as
+    /// [leftovers](Leftover).
+    ///
+    /// Nothing is synced here: after a crash this function runs again.
+    pub(crate) fn prepare(&self, _write_lock: &MutexGuard<'_, ()>) -> Result<(), LogError> {
+        if self.prepared.load(Ordering::Acquire) {
+            return Ok(());
+        }
+        let disk = self.files.disk();
+        let entries = match disk.list(&self.dir) {
+            Ok(entries) => entries,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                self.prepared.store(true, Ordering::Release);
+                return Ok(());
+            }
+            Err(error) => return Err(LogError::io(&self.dir)(error)),
+        };
+        // The files of the directory with their lengths. The described ones are taken out first.
+        let mut undescribed: BTreeMap<String, u64> =
+            entries.into_iter().filter(|entry| !entry.is_dir).map(|entry| (entry.name, entry.len)).collect();
+        let (mut segments, dropped) = {
+            let state = self.state();
+            // The durable manifest may still name segments that were dropped since.
+            (state.segments.clone(), state.dropped.clone())
+        };
+        let (mut leftovers, end) = (Vec::new(), self.log_end.load(Ordering::Acquire));
+        for segment in &mut segments {
+            let log = undescribed.get(&Kind::Log.file_name(segment.name()));
+            segment.is_here =
+                segment.info.object.is_none() || log.is_some_and(|bytes| *bytes >= segment.info.log_bytes);
+            let kinds: &[Kind] = if segment.is_here { &Kind::ALL } else { &[] };
+            for &kind in kinds {
+                let bytes = undescribed.remove(&kind.file_name(segment.name())).unwrap_or(0);
+                if self.check_length(segment, kind, bytes) {
+                    leftovers.push(Leftover { name: segment.name(), kind, bytes });
+                }
+            }
+        }
+        for kept in dropped.iter().flat_map(|name| Kind::ALL.map(|kind| kind.file_name(*name))) {
+            undescribed.remove(&kept);
+        }
+        for (file, bytes) in undescribed {
+            match Kind::of_file(&file) {
+                Some((kind, name)) if name.digits == Name::DIGITS && name.base_offset >= end => {
+                    leftovers.push(Leftover { name, kind, bytes });
+                }
+                _ => {
+                    let path = self.dir.join(file);
+                    disk.remove_file(&path).map_err(LogError::io(&path))?;
+                }
+            }
+        }
+        let mut state = self.state();
+        state.has_dir = true;
+        // If the log has no segments, the process that created the directory may have died before syncing the parent
+        // directory.
+        state.new_dir |= segments.is_empty();
+        state.segments = segments;
+        state.leftovers = leftovers;
+        self.prepared.store(true, Ordering::Release);
+        Ok(())
+    }
+
+    /// Returns true if a file is longer than described. If it is too short, marks the segment: the next append starts a
+    /// new segment, or the next read rebuilds the indexes.
+    fn check_length(&self, segment: &mut Segment, kind: Kind, bytes: u64) -> bool {
+        let described = segment.info.bytes_of(kind);
+        if bytes < described {
+            let file = kind.path(&self.dir, segment.name());
+            tracing::warn!(file = %file.display(), bytes, described, "a file is shorter than at the last checkpoint");
+            match kind {
+                // Readers would not find a batch that is appended after the missing bytes.
+                Kind::Log => segment.info.sealed = true,
+                Kind::OffsetIndex | Kind::TimeIndex => segment.needs_indexes = true,
+            }
+        }
+        bytes > described
+    }
+
+    /// Truncates or removes the leftovers that the journal replay has not written again.
+    pub(crate) fn remove_leftovers(&self) {
+        let _write_lock = self.write_lock();
+        let (leftovers, segments) = {
+            let mut state = self.state();
+            (std::mem::take(&mut state.leftovers), state.segments.clone())
+        };
+        for Leftover { name, kind, bytes } in leftovers {
+            let segment = segments.iter().find(|segment| segment.name() == name);
+            let valid_bytes = segment.map_or(0, |segment| segment.info.bytes_of(kind));
+            if bytes <= valid_bytes {
+                continue;
+            }
+            let path = kind.path(&self.dir, name);
+            let disk = self.files.disk();
+            let done = match segment {
+                Some(_) => disk.open(&path, Open::Write).and_then(|file| file.set_len(valid_bytes)),
+                None => disk.remove_file(&path),
+            };
+            if let Err(error) = done {
+                tracing::warn!(file = %path.display(), %error, "leftovers of a crash could not be removed from a file");
+            }
+        }
+    }
+}

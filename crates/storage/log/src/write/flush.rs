@@ -1,0 +1,90 @@
+//! Writes the newest batches of a log to the files of the active segment.
+
+use std::io::IoSlice;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, MutexGuard};
+
+use crate::LogError;
+use crate::log_state::SharedLog;
+use crate::read::range::ReadRange;
+use crate::segments::index::OFFSET_ENTRY_BYTES;
+use crate::segments::name::Kind;
+use crate::write::write_back::Target;
+use crate::write::write_buffer::BufferedBatches;
+
+/// The number of index entries that may stay in memory while batches bypass the write buffer. Until the entries are
+/// written, readers find the batches after the last written entry by scanning their headers.
+const MAX_WAITING_INDEX_ENTRIES: usize = 32;
+
+impl SharedLog {
+    /// Reserves room for a batch of this size. Returns false if there is none, and the caller must
+    /// [write](Self::write_buffer) the batch to the file.
+    pub(crate) fn reserve_in_buffer(&self, batch_bytes: usize) -> bool {
+        Arc::make_mut(&mut self.state().buffer).reserve(batch_bytes, &self.files.buffer_memory)
+    }
+
+    /// Reads batches of the write buffer, from the one that holds `from` or follows it. Returns `None` if that batch is
+    /// in the files, or if `from` is below the log start. The caller then searches the segments, which gives the right
+    /// error.
+    pub(crate) fn read_buffer(&self, range: &ReadRange) -> Option<BufferedBatches> {
+        let state = self.state();
+        let is_in_log = range.from >= self.log_start.load(Ordering::Acquire);
+        state.buffer.read(range).filter(|_| is_in_log)
+    }
+
+    /// Writes the write buffer to the files, so that they hold the whole log.
+    pub(crate) fn flush(&self, write_lock: &MutexGuard<'_, ()>) -> Result<(), LogError> {
+        self.write_buffer(write_lock, None)
+    }
+
+    /// Writes the write buffer, and `batch` after it. After an error the write buffer is as before. Readers see `batch`
+    /// only after the caller has added it to the segment's facts.
+    ///
+    /// The `state` lock is not held during the write, since the disk may be slow and readers must continue.
+    pub(crate) fn write_buffer(
+        &self,
+        _write_lock: &MutexGuard<'_, ()>,
+        batch: Option<[&[u8]; 2]>,
+    ) -> Result<(), LogError> {
+        let (active, buffer) = {
+            let state = self.state();
+            let Some(active) = state.active_in_files() else { return Ok(()) };
+            (active, state.buffer.clone())
+        };
+        if (buffer.is_empty() && batch.is_none()) || self.deleted.load(Ordering::Acquire) {
+            return Ok(());
+        }
+        let open = self.open(&active)?;
+        let parts = std::iter::once(buffer.bytes_of(Kind::Log)).chain(batch.into_iter().flatten());
+        let parts: Vec<IoSlice<'_>> = parts.filter(|part| !part.is_empty()).map(IoSlice::new).collect();
+        if !parts.is_empty() {
+            let position = active.info.log_bytes;
+            open.log.write_all_at(&parts, position).map_err(self.io_error(Kind::Log, active.name()))?;
+            open.wrote(Kind::Log);
+            let end = position + parts.iter().map(|part| part.len() as u64).sum::<u64>();
+            let path = || Kind::Log.path(&self.dir, active.name());
+            let target = || Target { path: path(), sync_failed: self.sync_failed.clone() };
+            self.files.write_back.wrote(&*open.log, target, position, end);
+        }
+        let waiting_entries = buffer.bytes_of(Kind::OffsetIndex).len() / OFFSET_ENTRY_BYTES as usize;
+        let writes_indexes = batch.is_none() || waiting_entries >= MAX_WAITING_INDEX_ENTRIES;
+        for kind in [Kind::OffsetIndex, Kind::TimeIndex].into_iter().filter(|_| writes_indexes) {
+            let bytes = buffer.bytes_of(kind);
+            if !bytes.is_empty() {
+                let file = open.file(kind, &**self.files.disk())?;
+                file.write_all_at(&[IoSlice::new(bytes)], active.info.bytes_of(kind))
+                    .map_err(self.io_error(kind, active.name()))?;
+                open.wrote(kind);
+            }
+        }
+        drop(buffer); // otherwise `make_mut` would copy it
+        let mut state = self.state();
+        let buffer = Arc::make_mut(&mut state.buffer);
+        // A log that has filled the whole buffer with appends will soon fill it again.
+        buffer.clear(&self.files.buffer_memory, batch.is_some() && buffer.is_at_max_capacity());
+        if writes_indexes {
+            buffer.clear_indexes();
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,196 @@
+//! The write buffer: collects the newest batches of a log in memory, so that they reach the files of the active segment
+//! in large writes.
+//!
+//! A write of a few hundred bytes costs as much as one of many KiB. A crash loses nothing: the journal keeps the
+//! batches until a checkpoint has written and synced them. Readers are served from the buffer. Every few seconds the
+//! broker calls [`FileCache::write_buffers`](crate::FileCache::write_buffers), so that other programs find nearly all
+//! records in the files.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use bytes::Bytes;
+use record::BatchHeader;
+
+use crate::read::range::ReadRange;
+use crate::segments::index::{OffsetEntry, TimeEntry};
+use crate::segments::name::Kind;
+
+/// The maximum number of bytes of batches in the write buffer of one log.
+const MAX_BUFFER_BYTES: usize = 256 << 10;
+
+/// A batch of this size or more bypasses the buffer: a copy in memory would cost more than the write saves.
+const LARGE_BATCH_BYTES: usize = 32 << 10;
+
+/// The smallest amount of memory that a write buffer takes.
+const MIN_BUFFER_BYTES: usize = 1 << 10;
+
+/// The memory for the write buffers of all logs of a broker.
+pub(crate) struct BufferMemory {
+    /// Bytes that no buffer has reserved.
+    left: AtomicUsize,
+}
+
+impl BufferMemory {
+    pub(crate) fn new(bytes: usize) -> Self {
+        BufferMemory { left: AtomicUsize::new(bytes) }
+    }
+
+    /// Reserves `bytes`. Returns false if not enough memory is left.
+    fn reserve(&self, bytes: usize) -> bool {
+        let subtract = |left: usize| left.checked_sub(bytes);
+        self.left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, subtract).is_ok()
+    }
+
+    fn release(&self, bytes: usize) {
+        self.left.fetch_add(bytes, Ordering::Relaxed);
+    }
+}
+
+/// The batches at the end of the active segment that are not in its files. The lengths in
+/// [`SegmentInfo`](crate::segments::segment::SegmentFacts) include them.
+#[derive(Clone, Default)]
+pub(crate) struct WriteBuffer {
+    /// Whole batches.
+    batches: Vec<u8>,
+    /// The last offset of each batch, and its end in `batches`.
+    ends: Vec<(i64, usize)>,
+    /// The offset after the last batch in the files.
+    base_offset: i64,
+    /// New entries of the offset index and of the time index. They may belong to batches in the files.
+    offset_index: Vec<u8>,
+    time_index: Vec<u8>,
+    /// The bytes that `batches` has reserved of the [`BufferMemory`].
+    reserved_bytes: usize,
+    /// True if the log is in the [`FileCache`](crate::FileCache)'s list of logs with a write buffer.
+    is_listed: bool,
+}
+
+/// Batches from the write buffer.
+pub(crate) struct BufferedBatches {
+    pub(crate) bytes: Bytes,
+    /// True if no more of the requested batches follow.
+    pub(crate) to_end: bool,
+}
+
+impl WriteBuffer {
+    /// Reserves room for another batch. Returns false if the batch is too large for the buffer or for the memory that is
+    /// left. The caller must then write it to the file.
+    pub(crate) fn reserve(&mut self, batch_bytes: usize, memory: &BufferMemory) -> bool {
+        let needed = self.batches.len() + batch_bytes;
+        if batch_bytes >= LARGE_BATCH_BYTES || needed > MAX_BUFFER_BYTES {
+            return false;
+        }
+        if needed > self.reserved_bytes {
+            let reserved_bytes = needed.next_power_of_two().max(MIN_BUFFER_BYTES);
+            if !memory.reserve(reserved_bytes - self.reserved_bytes) {
+                return false;
+            }
+            self.reserved_bytes = reserved_bytes;
+            self.batches.reserve_exact(reserved_bytes - self.batches.len());
+        }
+        true
+    }
+
+    /// Adds a batch, for which room is [reserved](Self::reserve). `from` is the log end offset before it.
+    pub(crate) fn push(&mut self, parts: [&[u8]; 2], from: i64, last_offset: i64) {
+        if self.batches.is_empty() {
+            self.base_offset = from;
+        }
+        parts.iter().for_each(|part| self.batches.extend_from_slice(part));
+        self.ends.push((last_offset, self.batches.len()));
+    }
+
+    pub(crate) fn index_offset(&mut self, entry: OffsetEntry) {
+        self.offset_index.extend_from_slice(&entry.encode());
+    }
+
+    pub(crate) fn index_time(&mut self, entry: TimeEntry) {
+        self.time_index.extend_from_slice(&entry.encode());
+    }
+
+    /// Marks the log as being in the file cache's list of logs with buffered data, unless the buffer is empty. Returns
+    /// true if the log was not marked before; the caller must then add it to the list.
+    pub(crate) fn mark_listed(&mut self) -> bool {
+        let is_new = !self.is_listed && !self.is_empty();
+        self.is_listed |= is_new;
+        is_new
+    }
+
+    /// Marks the log as not listed any more.
+    pub(crate) fn unlist(&mut self) {
+        self.is_listed = false;
+    }
+
+    /// Returns the offset after the last batch in the files, or `None` if the buffer holds no batches.
+    pub(crate) fn base_offset(&self) -> Option<i64> {
+        (!self.batches.is_empty()).then_some(self.base_offset)
+    }
+
+    /// Returns true if `batches` can't grow any more.
+    pub(crate) fn is_at_max_capacity(&self) -> bool {
+        self.reserved_bytes == MAX_BUFFER_BYTES
+    }
+
+    pub(crate) fn bytes_of(&self, kind: Kind) -> &[u8] {
+        match kind {
+            Kind::Log => &self.batches,
+            Kind::OffsetIndex => &self.offset_index,
+            Kind::TimeIndex => &self.time_index,
+        }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        Kind::ALL.into_iter().all(|kind| self.bytes_of(kind).is_empty())
+    }
+
+    /// Returns a copy of whole batches, from the one that holds `from` or follows it. Returns `None` if that batch is
+    /// in the files.
+    pub(crate) fn read(
+        &self,
+        &ReadRange { from, to, max_bytes, min_one_batch, .. }: &ReadRange,
+    ) -> Option<BufferedBatches> {
+        if self.batches.is_empty() || from < self.base_offset {
+            return None;
+        }
+        let first = self.ends.partition_point(|(last_offset, _)| *last_offset < from);
+        if first == self.ends.len() {
+            return None; // beyond the log end
+        }
+        let start = first.checked_sub(1).map_or(0, |before| self.ends[before].1);
+        let limit = start.saturating_add(usize::try_from(max_bytes).unwrap_or(usize::MAX));
+        // These counts include the batches before `first`.
+        let count_by_offset = self.count_starting_before(to);
+        let count_by_size = self.ends.partition_point(|(_, end)| *end <= limit);
+        let min_count = first + usize::from(min_one_batch);
+        let count = count_by_size.max(min_count).min(count_by_offset).max(first);
+        let end = count.checked_sub(1).map_or(start, |last| self.ends[last].1);
+        Some(BufferedBatches {
+            bytes: Bytes::copy_from_slice(&self.batches[start..end]),
+            to_end: count >= count_by_offset,
+        })
+    }
+
+    /// Returns the number of batches that begin before an offset.
+    fn count_starting_before(&self, offset: i64) -> usize {
+        let ending_before = self.ends.partition_point(|(last_offset, _)| *last_offset < offset);
+        let next = ending_before.checked_sub(1).map_or(0, |last| self.ends[last].1);
+        let next_straddles_offset =
+            BatchHeader::copy_of(&self.batches[next..]).is_some_and(|next| next.base_offset() < offset);
+        ending_before + usize::from(next_straddles_offset)
+    }
+
+    /// Forgets the batches, since they were written, or dropped with their segment. If `keeps_buffer`, their memory stays
+    /// reserved, for a log that will soon fill it again.
+    pub(crate) fn clear(&mut self, memory: &BufferMemory, keeps_buffer: bool) {
+        self.batches.clear();
+        self.ends.clear();
+        if !keeps_buffer {
+            memory.release(std::mem::take(&mut self.reserved_bytes));
+            (self.batches, self.ends) = Default::default();
+        }
+    }
+
+    pub(crate) fn clear_indexes(&mut self) {
+        (self.offset_index, self.time_index) = Default::default();
+    }
+}
