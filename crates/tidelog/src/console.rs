@@ -3,13 +3,14 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::{Arc, Weak};
 
+use access::Listener;
 use axum::Router;
-use broker::metrics::Pulse;
-use broker::{Broker, Listener, Running};
+use broker::{Broker, Running};
 use client::{Address, Client, Options, Tls};
 use config::{BrokerConfig, ListenerSecurity, Pem, Protocol};
 use console::{Access, BrokerHistory, BrokerSample, ClusterCa, Console, GroupLag, HostingBroker, INTERVAL};
 use httpd::HttpPort;
+use metrics::Pulse;
 use model::{Clock, SystemClock, Times, spawn};
 use security::{read_key_store, read_trust_store, root_certificate};
 use tokio::time::sleep;

@@ -65,7 +65,7 @@ pub(crate) fn greet(
 /// Summarizes the contents of the data directory. Users who started the broker in the wrong directory, or without its
 /// disk, can then see immediately why their topics seem to be gone.
 fn found(config: &BrokerConfig, running: &Running, is_new: bool) -> String {
-    let (topics, bytes) = running.broker.stored();
+    let (topics, bytes) = running.broker.metrics.stored();
     match i64::try_from(topics).unwrap_or(i64::MAX) {
         _ if is_new => "new, empty".to_owned(),
         0 => "no topics".to_owned(),

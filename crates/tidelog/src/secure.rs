@@ -79,13 +79,13 @@ pub(crate) async fn administrator(
     };
     let new_password = match given {
         Some(password) => {
-            broker.set_password(&name, &password).await?;
+            broker.access.set_password(&name, &password).await?;
             None
         }
         None if !config.is_secure() && !lacks_users(config, broker) => return Ok(None),
         None => {
             let password = admin::random_password();
-            broker.create_user(&name, &password).await?.then_some(password)
+            broker.access.create_user(&name, &password).await?.then_some(password)
         }
     };
     Ok(Some(Administrator { name, new_password }))

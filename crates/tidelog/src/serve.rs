@@ -223,7 +223,7 @@ impl Serve {
             _ = interrupt.recv() => return Ok(()),
             _ = terminate.recv() => return Ok(()),
         };
-        running.broker.set_loggers(levels);
+        running.broker.settings.set_loggers(levels);
         if let Some(port) = &port {
             port.show(&running.broker, console::router(&config, &running, port));
         }

@@ -79,6 +79,14 @@ impl Transport for Mailbox {
         self.0.send((queue, session, command)).is_ok()
     }
 
+    fn check_change(&self) -> Result<(), QueueError> {
+        Ok(())
+    }
+
+    fn confirm_change(&self) -> BoxFuture<'static, Result<(), QueueError>> {
+        ready(Ok(())).boxed()
+    }
+
     fn steady_ms(&self) -> i64 {
         0
     }
@@ -143,6 +151,10 @@ impl Backend for Broker {
 
     fn may_use_any_topic(&self) -> bool {
         true
+    }
+
+    fn check_lease(&self) -> Result<(), Exception> {
+        Ok(())
     }
 
     fn create_queue(&self, _: QueueDefinition, _: bool) -> BoxFuture<'_, Result<(), Exception>> {

@@ -1,17 +1,19 @@
 //! The part of a broker that does not deal with clients: its data directory, its replicas, and its cluster membership.
 //!
-//! The crate `broker` puts the handlers of clients' requests on top.
+//! The crates in `crates/services` are built on it.
 //!
 //! | module | job |
 //! |---|---|
 //! | `node`, `shard_replica` | the state that all parts share |
 //! | `open`, `error` | starts a node on its data directory; the errors of a start |
+//! | `problem` | a problem of a running broker, with its fix |
 //! | `host` | the machine: threads, open files, sockets |
 //! | `directory` | the data directory: its lock, its identity, its repair |
 //! | `bucket_access` | checks that the bucket is the right one, and can be written |
 //! | `joining` | discovering, bootstrapping and joining the cluster; the cluster port |
 //! | `calls` | the calls between brokers |
 //! | `leadership` | who leads each partition |
+//! | `changes` | creates topics, drains this broker, raises the replication factor |
 //! | `members` | membership changes, and replicas that must be replaced |
 //! | `copies` | state and batches that are copied from other brokers |
 //! | `moves` | moving partitions from one shard to another |
@@ -20,6 +22,7 @@
 
 mod bucket_access;
 mod calls;
+mod changes;
 mod copies;
 mod directory;
 mod error;
@@ -32,12 +35,15 @@ mod members;
 mod moves;
 mod node;
 mod open;
+mod problem;
 mod shard_replica;
 mod topics;
 
 pub use bucket_access::BucketAccess;
 pub use calls::kinds;
 pub use calls::links::{AnswerCall, CLOSE_BEHIND, Links};
+pub use calls::request::encode;
+pub use calls::request::{Outcome, PeerRequest};
 pub use copies::repair_requests::RepairRequests;
 pub use directory::Lock;
 pub use directory::meta::{FORMAT, Meta};
@@ -51,17 +57,22 @@ pub use host::authorities::public_authorities;
 pub use host::bucket::open_bucket;
 pub use host::descriptors::{Descriptors, raise_descriptor_limit};
 pub use host::env::Env;
+pub use host::log_limit::LogLimit;
 pub use host::memory::Memory;
+pub use host::process::{Process, machine_idle_seconds};
 pub use host::sockets::bind_sockets;
 pub use host::stable_clock::StableClock;
+pub use host::striped::Striped;
 pub use host::workers::{Workers, thread};
 pub use joining::certificates::read as read_certificate;
 pub use joining::founding::OtherBrokers;
 pub use joining::port::{Incoming, Port};
 pub use leadership::leaders::{Lead, Leaders};
+pub use leadership::led_partition::{LedPartition, PartitionBatch};
 pub use leadership::report::{MemberReport, Report};
 pub use leadership::{ByLeader, Leadership, Replica};
 pub use live_config::LiveConfig;
 pub use node::{Node, Stop};
+pub use problem::{Effect, Problem};
 pub use shard_replica::{ShardReplica, Shards};
 pub use topics::{TopicSettings, Topics};

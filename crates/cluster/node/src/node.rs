@@ -1,6 +1,7 @@
 //! The state of a running broker without its clients: its files, its replicas, and its connections with other brokers.
 
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use bucket::Bucket;
 use config::BrokerConfig;
@@ -127,6 +128,11 @@ impl Stop {
     /// Returns true if the signal was sent.
     pub fn is_requested(&self) -> bool {
         *self.stopped.borrow()
+    }
+
+    /// Waits for the signal for at most `time`. Returns true if it was sent.
+    pub async fn requested_within(&self, time: Duration) -> bool {
+        tokio::time::timeout(time, self.requested()).await.is_ok()
     }
 
     /// Waits for the signal.

@@ -22,3 +22,6 @@ pub use definitions::{Binding, Definition, Destination, Exchange, ExchangeKind, 
 pub use routing::{DELAY_HEADER, Target};
 pub use table::{Field, Fields, MalformedTable, Table, TableBuilder, Value, Values};
 pub use topology::{BUILT_IN_EXCHANGES, Change, ChangeError, Effects, Topology};
+
+/// The prefix of the queue names that the server generates.
+pub const GENERATED_PREFIX: &str = "amq.gen-";

@@ -56,6 +56,10 @@ pub trait Backend: Send + Sync {
     /// Returns true if the client may read or write at least one topic, which a removed user may not.
     fn may_use_any_topic(&self) -> bool;
 
+    /// Returns an error if the broker may have missed changes of the definitions. Call it after input was read, and before
+    /// its messages are routed.
+    fn check_lease(&self) -> Result<(), Exception>;
+
     /// Creates a queue, unless its name is taken. The backend sets its id and its storage.
     fn create_queue(&self, queue: QueueDefinition, is_in_memory: bool) -> BoxFuture<'_, Result<(), Exception>>;
 

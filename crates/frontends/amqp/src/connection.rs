@@ -3,7 +3,8 @@
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
-use std::task::{self, Poll};
+use std::task;
+use std::task::Poll;
 use std::time::Duration;
 
 use bytes::{Buf, BytesMut};
@@ -44,11 +45,7 @@ pub trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<S: AsyncRead + AsyncWrite + Unpin + Send> Stream for S {}
 
 /// Serves a client until the connection ends. Returns the error with which the server has closed it, if any.
-pub fn serve(stream: Box<dyn Stream>, backend: Arc<dyn Backend>) -> BoxFuture<'static, Option<Exception>> {
-    Box::pin(run(stream, backend))
-}
-
-async fn run(mut stream: Box<dyn Stream>, backend: Arc<dyn Backend>) -> Option<Exception> {
+pub async fn serve(mut stream: Box<dyn Stream>, backend: Arc<dyn Backend>) -> Option<Exception> {
     let (mut input, mut output) = (BytesMut::new(), Output::new(MAX_FRAME_BYTES));
     let handshake = Handshake { stream: &mut stream, input: &mut input, output: &mut output, backend: &*backend };
     let (exception, id) = match timeout(HANDSHAKE_TIMEOUT, handshake.run()).await {

@@ -2,14 +2,11 @@
 
 use std::sync::Arc;
 
-use amqp_routing::{Name, QueueDefinition};
+use amqp_routing::{GENERATED_PREFIX, Name, QueueDefinition};
 use push_queue::{Inbox, Pending, QueueError, QueueId, Request};
 
 use crate::backend::{Backend, Permission};
 use crate::exception::{Code, Exception};
-
-/// The prefix of the queue names that the server generates.
-pub const GENERATED_PREFIX: &str = "amq.gen-";
 
 /// The state that a connection shares with its jobs.
 pub(crate) struct Context {

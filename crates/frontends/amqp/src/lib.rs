@@ -1,4 +1,4 @@
-//! AMQP 0-9-1 with RabbitMQ's extensions and error codes: the server's side of a connection.
+//! AMQP 0-9-1 with RabbitMQ's extensions and error codes: the server's side of a connection, and RabbitMQ's management API.
 //!
 //! The crate stores nothing. It uses queues through [`push_queue::Client`], and the rest of the broker through [`Backend`].
 //! Only `connection` and `handshake` do I/O. A channel is a state machine that turns frames and notices into output,
@@ -10,6 +10,8 @@
 //! | `session` | passes frames and notices to channels, and closes the connection |
 //! | `channel` | publishing, consuming, acknowledgements and transactions |
 //! | `definitions` | the methods for exchanges, queues and bindings |
+//! | `server` | the port, and the [`Backend`] of a real broker |
+//! | `management` | RabbitMQ's management API |
 //! | `record` | converts between AMQP's messages and Kafka's records |
 //! | `dead_letter` | routes discarded and delayed messages |
 //! | `codec` | frames, methods and properties |
@@ -26,15 +28,18 @@ mod definitions;
 mod exception;
 mod handshake;
 mod limits;
+mod management;
 mod record;
+mod server;
 mod session;
 
 pub use backend::{Backend, ClientInfo, ConsumerInfo, Permission, Traffic};
 pub use codec::{Bind, DeclareExchange, DeclareQueue, DefinitionMethod};
 pub use connection::{Stream, serve};
-pub use context::GENERATED_PREFIX;
 pub use dead_letter::route_dead_letter;
-pub use definitions::{define, is_hint};
 pub use exception::{Code, Exception};
 pub use limits::MAX_RECORD_BYTES;
+pub use management::{Request as ManagementRequest, Response as ManagementResponse};
 pub use record::to_json;
+pub use server::front_end::Amqp;
+pub use server::listener::AmqpPort;

@@ -5,7 +5,8 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
-use std::task::{self, Poll};
+use std::task;
+use std::task::Poll;
 
 use bytes::{Buf, BytesMut};
 use futures::StreamExt;
@@ -89,6 +90,12 @@ impl Session {
     /// Processes the complete frames of the input. Returns false if there were none.
     pub(crate) fn receive(&mut self, input: &mut BytesMut) -> bool {
         let before = input.len();
+        if before > 0
+            && self.phase == Phase::Open
+            && let Err(exception) = self.shared.context.backend.check_lease()
+        {
+            self.fail(exception, MethodId::default());
+        }
         while self.phase == Phase::Open {
             match Frame::parse(input, self.max_payload_bytes) {
                 Ok(None) => break,

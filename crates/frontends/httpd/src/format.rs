@@ -1,6 +1,6 @@
 //! The metrics exposition formats, and content negotiation.
 
-use broker::metrics::Snapshot;
+use metrics::Snapshot;
 
 use crate::series::Series;
 use crate::{protobuf, text};

@@ -1,6 +1,6 @@
 //! The broker's HTTP port: metrics for Prometheus, health checks, and the console.
 //!
-//! The metrics and health endpoints only read the broker's state, as a [`broker::metrics::Snapshot`]. The console is a
+//! The metrics and health endpoints only read the broker's state, as a [`metrics::Snapshot`]. The console is a
 //! router that the caller passes in, and it talks to the broker as an ordinary Kafka client.
 //!
 //! ```no_run

@@ -6,9 +6,9 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use broker::metrics::Snapshot;
 use bytes::Bytes;
 use hyper::body::{Body, Frame, SizeHint};
+use metrics::Snapshot;
 
 use crate::format::Format;
 use crate::series::{self, Series};
@@ -84,7 +84,7 @@ impl Body for Page {
 
 #[cfg(test)]
 mod tests {
-    use broker::metrics::{Cluster, ClusterPartition, ClusterTopic};
+    use metrics::{Cluster, ClusterPartition, ClusterTopic};
 
     use super::*;
 

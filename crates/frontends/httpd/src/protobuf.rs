@@ -3,7 +3,7 @@
 //!
 //! The field numbers are those of Prometheus's `metrics.proto`. The comment beside each number is the field's name there.
 
-use broker::metrics::Snapshot;
+use metrics::Snapshot;
 use model::{BUCKETS, Times, bucket_limit};
 
 use crate::samples::{Kind, Label, Labels, Samples};

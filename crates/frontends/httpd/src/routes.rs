@@ -3,7 +3,8 @@
 use std::sync::{Arc, OnceLock};
 
 use axum::Router;
-use broker::{Broker, Effect, Problem};
+use broker_core::Broker;
+use node::{Effect, Problem};
 
 use hyper::header::{ACCEPT, ALLOW, CACHE_CONTROL, CONTENT_TYPE, HeaderValue, RETRY_AFTER};
 use hyper::{HeaderMap, Method, Request, Response, StatusCode};
@@ -85,7 +86,7 @@ impl Site {
 
     async fn ready(&self) -> Response<Page> {
         let Some(broker) = self.broker.get() else { return starting() };
-        let problems = broker.problems().await;
+        let problems = broker.health.problems().await;
         let (status, state) = if problems.iter().any(|problem| problem.effect == Effect::Down) {
             (StatusCode::SERVICE_UNAVAILABLE, "not ready")
         } else {

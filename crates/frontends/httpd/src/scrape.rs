@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::Broker;
-use broker::metrics::Snapshot;
+use broker_core::Broker;
+use metrics::Snapshot;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
@@ -26,7 +26,7 @@ impl Scrape {
             return snapshot.clone();
         }
         let begun = Instant::now();
-        let snapshot = Arc::new(broker.snapshot().await);
+        let snapshot = Arc::new(broker.metrics.snapshot().await);
         *last = Some((begun, snapshot.clone()));
         snapshot
     }

@@ -3,9 +3,11 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use access::Https;
 use axum::Router;
-use broker::{Broker, Descriptors, Env, Https, StartError, bind_sockets};
+use broker_core::Broker;
 use config::{BrokerConfig, HostPort, Origin};
+use node::{Descriptors, Env, StartError, bind_sockets};
 use tokio::net::TcpListener;
 use tokio::time::sleep;
 

@@ -6,7 +6,7 @@
 
 use std::io::Write;
 
-use broker::metrics::Snapshot;
+use metrics::Snapshot;
 use model::{Times, bucket_limit};
 
 use crate::samples::{COUNTER_ENDING, Kind, Label, Labels, Samples};

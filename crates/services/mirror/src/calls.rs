@@ -11,9 +11,10 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::link::Link;
+use crate::report;
 use crate::requests::compare;
+use crate::service::MirrorService;
 use crate::sync::copy_here;
-use crate::{Host, report};
 
 /// A call about one mirror.
 #[derive(Clone, Serialize, Deserialize)]
@@ -29,14 +30,14 @@ pub(crate) enum Call {
 
 /// Sends a call to a broker, which may be this one.
 pub(crate) async fn ask<T: DeserializeOwned>(
-    host: &dyn Host,
+    service: &MirrorService,
     link: &Link,
     to: BrokerId,
     call: Call,
 ) -> Result<T, String> {
-    let node = host.node();
+    let node = service.node();
     let response = if to == node.id() {
-        serve(host, link, call).await
+        serve(service, link, call).await
     } else {
         let request = encode(&(&link.definition.name, call)).into();
         let response = node.links.ask(to, kinds::MIRROR, request).await;
@@ -49,19 +50,19 @@ pub(crate) async fn ask<T: DeserializeOwned>(
 ///
 /// # Errors
 /// The call is malformed, or this broker does not know the mirror yet.
-pub async fn answer_call(host: Arc<dyn Host>, request: &[u8]) -> Result<Vec<u8>, String> {
+pub async fn answer_call(service: Arc<MirrorService>, request: &[u8]) -> Result<Vec<u8>, String> {
     let (name, call): (String, Call) = decode(request)?;
-    let link = host.mirrors().link(host.node(), &name)?;
-    Ok(serve(&*host, &link, call).await)
+    let link = service.mirrors.link(service.node(), &name)?;
+    Ok(serve(&service, &link, call).await)
 }
 
 /// Returns an encoded `Result`. The future is boxed, because a call may lead to other calls.
-fn serve<'a>(host: &'a dyn Host, link: &'a Link, call: Call) -> BoxFuture<'a, Vec<u8>> {
+fn serve<'a>(service: &'a MirrorService, link: &'a Link, call: Call) -> BoxFuture<'a, Vec<u8>> {
     Box::pin(async move {
         match call {
-            Call::Report(topics) => encode(&Ok::<_, String>(report::local(host.node(), link, topics.as_deref()))),
-            Call::CopyCommits(groups) => encode(&copy_here(host, link, &groups).await),
-            Call::Compare(partition, from) => encode(&compare(host.node(), link, partition, from).await),
+            Call::Report(topics) => encode(&Ok::<_, String>(report::local(service.node(), link, topics.as_deref()))),
+            Call::CopyCommits(groups) => encode(&copy_here(service, link, &groups).await),
+            Call::Compare(partition, from) => encode(&compare(service.node(), link, partition, from).await),
         }
     })
 }

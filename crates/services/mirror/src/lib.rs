@@ -6,7 +6,7 @@
 //!
 //! | module | job |
 //! |---|---|
-//! | `host`, `calls` | the interface to this broker, and the calls between brokers |
+//! | `service`, `local_commits` | the state of all mirrors; the offsets that groups have committed here |
 //! | `supervisor`, `link` | starts the tasks of each mirror; their shared state |
 //! | `source`, `selection` | the client of the source, and the names that a mirror copies |
 //! | `copy` | copies records |
@@ -16,21 +16,21 @@
 
 mod calls;
 mod copy;
-mod host;
 mod link;
+mod local_commits;
 mod report;
 mod requests;
 mod selection;
+mod service;
 mod source;
 mod supervisor;
 mod sync;
 
 pub use calls::answer_call;
-pub use client::Committed;
-pub use host::{Host, LocalCommit, LocalCommits};
-pub use link::Mirrors;
+pub use local_commits::COPIED_COMMIT;
 pub use report::{MirrorMetrics, TopicMetrics};
 pub use requests::answer;
+pub use service::MirrorService;
 pub use supervisor::run;
 pub use sync::{COPIED_SETTINGS, refresh_group};
 

@@ -16,7 +16,7 @@ use crate::sync::SeenCommits;
 
 /// The mirrors on this broker.
 #[derive(Default)]
-pub struct Mirrors(Mutex<BTreeMap<String, Arc<Link>>>);
+pub(crate) struct Mirrors(Mutex<BTreeMap<String, Arc<Link>>>);
 
 /// One mirror on this broker. It is replaced when the mirror's source or options change.
 pub(crate) struct Link {

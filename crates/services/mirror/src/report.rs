@@ -11,8 +11,9 @@ use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
 use crate::calls::{Call, ask};
-use crate::link::Link;
-use crate::{Host, Mirrors, shortened};
+use crate::link::{Link, Mirrors};
+use crate::service::MirrorService;
+use crate::shortened;
 
 /// The maximum wait for the report of another broker.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -68,10 +69,10 @@ pub(crate) fn local(node: &Node, link: &Link, topics: Option<&[TopicId]>) -> Rep
 }
 
 /// Merges the reports of all live brokers. A broker that does not respond is a problem.
-pub(crate) async fn gather(host: &dyn Host, link: &Link, topics: Option<Vec<TopicId>>) -> Report {
-    let (image, call) = (host.node().image(), Call::Report(topics));
+pub(crate) async fn gather(service: &MirrorService, link: &Link, topics: Option<Vec<TopicId>>) -> Report {
+    let (image, call) = (service.image(), Call::Report(topics));
     let reports = image.live_brokers().map(async |broker| {
-        let report = timeout(REPORT_TIMEOUT, ask::<Report>(host, link, broker.id, call.clone())).await;
+        let report = timeout(REPORT_TIMEOUT, ask::<Report>(service, link, broker.id, call.clone())).await;
         report.unwrap_or_else(|_| Err(format!("broker {} does not respond; see `tidelog cluster status`", broker.id)))
     });
     let mut all = Report { remaining_ms: Some(0), ..Report::default() };
@@ -117,7 +118,7 @@ pub struct TopicMetrics {
 
 impl Mirrors {
     /// Returns the metrics of all mirrors.
-    pub fn metrics(&self, node: &Node) -> Vec<MirrorMetrics> {
+    pub(crate) fn metrics(&self, node: &Node) -> Vec<MirrorMetrics> {
         let image = node.image();
         let metrics = |link: &Link| {
             let (name, Report { partitions, problems, .. }) = (link.definition.name.clone(), local(node, link, None));

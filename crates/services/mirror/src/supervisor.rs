@@ -5,21 +5,22 @@ use std::sync::Arc;
 use tokio::task::{AbortHandle, JoinSet};
 
 use crate::link::Link;
-use crate::{Host, copy, sync};
+use crate::service::MirrorService;
+use crate::{copy, sync};
 
 /// Runs the mirrors of the cluster image until the broker stops.
-pub async fn run(host: Arc<dyn Host>) {
-    let (node, mut images) = (host.node(), host.node().controller.watch());
+pub async fn run(service: Arc<MirrorService>) {
+    let (node, mut images) = (service.node(), service.controller.watch());
     let (mut tasks, mut running) = (JoinSet::new(), Vec::<(Arc<Link>, AbortHandle)>::new());
     loop {
         images.borrow_and_update();
-        let links = host.mirrors().links(node);
+        let links = service.mirrors.links(node);
         for (_, task) in running.extract_if(.., |(link, _)| !links.iter().any(|current| Arc::ptr_eq(current, link))) {
             task.abort();
         }
         for link in links {
             if !running.iter().any(|(started, _)| Arc::ptr_eq(started, &link)) {
-                running.push((link.clone(), model::spawn_on(&mut tasks, run_link(host.clone(), link))));
+                running.push((link.clone(), model::spawn_on(&mut tasks, run_link(service.clone(), link))));
             }
         }
         tokio::select! {
@@ -29,11 +30,11 @@ pub async fn run(host: Arc<dyn Host>) {
             changed = images.changed() => if changed.is_err() { break },
         }
     }
-    host.mirrors().clear();
+    service.mirrors.clear();
 }
 
-async fn run_link(host: Arc<dyn Host>, link: Arc<Link>) {
-    futures::join!(copy::run(&host, &link), sync::run(&*host, &link));
+async fn run_link(service: Arc<MirrorService>, link: Arc<Link>) {
+    futures::join!(copy::run(&service, &link), sync::run(&service, &link));
 }
 
 /// Passes on the panic of a task, so that the broker reports it as a problem.

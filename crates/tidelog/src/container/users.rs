@@ -48,7 +48,7 @@ impl Users {
             read => read.map_err(failed)?,
         };
         for name in previous.lines().filter(|name| !names.contains(name)) {
-            broker.remove_passwords(name).await?;
+            broker.access.remove_passwords(name).await?;
             tracing::warn!("the user {name} is no longer in KAFKA_CLIENT_USERS, and was removed");
         }
         let unfinished = path.with_extension("unfinished");
@@ -56,7 +56,7 @@ impl Users {
             .and_then(|()| std::fs::rename(&unfinished, &path))
             .map_err(failed)?;
         for (name, password) in &self.0 {
-            broker.set_password(name, password).await?;
+            broker.access.set_password(name, password).await?;
         }
         Ok(())
     }

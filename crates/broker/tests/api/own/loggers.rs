@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use broker::{Loggers, ROOT_LOGGER};
 use disk::SimDisk;
 use model::{ErrorCode, Mutex};
+use settings::{Loggers, ROOT_LOGGER};
 use tracing::level_filters::LevelFilter;
 
 use crate::incremental_alter_configs::{APPEND, DELETE, DONE, SET, alter, change, rejected, request, value};
@@ -39,7 +39,7 @@ impl Loggers for Levels {
 #[tokio::test(start_paused = true)]
 async fn levels_are_shown_set_and_taken_back() {
     let running = Rc::new(start(&SimDisk::new(0), &[]).await);
-    running.broker.set_loggers(Arc::<Levels>::default());
+    running.broker.settings.set_loggers(Arc::<Levels>::default());
     let mut connection = target("loggers::set", &running).connect().await;
     // 6 is Kafka's code for settings of loggers.
     let pair = |level: &str| (level.to_owned(), 6);
@@ -56,7 +56,7 @@ async fn levels_are_shown_set_and_taken_back() {
 #[tokio::test(start_paused = true)]
 async fn what_can_not_be_is_rejected_in_kafkas_words() {
     let running = Rc::new(start(&SimDisk::new(0), &[]).await);
-    running.broker.set_loggers(Arc::<Levels>::default());
+    running.broker.settings.set_loggers(Arc::<Levels>::default());
     let mut connection = target("loggers::refused", &running).connect().await;
     let (config, invalid) = (ErrorCode::InvalidConfig, ErrorCode::InvalidRequest);
     let levels = "as it is not a supported log level. Valid log levels are DEBUG, ERROR, FATAL, INFO, TRACE, WARN";

@@ -52,7 +52,7 @@ async fn jobs_that_are_deleted_before_they_are_finished_are_counted() {
     append(&mut connection, &topic, 0, &[&["waiting"], &["kept"]]).await;
     connection.call_unrecorded(2, &delete_records(&topic.name, 0, 3)).await;
     assert_eq!(worker.ask(&[]).await, [(3, 1)]);
-    assert_eq!(running.broker.snapshot().await.work.deleted_unfinished, 2);
+    assert_eq!(running.broker.metrics.snapshot().await.work.deleted_unfinished, 2);
 }
 
 #[tokio::test(start_paused = true)]

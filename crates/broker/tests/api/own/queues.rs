@@ -304,7 +304,7 @@ async fn metrics_count_a_groups_records_by_their_state() {
     while read(&mut connection, &dead, 0, 0).await.is_empty() {}
     // The numbers of records that are ready, acquired, delayed, failed, and dead letters.
     let record_counts = async |running: &Running| {
-        let shares = running.broker.snapshot().await.cluster.unwrap().shares;
+        let shares = running.broker.metrics.snapshot().await.cluster.unwrap().shares;
         let [ref one] = shares[..] else { panic!("{shares:?}") };
         assert_eq!((&one.name, one.oldest_ms.is_some()), (&group, true));
         (one.ready, one.acquired, one.delayed, one.failed, one.dead)
@@ -327,10 +327,10 @@ async fn a_groups_places_in_a_deleted_topic_are_removed() {
     let target = target("queues::deleted", &running);
     let (topic, group) = (target.topic("a").await, target.name("g"));
     Worker::new(&target, &group, &topic).await;
-    assert_eq!(running.broker.snapshot().await.cluster.unwrap().shares.len(), 1);
+    assert_eq!(running.broker.metrics.snapshot().await.cluster.unwrap().shares.len(), 1);
     target.delete(&topic).await;
     for _ in 0..1_000 {
-        if running.broker.snapshot().await.cluster.unwrap().shares.is_empty() {
+        if running.broker.metrics.snapshot().await.cluster.unwrap().shares.is_empty() {
             return;
         }
         a_moment().await;

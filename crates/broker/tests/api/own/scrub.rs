@@ -35,7 +35,7 @@ async fn with_records(disk: &SimDisk) -> (Running, Client, PathBuf) {
 
 /// Waits until a search has begun after now, and has ended.
 async fn next_search(broker: &Running) {
-    let read = async || broker.broker.snapshot().await.work.scrubbed_bytes;
+    let read = async || broker.broker.metrics.snapshot().await.work.scrubbed_bytes;
     let before = read().await;
     // A search reads less than 100 bytes for no record.
     while read().await < before + 2 * 100 * RECORDS as u64 {
@@ -55,7 +55,7 @@ async fn corrupt_records_are_found_named_and_not_served_and_all_others_are() {
     disk.flip_bit(&file, 3 * batch_bytes + 100, 0).unwrap();
     next_search(&broker).await;
     let corrupt = broker.broker.corrupt_records();
-    let problems = broker.broker.problems().await;
+    let problems = broker.broker.health.problems().await;
     assert!(
         problems.iter().any(|problem| problem.what.ends_with("of events-0 are corrupt on this broker")),
         "{problems:?}"

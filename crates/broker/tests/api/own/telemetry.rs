@@ -85,7 +85,7 @@ async fn a_client_is_told_what_matches_it_and_its_last_push_is_kept() {
     assert_eq!(pushed(&mut connection, &push(&subscribed, b"early")).await, ErrorCode::ThrottlingQuotaExceeded);
     clock.0.fetch_add(1000, Ordering::Relaxed);
     assert_eq!(pushed(&mut connection, &push(&subscribed, b"second")).await, ErrorCode::None);
-    let kept = running.broker.client_metrics();
+    let kept = running.broker.metrics.telemetry.pushed();
     assert_eq!((kept.len(), &kept[0].metrics[..], &*kept[0].client_id), (1, &b"second"[..], "scenario"));
     assert_eq!((kept[0].instance, kept[0].at_ms), (subscribed.client_instance_id, 1_001_000));
     let last = push(&subscribed, b"last").with_terminating(true);
@@ -114,7 +114,7 @@ async fn a_push_that_breaks_a_rule_is_rejected() {
         assert_eq!(pushed(&mut connection, &bad).await, code);
         clock.0.fetch_add(300_000, Ordering::Relaxed);
     }
-    assert!(running.broker.client_metrics().is_empty());
+    assert!(running.broker.metrics.telemetry.pushed().is_empty());
 }
 
 #[tokio::test(start_paused = true)]

@@ -11,6 +11,7 @@ pub(crate) mod forward;
 pub mod kinds;
 pub(crate) mod links;
 pub(crate) mod member;
+pub(crate) mod request;
 pub(crate) mod transport;
 
 use std::sync::Arc;

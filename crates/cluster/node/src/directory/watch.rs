@@ -69,10 +69,8 @@ pub(crate) async fn run(node: Arc<Node>, disk: Arc<GuardedDisk>) {
             }
         }
         drop(image);
-        tokio::select! {
-            biased;
-            () = node.stop.requested() => return,
-            () = tokio::time::sleep(INTERVAL) => {}
+        if node.stop.requested_within(INTERVAL).await {
+            return;
         }
     }
 }

@@ -6,8 +6,10 @@
 //! | `cut_off` | detects that this broker is isolated, so its view of the leaders may be stale |
 //! | `transfer` | leadership transfer to a chosen member |
 
+pub(crate) mod coordinators;
 pub(crate) mod cut_off;
 pub(crate) mod leaders;
+pub(crate) mod led_partition;
 pub(crate) mod report;
 pub(crate) mod transfer;
 

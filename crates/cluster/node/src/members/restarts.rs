@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use model::RaftGroupId;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use crate::members::untrusted::Reason;
 use crate::node::Node;
@@ -42,10 +42,8 @@ struct Failure {
 pub(crate) async fn run(node: Arc<Node>) {
     let (mut restarts, mut must_host, mut last_error) = (Restarts::default(), false, String::new());
     loop {
-        tokio::select! {
-            biased;
-            () = node.stop.requested() => return,
-            () = sleep(CHECK_INTERVAL) => {}
+        if node.stop.requested_within(CHECK_INTERVAL).await {
+            return;
         }
         must_host |= restarts.stop_failed(&node).await;
         if must_host {

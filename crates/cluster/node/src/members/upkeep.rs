@@ -12,7 +12,7 @@ use controller::plan::{
 use controller::{ClusterImage, Command};
 use model::{BrokerId, RaftGroupId};
 use peer::PeerState;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use crate::directory::sizes::shards_per_broker;
 use crate::members::is_as_wanted;
@@ -29,10 +29,8 @@ const STEADY_IN_STATEFUL_SET: Duration = Duration::from_secs(35);
 pub(crate) async fn run(node: Arc<Node>) {
     let mut observer = Observer::new();
     loop {
-        tokio::select! {
-            biased;
-            () = node.stop.requested() => return,
-            () = sleep(CHECK_INTERVAL) => {}
+        if node.stop.requested_within(CHECK_INTERVAL).await {
+            return;
         }
         let image = node.image();
         // Called for its side effect: it records which groups this broker leads. Heartbeats do that too, but a broker

@@ -6,11 +6,12 @@
 mod link;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::future::ready;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::task::{Context, Poll};
 
+use link::Link;
 use model::{BrokerId, Mutex, RwLock};
 use tokio::sync::{mpsc, oneshot};
 
@@ -18,7 +19,6 @@ use crate::message::Message;
 use crate::protocol::{
     Command, ConsumerId, Credit, Delivery, Envelope, Event, QueueError, QueueId, Reply, Request, Verdict,
 };
-use link::Link;
 
 /// The services that a [`Client`] needs from its broker.
 pub trait Transport: Send + Sync {
@@ -32,9 +32,17 @@ pub trait Transport: Send + Sync {
     /// call the client for a command.
     fn send(&self, to: BrokerId, envelope: Envelope) -> bool;
 
+    /// Returns an error if this broker may not change a queue.
+    fn check_change(&self) -> Result<(), QueueError>;
+
+    /// Returns a future that resolves when all changes before its first poll may be confirmed to a client.
+    fn confirm_change(&self) -> BoxFuture<Result<(), QueueError>>;
+
     /// Returns the milliseconds on a monotonic clock.
     fn steady_ms(&self) -> i64;
 }
+
+type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 /// The channel on which a connection gets its notices.
 pub type Inbox = mpsc::UnboundedSender<Notice>;
@@ -57,15 +65,7 @@ pub enum Notice {
 }
 
 /// The reply to a request that was sent already.
-pub struct Pending(oneshot::Receiver<Result<Reply, QueueError>>);
-
-impl Future for Pending {
-    type Output = Result<Reply, QueueError>;
-
-    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        Pin::new(&mut self.0).poll(context).map(|reply| reply.unwrap_or(Err(QueueError::Unavailable)))
-    }
-}
+pub type Pending = BoxFuture<Result<Reply, QueueError>>;
 
 /// The gateway's side of all queues. Operations on one queue reach its owner in the order of the calls.
 pub struct Client {
@@ -97,9 +97,20 @@ impl Client {
 
     /// Sends a request. A consumer or a held message that results from it belongs to `inbox`.
     pub fn request(&self, queue: QueueId, request: Request, inbox: &Inbox) -> Pending {
+        let is_change = matches!(request, Request::Purge | Request::Seek(_) | Request::Delete { .. } | Request::Flush);
+        if is_change && let Err(error) = self.transport.check_change() {
+            return Box::pin(ready(Err(error)));
+        }
+        let confirmation = is_change.then(|| self.transport.confirm_change());
         let (reply, pending) = oneshot::channel();
         self.with_link(queue, |link| link.request(self, request, inbox, reply));
-        Pending(pending)
+        Box::pin(async move {
+            let reply = pending.await.unwrap_or(Err(QueueError::Unavailable))?;
+            if let Some(confirmation) = confirmation {
+                confirmation.await?;
+            }
+            Ok(reply)
+        })
     }
 
     /// Sets the totals up to which a consumer gets messages.

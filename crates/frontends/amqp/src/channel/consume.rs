@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use amqp_routing::Destination;
+use amqp_routing::{Destination, GENERATED_PREFIX};
 use push_queue::{ConsumerId, Credit, QueueId, Reply, Request, Verdict};
 
 use super::direct_reply::REPLY_QUEUE;
 use super::{Channel, Done, Shared};
 use crate::backend::{ConsumerInfo, Permission};
 use crate::codec::{Consume, MethodId, Response};
-use crate::context::{Context, GENERATED_PREFIX, queue_error};
+use crate::context::{Context, queue_error};
 use crate::definitions::Arguments;
 use crate::exception::{Code, Exception};
 use crate::limits::{MAX_CONSUMERS, MAX_UNACKNOWLEDGED};

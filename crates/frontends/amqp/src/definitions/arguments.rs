@@ -28,7 +28,7 @@ const HINTS: &[&str] = &[
 ];
 
 /// Returns true if an argument is accepted, and has no effect.
-pub fn is_hint(argument: &str) -> bool {
+pub(crate) fn is_hint(argument: &str) -> bool {
     HINTS.contains(&argument)
 }
 

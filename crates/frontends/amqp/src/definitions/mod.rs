@@ -13,15 +13,15 @@ mod queues;
 use std::sync::Arc;
 
 use amqp_routing::Name;
-pub(crate) use arguments::Arguments;
-pub use arguments::is_hint;
-use futures::future::BoxFuture;
 use tokio::sync::mpsc;
 
 use crate::backend::Backend;
 use crate::codec::DefinitionMethod;
 use crate::context::Context;
 use crate::exception::{Code, Exception};
+
+pub(crate) use arguments::Arguments;
+pub(crate) use arguments::is_hint;
 
 /// The result of a method.
 pub(crate) enum Defined {
@@ -31,16 +31,14 @@ pub(crate) enum Defined {
 }
 
 /// Executes a method without a connection.
-pub fn define(
+pub(crate) async fn define(
     backend: Arc<dyn Backend>,
     user: String,
     vhost: Arc<str>,
     method: DefinitionMethod,
-) -> BoxFuture<'static, Result<(), Exception>> {
-    Box::pin(async move {
-        let (inbox, _notices) = mpsc::unbounded_channel();
-        execute(&Context { backend, inbox, vhost, user }, method).await.map(drop)
-    })
+) -> Result<(), Exception> {
+    let (inbox, _notices) = mpsc::unbounded_channel();
+    execute(&Context { backend, inbox, vhost, user }, method).await.map(drop)
 }
 
 /// Executes a method.

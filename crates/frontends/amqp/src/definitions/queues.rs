@@ -1,6 +1,6 @@
 //! Declares, purges and deletes queues.
 
-use amqp_routing::{Name, QueueDefinition, Storage, Value};
+use amqp_routing::{GENERATED_PREFIX, Name, QueueDefinition, Storage, Value};
 use model::TopicId;
 use push_queue::{Options, Order, Overflow, QueueError, Request};
 
@@ -9,7 +9,7 @@ use super::{Defined, check_not_reserved};
 use crate::backend::Permission;
 use crate::channel::REPLY_QUEUE;
 use crate::codec::DeclareQueue;
-use crate::context::{Context, GENERATED_PREFIX, locked, queue_error};
+use crate::context::{Context, locked, queue_error};
 use crate::exception::{Code, Exception};
 
 const TYPE: &str = "x-queue-type";

@@ -10,6 +10,7 @@ use broker::{Env, Running};
 use client::{Client, NewTopic, Options, Topic};
 use config::{BrokerConfig, Flags, Sources};
 use console::{Access, BrokerHistory, Console, HostingBroker};
+use node::PeerRequest;
 use serde_json::Value;
 use tempfile::TempDir;
 use tower::ServiceExt;
@@ -87,14 +88,14 @@ impl Site {
 
     /// Returns a page as JSON.
     pub(crate) async fn json(&self, url: &str) -> Value {
-        let (status, body) = self.ask(&format!("GET {url}\naccept: application/json"), "").await;
+        let (status, body) = "".send(self, &format!("GET {url}\naccept: application/json")).await;
         assert_eq!(status, 200, "{url}: {body}");
         serde_json::from_str(&body).unwrap()
     }
 
     /// Submits a form as a script does.
     pub(crate) async fn submit(&self, url: &str, fields: &[(&str, &str)]) -> (u16, String) {
-        self.ask(&format!("POST {url}\naccept: application/json"), &serde_urlencoded::to_string(fields).unwrap()).await
+        &serde_urlencoded::to_string(fields).unwrap().send(self, &format!("POST {url}\naccept: application/json")).await
     }
 
     /// Submits a form that must succeed.
@@ -111,7 +112,7 @@ impl Site {
 
     pub(crate) async fn add_schema(&self, subject: &str, format: &str, schema: &str) {
         let body = serde_json::json!({ "schemaType": format, "schema": schema }).to_string();
-        let (status, body) = self.ask(&format!("POST /subjects/{subject}/versions"), &body).await;
+        let (status, body) = &body.send(self, &format!("POST /subjects/{subject}/versions")).await;
         assert_eq!(status, 200, "{body}");
     }
 }

@@ -1,6 +1,6 @@
 //! The metrics of AMQP. Those that RabbitMQ has too have its names and labels. Each broker reports its own queues.
 
-use broker::metrics::{AmqpQueue, Snapshot};
+use metrics::{AmqpQueue, Snapshot};
 
 use super::definition::{Series, counter, gauge};
 use crate::samples::Label::Text;

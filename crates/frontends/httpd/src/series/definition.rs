@@ -1,6 +1,6 @@
 //! The definition of a metric.
 
-use broker::metrics::Snapshot;
+use metrics::Snapshot;
 
 use crate::samples::{Kind, Samples};
 

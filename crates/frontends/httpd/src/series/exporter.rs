@@ -3,7 +3,7 @@
 //!
 //! Only the active controller reports them, for the whole cluster.
 
-use broker::metrics::{ClusterPartition, Group, GroupPartition, GroupTopic, Snapshot};
+use metrics::{ClusterPartition, Group, GroupPartition, GroupTopic, Snapshot};
 
 use super::definition::{Series, gauge};
 use crate::samples::Label::{Number, Text};

@@ -1,7 +1,7 @@
 //! Kafka's broker metrics, under the names that the JMX exporter gives them with the usual rules, such as Strimzi's. As
 //! in Kafka, each broker reports its own values.
 
-use broker::metrics::{LedReplica, Replica, Snapshot, Traffic};
+use metrics::{LedReplica, Replica, Snapshot, Traffic};
 
 use super::definition::{Series, counter, gauge};
 use crate::samples::Label::{Number, Text};

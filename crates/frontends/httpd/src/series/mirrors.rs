@@ -1,6 +1,6 @@
 //! The metrics of mirrors. Each broker reports the partitions that it leads.
 
-use broker::metrics::{Snapshot, TopicMetrics};
+use metrics::{Snapshot, TopicMetrics};
 
 use super::definition::{Series, counter, gauge};
 use crate::samples::Label::Text;

@@ -1,6 +1,6 @@
 //! Tidelog-specific metrics, and process metrics under the names that Prometheus's client libraries use.
 
-use broker::metrics::{ClientNumber, DiskUsage, Phase, RaftMember, Snapshot};
+use metrics::{ClientNumber, DiskUsage, Phase, RaftMember, Snapshot};
 
 use super::definition::{Series, counter, gauge, histogram};
 use crate::samples::Label::{Number, Text};

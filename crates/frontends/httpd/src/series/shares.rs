@@ -1,6 +1,6 @@
 //! The metrics of share groups and queues. Only the active controller reports the gauges, for the whole cluster.
 
-use broker::metrics::{ShareGroup, Snapshot};
+use metrics::{ShareGroup, Snapshot};
 
 use super::definition::{Series, counter, gauge};
 use crate::samples::Label::Text;

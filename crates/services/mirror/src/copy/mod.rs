@@ -26,15 +26,15 @@ use node::Node;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
+use worker::{Job, Worker};
+
+use crate::link::{Activity, Link};
+use crate::service::MirrorService;
+use crate::source::origin;
+use crate::supervisor::propagate_panic;
 
 pub(crate) use cursor::Cursor;
 pub(crate) use meter::Meter;
-use worker::{Job, Worker};
-
-use crate::Host;
-use crate::link::{Activity, Link};
-use crate::source::origin;
-use crate::supervisor::propagate_panic;
 
 /// The interval at which changes of leaders and of the cluster image are noticed. It adds to the time of a failover.
 const ASSIGN_INTERVAL: Duration = Duration::from_millis(100);
@@ -44,13 +44,13 @@ const MAX_METADATA_AGE: Duration = Duration::from_secs(5);
 const MIN_METADATA_AGE: Duration = Duration::from_millis(200);
 
 /// Copies records until the task is aborted.
-pub(crate) async fn run(host: &Arc<dyn Host>, link: &Arc<Link>) {
-    futures::join!(assign_partitions(host, link), watch_source(host.node(), link));
+pub(crate) async fn run(service: &Arc<MirrorService>, link: &Arc<Link>) {
+    futures::join!(assign_partitions(service, link), watch_source(service.node(), link));
 }
 
 /// Keeps the workers' partitions in line with the leaders on both sides.
-async fn assign_partitions(host: &Arc<dyn Host>, link: &Arc<Link>) {
-    let node = host.node();
+async fn assign_partitions(service: &Arc<MirrorService>, link: &Arc<Link>) {
+    let node = service.node();
     let (mut tasks, mut workers) = (JoinSet::new(), BTreeMap::<BrokerId, watch::Sender<Vec<Job>>>::new());
     let (mut known_leadership, mut known_catalog) = (None, Arc::default());
     loop {
@@ -62,7 +62,7 @@ async fn assign_partitions(host: &Arc<dyn Host>, link: &Arc<Link>) {
             for (broker, jobs) in jobs {
                 let (sender, jobs) = watch::channel(jobs);
                 workers.insert(broker, sender);
-                model::spawn_on(&mut tasks, Worker::new(host.clone(), link.clone(), broker, jobs).run());
+                model::spawn_on(&mut tasks, Worker::new(service.clone(), link.clone(), broker, jobs).run());
             }
         }
         while let Some(ended) = tasks.try_join_next() {

@@ -14,11 +14,11 @@ use shard::entry::Copies;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::Cursor;
-use super::checks::{self, Accepted, Halt};
+use super::checks::{Accepted, Halt};
 use super::meter::Window;
-use crate::Host;
+use super::{Cursor, checks};
 use crate::link::{Activity, Link};
+use crate::service::MirrorService;
 use crate::source::{explain, missing_permission};
 
 /// The time for which the source holds a fetch without records. New partitions wait for it.
@@ -64,7 +64,7 @@ struct Slot {
 }
 
 pub(super) struct Worker {
-    host: Arc<dyn Host>,
+    service: Arc<MirrorService>,
     link: Arc<Link>,
     broker: BrokerId,
     jobs: watch::Receiver<Vec<Job>>,
@@ -82,7 +82,7 @@ pub(super) struct Worker {
 
 impl Worker {
     pub(super) fn new(
-        host: Arc<dyn Host>,
+        service: Arc<MirrorService>,
         link: Arc<Link>,
         broker: BrokerId,
         mut jobs: watch::Receiver<Vec<Job>>,
@@ -92,7 +92,7 @@ impl Worker {
         let (window, slots, backoffs, stops) = Default::default();
         let now = Instant::now();
         Worker {
-            host,
+            service,
             link,
             broker,
             jobs,
@@ -207,14 +207,14 @@ impl Worker {
 
     /// Appends a response. Returns true if the source has more.
     async fn copy(&mut self, fetched: Vec<RawFetched>) -> bool {
-        let (host, now_ms) = (self.host.clone(), self.host.node().env.stable_clock.now_ms());
+        let (service, now_ms) = (self.service.clone(), self.service.env.stable_clock.now_ms());
         let accepted = self.check(fetched).await;
         let is_behind = accepted.iter().any(|(_, it)| !it.batches.is_empty() && !it.range.is_caught_up);
         let mut by_shard: BTreeMap<RaftGroupId, Vec<&(Arc<Cursor>, Accepted)>> = BTreeMap::new();
         for part in accepted.iter().filter(|(cursor, accepted)| changes_copy(cursor, accepted)) {
             by_shard.entry(part.0.shard.id()).or_default().push(part);
         }
-        let results = join_all(by_shard.iter().map(async |(id, parts)| (*id, propose(&*host, parts).await))).await;
+        let results = join_all(by_shard.iter().map(async |(id, parts)| (*id, propose(&service, parts).await))).await;
         let mut caught_up = Vec::new();
         for (cursor, Accepted { range, batches, end, high_watermark }) in &accepted {
             let error = results.iter().find(|(id, _)| *id == cursor.shard.id()).and_then(|it| it.1.clone().err());
@@ -231,7 +231,7 @@ impl Worker {
                 cursor.set_problem(None);
             }
             self.set_position(&cursor.key);
-            if range.is_caught_up && checks::accepts_loss(host.node(), cursor) {
+            if range.is_caught_up && checks::accepts_loss(service.node(), cursor) {
                 caught_up.push(cursor.partition.id);
             }
         }
@@ -241,7 +241,7 @@ impl Worker {
 
     /// Returns the parts of a response that continue their copies, and halts the other partitions.
     async fn check(&mut self, fetched: Vec<RawFetched>) -> Vec<(Arc<Cursor>, Accepted)> {
-        let (host, link) = (self.host.clone(), self.link.clone());
+        let (service, link) = (self.service.clone(), self.link.clone());
         let ranges = self.source_ranges(&fetched).await;
         let mut all = Vec::new();
         for part in &fetched {
@@ -250,9 +250,9 @@ impl Worker {
             };
             let cursor = slot.job.cursor.clone();
             let checked = match (part.error, ranges.get(&part.key)) {
-                (ErrorCode::None, _) => checks::check(host.node(), &link, &cursor, slot.end, part).await,
+                (ErrorCode::None, _) => checks::check(service.node(), &link, &cursor, slot.end, part).await,
                 (ErrorCode::OffsetOutOfRange, Some(range)) => {
-                    checks::out_of_range(host.node(), &cursor, *range).map(Some)
+                    checks::out_of_range(service.node(), &cursor, *range).map(Some)
                 }
                 (error, _) => {
                     link.stale_catalog.notify_one();
@@ -288,7 +288,7 @@ impl Worker {
 
     /// Handles the partitions that a fetch session omits: they are up to date, or the source has no records for them.
     fn check_idle_partitions(&mut self, had_space: bool) {
-        let (now, now_ms) = (Instant::now(), self.host.node().env.stable_clock.now_ms());
+        let (now, now_ms) = (Instant::now(), self.service.env.stable_clock.now_ms());
         if now < self.confirmed_at + CONFIRM_INTERVAL {
             return;
         }
@@ -318,7 +318,7 @@ impl Worker {
         }
         let stops = (!stops.is_empty()).then_some(MirrorChange::Stop(stops));
         for change in stops.into_iter().chain((!caught_up.is_empty()).then_some(MirrorChange::CaughtUp(caught_up))) {
-            if let Err(err) = self.host.node().controller.change_mirror(&self.link.definition, change).await {
+            if let Err(err) = self.service.controller.change_mirror(&self.link.definition, change).await {
                 tracing::warn!(mirror = self.link.definition.name, %err, "the state of partitions was not recorded");
             }
         }
@@ -332,10 +332,10 @@ fn changes_copy(cursor: &Cursor, Accepted { range, batches, .. }: &Accepted) -> 
 }
 
 /// Proposes one entry for the partitions of a shard, and waits until it is applied.
-async fn propose(host: &dyn Host, parts: &[&(Arc<Cursor>, Accepted)]) -> Result<(), String> {
+async fn propose(service: &MirrorService, parts: &[&(Arc<Cursor>, Accepted)]) -> Result<(), String> {
     let shard = &parts[0].0.shard;
-    host.admit(shard, parts.iter().map(|(_, it)| it.batches.len()).sum()).await?;
+    service.admit(shard, parts.iter().map(|(_, it)| it.batches.len()).sum()).await?;
     let rows: Vec<_> = parts.iter().map(|(cursor, it)| (cursor.partition.id, it.range, it.batches.clone())).collect();
-    let entry = Copies::encode(host.node().env.stable_clock.now_ms(), &rows);
+    let entry = Copies::encode(service.env.stable_clock.now_ms(), &rows);
     shard.submit(entry).await.map(drop).map_err(|err| err.to_string())
 }

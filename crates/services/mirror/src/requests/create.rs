@@ -12,9 +12,10 @@ use node::Node;
 use super::not_changed;
 use crate::link::Link;
 use crate::selection::SCHEMAS;
+use crate::service::MirrorService;
 use crate::source::explain;
-use crate::sync::{self, Defaults, Survey};
-use crate::{Host, shortened};
+use crate::sync::{Defaults, Survey};
+use crate::{shortened, sync};
 
 /// The maximum number of problems, and of warnings, in a response.
 const MAX_LINES: usize = 30;
@@ -23,12 +24,12 @@ const MAX_LINES: usize = 30;
 type Reversed = Vec<(TopicId, TopicId)>;
 
 pub(super) async fn create(
-    host: &dyn Host,
+    service: &MirrorService,
     mut mirror: Definition,
     reverse: bool,
     dry_run: bool,
 ) -> Result<Plan, String> {
-    let (node, image) = (host.node(), host.node().image());
+    let (node, image) = (service.node(), service.image());
     if image.features().level(MIRROR_VERSION) < 1 {
         return Err("mirrors are not enabled; upgrade all brokers, and run `tidelog cluster upgrade`".to_owned());
     }
@@ -38,7 +39,7 @@ pub(super) async fn create(
         return Err(format!("the mirror '{}' exists with other settings; use `tidelog mirror alter`", mirror.name));
     }
     mirror.cluster_id = existing.map(|it| it.cluster_id.clone()).unwrap_or_default();
-    let (mut plan, cluster_id, reversed) = check(host, &Link::new(node, mirror.clone())?, reverse).await?;
+    let (mut plan, cluster_id, reversed) = check(service, &Link::new(node, mirror.clone())?, reverse).await?;
     if plan.topics.iter().all(|topic| topic.name == SCHEMAS) && plan.warnings.iter().any(|it| it.starts_with(UNMATCHED))
     {
         return Err(plan.warnings.join("\n"));
@@ -46,23 +47,24 @@ pub(super) async fn create(
     if !dry_run && existing.is_none() {
         mirror.cluster_id = cluster_id;
         let change = MirrorChange::Create { source: mirror.source.clone(), options: mirror.options.clone(), reversed };
-        plan.warnings.extend(apply(host, &mirror, change).await?);
+        plan.warnings.extend(apply(service, &mirror, change).await?);
     }
     Ok(plan)
 }
 
-pub(super) async fn alter(host: &dyn Host, mirror: Definition) -> Result<Plan, String> {
-    let (mut plan, _, _) = check(host, &Link::new(host.node(), mirror.clone())?, false).await?;
+pub(super) async fn alter(service: &MirrorService, mirror: Definition) -> Result<Plan, String> {
+    let (mut plan, _, _) = check(service, &Link::new(service.node(), mirror.clone())?, false).await?;
     let change = MirrorChange::Alter { source: mirror.source.clone(), options: mirror.options.clone() };
-    plan.warnings.extend(apply(host, &mirror, change).await?);
+    plan.warnings.extend(apply(service, &mirror, change).await?);
     Ok(plan)
 }
 
 /// Makes the change, and creates the topics at once. Returns their problems.
-async fn apply(host: &dyn Host, mirror: &Definition, change: MirrorChange) -> Result<Vec<String>, String> {
-    host.node().controller.change_mirror(mirror, change).await.map_err(not_changed)?;
-    let link = host.mirrors().link(host.node(), &mirror.name)?;
-    let problems = if link.is_paused(host.node()) { Vec::new() } else { sync::copy_topics_and_acls(host, &link).await };
+async fn apply(service: &MirrorService, mirror: &Definition, change: MirrorChange) -> Result<Vec<String>, String> {
+    service.controller.change_mirror(mirror, change).await.map_err(not_changed)?;
+    let link = service.mirrors.link(service.node(), &mirror.name)?;
+    let problems =
+        if link.is_paused(service.node()) { Vec::new() } else { sync::copy_topics_and_acls(service, &link).await };
     Ok(shortened(problems, MAX_LINES))
 }
 
@@ -70,8 +72,8 @@ async fn apply(host: &dyn Host, mirror: &Definition, change: MirrorChange) -> Re
 const UNMATCHED: &str = "no topic to copy matches";
 
 /// Returns the plan, the source's cluster id, and the topics to reverse.
-async fn check(host: &dyn Host, link: &Link, reverse: bool) -> Result<(Plan, String, Reversed), String> {
-    let (node, image, options) = (host.node(), host.node().image(), &link.definition.options);
+async fn check(service: &MirrorService, link: &Link, reverse: bool) -> Result<(Plan, String, Reversed), String> {
+    let (node, image, options) = (service.node(), service.image(), &link.definition.options);
     let survey = sync::survey(node, link).await?;
     if survey.catalog.cluster_id == image.cluster_id() {
         return Err("the source is this cluster; specify the other cluster with --source".to_owned());
@@ -90,7 +92,7 @@ async fn check(host: &dyn Host, link: &Link, reverse: bool) -> Result<(Plan, Str
     if !(1..=brokers).contains(&replicas) {
         problems.push(format!("the replication factor must be between 1 and {brokers}, the number of brokers"));
     }
-    if options.acls && !host.has_authorizer() {
+    if options.acls && !service.config().authorizer().is_some() {
         problems.push("this cluster does not enforce ACLs; start it with --secure, or omit --acls".to_owned());
     } else if options.acls {
         problems.extend(sync::source_acls(link).await.err());

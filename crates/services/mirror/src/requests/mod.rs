@@ -17,23 +17,39 @@ use std::time::Duration;
 
 use controller::{MirrorChange, SubmitError, TopicImage};
 use mirror_api::{Definition, Request, Response};
-use model::PartitionId;
+use model::{ErrorCode, PartitionId};
 use node::Node;
+use security::{Operation, ResourceType};
+
+use crate::calls::{Call, ask};
+use crate::link::Link;
+use crate::service::MirrorService;
 
 pub(crate) use verify::compare;
 
-use crate::Host;
-use crate::calls::{Call, ask};
-use crate::link::Link;
-
-/// Answers a request.
-pub async fn answer(host: Arc<dyn Host>, request: Request) -> Response {
-    try_answer(&*host, request).await.unwrap_or_else(Response::Failed)
+/// Answers the encoded request of a tool. Looking needs Describe on the cluster, and everything else Alter.
+pub async fn answer(service: &MirrorService, client: access::Client<'_>, body: &[u8]) -> Result<Vec<u8>, ErrorCode> {
+    let request = match mirror_api::decode::<Request>(body) {
+        Ok(request) => request,
+        Err(err) => return Ok(mirror_api::encode(&Response::Failed(err))),
+    };
+    let is_status = matches!(request, Request::Status { .. });
+    let operation = if is_status { Operation::Describe } else { Operation::Alter };
+    if !client.authorize(&service.image(), operation, ResourceType::Cluster, access::CLUSTER) {
+        return Err(ErrorCode::ClusterAuthorizationFailed);
+    }
+    let change = request.change();
+    let response = try_answer(service, request).await.unwrap_or_else(Response::Failed);
+    if let Some(change) = change.filter(|_| !matches!(response, Response::Failed(_) | Response::Lagging(_))) {
+        client.log_change(|| change);
+        service.spread_image().await; // the client's next request may go to any broker
+    }
+    Ok(mirror_api::encode(&response))
 }
 
-async fn try_answer(host: &dyn Host, request: Request) -> Result<Response, String> {
-    let node = host.node();
-    let link = |name: &str| host.mirrors().link(node, name);
+async fn try_answer(service: &MirrorService, request: Request) -> Result<Response, String> {
+    let node = service.node();
+    let link = |name: &str| service.mirrors.link(node, name);
     // The previous request may have gone to another broker. Looking needs no majority, and writes no entry.
     match &request {
         Request::Status { name: None } => {}
@@ -43,17 +59,19 @@ async fn try_answer(host: &dyn Host, request: Request) -> Result<Response, Strin
     match request {
         Request::Create { name, source, options, reverse, dry_run } => {
             let mirror = Definition { name, source, options, ..Definition::default() };
-            create::create(host, mirror, reverse, dry_run).await.map(Response::Plan)
+            create::create(service, mirror, reverse, dry_run).await.map(Response::Plan)
         }
         Request::Alter { name, source, options } => {
             let old = link(&name)?.definition.clone();
-            create::alter(host, Definition { source: source.unwrap_or(old.source), options, ..old })
+            create::alter(service, Definition { source: source.unwrap_or(old.source), options, ..old })
                 .await
                 .map(Response::Plan)
         }
         Request::Status { name } => {
-            let links = name.map_or_else(|| Ok(host.mirrors().links(node)), |name| link(&name).map(|it| vec![it]))?;
-            Ok(Response::Status(futures::future::join_all(links.iter().map(|link| status::status(host, link))).await))
+            let links = name.map_or_else(|| Ok(service.mirrors.links(node)), |name| link(&name).map(|it| vec![it]))?;
+            Ok(Response::Status(
+                futures::future::join_all(links.iter().map(|link| status::status(service, link))).await,
+            ))
         }
         Request::Pause { name, topics } => {
             let link = link(&name)?;
@@ -65,13 +83,13 @@ async fn try_answer(host: &dyn Host, request: Request) -> Result<Response, Strin
                 .await
         }
         Request::Promote { name, topics, quiet_ms, force } => {
-            promote::promote(host, &*link(&name)?, &topics, Duration::from_millis(quiet_ms), force).await
+            promote::promote(service, &*link(&name)?, &topics, Duration::from_millis(quiet_ms), force).await
         }
         Request::Verify { name, topic, partition: index, from } => {
             let link = link(&name)?;
             let id = PartitionId { topic: find_topic(node, &link, &topic)?.id, index };
             let leader = node.leader_at(id).map_err(|_| format!("{topic}-{index} has no leader; try again"))?;
-            ask(host, &link, leader, Call::Compare(id, from)).await.map(Response::Compared)
+            ask(service, &link, leader, Call::Compare(id, from)).await.map(Response::Compared)
         }
         Request::Delete { name, delete_topics } => {
             change(node, &*link(&name)?, MirrorChange::Delete { delete_topics }).await

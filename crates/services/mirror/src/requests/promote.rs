@@ -16,9 +16,10 @@ use tokio::time::{Instant, sleep, timeout};
 use super::status::describe_stop;
 use super::{find_topic, not_changed};
 use crate::link::Link;
-use crate::report::{self, Report};
+use crate::report::Report;
+use crate::service::MirrorService;
 use crate::source::origin;
-use crate::{Host, shortened, sync};
+use crate::{report, shortened, sync};
 
 /// The maximum time for which the source must be quiet.
 const MAX_QUIET: Duration = Duration::from_secs(600);
@@ -42,13 +43,13 @@ type Ends = BTreeMap<PartitionId, i64>;
 
 /// The promotion of some read-only topics.
 struct Switch<'a> {
-    host: &'a dyn Host,
+    service: &'a MirrorService,
     link: &'a Link,
     topics: Vec<Arc<TopicImage>>,
 }
 
 pub(super) async fn promote(
-    host: &dyn Host,
+    service: &MirrorService,
     link: &Link,
     names: &[String],
     quiet: Duration,
@@ -59,13 +60,14 @@ pub(super) async fn promote(
     }
     // Partitions and settings are copied once more.
     let mut problems = Vec::new();
-    let before = Switch::of(host, link, names)?.read_only();
+    let before = Switch::of(service, link, names)?.read_only();
     if !force && !before.topics.is_empty() {
         before.check_states()?;
-        problems =
-            sync::copy_topics(host, link).await.map_err(|err| format!("{err}; if the source is gone, add --force"))?;
+        problems = sync::copy_topics(service, link)
+            .await
+            .map_err(|err| format!("{err}; if the source is gone, add --force"))?;
     }
-    let (all, switch) = (Switch::of(host, link, names)?, Switch::of(host, link, names)?.read_only());
+    let (all, switch) = (Switch::of(service, link, names)?, Switch::of(service, link, names)?.read_only());
     problems.retain(|(topic, _)| names.is_empty() || names.contains(topic));
     fail_if_any(problems.into_iter().map(|(_, problem)| problem).collect())?;
     let (mut warnings, mut ends) = (Vec::new(), None);
@@ -91,7 +93,7 @@ pub(super) async fn promote(
     }
     let ends_of = |topic: &TopicImage| topic.ids().filter_map(|id| Some((id.index, report.of(id)?.end))).collect();
     let change = MirrorChange::Promote(switch.topics.iter().map(|topic| (topic.id, ends_of(topic))).collect());
-    host.node().controller.change_mirror(&link.definition, change).await.map_err(not_changed)?;
+    service.controller.change_mirror(&link.definition, change).await.map_err(not_changed)?;
     if !all.wait_for(OPEN_TIMEOUT, &|_, progress| progress.is_writable).await.1 {
         warnings
             .push("some partitions accept writes only when they have a leader; see `tidelog cluster status`".into());
@@ -106,12 +108,12 @@ pub(super) async fn promote(
 }
 
 impl<'a> Switch<'a> {
-    fn of(host: &'a dyn Host, link: &'a Link, names: &[String]) -> Result<Self, String> {
+    fn of(service: &'a MirrorService, link: &'a Link, names: &[String]) -> Result<Self, String> {
         let topics = match names {
-            [] => host.node().image().mirrored_topics(&link.definition.name).map(|(topic, _)| topic.clone()).collect(),
-            names => names.iter().map(|name| find_topic(host.node(), link, name)).collect::<Result<_, _>>()?,
+            [] => service.image().mirrored_topics(&link.definition.name).map(|(topic, _)| topic.clone()).collect(),
+            names => names.iter().map(|name| find_topic(service.node(), link, name)).collect::<Result<_, _>>()?,
         };
-        Ok(Switch { host, link, topics })
+        Ok(Switch { service, link, topics })
     }
 
     fn read_only(mut self) -> Self {
@@ -132,7 +134,7 @@ impl<'a> Switch<'a> {
             if mirrored.state == TopicState::Reversing {
                 problems
                     .push(format!("{name} waits for its promotion at the source; add --force to cancel the reversal"));
-            } else if mirrored.state == TopicState::Paused || self.link.is_paused(self.host.node()) {
+            } else if mirrored.state == TopicState::Paused || self.link.is_paused(self.service.node()) {
                 problems.push(format!("{name} is paused; run `tidelog mirror resume {mirror}` first"));
             }
         }
@@ -198,7 +200,8 @@ impl<'a> Switch<'a> {
     ) -> (Report, bool) {
         let deadline = Instant::now() + limit;
         loop {
-            let report = report::gather(self.host, self.link, Some(self.topics.iter().map(|it| it.id).collect())).await;
+            let report =
+                report::gather(self.service, self.link, Some(self.topics.iter().map(|it| it.id).collect())).await;
             let are_met =
                 self.topics.iter().flat_map(|it| it.ids()).all(|id| report.of(id).is_some_and(|it| is_met(id, it)));
             if are_met || Instant::now() >= deadline {
@@ -210,7 +213,7 @@ impl<'a> Switch<'a> {
 
     /// Copies the offsets of all groups. Returns a warning for each reader of the topics whose offsets may be old.
     async fn copy_last_commits(&self) -> Result<Vec<String>, String> {
-        let outcome = sync::copy_all_commits(self.host, self.link).await;
+        let outcome = sync::copy_all_commits(self.service, self.link).await;
         fail_if_any(outcome.failures)?;
         let mut concerns: BTreeMap<String, &str> = BTreeMap::new();
         for group in sync::source_groups(self.link).await?.into_iter().filter(|group| group.kind != "share") {

@@ -4,12 +4,13 @@ use mirror_api::{PartitionStatus, Status, Stop, TopicStatus};
 use model::PartitionId;
 
 use crate::link::Link;
-use crate::report::{self, MAX_LISTED};
-use crate::{Host, shortened};
+use crate::report::MAX_LISTED;
+use crate::service::MirrorService;
+use crate::{report, shortened};
 
-pub(super) async fn status(host: &dyn Host, link: &Link) -> Status {
-    let (mirror, report) = (&link.definition, report::gather(host, link, None).await);
-    let (image, mut topics, mut stops) = (host.node().image(), Vec::new(), Vec::new());
+pub(super) async fn status(service: &MirrorService, link: &Link) -> Status {
+    let (mirror, report) = (&link.definition, report::gather(service, link, None).await);
+    let (image, mut topics, mut stops) = (service.image(), Vec::new(), Vec::new());
     for (topic, mirrored) in image.mirrored_topics(&mirror.name) {
         let (name, source_id, state) = (topic.name.to_string(), mirrored.source_id, mirrored.state);
         stops.extend(mirrored.stopped.iter().map(|(index, stop)| describe_stop(&mirror.name, &name, *index, stop)));
@@ -32,7 +33,7 @@ pub(super) async fn status(host: &dyn Host, link: &Link) -> Status {
         source: mirror.source.bootstrap.clone(),
         cluster_id: mirror.cluster_id.clone(),
         options: mirror.options.clone(),
-        is_paused: link.is_paused(host.node()),
+        is_paused: link.is_paused(service.node()),
         topics,
         bytes_per_second: report.bytes_per_second,
         remaining_ms: report.remaining_ms.filter(|remaining_ms| has_lag && *remaining_ms > 0),

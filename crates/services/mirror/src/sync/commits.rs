@@ -17,8 +17,10 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::calls::{Call, ask};
 use crate::link::Link;
+use crate::local_commits::LocalCommit;
+use crate::report;
+use crate::service::MirrorService;
 use crate::source::{explain, origin};
-use crate::{Host, LocalCommit, report};
 
 /// The maximum number of groups in one call to a coordinator.
 const GROUPS_PER_CALL: usize = 200;
@@ -49,11 +51,12 @@ pub(crate) struct CommitsOutcome {
 
 /// Copies the offsets of a group whose consumer has just connected, so that it continues exactly where it has stopped at
 /// the source. If that takes too long, the consumer starts from the offsets of the last periodic copy.
-pub async fn refresh_group(host: Arc<dyn Host>, group: &str) {
-    let (host, node) = (&*host, host.node());
+pub async fn refresh_group(service: Arc<MirrorService>, group: &str) {
+    let (service, node) = (&service, service.node());
     let is_wanted = |link: &Arc<Link>| link.selection.has_group(group) && !link.is_source_down();
-    let refreshes = host.mirrors().links(node).into_iter().filter(is_wanted).map(async |link| {
-        while has_topics(&node.image(), &link) && !copy_groups(host, &link, &[group.to_owned()]).await.ahead.is_empty()
+    let refreshes = service.mirrors.links(node).into_iter().filter(is_wanted).map(async |link| {
+        while has_topics(&node.image(), &link)
+            && !copy_groups(service, &link, &[group.to_owned()]).await.ahead.is_empty()
         {
             sleep(REFRESH_INTERVAL).await;
         }
@@ -62,14 +65,14 @@ pub async fn refresh_group(host: Arc<dyn Host>, group: &str) {
 }
 
 /// Copies the offsets of all groups once.
-pub(crate) async fn copy_all_commits(host: &dyn Host, link: &Link) -> CommitsOutcome {
-    if !has_topics(&host.node().image(), link) {
+pub(crate) async fn copy_all_commits(service: &MirrorService, link: &Link) -> CommitsOutcome {
+    if !has_topics(&service.image(), link) {
         return CommitsOutcome::default();
     }
     match source_groups(link).await {
         Ok(groups) => {
             let names: Vec<String> = groups.into_iter().filter(|it| it.kind != "share").map(|it| it.id).collect();
-            copy_groups(host, link, &names).await
+            copy_groups(service, link, &names).await
         }
         Err(err) => CommitsOutcome { failures: vec![err], ..CommitsOutcome::default() },
     }
@@ -112,17 +115,17 @@ fn is_followed(state: TopicState) -> bool {
     matches!(state, TopicState::Copying | TopicState::Paused)
 }
 
-async fn copy_groups(host: &dyn Host, link: &Link, groups: &[String]) -> CommitsOutcome {
+async fn copy_groups(service: &MirrorService, link: &Link, groups: &[String]) -> CommitsOutcome {
     let (mut all, mut by_coordinator) = (CommitsOutcome::default(), BTreeMap::<BrokerId, Vec<String>>::new());
     for group in groups {
-        match host.coordinator(group).await {
+        match service.coordinator(group).await {
             Some(broker) => by_coordinator.entry(broker).or_default().push(group.clone()),
             None => all.failures.push(format!("the group {group} has no coordinator; see `tidelog cluster status`")),
         }
     }
     for (broker, groups) in by_coordinator {
         for some in groups.chunks(GROUPS_PER_CALL) {
-            match ask(host, link, broker, Call::CopyCommits(some.to_vec())).await {
+            match ask(service, link, broker, Call::CopyCommits(some.to_vec())).await {
                 Ok(CommitsOutcome { ahead, active, failures }) => {
                     all.ahead.extend(ahead);
                     all.active.extend(active);
@@ -144,15 +147,19 @@ struct Change {
 }
 
 /// Copies the offsets of groups that this broker coordinates.
-pub(crate) async fn copy_here(host: &dyn Host, link: &Link, groups: &[String]) -> Result<CommitsOutcome, String> {
+pub(crate) async fn copy_here(
+    service: &MirrorService,
+    link: &Link,
+    groups: &[String],
+) -> Result<CommitsOutcome, String> {
     let mut seen = link.seen_commits.lock().await;
     let (commits, failures) = read_commits(link, groups).await;
-    let (image, mut outcome) = (host.node().image(), CommitsOutcome { failures, ..CommitsOutcome::default() });
+    let (image, mut outcome) = (service.image(), CommitsOutcome { failures, ..CommitsOutcome::default() });
     let failed =
         |group: &str, error: ErrorCode| format!("the offsets of group {group} can't be stored: {}", error.name());
     let (mut changed, mut now_seen) = (Vec::new(), SeenCommits::new());
     for (group, source) in commits {
-        match host.commits(&group) {
+        match service.commits(&group) {
             Ok(local) => {
                 let copied = source.iter().filter(|(key, _)| image.topic(&key.0).is_some());
                 let offsets = copied.map(|(key, it)| (key.clone(), it.offset)).collect();
@@ -163,12 +170,12 @@ pub(crate) async fn copy_here(host: &dyn Host, link: &Link, groups: &[String]) -
             Err(error) => outcome.failures.push(failed(&group, error)),
         }
     }
-    let ends = copy_ends(host, link, changed.iter().flat_map(|(_, changes)| changes)).await?;
+    let ends = copy_ends(service, link, changed.iter().flat_map(|(_, changes)| changes)).await?;
     let commits = changed.iter().map(async |(group, changes)| {
         let ends = || changes.iter().filter_map(|change| Some((change, *ends.get(&change.id)?)));
         let is_ahead = ends().any(|(change, end)| end.is_none_or(|end| change.source.offset > end));
         let offsets: Vec<_> = ends().filter_map(|(change, end)| Some((change.id, change.up_to(end?)?))).collect();
-        (group, is_ahead, if offsets.is_empty() { Ok(true) } else { host.commit(group, offsets).await })
+        (group, is_ahead, if offsets.is_empty() { Ok(true) } else { service.commit(group, offsets).await })
     });
     for (group, is_ahead, result) in join_all(commits).await {
         match result {
@@ -223,7 +230,7 @@ fn changes(
 /// Returns the log end offset of each changed partition, or `None` if its leader does not respond. Omits the topics that
 /// the source has recreated.
 async fn copy_ends<'a>(
-    host: &dyn Host,
+    service: &MirrorService,
     link: &Link,
     changes: impl Iterator<Item = &'a Change>,
 ) -> Result<BTreeMap<PartitionId, Option<i64>>, String> {
@@ -236,7 +243,7 @@ async fn copy_ends<'a>(
     changes
         .retain(|it| it.topic.mirror.as_ref().is_some_and(|of| origin(&catalog, it.topic.name.as_str(), of).is_ok()));
     let topics: BTreeSet<_> = changes.iter().map(|change| change.id.topic).collect();
-    let report = report::gather(host, link, Some(topics.into_iter().collect())).await;
+    let report = report::gather(service, link, Some(topics.into_iter().collect())).await;
     Ok(changes.iter().map(|change| (change.id, report.of(change.id).map(|it| it.end))).collect())
 }
 

@@ -21,6 +21,11 @@ use std::time::Duration;
 use node::Node;
 use tokio::time::sleep;
 
+use crate::link::{Activity, Link};
+use crate::report::MAX_LISTED;
+use crate::service::MirrorService;
+use crate::shortened;
+
 pub(crate) use acls::source_acls;
 pub use commits::refresh_group;
 pub(crate) use commits::{SeenCommits, copy_all_commits, copy_here, read_commits, source_groups};
@@ -28,10 +33,6 @@ pub use settings::COPIED_SETTINGS;
 pub(crate) use settings::Defaults;
 pub(crate) use survey::{Survey, survey};
 pub(crate) use topics::{conflict, copy_topics, replication_factor};
-
-use crate::link::{Activity, Link};
-use crate::report::MAX_LISTED;
-use crate::{Host, shortened};
 
 /// The interval for topics, settings and ACLs. It grows with the number of topics, whose settings are all read.
 const TOPICS_INTERVAL: Duration = Duration::from_secs(3);
@@ -41,11 +42,12 @@ const INTERVAL_PER_TOPIC: Duration = Duration::from_millis(10);
 const COMMITS_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Copies metadata until the task is aborted.
-pub(crate) async fn run(host: &dyn Host, link: &Link) {
-    let node = host.node();
+pub(crate) async fn run(service: &MirrorService, link: &Link) {
+    let node = service.node();
     let topics = async {
         loop {
-            let problems = if is_in_charge(node, link) { copy_topics_and_acls(host, link).await } else { Vec::new() };
+            let problems =
+                if is_in_charge(node, link) { copy_topics_and_acls(service, link).await } else { Vec::new() };
             link.set_problems(Activity::Topics, shortened(problems, MAX_LISTED));
             let count = node.image().mirrored_topics(&link.definition.name).count();
             sleep(TOPICS_INTERVAL + INTERVAL_PER_TOPIC * u32::try_from(count).unwrap_or(u32::MAX)).await;
@@ -54,7 +56,7 @@ pub(crate) async fn run(host: &dyn Host, link: &Link) {
     let commits = async {
         loop {
             let has_work = is_in_charge(node, link) && !link.is_source_down();
-            let problems = if has_work { copy_all_commits(host, link).await.failures } else { Vec::new() };
+            let problems = if has_work { copy_all_commits(service, link).await.failures } else { Vec::new() };
             link.set_problems(Activity::Commits, shortened(problems, MAX_LISTED));
             sleep(COMMITS_INTERVAL).await;
         }
@@ -75,13 +77,13 @@ fn is_finished(node: &Node, link: &Link) -> bool {
 }
 
 /// Returns the problems.
-pub(crate) async fn copy_topics_and_acls(host: &dyn Host, link: &Link) -> Vec<String> {
-    let mut problems: Vec<String> = match copy_topics(host, link).await {
+pub(crate) async fn copy_topics_and_acls(service: &MirrorService, link: &Link) -> Vec<String> {
+    let mut problems: Vec<String> = match copy_topics(service, link).await {
         Ok(problems) => problems.into_iter().map(|(_, problem)| problem).collect(),
         Err(err) => return vec![err],
     };
     if link.definition.options.acls {
-        problems.extend(acls::copy_acls(host.node(), link).await.err());
+        problems.extend(acls::copy_acls(service.node(), link).await.err());
     }
     problems
 }

@@ -7,15 +7,16 @@ use mirror_api::{Stop, TopicState, TopicStatus};
 use model::TopicId;
 
 use crate::link::Link;
+use crate::report;
+use crate::service::MirrorService;
 use crate::source::explain;
-use crate::{Host, report};
 
 /// Starts copying the topics that the source no longer copies from this cluster.
 ///
 /// A partition stops if it has more than the source had at its promotion. Comparing batches does not always find this,
 /// because the source may have compacted or deleted its own records at those offsets.
-pub(super) async fn finish(host: &dyn Host, link: &Link) -> Result<(), String> {
-    let (node, image) = (host.node(), host.node().image());
+pub(super) async fn finish(service: &MirrorService, link: &Link) -> Result<(), String> {
+    let (node, image) = (service.node(), service.image());
     let waiting = image.mirrored_topics(&link.definition.name).filter(|(_, it)| it.state == TopicState::Reversing);
     let waiting: Vec<_> = waiting.map(|(topic, _)| topic).collect();
     if waiting.is_empty() {
@@ -24,7 +25,7 @@ pub(super) async fn finish(host: &dyn Host, link: &Link) -> Result<(), String> {
     let mirrors = link.source.client.mirrors(None).await.map_err(explain)?;
     let copies: BTreeMap<TopicId, &TopicStatus> =
         mirrors.iter().flat_map(|mirror| &mirror.topics).map(|copy| (copy.source_id, copy)).collect();
-    let report = report::gather(host, link, Some(waiting.iter().map(|topic| topic.id).collect())).await;
+    let report = report::gather(service, link, Some(waiting.iter().map(|topic| topic.id).collect())).await;
     let has_ended = |id| report.of(id).is_some_and(|it| !it.is_writable && it.open_transactions == 0);
     let (mut ready, mut stops) = (Vec::new(), Vec::new());
     for topic in waiting.into_iter().filter(|topic| topic.ids().all(has_ended)) {

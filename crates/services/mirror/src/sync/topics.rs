@@ -11,8 +11,8 @@ use model::{ErrorCode, PartitionId, TopicName};
 use node::Node;
 
 use super::{Defaults, Survey, survey};
-use crate::Host;
 use crate::link::Link;
+use crate::service::MirrorService;
 use crate::source::origin;
 
 /// The distance that a partition's leader epoch keeps from the source's. It is raised when half of that is left. No
@@ -30,9 +30,9 @@ const MAX_PARTITIONS: usize = 5_000;
 type Problems = Vec<(String, String)>;
 
 /// Copies the metadata of topics once. Returns the problems of single topics.
-pub(crate) async fn copy_topics(host: &dyn Host, link: &Link) -> Result<Problems, String> {
-    let (node, name) = (host.node(), &link.definition.name);
-    super::reversal::finish(host, link).await?;
+pub(crate) async fn copy_topics(service: &MirrorService, link: &Link) -> Result<Problems, String> {
+    let (node, name) = (service.node(), &link.definition.name);
+    super::reversal::finish(service, link).await?;
     let before = node.image();
     let Survey { catalog, topics, mut problems, .. } = survey(node, link).await?;
     for (topic, mirrored) in before.mirrored_topics(name).filter(|(topic, _)| topic.mirrored().is_some()) {
@@ -52,7 +52,7 @@ pub(crate) async fn copy_topics(host: &dyn Host, link: &Link) -> Result<Problems
         }
     }
     let changed = async {
-        problems.extend(create(host, link, &new).await?);
+        problems.extend(create(service, link, &new).await?);
         problems.extend(add_partitions(node, &known).await?);
         raise_epochs(node, link, &known).await?;
         problems.extend(copy_settings(node, &known).await?);
@@ -67,8 +67,8 @@ pub(crate) fn conflict(name: &str) -> String {
     format!("{name} is not copied, because this cluster has another topic of that name; delete it, or use --exclude")
 }
 
-async fn create(host: &dyn Host, link: &Link, new: &[(&Topic, &[Setting])]) -> Result<Problems, SubmitError> {
-    let (node, mut problems) = (host.node(), Problems::new());
+async fn create(service: &MirrorService, link: &Link, new: &[(&Topic, &[Setting])]) -> Result<Problems, SubmitError> {
+    let (node, mut problems) = (service.node(), Problems::new());
     let (defaults, replication_factor) = (Defaults::of(&node.config()), replication_factor(node, &node.image(), link));
     let mut chunks: Vec<Vec<MirroredSpec>> = Vec::new();
     for (source, settings) in new.iter().filter(|(source, _)| !source.partitions.is_empty()) {
@@ -76,7 +76,7 @@ async fn create(host: &dyn Host, link: &Link, new: &[(&Topic, &[Setting])]) -> R
             problems.push((source.name.clone(), format!("{:?} is not a valid topic name; use --exclude", source.name)));
             continue;
         };
-        let mut configs = host.new_topic_settings();
+        let mut configs = service.new_topic_settings();
         let (changes, _) = defaults.translate(settings, &configs);
         configs.extend(changes.into_iter().filter_map(|change| Some((change.name, change.value?))));
         let layout = Layout::Spread { partitions: source.partitions.len(), replication_factor };

@@ -1,0 +1,168 @@
+//! Starts and stops a broker.
+//!
+//! Startup takes the same path for an empty directory and after a clean stop, a kill or a power cut. The broker reads
+//! its identity and opens the journal. It then restores each Raft group from its manifest, and replays the journal.
+//! Clients are accepted when all groups are ready, except that a broker in a cluster does not wait for the shards.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use access::{Bound, Listener, bind_listener, unbound_listener};
+use amqp::{Amqp, AmqpPort};
+use broker_core::Broker;
+use config::BrokerConfig;
+use kafka::{ClientThreads, Kafka, Management};
+use node::{AnswerCall, Env, Incoming, Lock, Node, Port, StartError, Workers, kinds};
+use tokio::io::{AsyncRead, AsyncWrite};
+use wire::messages::management::ManagementResponse;
+
+/// A running broker with the lock on its data directory.
+pub struct Running {
+    /// The broker's services.
+    pub broker: Arc<Broker>,
+    kafka: Arc<Kafka>,
+    amqp: Arc<Amqp>,
+    amqp_url: Option<String>,
+    /// No other broker may open the directory while this one runs.
+    _lock: Lock,
+}
+
+impl Running {
+    /// Starts a broker. It serves clients when this returns.
+    pub async fn start(config: Arc<BrokerConfig>, env: Env) -> Result<Running, StartError> {
+        let backlog = u32::try_from(config.socket_listen_backlog_size()).unwrap_or(1);
+        let mut bound = Vec::new();
+        for listener in config.listeners() {
+            bound.push(bind_listener(listener, backlog, &env).await?);
+        }
+        let amqp_port = AmqpPort::bind(&config, backlog).await?;
+        let listeners = bound.iter().map(|bound| bound.listener.clone()).collect();
+        let port = match config.cluster_config() {
+            Some(cluster) => Some(Port::bind(cluster).await?),
+            None => None,
+        };
+        let workers = match port {
+            None => Workers::together(env.executor.clone()).await,
+            Some(_) => Workers::apart(env.executor.clone()),
+        };
+        let mut running = Running::open(config, env, workers, listeners, port).await?;
+        let threads = ClientThreads::start(&running.broker).await;
+        for Bound { listener, sockets } in bound {
+            for socket in sockets {
+                running.kafka.listen(listener.clone(), socket, threads.clone());
+            }
+        }
+        if let Some(port) = amqp_port {
+            running.amqp_url = Some(port.url().to_owned());
+            port.open(&running.amqp);
+        }
+        Ok(running)
+    }
+
+    /// Starts a broker that opens no socket. Clients connect only through [`Running::attach`], and other brokers
+    /// through `incoming`. The configured addresses are still advertised.
+    pub async fn start_detached(
+        config: Arc<BrokerConfig>,
+        env: Env,
+        incoming: Option<Incoming>,
+    ) -> Result<Running, StartError> {
+        let mut listeners = Vec::new();
+        for listener in config.listeners() {
+            listeners.push(unbound_listener(listener, &env).await?);
+        }
+        let cluster = config.cluster_config().zip(incoming);
+        let port = cluster.map(|(cluster, incoming)| Port::elsewhere(cluster, incoming));
+        let workers = Workers::apart(env.executor.clone());
+        Running::open(config, env, workers, listeners, port).await
+    }
+
+    /// Opens the data directory, and starts everything but the listeners.
+    async fn open(
+        config: Arc<BrokerConfig>,
+        env: Env,
+        workers: Arc<Workers>,
+        listeners: Vec<Arc<Listener>>,
+        port: Option<Port>,
+    ) -> Result<Running, StartError> {
+        let advertised =
+            listeners.iter().map(|listener| (listener.name.clone(), listener.advertised.clone())).collect();
+        stateful_set::wait_for_service(&config, &env).await;
+        let other_pods = stateful_set::other_pods(&config, &env);
+        let (node, _lock) = Node::open(config, env, workers, advertised, port, other_pods).await?;
+        let broker = Broker::new(node.clone(), listeners, amqp::route_dead_letter);
+        let amqp = Amqp::new(broker.clone());
+        let kafka = Kafka::new(broker.clone(), management(amqp.clone()));
+        node.set_clients(answer_calls(&broker, &kafka, &amqp));
+        node.start_shards().await?;
+        broker.start_tasks();
+        Ok(Running { broker, kafka, amqp, amqp_url: None, _lock })
+    }
+
+    /// Returns the URL for AMQP clients, or `None` if they are not served.
+    pub fn amqp_url(&self) -> Option<&str> {
+        self.amqp_url.as_deref()
+    }
+
+    /// Serves a client that connects by `stream`, as if it came from `address` to the first listener. Returns at once;
+    /// the client is served until it leaves or the broker stops.
+    pub fn attach<S>(&self, stream: S, address: SocketAddr)
+    where
+        S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    {
+        if let Some(listener) = self.broker.listeners().first() {
+            self.attach_to(&listener.name, stream, address);
+        }
+    }
+
+    /// Serves a client like [`attach`](Self::attach), by the listener with this name. Does nothing if there is none.
+    pub fn attach_to<S>(&self, listener: &str, stream: S, address: SocketAddr)
+    where
+        S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    {
+        if let Some(listener) = self.broker.listeners().iter().find(|it| it.name == listener) {
+            self.kafka.attach(listener, address, Box::new(stream));
+        }
+    }
+
+    /// Serves an AMQP client like [`attach`](Self::attach). Does nothing if the setting `amqp` is off.
+    pub fn attach_amqp(&self, stream: impl amqp::Stream + 'static, address: SocketAddr) {
+        self.amqp.attach(Box::new(stream), address);
+    }
+
+    /// Stops the broker, and releases its data directory.
+    pub async fn stop(self) {
+        self.broker.stop_services().await;
+    }
+}
+
+/// Passes the management requests that arrive on the Kafka port to the AMQP front end.
+fn management(amqp: Arc<Amqp>) -> Management {
+    Box::new(move |peer, client_id, request| {
+        let request =
+            amqp::ManagementRequest { method: request.method, target: request.target, body: request.body.into() };
+        let response = amqp.clone().manage(peer, client_id, request);
+        Box::pin(async {
+            let amqp::ManagementResponse { status, body } = response.await;
+            ManagementResponse { status, body: body.into() }
+        })
+    })
+}
+
+/// Passes the calls of other brokers to a front end or to the services. The references are weak, because these own the
+/// node that gets them.
+fn answer_calls(broker: &Arc<Broker>, kafka: &Arc<Kafka>, amqp: &Arc<Amqp>) -> AnswerCall {
+    let (broker, kafka, amqp) = (Arc::downgrade(broker), Arc::downgrade(kafka), Arc::downgrade(amqp));
+    Box::new(move |kind, body| {
+        let parts = (broker.upgrade(), kafka.upgrade(), amqp.upgrade());
+        Box::pin(async move {
+            let (Some(broker), Some(kafka), Some(amqp)) = parts else {
+                return Err("this broker has stopped".to_owned());
+            };
+            match kind {
+                kinds::OFFSETS => kafka.serve_offsets(body),
+                kinds::AMQP_REPORT => amqp.serve_report(body).await,
+                _ => broker.answer_call(kind, body).await,
+            }
+        })
+    })
+}

@@ -1,0 +1,118 @@
+//! The JSON of a queue, an exchange, a binding, a connection and a consumer. The keys are RabbitMQ's, except `topic`.
+
+use amqp_routing::{Binding, Destination, Exchange, Name, QueueDefinition, Table, Topology};
+use model::BrokerId;
+use serde_json::{Value, json};
+
+use crate::ConsumerInfo;
+use crate::management::cluster::{ConnectionReport, QueueReport};
+
+/// Returns the declaration of a queue, as in a definitions file.
+pub(crate) fn queue(queue: &QueueDefinition) -> Value {
+    json!({
+        "name": queue.name.name,
+        "vhost": queue.name.vhost,
+        "durable": queue.is_durable,
+        "auto_delete": queue.options.is_auto_delete,
+        "arguments": table(&queue.arguments),
+    })
+}
+
+/// Returns a queue with its figures. They are missing if its owner has not reported them.
+pub(crate) fn live_queue(definition: &QueueDefinition, topic: Option<String>, report: Option<&QueueReport>) -> Value {
+    let mut object = queue(definition);
+    object["type"] = object["arguments"].get("x-queue-type").cloned().unwrap_or("classic".into());
+    object["exclusive"] = definition.exclusive_to.is_some().into();
+    object["topic"] = topic.into();
+    object["state"] = if report.is_some() { "running" } else { "down" }.into();
+    if let Some(report @ QueueReport { broker, stats, .. }) = report {
+        object["node"] = node(*broker).into();
+        object["consumers"] = stats.consumers.into();
+        object["messages"] = (stats.ready + stats.held + stats.dead).into();
+        object["messages_dlx"] = stats.dead.into();
+        object["messages_ready"] = stats.ready.into();
+        object["messages_unacknowledged"] = stats.held.into();
+        object["message_stats"] = message_stats(&[report]);
+    }
+    object
+}
+
+/// Returns the totals and rates of queues.
+pub(crate) fn message_stats(queues: &[&QueueReport]) -> Value {
+    let mut object = json!({});
+    for (index, key) in ["publish", "deliver_get", "ack"].into_iter().enumerate() {
+        let totals = queues.iter().map(|it| [it.stats.published, it.stats.delivered, it.stats.accepted][index]);
+        object[key] = totals.sum::<u64>().into();
+        object[format!("{key}_details")] = json!({ "rate": queues.iter().fold(0.0, |sum, it| sum + it.rates[index]) });
+    }
+    object
+}
+
+pub(crate) fn exchange(name: &Name, exchange: &Exchange) -> Value {
+    json!({
+        "name": name.name,
+        "vhost": name.vhost,
+        "type": if exchange.delay_queue.is_some() { "x-delayed-message".into() } else { json!(exchange.kind) },
+        "durable": exchange.is_durable,
+        "auto_delete": exchange.is_auto_delete,
+        "internal": exchange.is_internal,
+        "arguments": table(&exchange.arguments),
+    })
+}
+
+pub(crate) fn binding(binding: &Binding, topology: &Topology) -> Value {
+    json!({
+        "source": binding.source.name,
+        "vhost": binding.source.vhost,
+        "destination": destination(binding, topology).map(|name| &name.name),
+        "destination_type": if matches!(binding.destination, Destination::Queue(_)) { "queue" } else { "exchange" },
+        "routing_key": binding.key,
+        "arguments": table(&binding.arguments),
+    })
+}
+
+pub(crate) fn destination<'a>(binding: &'a Binding, topology: &'a Topology) -> Option<&'a Name> {
+    match &binding.destination {
+        Destination::Queue(id) => topology.queue_by_id(*id).map(|queue| &queue.name),
+        Destination::Exchange(name) => Some(name),
+    }
+}
+
+pub(crate) fn connection(it: &ConnectionReport) -> Value {
+    json!({
+        "name": it.name,
+        "node": node(it.broker),
+        "vhost": it.client.vhost,
+        "user": it.client.user,
+        "state": "running",
+        "protocol": "AMQP 0-9-1",
+        "peer_host": it.peer.0,
+        "peer_port": it.peer.1,
+        "connected_at": it.opened_ms,
+        "client_properties": table(&it.client.properties),
+    })
+}
+
+pub(crate) fn consumer(connection: &ConnectionReport, consumer: &ConsumerInfo) -> Value {
+    json!({
+        "queue": { "name": consumer.queue, "vhost": connection.client.vhost },
+        "consumer_tag": consumer.tag,
+        "ack_required": !consumer.no_ack,
+        "prefetch_count": consumer.prefetch,
+        "channel_details": {
+            "connection_name": connection.name,
+            "number": consumer.channel,
+            "user": connection.client.user,
+            "peer_host": connection.peer.0,
+            "peer_port": connection.peer.1,
+        },
+    })
+}
+
+fn node(broker: BrokerId) -> String {
+    format!("broker-{broker}")
+}
+
+fn table(table: &Table) -> Value {
+    serde_json::from_str(&crate::to_json(amqp_routing::Value::Table(table.fields()))).unwrap_or_default()
+}

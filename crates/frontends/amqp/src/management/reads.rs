@@ -1,0 +1,237 @@
+//! Answers GET requests. It collects the reports that a request needs, and then builds the JSON on another thread.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use amqp_routing::{BUILT_IN_EXCHANGES, Binding, Destination, Name, QueueDefinition, Topology};
+use push_queue::QueueId;
+use serde_json::{Value, json};
+
+use crate::management::cluster::{Cluster, ConnectionReport, QueueReport, ReportRequest};
+use crate::management::objects;
+use crate::management::request::{Error, Query, Response, Target, name};
+
+/// The default and the maximum size of a page, as in RabbitMQ.
+const PAGE_SIZE: usize = 100;
+const MAX_PAGE_SIZE: usize = 500;
+
+/// The data for one response.
+struct View {
+    cluster: Arc<dyn Cluster>,
+    topology: Arc<Topology>,
+    queues: BTreeMap<QueueId, QueueReport>,
+    connections: Vec<ConnectionReport>,
+}
+
+pub(crate) async fn answer(cluster: Arc<dyn Cluster>, target: Target) -> Result<Response, Error> {
+    cluster.prepare(false).await?;
+    let topology = cluster.clone().backend().topology();
+    let mut view = View { cluster: cluster.clone(), topology, queues: BTreeMap::new(), connections: Vec::new() };
+    match target.path()[..] {
+        ["queues", vhost, queue] => view.ask_for_queues(Some(view.queue(vhost, queue)?.id)).await,
+        ["queues"] | ["queues", _] => view.ask_for_queues(None).await,
+        ["overview"] => {
+            view.ask_for_queues(None).await;
+            if cluster.may_see_connections() {
+                view.ask_for_connections().await?;
+            }
+        }
+        ["connections" | "consumers", ..] => view.ask_for_connections().await?,
+        _ => {}
+    }
+    let render = move || view.render(&target).map_or_else(Response::from, |body| Response::ok(&body));
+    Ok(cluster.blocking(Box::new(render)).await)
+}
+
+impl View {
+    /// Collects the figures of queues. A queue without a report is down.
+    async fn ask_for_queues(&mut self, only: Option<QueueId>) {
+        let reports = self.cluster.ask_all(ReportRequest::Queues(only)).await.into_iter().flatten();
+        self.queues.extend(reports.flat_map(|report| report.queues).map(|queue| (queue.id, queue)));
+    }
+
+    async fn ask_for_connections(&mut self) -> Result<(), Error> {
+        if !self.cluster.may_see_connections() {
+            return Err(Error::needs_cluster_acl("Describe"));
+        }
+        for report in self.cluster.ask_all(ReportRequest::Connections).await {
+            self.connections.extend(report.map_err(Error::Unavailable)?.connections);
+        }
+        Ok(())
+    }
+
+    fn render(&self, target: &Target) -> Result<Value, Error> {
+        let (path, query) = (target.path(), &target.query);
+        let vhost = path.get(1).copied();
+        let vhost_object = |name: &str| json!({ "name": name });
+        match path[..] {
+            ["overview"] => self.overview(),
+            ["definitions"] | ["definitions", _] => Ok(self.definitions(vhost)),
+            ["vhosts"] => Ok(self.vhosts().iter().map(|name| vhost_object(name)).collect()),
+            ["vhosts", vhost] => Ok(vhost_object(vhost)),
+            // An autoscaler adds up the queues that match its pattern, and would take a missing figure for zero.
+            ["queues"] | ["queues", _] => {
+                list(query, self.queues(vhost), |it| &it.name.name, |it| self.live_queue(it, query.use_regex))
+            }
+            ["queues", vhost, queue] => self.live_queue(self.queue(vhost, queue)?, true),
+            ["queues", vhost, queue, "bindings"] => {
+                let destination = Destination::Queue(self.queue(vhost, queue)?.id);
+                let bindings = self.bindings(Some(vhost)).into_iter().filter(|it| it.destination == destination);
+                Ok(bindings.map(|it| objects::binding(it, &self.topology)).collect())
+            }
+            ["exchanges"] | ["exchanges", _] => {
+                list(query, self.exchanges(vhost), |it| &it.name, |it| self.exchange(it))
+            }
+            ["exchanges", vhost, "amq.default"] => self.exchange(&name(vhost, "amq.default")?.sibling("")),
+            ["exchanges", vhost, exchange] => self.exchange(&name(vhost, exchange)?),
+            ["bindings"] | ["bindings", _] => {
+                list(query, self.bindings(vhost), |it| &it.source.name, |it| Ok(objects::binding(it, &self.topology)))
+            }
+            ["connections"] => {
+                list(query, self.connections.iter().collect(), |it| &it.name, |it| Ok(objects::connection(it)))
+            }
+            ["connections", name] => {
+                let connection = self.connections.iter().find(|it| it.name == name).map(objects::connection);
+                connection.ok_or_else(|| Error::NotFound(format!("no connection '{name}'")))
+            }
+            ["consumers"] | ["consumers", _] => {
+                let connections = self.connections.iter().filter(|it| vhost.is_none_or(|of| *of == *it.client.vhost));
+                let mut consumers: Vec<_> =
+                    connections.flat_map(|of| of.consumers.iter().map(move |it| (of, it))).collect();
+                consumers.retain(|(of, it)| {
+                    self.cluster.may_see(&Name { vhost: of.client.vhost.clone(), name: it.queue.clone() })
+                });
+                list(query, consumers, |(_, it)| &it.queue, |(of, it)| Ok(objects::consumer(of, it)))
+            }
+            _ => Err(Error::unsupported()),
+        }
+    }
+
+    fn is_listed(&self, name: &Name, vhost: Option<&str>) -> bool {
+        vhost.is_none_or(|vhost| *vhost == *name.vhost) && self.cluster.may_see(name)
+    }
+
+    /// Returns the virtual hosts in which something is declared.
+    fn vhosts(&self) -> BTreeSet<Arc<str>> {
+        let names = self.topology.queues().map(|it| &it.name).chain(self.topology.exchanges().map(|(name, _)| name));
+        names.filter(|name| self.cluster.may_see(name)).map(|name| name.vhost.clone()).chain(["/".into()]).collect()
+    }
+
+    fn queues(&self, vhost: Option<&str>) -> Vec<&QueueDefinition> {
+        let mut queues: Vec<&QueueDefinition> = self.topology.queues().map(Arc::as_ref).collect();
+        queues.retain(|queue| self.is_listed(&queue.name, vhost));
+        queues.sort_by_key(|queue| &queue.name);
+        queues
+    }
+
+    fn queue(&self, vhost: &str, queue: &str) -> Result<&QueueDefinition, Error> {
+        let name = name(vhost, queue)?;
+        self.check_visible("queue", &name)?;
+        self.topology.queue(&name).map(Arc::as_ref).ok_or_else(|| Error::NotFound(format!("no queue {name}")))
+    }
+
+    fn check_visible(&self, kind: &str, name: &Name) -> Result<(), Error> {
+        let reason = || format!("{kind} {name} needs an ACL for Describe on the topic {}", name.topic_name());
+        if self.cluster.may_see(name) { Ok(()) } else { Err(Error::Forbidden(reason())) }
+    }
+
+    fn live_queue(&self, queue: &QueueDefinition, needs_figures: bool) -> Result<Value, Error> {
+        let report = if needs_figures { Some(self.report(queue)?) } else { self.queues.get(&queue.id) };
+        let topic = queue.partition().and_then(|partition| self.cluster.topic_name(partition.topic));
+        Ok(objects::live_queue(queue, topic, report))
+    }
+
+    fn report(&self, queue: &QueueDefinition) -> Result<&QueueReport, Error> {
+        let reason = || format!("queue {} has no leader at this time; see `tidelog cluster status`", queue.name);
+        self.queues.get(&queue.id).ok_or_else(|| Error::Unavailable(reason()))
+    }
+
+    fn exchanges(&self, vhost: Option<&str>) -> Vec<Name> {
+        let vhosts = vhost.map_or_else(|| self.vhosts(), |vhost| [vhost.into()].into());
+        let built_in = vhosts.iter().flat_map(|vhost| {
+            BUILT_IN_EXCHANGES.iter().map(|(it, _)| Name { vhost: vhost.clone(), name: (*it).into() })
+        });
+        let mut names: Vec<Name> = built_in.chain(self.topology.exchanges().map(|(name, _)| name.clone())).collect();
+        names.retain(|name| self.is_listed(name, vhost));
+        names.sort();
+        names
+    }
+
+    fn exchange(&self, name: &Name) -> Result<Value, Error> {
+        self.check_visible("exchange", name)?;
+        let exchange = self.topology.exchange(name).ok_or_else(|| Error::NotFound(format!("no exchange {name}")))?;
+        Ok(objects::exchange(name, exchange))
+    }
+
+    fn bindings(&self, vhost: Option<&str>) -> Vec<&Binding> {
+        let is_visible =
+            |it: &Binding| objects::destination(it, &self.topology).is_some_and(|to| self.cluster.may_see(to));
+        self.topology.bindings().filter(|it| self.is_listed(&it.source, vhost) && is_visible(it)).collect()
+    }
+
+    fn overview(&self) -> Result<Value, Error> {
+        let queues: Vec<&QueueReport> = self.queues(None).iter().map(|it| self.report(it)).collect::<Result<_, _>>()?;
+        let sum = |figure: fn(&QueueReport) -> u64| queues.iter().map(|queue| figure(queue)).sum::<u64>();
+        let (ready, held) = (sum(|it| it.stats.ready), sum(|it| it.stats.held));
+        Ok(json!({
+            "product_name": "Tidelog",
+            "product_version": env!("CARGO_PKG_VERSION"),
+            "cluster_name": self.cluster.cluster_id(),
+            "message_stats": objects::message_stats(&queues),
+            "queue_totals": { "messages": ready + held + sum(|it| it.stats.dead), "messages_ready": ready, "messages_unacknowledged": held },
+            "object_totals": {
+                "queues": queues.len(),
+                "exchanges": self.exchanges(None).len(),
+                "consumers": sum(|it| it.stats.consumers),
+                "connections": self.cluster.may_see_connections().then_some(self.connections.len()),
+            },
+        }))
+    }
+
+    /// Returns a definitions file, without what ends with its connection or is named by the server.
+    fn definitions(&self, vhost: Option<&str>) -> Value {
+        let is_exported = |queue: &QueueDefinition| queue.partition().is_some() && !queue.name.name.starts_with("amq.");
+        let queues = self.queues(vhost).into_iter().filter(|queue| is_exported(queue));
+        let exchanges = self.topology.exchanges().filter(|(name, _)| self.is_listed(name, vhost));
+        let bindings = self.bindings(vhost).into_iter().filter(|binding| match binding.destination {
+            Destination::Queue(id) => self.topology.queue_by_id(id).is_some_and(|queue| is_exported(queue)),
+            Destination::Exchange(_) => true,
+        });
+        let vhosts = self.vhosts().into_iter().filter(|name| vhost.is_none_or(|vhost| *vhost == **name));
+        json!({
+            "vhosts": vhosts.map(|name| json!({ "name": name })).collect::<Value>(),
+            "queues": queues.map(objects::queue).collect::<Value>(),
+            "exchanges": exchanges.map(|(name, it)| objects::exchange(name, it)).collect::<Value>(),
+            "bindings": bindings.map(|it| objects::binding(it, &self.topology)).collect::<Value>(),
+        })
+    }
+}
+
+/// Returns the items whose names match the query: as an array, or with `page` as one page.
+fn list<T>(
+    query: &Query,
+    mut items: Vec<T>,
+    name: impl Fn(&T) -> &str,
+    object: impl Fn(&T) -> Result<Value, Error>,
+) -> Result<Value, Error> {
+    let total = items.len();
+    let pattern = if query.use_regex { query.name.clone() } else { regex_lite::escape(&query.name) };
+    let pattern = regex_lite::RegexBuilder::new(&pattern).case_insensitive(true).build();
+    let pattern = pattern.map_err(|err| Error::Invalid(format!("name is not a regular expression: {err}")))?;
+    items.retain(|item| query.name.is_empty() || pattern.is_match(name(item)));
+    let Some(page) = query.page else { return items.iter().map(object).collect() };
+    let size = query.page_size.unwrap_or(PAGE_SIZE);
+    if page == 0 || !(1..=MAX_PAGE_SIZE).contains(&size) {
+        return Err(Error::Invalid(format!("page must be at least 1, and page_size from 1 to {MAX_PAGE_SIZE}")));
+    }
+    let shown = items.chunks(size).nth(page - 1).unwrap_or_default();
+    Ok(json!({
+        "items": shown.iter().map(object).collect::<Result<Value, Error>>()?,
+        "item_count": shown.len(),
+        "filtered_count": items.len(),
+        "total_count": total,
+        "page": page,
+        "page_size": size,
+        "page_count": items.len().div_ceil(size),
+    }))
+}

@@ -1,0 +1,188 @@
+//! CreateTopics (key 19), versions 2 to 7. The response is sent when the new partitions have leaders, or after 10 s
+//! without them. With a `timeout_ms` of 0 or less, no topic is created.
+//!
+//! | version | change |
+//! |---|---|
+//! | 4 | -1 means the default number of partitions or replicas (KIP-464) |
+//! | 5 | the response has the topic's settings, and its numbers of partitions and replicas (KIP-525) |
+//! | 6 | a client over its quota gets THROTTLING_QUOTA_EXCEEDED; earlier versions only make it wait (KIP-599) |
+//! | 7 | the response has the topic's id (KIP-516) |
+
+use access::over_quota;
+use config::Owner;
+use controller::{Layout, NewTopic, Rejection, Settings, TopicImage, TopicSpec, check_name};
+use model::{BrokerId, ErrorCode, TopicName};
+use security::Operation::{Create, DescribeConfigs};
+use wire::StrBytes;
+use wire::messages::create_topics_request::CreatableTopic;
+use wire::messages::create_topics_response::{CreatableTopicConfigs, CreatableTopicResult};
+use wire::messages::{CreateTopicsRequest, CreateTopicsResponse};
+
+use crate::guards::Access;
+use crate::guards::guard::Guard;
+use crate::request::context::Context;
+use crate::request::distinct::grouped;
+use crate::request::text::text;
+
+/// The first version whose clients know THROTTLING_QUOTA_EXCEEDED (KIP-599). Earlier ones wait afterwards.
+const QUOTA_ERROR_SINCE: i16 = 6;
+
+/// A client that may not see the settings of its new topic does not see its size either, as in Kafka.
+pub(crate) fn guard(request: &mut CreateTopicsRequest, access: &Access) -> Guard<CreateTopicsResponse> {
+    let may_create_all = access.cluster(Create);
+    let right = |topic: &CreatableTopic| may_create_all.or_else(|_| access.topic(Create, &topic.name));
+    let rejected = |topic: CreatableTopic, error| rejected(topic.name, Rejection::new(error, "Authorization failed."));
+    let guard: Guard<CreateTopicsResponse> =
+        access.remove(&mut request.topics, right, rejected, |response| &mut response.topics);
+    access.mask(guard, |response, access| {
+        for topic in response.topics.iter_mut().filter(|topic| topic.error_code == 0) {
+            if let Err(error) = access.topic(DescribeConfigs, &topic.name) {
+                (topic.topic_config_error_code, topic.configs) = (error.code(), Some(Vec::new()));
+                (topic.num_partitions, topic.replication_factor) = (-1, -1);
+            }
+        }
+    })
+}
+
+/// Creates topics. Each topic succeeds or fails by itself. A topic that is named twice is rejected.
+pub(crate) async fn handle(context: Context, request: CreateTopicsRequest) -> CreateTopicsResponse {
+    if request.timeout_ms <= 0 {
+        let out_of_time = |topic: CreatableTopic| result(topic.name, ErrorCode::RequestTimedOut, None);
+        let results = request.topics.into_iter().map(out_of_time).collect();
+        return CreateTopicsResponse::default().with_topics(results);
+    }
+    let mut results = Vec::with_capacity(request.topics.len());
+    let mut specs = Vec::new();
+    let mut mutations = context.client().mutations(context.version >= QUOTA_ERROR_SINCE);
+    for (name, topics) in grouped(request.topics.into_iter().map(|topic| (topic.name.clone(), topic))) {
+        let spec = match &topics[..] {
+            [once] => spec(&context, once),
+            _ => Err(Rejection::new(ErrorCode::InvalidRequest, "Duplicate topic name.")),
+        };
+        // A topic whose name can't be used takes nothing from the client's quota. It is rejected below.
+        let mut is_within_quota = |spec: &TopicSpec| {
+            check_name(&context.broker.image(), &spec.name).is_err() || mutations.allow(spec.layout.partitions())
+        };
+        match spec.and_then(|spec| if is_within_quota(&spec) { Ok(spec) } else { Err(over_quota()) }) {
+            Err(rejection) => results.push(rejected(name, rejection)),
+            Ok(spec) => specs.push(spec),
+        }
+    }
+    results.extend(if request.validate_only { validate(&context, specs) } else { create(&context, specs).await });
+    CreateTopicsResponse::default().with_topics(results).with_throttle_time_ms(mutations.wait_ms)
+}
+
+/// Checks a requested topic. If the topic exists already, that error comes before all others, as in Kafka. Clients that
+/// create a topic only if it is missing rely on it.
+fn spec(context: &Context, topic: &CreatableTopic) -> Result<TopicSpec, Rejection> {
+    let name = TopicName::parse(&topic.name)
+        .map_err(|err| Rejection::new(ErrorCode::InvalidTopicException, err.to_string()))?;
+    match layout_and_configs(context, topic) {
+        Ok((layout, configs)) => Ok(TopicSpec { name, layout, configs }),
+        Err(rejection) => Err(check_name(&context.broker.image(), &name).err().unwrap_or(rejection)),
+    }
+}
+
+fn layout_and_configs(context: &Context, topic: &CreatableTopic) -> Result<(Layout, Settings), Rejection> {
+    let assigned = topic.assignments.iter();
+    let brokers = |ids: &[wire::messages::BrokerId]| ids.iter().map(|id| BrokerId(id.0)).collect();
+    let assigned = assigned.map(|row| (row.partition_index, brokers(&row.broker_ids))).collect();
+    let defaults = context.broker.layout_defaults();
+    let layout = Layout::from_request(topic.num_partitions, topic.replication_factor, assigned, defaults)?;
+    let configs = configs(topic, context.broker.new_topic_settings())?;
+    let named = configs.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
+    Owner::Topic
+        .check_change(&configs, &named, &context.broker.config())
+        .map_err(|err| Rejection::new(err.code(), err.to_string()))?;
+    Ok((layout, configs))
+}
+
+/// Adds the requested settings to `configs`. If a setting is named twice, the last value counts.
+fn configs(topic: &CreatableTopic, mut configs: Settings) -> Result<Settings, Rejection> {
+    let mut null = Vec::new();
+    for setting in &topic.configs {
+        match &setting.value {
+            Some(value) => drop(configs.insert(setting.name.to_string(), value.to_string())),
+            None => null.push(setting.name.as_str()),
+        }
+    }
+    if null.is_empty() {
+        return Ok(configs);
+    }
+    let reason = format!("Null value not supported for topic configs: {}", null.join(","));
+    Err(Rejection::new(ErrorCode::InvalidConfig, reason))
+}
+
+async fn create(context: &Context, specs: Vec<TopicSpec>) -> Vec<CreatableTopicResult> {
+    let names: Vec<TopicName> = specs.iter().map(|spec| spec.name.clone()).collect();
+    if specs.is_empty() {
+        return Vec::new();
+    }
+    let kafka_name = |name: &TopicName| wire::messages::TopicName(StrBytes::from_string(name.to_string()));
+    match context.broker.create(specs).await {
+        Ok(created) => {
+            let results = names.iter().zip(created).map(|(name, result)| match result {
+                Ok(topic) => {
+                    context.client().log_change(|| format!("created topic {name}"));
+                    described(context, &topic)
+                }
+                Err(rejection) => rejected(kafka_name(name), rejection),
+            });
+            results.collect()
+        }
+        Err(err) => {
+            let rejection = Rejection::from(err);
+            names.iter().map(|name| rejected(kafka_name(name), rejection.clone())).collect()
+        }
+    }
+}
+
+/// Returns the results that creating the topics would have, without changing anything.
+fn validate(context: &Context, specs: Vec<TopicSpec>) -> Vec<CreatableTopicResult> {
+    let image = context.broker.image();
+    let results = specs.into_iter().map(|spec| {
+        let name = wire::messages::TopicName(StrBytes::from_string(spec.name.to_string()));
+        let planned = check_name(&image, &spec.name).and_then(|()| {
+            let id = model::TopicId::from_random(context.broker.env.random.bytes());
+            controller::placement::Planner::new(&image).plan_topic(&spec, id)
+        });
+        match planned {
+            Err(rejection) => rejected(name, rejection),
+            Ok(NewTopic { id, name, partitions, configs }) => {
+                described(context, &TopicImage { id, name, partitions, configs, mirror: None })
+            }
+        }
+    });
+    results.collect()
+}
+
+fn described(context: &Context, topic: &TopicImage) -> CreatableTopicResult {
+    let image = context.broker.image();
+    let replicas = topic.partitions.first().map_or(0, |place| image.replicas(place).len());
+    let configs = config::describe_topic(&topic.configs, &context.broker.config()).into_iter().map(|setting| {
+        CreatableTopicConfigs::default()
+            .with_name(StrBytes::from_string(setting.name.to_string()))
+            .with_value(setting.value.map(|value| StrBytes::from_string(value.to_string())))
+            .with_read_only(setting.read_only)
+            .with_config_source(setting.source as i8)
+            .with_is_sensitive(setting.sensitive)
+    });
+    result(wire::messages::TopicName(StrBytes::from_string(topic.name.to_string())), ErrorCode::None, None)
+        .with_topic_id(topic.id.0)
+        .with_num_partitions(i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX))
+        .with_replication_factor(i16::try_from(replicas).unwrap_or(i16::MAX))
+        .with_configs(Some(configs.collect()))
+}
+
+fn rejected(name: wire::messages::TopicName, rejection: Rejection) -> CreatableTopicResult {
+    result(name, rejection.code, Some(rejection.message))
+}
+
+fn result(name: wire::messages::TopicName, error: ErrorCode, reason: Option<String>) -> CreatableTopicResult {
+    CreatableTopicResult::default()
+        .with_name(name)
+        .with_error_code(error.code())
+        .with_error_message(reason.map(text))
+        .with_num_partitions(-1)
+        .with_replication_factor(-1)
+}

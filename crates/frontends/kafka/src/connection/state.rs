@@ -1,0 +1,49 @@
+//! The client of a connection, as all handlers know it.
+
+use std::ops::Deref;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
+use access::Peer;
+use groups::Memberships;
+
+use crate::connection::redirects::Redirects;
+use crate::front_end::Kafka;
+use crate::produce::rejected_batches::RejectedBatches;
+
+/// A [`Peer`] that speaks Kafka's protocol. A login changes a copy, which shares all other fields.
+#[derive(Clone)]
+pub(crate) struct KafkaPeer {
+    pub(crate) kafka: Arc<Kafka>,
+    pub(crate) peer: Peer,
+    /// True once the client has committed offsets on this connection.
+    pub(crate) has_committed: Arc<AtomicBool>,
+    /// The members of classic groups that have sent requests on this connection.
+    pub(crate) memberships: Arc<Memberships>,
+    /// The idempotent batches that were rejected on this connection. Later batches of the same producer are rejected
+    /// too.
+    pub(crate) rejected_batches: Arc<RejectedBatches>,
+    /// Tracks the requests on this connection that should have gone to another broker.
+    pub(crate) redirects: Arc<Redirects>,
+}
+
+impl KafkaPeer {
+    pub(crate) fn new(kafka: Arc<Kafka>, peer: Peer) -> Self {
+        KafkaPeer {
+            memberships: Arc::new(Memberships::of(peer.connection)),
+            has_committed: Arc::default(),
+            rejected_batches: Arc::default(),
+            redirects: Arc::default(),
+            kafka,
+            peer,
+        }
+    }
+}
+
+impl Deref for KafkaPeer {
+    type Target = Peer;
+
+    fn deref(&self) -> &Peer {
+        &self.peer
+    }
+}

@@ -1,0 +1,40 @@
+//! Decodes the header of a request, and starts the handler of its API.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use wire::{ApiKey, Incoming};
+
+use crate::api;
+use crate::connection::state::KafkaPeer;
+use crate::request::answer::{RawRequest, ready};
+use crate::request::await_backup;
+use crate::request::context::Context;
+use crate::request::error::Close;
+use crate::request::response::StartedRequest;
+
+/// Decodes a frame and starts the handler of its request.
+pub(crate) async fn begin(peer: &Arc<KafkaPeer>, frame: Bytes) -> Result<StartedRequest, Close> {
+    let broker = &peer.kafka.broker;
+    let (header, body) = match wire::parse_request(frame)? {
+        Incoming::Request(header, body) => (header, body),
+        Incoming::UnsupportedApiVersions { correlation_id } => {
+            let response = wire::encode_response(0, correlation_id, wire::unsupported_api_versions_response())?;
+            return Ok(StartedRequest { response: ready(response), may_overlap: false });
+        }
+    };
+    let context = Context {
+        broker: broker.clone(),
+        peer: peer.clone(),
+        version: header.version,
+        client_id: header.client_id.clone(),
+    };
+    let api = header.api;
+    let was_fenced = broker.backups.check_fence().is_err();
+    await_backup::check_fence(broker, api)?;
+    let started = match api {
+        ApiKey::Produce => api::produce::begin(context, &header, body).await?,
+        _ => StartedRequest { response: api::handle(RawRequest { context, header, body })?, may_overlap: false },
+    };
+    Ok(await_backup::hold(broker, api, started, was_fenced))
+}

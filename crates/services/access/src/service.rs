@@ -1,0 +1,88 @@
+//! The state of a broker's listeners, connections and quotas.
+
+use std::ops::Deref;
+use std::sync::Arc;
+
+use config::Authorizer;
+use node::{Descriptors, LogLimit, Node};
+
+use crate::audit::Audit;
+use crate::budget::Budget;
+use crate::listeners::accept_rate::AcceptRate;
+use crate::listeners::connections::Connections;
+use crate::listeners::idle::Idle;
+use crate::listeners::listener::Listener;
+use crate::listeners::stats::OpenConnections;
+use crate::quotas::Quotas;
+use crate::request_times::RequestTimes;
+
+/// The access control of a broker.
+pub struct AccessControl {
+    node: Arc<Node>,
+    /// `None` if everybody may do everything.
+    pub(crate) authorizer: Option<Authorizer>,
+    pub(crate) audit: Audit,
+    pub(crate) quotas: Quotas,
+    pub(crate) connections: Arc<Connections>,
+    pub(crate) accept_rate: AcceptRate,
+    /// The limit for warnings about connections that this broker closes.
+    pub(crate) connection_warnings: LogLimit,
+    /// The configured listeners.
+    pub listeners: Vec<Arc<Listener>>,
+    /// The open connections of all protocols.
+    pub open_connections: OpenConnections,
+    /// The memory for requests and responses.
+    pub budget: Arc<Budget>,
+    /// The latencies of requests.
+    pub request_times: RequestTimes,
+    /// The idle time of the threads that serve clients.
+    pub idle: Idle,
+}
+
+impl AccessControl {
+    /// Creates the service, with the quotas in the node's cluster image.
+    pub fn new(node: Arc<Node>, listeners: Vec<Arc<Listener>>) -> Arc<Self> {
+        let config = node.config();
+        let descriptors = Descriptors::within(node.env.descriptors);
+        descriptors.tell_if_few(node.env.descriptors);
+        let service = AccessControl {
+            authorizer: config.authorizer().cloned(),
+            audit: Audit::default(),
+            quotas: Quotas::new(&config),
+            connections: Connections::new(descriptors.connections),
+            accept_rate: AcceptRate::default(),
+            connection_warnings: LogLimit::default(),
+            listeners,
+            open_connections: OpenConnections::default(),
+            budget: Budget::new(node.memory.request_bytes),
+            request_times: RequestTimes::default(),
+            idle: Idle::default(),
+            node,
+        };
+        service.apply_quotas();
+        Arc::new(service)
+    }
+
+    /// Returns false if everybody may do everything.
+    pub fn has_acls(&self) -> bool {
+        self.authorizer.is_some()
+    }
+
+    /// Returns false if no client has a quota.
+    pub fn has_quotas(&self) -> bool {
+        self.quotas.are_set()
+    }
+
+    /// Applies the quotas in the current cluster image.
+    pub fn apply_quotas(&self) {
+        self.quotas.take(&self.image());
+    }
+}
+
+impl Deref for AccessControl {
+    type Target = Node;
+
+    fn deref(&self) -> &Node {
+        &self.node
+    }
+}

@@ -1,0 +1,29 @@
+//! Passes the requests of other brokers to the services.
+
+use bytes::Bytes;
+use node::{PeerRequest, kinds};
+use peer::Message;
+
+use crate::broker::Broker;
+
+impl Broker {
+    /// Answers a call of one of the [`kinds`].
+    pub async fn answer_call(&self, kind: u8, body: Bytes) -> Result<Message, String> {
+        match kind {
+            kinds::ENLIST => transactions::Enlisted::serve(&self.transactions, body).await,
+            kinds::END_TRANSACTION => transactions::EndInShard::serve(&self.transactions, body).await,
+            kinds::OPEN_TRANSACTION => transactions::HasOpen::serve(&self.transactions, body).await,
+            kinds::APPEND => partitions::AppendRequest::serve(&self.partitions, body).await,
+            kinds::SCHEMAS => partitions::FindUnknown::serve(&self.partitions, body).await,
+            kinds::TIERS => partitions::DescribeTiers::serve(&self.partitions, body).await,
+            kinds::CLOSE_SHARES | kinds::DESCRIBE_SHARES | kinds::SHARE_STATE | kinds::QUEUE | kinds::ENVELOPES => {
+                self.queues.answer_call(kind, body).await
+            }
+            kinds::KNOWN_OBJECTS => maintenance::ListKnownObjects::serve(&self.maintenance, body).await,
+            kinds::DESCRIBE => health::Describe::serve(&self.health, body).await,
+            kinds::MIRROR => mirror::answer_call(self.mirrors.clone(), &body).await.map(|it| Bytes::from(it).into()),
+            kinds::LED => metrics::serve_leader_report(self.metrics.clone()).await,
+            other => Err(format!("calls of kind {other} are not known to this version")),
+        }
+    }
+}

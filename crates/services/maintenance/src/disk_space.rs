@@ -1,0 +1,45 @@
+//! Measures the free space on the disk. Records are rejected while there is too little (`partitions::DiskSpace`).
+//! This is a separate task, because a checkpoint may take long, especially on a full disk. It also logs a disk that hangs.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::forecast::DiskUsage;
+use crate::service::Maintenance;
+
+/// The interval at which the free space is measured.
+const MEASURE_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Measures the free space until the broker stops.
+pub(crate) async fn run(service: Arc<Maintenance>) {
+    let mut was_hung = false;
+    loop {
+        if service.stop.requested_within(MEASURE_INTERVAL).await {
+            return;
+        }
+        let hung = service.hung_disk();
+        match (std::mem::replace(&mut was_hung, hung.is_some()), hung) {
+            (false, Some(problem)) => tracing::error!("{}; {}", problem.what, problem.hint),
+            (true, None) => tracing::info!("the disk responds again"),
+            _ => {}
+        }
+        if let Some(available_bytes) = service.partitions.disk_space.measure(&service.journal) {
+            service.counters.disk.note(available_bytes);
+        }
+    }
+}
+
+impl Maintenance {
+    /// Returns the size and the free space of the disk, or `None` if they are unknown.
+    pub fn disk_usage(&self) -> Option<DiskUsage> {
+        let dir = self.config().data_dir();
+        let available_bytes = self.env.disk.available_bytes(&dir).ok()?;
+        let reserve_bytes = self.sizes.reserve_bytes;
+        Some(DiskUsage {
+            total_bytes: self.env.disk.total_bytes(&dir).ok().flatten(),
+            available_bytes,
+            reserve_bytes,
+            full_in: self.counters.disk.full_in(available_bytes, reserve_bytes),
+        })
+    }
+}

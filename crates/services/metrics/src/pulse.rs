@@ -1,0 +1,83 @@
+//! The few numbers that the console plots over the last hours.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use access::Phase;
+use futures::future::join_all;
+use maintenance::DiskUsage;
+use model::{BrokerId, Times};
+
+use crate::leader_report::LeaderReport;
+use crate::service::Metrics;
+
+/// A sample of a broker's metrics, and of the consumer group lag in its cluster.
+#[derive(Clone, Debug, Default)]
+pub struct Pulse {
+    /// The latencies of all Produce requests since the broker started.
+    pub writes: Times,
+    /// The disk's size and free space, or `None` if unknown.
+    pub disk: Option<DiskUsage>,
+    /// The consumer groups with lag.
+    pub behind: Vec<GroupBehind>,
+}
+
+/// A consumer group with lag.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GroupBehind {
+    /// The group's name.
+    pub group: String,
+    /// The total lag, in records.
+    pub records: i64,
+    /// The committed offset of each topic and partition that has lag.
+    pub offsets: Vec<((String, i32), i64)>,
+}
+
+impl Metrics {
+    /// Takes a sample. This sends a request to every other broker, so call it at most once a minute.
+    pub async fn pulse(self: &Arc<Self>) -> Pulse {
+        let others: Vec<BrokerId> =
+            self.image().live_brokers().map(|broker| broker.id).filter(|id| *id != self.id()).collect();
+        let (here, there) = tokio::join!(self.own_report(), join_all(others.into_iter().map(|id| self.report_of(id))));
+        let service = self.clone();
+        let put_together = move || {
+            let produce = |(api, phase, _): &(&str, Phase, Times)| *api == "Produce" && *phase == Phase::Total;
+            Pulse {
+                writes: service
+                    .access
+                    .request_times
+                    .times()
+                    .into_iter()
+                    .find(produce)
+                    .map(|it| it.2)
+                    .unwrap_or_default(),
+                disk: service.maintenance.disk_usage(),
+                behind: service.behind(there.into_iter().flatten().chain([here]).collect()),
+            }
+        };
+        self.env.blocking(put_together).await
+    }
+
+    fn behind(&self, report: Vec<LeaderReport>) -> Vec<GroupBehind> {
+        let image = self.image();
+        let partitions = report.iter().flat_map(|report| &report.partitions);
+        let ends: BTreeMap<_, _> = partitions
+            .flat_map(|(topic, led)| led.iter().map(move |offsets| ((*topic, offsets.index), offsets.end)))
+            .collect();
+        let groups = report.iter().flat_map(|report| &report.groups);
+        let behind = groups.map(|group| {
+            let mut behind = GroupBehind { group: group.group.clone(), records: 0, offsets: Vec::new() };
+            for (name, offsets) in &group.topics {
+                let Some(topic) = image.topic(name) else { continue };
+                for (index, offset) in offsets {
+                    if let Some(end) = ends.get(&(topic.id, *index)).filter(|end| *end > offset) {
+                        behind.records += end - offset;
+                        behind.offsets.push(((name.clone(), *index), *offset));
+                    }
+                }
+            }
+            behind
+        });
+        behind.filter(|group| group.records > 0).collect()
+    }
+}

@@ -1,0 +1,43 @@
+//! Appends records to partitions and reads them, for every protocol.
+//!
+//! This crate enforces the rules itself. A batch reaches a shard only as an [`Admitted`], which proves the ACL, the
+//! leader's lease, the backup's fence, the disk space and the topic's settings. A read needs a [`Reader`], which has the
+//! client's identity.
+//!
+//! | module | job |
+//! |---|---|
+//! | `service` | the state that all modules share |
+//! | `append` | checks batches, proposes them, and waits until they are durable |
+//! | `read` | reads records, and waits for new ones |
+//! | `delete_records` | raises log start offsets |
+//! | `topic_kinds` | topics that clients may not write to: queues, and the copies of mirrors |
+//! | `tiers` | asks which segments of other replicas are in the bucket |
+//! | `traffic` | counts the records that clients write and read |
+
+mod append;
+mod delete_records;
+mod read;
+mod service;
+mod tiers;
+mod topic_kinds;
+mod traffic;
+
+pub use append::admission::{Admitted, TopicRef, Writable, Write};
+pub use append::backpressure::{Backpressure, wait_for_disk, write_back};
+pub use append::deadline::Deadline;
+pub use append::disk_space::DiskSpace;
+pub use append::own_records::AppendRequest;
+pub use append::pipeline::TransactionOptions;
+pub use append::rejected::Rejected;
+pub use append::schemas::FindUnknown;
+pub use read::failed_reads::{FailedReads, log_error_code};
+pub use read::nearby::Nearness;
+pub use read::once::{Reader, check_epoch};
+pub use read::part::{Key, PartitionRead, Read};
+pub use read::remote::{RemoteReads, RemoteRequest};
+pub use read::wait::{read_enough, read_once};
+pub use service::Partitions;
+pub use shard::{ActiveProducer, Appended, Partition};
+pub use tiers::{DescribeTiers, TieredReplica};
+pub use topic_kinds::{QUEUE_SOURCE, is_queue, prefetch_of, read_only_reason, source_of};
+pub use traffic::{TopicTraffic, Traffic};

@@ -1,0 +1,114 @@
+//! Remembers the partitions that can't be read here. A file that can't be opened is found only by a read.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use controller::ClusterImage;
+use log::LogError;
+use model::{ErrorCode, Mutex, PartitionId};
+use node::Problem;
+use shard::Partition;
+
+use crate::service::Partitions;
+
+/// The maximum number of partitions that are remembered. Any further failures would only share the same cause.
+const MAX_PARTITIONS: usize = 100;
+
+impl Partitions {
+    /// Logs a failed read from `offset` on, lists it as a problem, and requests a repair. Returns the client's error code.
+    pub fn report_failed_read(&self, partition: &Partition, offset: i64, reason: &LogError) -> ErrorCode {
+        if !matches!(reason, LogError::OffsetOutOfRange { .. }) {
+            tracing::error!(topic = %partition.topic, partition = partition.id.index, %reason, "a read failed");
+            self.failed_reads.add(partition.id, offset, reason);
+            self.repair_requests
+                .add(partition.id, if let LogError::Corrupt { from, .. } = reason { *from } else { offset });
+        }
+        log_error_code(reason)
+    }
+}
+
+/// Returns the error code for a client whose partition log can't be read.
+pub fn log_error_code(error: &LogError) -> ErrorCode {
+    match error {
+        LogError::OffsetOutOfRange { .. } => ErrorCode::OffsetOutOfRange,
+        LogError::Corrupt { .. } => ErrorCode::CorruptMessage,
+        LogError::NotAtEnd { .. } => ErrorCode::UnknownServerError,
+        LogError::Io { .. } | LogError::SyncFailed { .. } | LogError::SyncFailedBefore { .. } => {
+            ErrorCode::KafkaStorageError
+        }
+    }
+}
+
+/// The reads that have failed, and have not succeeded since.
+#[derive(Default)]
+pub struct FailedReads {
+    /// False while `failed` is empty, so that a successful read takes no lock.
+    has_any: AtomicBool,
+    /// The offset of the last failed read of each partition, and the reason.
+    failed: Mutex<BTreeMap<PartitionId, (i64, String)>>,
+}
+
+impl FailedReads {
+    /// Notes that the records from this offset on can't be read.
+    pub(crate) fn add(&self, partition: PartitionId, offset: i64, reason: &dyn std::fmt::Display) {
+        let mut failed = self.failed.lock();
+        if failed.len() < MAX_PARTITIONS || failed.contains_key(&partition) {
+            failed.insert(partition, (offset, reason.to_string()));
+            self.has_any.store(true, Ordering::Relaxed);
+        }
+    }
+
+    /// Notes that the records from this offset on were read.
+    pub fn remove(&self, partition: PartitionId, offset: i64) {
+        if !self.has_any.load(Ordering::Relaxed) {
+            return;
+        }
+        let mut failed = self.failed.lock();
+        if failed.get(&partition).is_some_and(|(known, _)| *known == offset) {
+            failed.remove(&partition);
+        }
+        self.has_any.store(!failed.is_empty(), Ordering::Relaxed);
+    }
+
+    /// Returns the problem, unless there is none. Partitions that were deleted are forgotten.
+    pub fn problem(&self, image: &ClusterImage) -> Option<Problem> {
+        let mut failed = self.failed.lock();
+        failed.retain(|partition, _| image.partition(*partition).is_some());
+        let (partition, (offset, reason)) = failed.first_key_value()?;
+        let name = image.topic_by_id(partition.topic).map(|topic| topic.name.to_string()).unwrap_or_default();
+        let more = match failed.len() {
+            1 => String::new(),
+            all => format!(" (and {} more partitions)", all - 1),
+        };
+        let what =
+            format!("{name}-{} can't be read on this broker from offset {offset}: {reason}{more}", partition.index);
+        let hint = "make the file or the object readable again, or restore it; the next read of that offset clears \
+                      this problem. If the records are lost, move consumers past them";
+        Some(Problem::limited(what, hint))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use model::TopicId;
+
+    use super::*;
+
+    #[test]
+    fn a_read_is_forgotten_when_the_same_records_were_read() {
+        let (reads, id) = (FailedReads::default(), PartitionId { topic: TopicId(uuid::Uuid::from_u128(1)), index: 0 });
+        let known = || reads.failed.lock().len();
+        reads.add(id, 7, &"denied");
+        reads.remove(id, 8);
+        assert_eq!(known(), 1, "other records");
+        reads.remove(id, 7);
+        assert_eq!((known(), reads.has_any.load(Ordering::Relaxed)), (0, false));
+    }
+
+    #[test]
+    fn partitions_that_do_not_exist_are_no_problem() {
+        let (reads, id) = (FailedReads::default(), PartitionId { topic: TopicId(uuid::Uuid::from_u128(1)), index: 0 });
+        reads.add(id, 7, &"denied");
+        assert_eq!(reads.problem(&ClusterImage::default()), None);
+    }
+}

@@ -1,0 +1,86 @@
+//! Waits until there is enough data to answer a fetch.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::select;
+use model::ErrorCode;
+use shard::{Partition, Wait};
+use tokio::time::{Instant, timeout_at};
+
+use crate::read::once::{Reader, is_cold, read_all};
+use crate::read::part::{PartitionRead, Read};
+use crate::service::Partitions;
+
+/// Reads until there are `min_bytes`, an error occurs, or the deadline is reached. Returns the last read. A fetch that
+/// has no records yet, and is waiting for tiered storage, waits at least `remote.fetch.max.wait.ms`.
+pub async fn read_enough(
+    service: &Arc<Partitions>,
+    wanted: &Arc<[PartitionRead]>,
+    reader: &Reader,
+    min_bytes: usize,
+    deadline: Instant,
+) -> Vec<Read> {
+    let mut read = read_once(service, wanted, reader).await;
+    if !is_enough(&read, min_bytes) && (Instant::now() < deadline || is_pending(&read)) {
+        let partitions: Vec<Arc<Partition>> = read.iter().filter_map(|read| read.partition.clone()).collect();
+        let wait = Wait::on(partitions);
+        let begun = Instant::now();
+        // A record that was appended after the first read and before the wait began wakes nobody, so read again.
+        loop {
+            let finished = is_pending(&read).then(|| Box::pin(service.remote_reads.finished()));
+            read = read_once(service, wanted, reader).await;
+            if is_enough(&read, min_bytes) {
+                break;
+            }
+            let waited = match finished {
+                _ if !is_pending(&read) => timeout_at(deadline, wait.changed()).await.map(drop),
+                None => Ok(()), // read again, and listen for the end of the background reads from before
+                Some(finished) => {
+                    let is_empty = read.iter().all(|read| read.records.is_empty());
+                    let min_wait =
+                        Duration::from_millis(if is_empty { service.config().remote_fetch_max_wait_ms() } else { 0 });
+                    timeout_at(deadline.max(begun + min_wait), select(Box::pin(wait.changed()), finished))
+                        .await
+                        .map(drop)
+                }
+            };
+            if waited.is_err() {
+                break;
+            }
+        }
+        service.access.request_times.waited(begun.elapsed());
+    }
+    send_back_to_leader(read, min_bytes)
+}
+
+/// Reads on this thread if all records are in memory, and otherwise on a thread for blocking work.
+pub async fn read_once(service: &Arc<Partitions>, wanted: &Arc<[PartitionRead]>, reader: &Reader) -> Vec<Read> {
+    if !is_cold(service, wanted, reader) {
+        return read_all(service, wanted, reader, false);
+    }
+    let (at, cold, reader) = (service.clone(), wanted.clone(), reader.clone());
+    service.env.blocking(move || read_all(&at, &cold, &reader, true)).await
+}
+
+/// Redirects a consumer to the leader for the partitions where it is ahead of this follower, unless the read as a whole
+/// has enough bytes. The leader has the records, or knows that the offset does not exist.
+fn send_back_to_leader(read: Vec<Read>, min_bytes: usize) -> Vec<Read> {
+    let bytes: usize = read.iter().map(Read::bytes).sum();
+    if bytes > 0 && bytes >= min_bytes {
+        return read;
+    }
+    // After this error, consumers fetch from the leader again.
+    let send_back = |read: Read| if read.is_ahead { Read::failed(ErrorCode::OffsetNotAvailable) } else { read };
+    read.into_iter().map(send_back).collect()
+}
+
+fn is_enough(read: &[Read], min_bytes: usize) -> bool {
+    let bytes: usize = read.iter().map(Read::bytes).sum();
+    let has_message = |read: &Read| read.error.is_some() || read.diverging.is_some() || read.preferred.is_some();
+    (bytes >= min_bytes && (bytes > 0 || !is_pending(read))) || read.iter().any(has_message)
+}
+
+fn is_pending(read: &[Read]) -> bool {
+    read.iter().any(|read| read.is_pending)
+}

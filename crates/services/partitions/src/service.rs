@@ -1,0 +1,74 @@
+//! The state of the paths on which records are written and read.
+
+use std::ops::Deref;
+use std::sync::Arc;
+
+use access::AccessControl;
+use backup_sync::BackupSync;
+use node::{LogLimit, Node};
+use transactions::Transactions;
+
+use crate::append::backpressure::Backpressure;
+use crate::append::disk_space::DiskSpace;
+use crate::append::known_schemas::KnownSchemas;
+use crate::append::recompression::Recompressions;
+use crate::read::failed_reads::FailedReads;
+use crate::read::remote::RemoteReads;
+use crate::traffic::TopicTraffic;
+
+/// The partitions of a broker, as clients use them.
+pub struct Partitions {
+    node: Arc<Node>,
+    pub(crate) access: Arc<AccessControl>,
+    pub(crate) backups: Arc<BackupSync>,
+    pub(crate) transactions: Arc<Transactions>,
+    pub(crate) recompressions: Recompressions,
+    pub(crate) schemas: KnownSchemas,
+    /// The free space that appends may use.
+    pub disk_space: DiskSpace,
+    /// Delays appends while the disk is behind.
+    pub backpressure: Backpressure,
+    /// The partitions that can't be read.
+    pub failed_reads: FailedReads,
+    /// The reads of tiered segments.
+    pub remote_reads: RemoteReads,
+    /// The limit for warnings about records.
+    pub record_warnings: Arc<LogLimit>,
+    /// The traffic of each topic.
+    pub traffic: TopicTraffic,
+}
+
+impl Partitions {
+    /// Creates the service, and measures the free space on the disk.
+    pub fn new(
+        node: Arc<Node>,
+        access: Arc<AccessControl>,
+        backups: Arc<BackupSync>,
+        transactions: Arc<Transactions>,
+    ) -> Arc<Self> {
+        let disk_space = DiskSpace::new(node.env.disk.clone(), node.config().data_dir(), node.sizes);
+        disk_space.measure(&node.journal);
+        Arc::new(Partitions {
+            access,
+            backups,
+            transactions,
+            recompressions: Recompressions::new(node.memory.recompressions),
+            schemas: KnownSchemas::default(),
+            disk_space,
+            backpressure: Backpressure::default(),
+            failed_reads: FailedReads::default(),
+            remote_reads: RemoteReads::new(node.memory.bucket_reads),
+            record_warnings: Arc::default(),
+            traffic: TopicTraffic::default(),
+            node,
+        })
+    }
+}
+
+impl Deref for Partitions {
+    type Target = Node;
+
+    fn deref(&self) -> &Node {
+        &self.node
+    }
+}

@@ -1,0 +1,34 @@
+//! Recognizes the topics that clients may not write to: queues, and the copies of mirrors.
+
+use controller::TopicImage;
+
+/// The topic setting that makes a topic a queue, and names its source.
+pub const QUEUE_SOURCE: &str = "queue.topic";
+
+/// The topic setting for the number of records that a consumer gets before it acknowledges one.
+const PREFETCH: &str = "queue.prefetch";
+
+/// Returns true if the partitions of a topic deliver the records of another one.
+pub fn is_queue(topic: &TopicImage) -> bool {
+    source_of(topic).is_some()
+}
+
+/// Returns the topic whose records a queue delivers, or `None` if the topic is not a queue.
+pub fn source_of(topic: &TopicImage) -> Option<&str> {
+    topic.configs.get(QUEUE_SOURCE).map(String::as_str).filter(|source| !source.is_empty())
+}
+
+/// Returns the number of records that a consumer of a queue may have at a time.
+pub fn prefetch_of(queue: &TopicImage) -> usize {
+    queue.configs.get(PREFETCH).and_then(|value| value.parse().ok()).unwrap_or(1)
+}
+
+/// Returns the reason why clients can't change a topic, if it is a mirror's copy.
+pub fn read_only_reason(topic: &TopicImage) -> Option<String> {
+    let name = &topic.name;
+    let mirror = &topic.mirrored()?.mirror;
+    Some(format!(
+        "{name} is a read-only copy in the mirror '{mirror}'; use the source cluster, or run `tidelog mirror promote \
+         {mirror} --topic {name}`"
+    ))
+}

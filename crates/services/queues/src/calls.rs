@@ -1,0 +1,28 @@
+//! Answers the requests that queues send between brokers.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use node::{PeerRequest, kinds};
+use peer::Message;
+
+use crate::lanes::source::Order;
+use crate::push::transport::Envelopes;
+use crate::service::Queues;
+use crate::shares::close::CloseShares;
+use crate::shares::describe::DescribeShares;
+use crate::shares::state::ShareStates;
+
+impl Queues {
+    /// Answers a call of one of the [`kinds`] that are about queues.
+    pub async fn answer_call(self: &Arc<Self>, kind: u8, body: Bytes) -> Result<Message, String> {
+        match kind {
+            kinds::CLOSE_SHARES => CloseShares::serve(self, body).await,
+            kinds::DESCRIBE_SHARES => DescribeShares::serve(self, body).await,
+            kinds::SHARE_STATE => ShareStates::serve(self, body).await,
+            kinds::QUEUE => Order::serve(self, body).await,
+            kinds::ENVELOPES => Envelopes::serve(self, body).await,
+            other => Err(format!("calls of kind {other} are not about queues")),
+        }
+    }
+}

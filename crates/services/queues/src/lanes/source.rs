@@ -1,0 +1,220 @@
+//! Takes records for a lane, and acknowledges them. A lane is a partition of a queue, which delivers the records of
+//! another topic, the source. The leaders of the source topic, which may be other brokers, lock records for the lane.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::{join_all, select_all};
+use model::{BrokerId, ErrorCode, PartitionId};
+use node::{ByLeader, Outcome, PeerRequest, kinds};
+use partitions::source_of;
+use peer::BoxFuture;
+use serde::{Deserialize, Serialize};
+use shard::Wait;
+use share::Verdict;
+use tokio::time::{Instant, timeout_at};
+
+use crate::lanes::reference::{ClientTag, Reference};
+use crate::lanes::take::Message;
+use crate::service::Queues;
+use crate::shares::sessions::Member;
+use crate::shares::workers::Worker;
+
+/// The maximum time to wait for records at another broker. Afterwards, the lane looks up the leaders of the source
+/// topic again.
+const MAX_WAIT: Duration = Duration::from_secs(2);
+
+/// The backoff after a request to a leader has failed.
+pub(super) const RETRY_BACKOFF: Duration = Duration::from_millis(100);
+
+/// A request to the leader of source partitions (`Take`, `Settle`, `Wait`), or to the leader of a lane (`Commit`, `Clear`).
+#[derive(Serialize, Deserialize)]
+pub(crate) enum Order {
+    Take {
+        queue: String,
+        member: String,
+        partitions: Vec<PartitionId>,
+        most: usize,
+        /// The consumer of the lane. Earlier versions do not send it.
+        #[serde(default)]
+        worker: Worker,
+    },
+    Settle {
+        queue: String,
+        member: String,
+        records: Vec<(PartitionId, i64)>,
+        verdict: Verdict,
+    },
+    Wait {
+        queue: String,
+        partitions: Vec<PartitionId>,
+        at_most_ms: u64,
+    },
+    Commit {
+        lane: PartitionId,
+        offset: i64,
+        /// The client that commits. Earlier versions do not send it.
+        #[serde(default)]
+        client: Option<ClientTag>,
+    },
+    Clear {
+        lane: PartitionId,
+    },
+}
+
+impl PeerRequest for Order {
+    const KIND: u8 = kinds::QUEUE;
+    type Service = Queues;
+    /// The records that were taken.
+    type Response = Outcome<Vec<Message>>;
+
+    fn answer(self, service: Arc<Queues>) -> BoxFuture<Outcome<Vec<Message>>> {
+        Box::pin(async move { service.execute(self).await.into() })
+    }
+}
+
+impl Queues {
+    /// Returns the partitions of a topic by the brokers that lead them.
+    fn leaders_of(&self, topic: &str) -> BTreeMap<BrokerId, Vec<PartitionId>> {
+        let image = self.image();
+        self.by_leader(image.topic(topic).into_iter().flat_map(|topic| topic.ids()), |id| *id).led
+    }
+
+    /// Returns the source partitions of a queue that starts at the earliest offset. For such a queue it does not matter
+    /// when the share-partition state is initialized, so any request may do that. Returns an empty list if the queue
+    /// starts elsewhere, or does not exist.
+    pub fn partitions_of_queue(&self, queue: &str) -> Vec<PartitionId> {
+        let image = self.image();
+        let source = image.topic(queue).and_then(|queue| image.topic(source_of(queue)?));
+        let Some(source) = source.filter(|_| self.shares.settings_of(self, queue).begins_with_first()) else {
+            return Vec::new();
+        };
+        source.ids().collect()
+    }
+
+    /// Acquires up to `most` available records of the source topic for a lane. Each call starts at a different broker
+    /// and partition, so that none is starved.
+    pub(crate) async fn take_records(
+        self: &Arc<Self>,
+        queue: &Arc<str>,
+        member: &Arc<str>,
+        source: &str,
+        lane: i32,
+        most: usize,
+        worker: &Worker,
+    ) -> Result<Vec<Message>, ErrorCode> {
+        let mut leaders: Vec<(BrokerId, Vec<PartitionId>)> = self.leaders_of(source).into_iter().collect();
+        let turn = usize::try_from(lane).unwrap_or(0).wrapping_add(self.lanes.next_turn());
+        let count = leaders.len().max(1);
+        leaders.rotate_left(turn % count);
+        let mut taken = Vec::new();
+        let mut failed = Ok(());
+        for (leader, mut partitions) in leaders {
+            let first = turn % partitions.len();
+            partitions.rotate_left(first);
+            let queue = queue.to_string();
+            let member = member.to_string();
+            let order = Order::Take { queue, member, partitions, most: most - taken.len(), worker: worker.clone() };
+            match self.send_order(leader, order).await {
+                Ok(messages) => taken.extend(messages),
+                Err(err) => failed = Err(err),
+            }
+            if taken.len() >= most {
+                break;
+            }
+        }
+        if taken.is_empty() { failed.map(|()| taken) } else { Ok(taken) }
+    }
+
+    /// Applies a verdict, such as accept or release, to records that a lane has acquired. Sends it to the leaders of
+    /// the records' partitions.
+    pub(crate) async fn settle(
+        self: &Arc<Self>,
+        queue: &str,
+        member: &str,
+        records: &[Reference],
+        verdict: Verdict,
+    ) -> Result<(), ErrorCode> {
+        let records = records.iter().map(|record| (record.partition, record.offset));
+        let ByLeader { led, leaderless } = self.by_leader(records, |(partition, _)| *partition);
+        // Records of a deleted topic need no verdict.
+        if leaderless.iter().any(|(_, reason)| *reason != ErrorCode::UnknownTopicId) {
+            return Err(ErrorCode::LeaderNotAvailable);
+        }
+        let orders = led.into_iter().map(|(leader, records)| {
+            let queue = queue.to_owned();
+            let member = member.to_owned();
+            self.send_order(leader, Order::Settle { queue, member, records, verdict })
+        });
+        join_all(orders).await.into_iter().try_for_each(|settled| settled.map(drop))
+    }
+
+    /// Waits until the source topic may have an available record for a queue.
+    pub(crate) async fn wait_for_source(self: &Arc<Self>, queue: &str, source: &str, deadline: Instant) {
+        let at_most = deadline.saturating_duration_since(Instant::now()).min(MAX_WAIT);
+        let at_most_ms = u64::try_from(at_most.as_millis()).unwrap_or(0);
+        let waits = self.leaders_of(source).into_iter().map(|(leader, partitions)| {
+            let order = Order::Wait { queue: queue.to_owned(), partitions, at_most_ms };
+            Box::pin(async move {
+                if self.send_order(leader, order).await.is_err() {
+                    tokio::time::sleep(RETRY_BACKOFF).await;
+                }
+            })
+        });
+        let waits: Vec<_> = waits.collect();
+        if waits.is_empty() { tokio::time::sleep(RETRY_BACKOFF).await } else { drop(select_all(waits).await) }
+    }
+
+    pub(super) async fn send_order(
+        self: &Arc<Self>,
+        leader: BrokerId,
+        order: Order,
+    ) -> Result<Vec<Message>, ErrorCode> {
+        order.send(self, leader).await.map_err(|_| ErrorCode::LeaderNotAvailable)?.into_result()
+    }
+
+    /// Executes an order for partitions that this broker leads.
+    async fn execute(self: &Arc<Self>, order: Order) -> Result<Vec<Message>, ErrorCode> {
+        match order {
+            Order::Take { queue, member, partitions, most, worker } => {
+                self.take_local(Member { group: queue.into(), id: member.into() }, partitions, most, worker).await
+            }
+            Order::Settle { queue, member, records, verdict } => {
+                let member = Member { group: queue.into(), id: member.into() };
+                self.settle_local(&member, records, verdict).await.map(|()| Vec::new())
+            }
+            Order::Wait { queue, partitions, at_most_ms } => {
+                let deadline = Instant::now() + Duration::from_millis(at_most_ms);
+                self.wait_here(&queue.into(), &partitions, deadline).await.map(|()| Vec::new())
+            }
+            Order::Commit { lane, offset, client } => {
+                Box::pin(self.commit_lane(lane, offset, client)).await.map(|()| Vec::new())
+            }
+            Order::Clear { lane } => self.lane(lane)?.clear(self).await.map(|()| Vec::new()),
+        }
+    }
+
+    /// Waits for an available record in partitions that this broker leads.
+    async fn wait_here(
+        self: &Arc<Self>,
+        queue: &Arc<str>,
+        partitions: &[PartitionId],
+        deadline: Instant,
+    ) -> Result<(), ErrorCode> {
+        let settings = self.shares.settings_of(self, queue);
+        let mut opened = Vec::with_capacity(partitions.len());
+        for &id in partitions {
+            opened.push(self.share_partition(queue, id, &settings).await?);
+        }
+        let wait = Wait::on(opened.iter().map(|partition| partition.partition.replica.clone()));
+        loop {
+            let now = self.shares.now();
+            let has_some = opened.iter().any(|partition| partition.has_free_records(now, &settings));
+            if has_some || Instant::now() >= deadline {
+                return Ok(());
+            }
+            timeout_at(self.shares.next_expiry(&opened, deadline), wait.changed()).await.ok();
+        }
+    }
+}

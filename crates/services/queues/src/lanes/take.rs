@@ -1,0 +1,182 @@
+//! Acquires and decodes records for a lane, which is one partition of a queue. This code runs on the leader of the
+//! source topic's partitions.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use model::{ErrorCode, PartitionId};
+use record::{BatchError, BatchView, Header, MAX_DECOMPRESSED_BATCH_BYTES, Records};
+use serde::{Deserialize, Serialize};
+use serde_bytes::ByteBuf;
+use share::Verdict;
+use tokio::time::Instant;
+
+use crate::lanes::reference::Reference;
+use crate::service::Queues;
+use crate::shares::acquire::Taken;
+use crate::shares::fetch::ShareFetch;
+use crate::shares::sessions::Member;
+use crate::shares::workers::Worker;
+
+/// The maximum number of bytes that a lane takes at once.
+const TAKE_BYTES: usize = 1 << 20;
+
+/// The header with a record's delivery count, including the current delivery.
+pub(super) const ATTEMPT: &str = "queue.attempt";
+
+/// A record that a lane has taken. Sent between brokers: see [`Order`](super::source::Order).
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Message {
+    partition: PartitionId,
+    offset: i64,
+    pub(crate) deliveries: i16,
+    pub(super) timestamp: i64,
+    #[serde(with = "serde_bytes")]
+    pub(super) key: Option<Vec<u8>>,
+    #[serde(with = "serde_bytes")]
+    pub(super) value: Option<Vec<u8>>,
+    pub(super) headers: Vec<(ByteBuf, Option<ByteBuf>)>,
+}
+
+impl Message {
+    pub(crate) fn to_queue_message(&self) -> push_queue::Message {
+        let headers = self.headers.iter().map(|(key, value)| (&key[..], value.as_ref().map_or(&[][..], |it| it)));
+        let attempt = self.deliveries.to_string();
+        let headers = headers.chain([(ATTEMPT.as_bytes(), attempt.as_bytes())]);
+        let [key, value] = [&self.key, &self.value].map(|it| it.as_deref().unwrap_or_default());
+        push_queue::Message::new(self.timestamp, key, value, headers)
+    }
+
+    pub(crate) fn reference(&self) -> Reference {
+        Reference { partition: self.partition, offset: self.offset }
+    }
+}
+
+/// The records of a partition that a lane has acquired.
+#[derive(Default)]
+struct Decoded {
+    messages: Vec<Message>,
+    /// The offsets without a record, which compaction has removed.
+    gaps: Vec<i64>,
+    /// The offsets in corrupt or unreadable batches, and the reason.
+    corrupt: Vec<i64>,
+    reason: Option<(ErrorCode, String)>,
+}
+
+impl Queues {
+    /// Acquires records in partitions that this broker leads. Returns at once if there are none.
+    pub(super) async fn take_local(
+        self: &Arc<Self>,
+        member: Member,
+        partitions: Vec<PartitionId>,
+        max_records: usize,
+        worker: Worker,
+    ) -> Result<Vec<Message>, ErrorCode> {
+        let settings = self.shares.settings_of(self, &member.group);
+        let wanted = ShareFetch {
+            partitions,
+            max_bytes: TAKE_BYTES,
+            max_records: i64::try_from(max_records).unwrap_or(i64::MAX),
+            whole_batches: false,
+            deadline: Instant::now(),
+            worker,
+            disconnected: None,
+        };
+        // Fetches again if all acquired offsets were gaps left by compaction.
+        loop {
+            let mut messages = Vec::new();
+            let mut last_error = Ok(());
+            let mut has_gaps = false;
+            for (partition, taken) in self.share_fetch(&member, &settings, &wanted).await {
+                let taken = match taken {
+                    Ok(taken) => taken,
+                    Err(reason) => {
+                        last_error = Err(reason); // records of other partitions are locked already, and must be delivered
+                        continue;
+                    }
+                };
+                let decoded = decode(partition, &taken);
+                if let (Some((code, reason)), Some(first)) = (decoded.reason, decoded.corrupt.first()) {
+                    tracing::error!(%partition, offset = first, %reason, "a corrupt batch stays in its queue until it is repaired");
+                    self.repair_requests.add(partition, *first);
+                    last_error = Err(code);
+                }
+                has_gaps |= !decoded.gaps.is_empty();
+                messages.extend(decoded.messages);
+                for (offsets, verdict) in [(decoded.gaps, Verdict::Gap), (decoded.corrupt, Verdict::Undelivered)] {
+                    if !offsets.is_empty() {
+                        let records = offsets.into_iter().map(|offset| (partition, offset)).collect();
+                        self.settle_local(&member, records, verdict).await?;
+                    }
+                }
+            }
+            if !messages.is_empty() {
+                return Ok(messages);
+            }
+            last_error?;
+            if !has_gaps {
+                return Ok(messages);
+            }
+        }
+    }
+}
+
+/// Decodes the acquired records of a partition.
+fn decode(partition: PartitionId, taken: &Taken) -> Decoded {
+    let mut decoded = Decoded::default();
+    let acquired = taken.acquired.iter().flat_map(|run| (run.first..=run.last).map(|at| (at, run.deliveries)));
+    let mut acquired: BTreeMap<i64, i16> = acquired.collect();
+    let mut copies = Vec::with_capacity(taken.records.len());
+    for chunk in &taken.records {
+        match chunk.read() {
+            Ok(bytes) => copies.push(bytes),
+            // The next attempt acquires only the records before the unreadable position.
+            Err(reason) => {
+                let reason = Some((ErrorCode::KafkaStorageError, reason.to_string()));
+                return Decoded { corrupt: acquired.into_keys().collect(), reason, ..decoded };
+            }
+        }
+    }
+    for batch in copies.iter().flat_map(|bytes| BatchView::all(bytes)) {
+        let after_batch = acquired.split_off(&(batch.head().last_offset() + 1));
+        let mut in_batch = std::mem::replace(&mut acquired, after_batch);
+        match decode_batch(partition, &batch, &mut in_batch) {
+            Ok(messages) => {
+                decoded.messages.extend(messages);
+                decoded.gaps.extend(in_batch.into_keys());
+            }
+            Err(reason) => {
+                decoded.corrupt.extend(in_batch.into_keys());
+                decoded.reason = Some((ErrorCode::CorruptMessage, reason.to_string()));
+            }
+        }
+    }
+    decoded
+}
+
+/// Returns the records of a batch whose offsets are in `acquired`, and removes these offsets from `acquired`. Verifies
+/// the CRC first, because the lane's consumer gets the records in a new batch, whose checksum would hide any
+/// corruption.
+fn decode_batch(
+    partition: PartitionId,
+    batch: &BatchView<'_>,
+    acquired: &mut BTreeMap<i64, i16>,
+) -> Result<Vec<Message>, BatchError> {
+    batch.verify_crc()?;
+    let mut messages = Vec::new();
+    let header = |header: Header<'_>| (ByteBuf::from(header.key), header.value.map(ByteBuf::from));
+    for record in &Records::of(batch, MAX_DECOMPRESSED_BATCH_BYTES)? {
+        let record = record?;
+        let Some(deliveries) = acquired.remove(&record.offset) else { continue };
+        messages.push(Message {
+            partition,
+            offset: record.offset,
+            deliveries,
+            timestamp: record.timestamp,
+            key: record.key.map(<[u8]>::to_vec),
+            value: record.value.map(<[u8]>::to_vec),
+            headers: record.headers.iter().map(header).collect(),
+        });
+    }
+    Ok(messages)
+}

@@ -1,0 +1,121 @@
+//! Forwards the discarded messages of a queue to other queues.
+//!
+//! A message stays unfinished until all its copies are stored. So a full or unavailable queue delays dead letters and
+//! loses none, and a crash in between causes duplicates. Later letters overtake those that have failed.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use amqp_routing::QueueDefinition;
+use push_queue::{DeadLetter, Message, Notice, QueueError, QueueId};
+use tokio::sync::mpsc;
+use tokio::time::sleep;
+
+use crate::service::Queues;
+
+/// The first and the longest pause between attempts.
+const FIRST_BACKOFF_MS: i64 = 50;
+const MAX_BACKOFF_MS: i64 = 5000;
+
+/// No new letter is forwarded while the failed ones have this number or size.
+const MAX_FAILED: usize = 10_000;
+const MAX_FAILED_BYTES: usize = 32 << 20;
+
+/// A letter, with its copies that are not stored yet.
+type Unstored = (DeadLetter, Vec<(QueueId, Message)>);
+
+/// The letters of a queue that wait for another attempt.
+#[derive(Default)]
+pub(super) struct Failed {
+    letters: Vec<Unstored>,
+    bytes: usize,
+    pause_ms: i64,
+    /// The time of the next attempt.
+    pub(super) retry_ms: Option<i64>,
+}
+
+impl Failed {
+    pub(super) fn is_full(&self) -> bool {
+        self.letters.len() >= MAX_FAILED || self.bytes >= MAX_FAILED_BYTES
+    }
+
+    pub(super) fn is_due(&self, now_ms: i64) -> bool {
+        self.retry_ms.is_some_and(|retry_ms| !(now_ms + 1..=now_ms + MAX_BACKOFF_MS).contains(&retry_ms))
+    }
+}
+
+/// Makes one attempt with new letters, and with the failed ones if they are due. Returns those that are stored.
+pub(super) async fn forward(
+    service: Arc<Queues>,
+    queue: Arc<QueueDefinition>,
+    letters: Vec<DeadLetter>,
+    mut failed: Failed,
+) -> (Vec<DeadLetter>, Failed) {
+    // A message that no binding matches is dropped, so the bindings must not be outdated.
+    while service.refresh_topology().await.is_err() {
+        pause().await;
+    }
+    let image = service.image();
+    let now_ms = service.shares.now().wall_ms;
+    let mut attempt = Vec::new();
+    if failed.is_due(now_ms) {
+        (attempt, failed.bytes, failed.retry_ms) = (std::mem::take(&mut failed.letters), 0, None);
+    }
+    for letter in letters {
+        let copies = (service.push.route_dead_letter)(image.topology(), &queue, &letter, now_ms);
+        attempt.push((letter, copies));
+    }
+    let error = publish(&service, &mut attempt).await;
+    let stored = attempt.extract_if(.., |(_, copies)| copies.is_empty()).map(|(letter, _)| letter).collect();
+    failed.bytes += attempt.iter().map(|(letter, _)| letter.message.size_bytes()).sum::<usize>();
+    failed.letters.extend(attempt);
+    match (error, failed.retry_ms) {
+        (Some(reason), None) => {
+            let pause_ms = (2 * failed.pause_ms).clamp(FIRST_BACKOFF_MS, MAX_BACKOFF_MS);
+            if pause_ms == MAX_BACKOFF_MS && failed.pause_ms < MAX_BACKOFF_MS {
+                tracing::warn!(queue = %queue.name, %reason, "dead letters can't be stored; the broker retries");
+            }
+            (failed.pause_ms, failed.retry_ms) = (pause_ms, Some(service.shares.now().wall_ms + pause_ms));
+        }
+        (None, None) => failed = Failed::default(),
+        (_, Some(_)) => {}
+    }
+    (stored, failed)
+}
+
+/// Forwards letters until all are stored.
+pub(super) async fn forward_all(
+    service: Arc<Queues>,
+    queue: Arc<QueueDefinition>,
+    letters: Vec<DeadLetter>,
+    failed: Failed,
+) {
+    let (_, mut failed) = forward(service.clone(), queue.clone(), letters, failed).await;
+    while failed.retry_ms.is_some() {
+        pause().await;
+        (_, failed) = forward(service.clone(), queue.clone(), Vec::new(), failed).await;
+    }
+}
+
+async fn pause() {
+    sleep(Duration::from_millis(FIRST_BACKOFF_MS.unsigned_abs())).await;
+}
+
+/// Publishes copies, and keeps those that have failed. Returns the error of one of them.
+async fn publish(service: &Queues, letters: &mut [Unstored]) -> Option<QueueError> {
+    let (inbox, mut notices) = mpsc::unbounded_channel();
+    let mut errors = Vec::new();
+    for (queue, message) in letters.iter().flat_map(|(_, copies)| copies) {
+        service.push.client.publish(*queue, message.clone(), &inbox, errors.len() as u64);
+        errors.push(Some(QueueError::Unavailable));
+    }
+    drop(inbox); // the channel closes with the last result
+    while let Some(notice) = notices.recv().await {
+        if let Notice::Published(ticket, result) = notice {
+            errors[ticket as usize] = result.err().filter(|error| *error != QueueError::Deleted);
+        }
+    }
+    let mut has_failed = errors.iter().map(Option::is_some);
+    letters.iter_mut().for_each(|(_, copies)| copies.retain(|_| has_failed.next() == Some(true)));
+    errors.into_iter().flatten().next()
+}

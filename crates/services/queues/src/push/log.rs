@@ -1,0 +1,149 @@
+//! Reads and appends the messages of a durable queue, at the leader of its partition.
+
+use std::io;
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use log::{LogError, ReadRange};
+use model::ErrorCode;
+use node::LedPartition;
+use partitions::Rejected;
+use push_queue::Message;
+use record::{BatchBuilder, BatchError, BatchView, Header, MAX_DECOMPRESSED_BATCH_BYTES, Records};
+use shard::Partition;
+
+use crate::service::Queues;
+
+/// The bytes to read at a time, and the size of the messages after which no further batch is decompressed.
+const READ_BYTES: usize = 256 << 10;
+
+/// The maximum size of a batch with several messages.
+const BATCH_BYTES: usize = 512 << 10;
+
+/// A range of offsets, and all messages in it.
+pub(super) type Messages = (Range<i64>, Vec<(i64, Message)>);
+
+/// The reason why messages were not appended.
+pub(super) enum AppendError {
+    /// The topic rejects them, for this reason.
+    Rejected(String),
+    /// They may have been appended. The next leader must get them again.
+    NotLeader,
+}
+
+impl From<Rejected> for AppendError {
+    fn from(Rejected { code, message, .. }: Rejected) -> Self {
+        match code {
+            ErrorCode::NotLeaderOrFollower | ErrorCode::UnknownTopicId => AppendError::NotLeader,
+            _ => AppendError::Rejected(message.unwrap_or_else(|| code.name().to_owned())),
+        }
+    }
+}
+
+impl Queues {
+    /// Reads committed messages from the start of a range. Logs and reports an error, and then returns `None`.
+    pub(super) async fn read_messages(&self, led: &LedPartition, offsets: Range<i64>) -> Option<Messages> {
+        let from = offsets.start;
+        let partition = led.replica.clone();
+        let result = if led.log.is_remote(from) || led.log.is_cold(from, READ_BYTES) {
+            self.env.blocking(move || read(&partition, offsets)).await
+        } else {
+            read(&partition, offsets)
+        };
+        match result {
+            Ok(messages) => {
+                self.partitions.failed_reads.remove(led.id, from);
+                Some(messages).filter(|(offsets, _)| !offsets.is_empty())
+            }
+            Err(LogError::OffsetOutOfRange { start, .. }) if from < start => Some((from..start, Vec::new())),
+            Err(err) => {
+                self.partitions.report_failed_read(&led.replica, from, &err);
+                None
+            }
+        }
+    }
+
+    /// Returns the size up to which messages are appended together.
+    pub(super) fn batch_bytes(&self, led: &LedPartition) -> usize {
+        let limit =
+            self.image().topic_by_id(led.id.topic).map(|topic| self.topics.settings(topic).config.max_message_bytes);
+        BATCH_BYTES.min(limit.and_then(|limit| usize::try_from(limit / 2).ok()).unwrap_or(0))
+    }
+
+    /// Proposes messages after all earlier ones, with the checks of a produce request. The returned future resolves to
+    /// the first offset when they are durable.
+    pub(super) async fn append_messages(
+        self: &Arc<Self>,
+        led: &LedPartition,
+        messages: &[Message],
+    ) -> Result<BoxFuture<'static, Result<i64, AppendError>>, AppendError> {
+        let durable = self.partitions.append_in_term(led, build(messages)?).await?;
+        Ok(durable.map(|result| result.map_err(AppendError::from)).boxed())
+    }
+}
+
+fn build(messages: &[Message]) -> Result<Bytes, AppendError> {
+    let mut batch = BatchBuilder::new();
+    let mut headers = Vec::new();
+    for message in messages {
+        headers.clear();
+        headers.extend(message.headers().map(|(key, value)| Header { key, value: Some(value) }));
+        let key = Some(message.key()).filter(|key| !key.is_empty());
+        batch.push(message.timestamp_ms(), key, Some(message.body()), &headers);
+    }
+    batch.build().map_err(|err| AppendError::Rejected(err.to_string()))
+}
+
+/// Reads messages from the start of a range. Blocks.
+fn read(partition: &Partition, offsets: Range<i64>) -> Result<Messages, LogError> {
+    let Range { start: from, end: to } = offsets;
+    let range = ReadRange { from, to, max_bytes: READ_BYTES as u64, min_one_batch: true, may_wait: true };
+    let committed = partition.fetch_committed(&range)?;
+    let Some(chunk) = committed.fetched.chunks.first() else { return Ok((from..from, Vec::new())) };
+    let bytes = chunk.read().map_err(|error| partition.log.chunk_error(error))?;
+    let mut rest = &bytes[..];
+    let mut end = from;
+    let mut messages = Vec::new();
+    let mut size = 0;
+    while !rest.is_empty() && end < to && size < READ_BYTES {
+        let decoded = BatchView::split_first(rest).and_then(|(batch, after)| {
+            batch.verify_crc()?;
+            let head = batch.head();
+            let is_hidden = head.attributes().is_control() || committed.aborted.iter().any(|it| it.has(&head));
+            Ok((if is_hidden { Vec::new() } else { decode(&batch, from..to)? }, head.last_offset() + 1, after))
+        });
+        match decoded {
+            Ok((more, batch_end, after)) => {
+                size += more.iter().map(|(_, message)| message.size_bytes()).sum::<usize>();
+                messages.extend(more);
+                (end, rest) = (batch_end.min(to), after);
+            }
+            Err(_) if end > from => break, // the next read gets the error
+            Err(err) => {
+                partition.log.read_checked(from, 1)?; // its error names the corrupt range, which is then repaired
+                return Err(partition.log.chunk_error(io::Error::other(err)));
+            }
+        }
+    }
+    Ok((from..end, messages))
+}
+
+fn decode(batch: &BatchView<'_>, offsets: Range<i64>) -> Result<Vec<(i64, Message)>, BatchError> {
+    let records = Records::of(batch, MAX_DECOMPRESSED_BATCH_BYTES)?;
+    let mut messages = Vec::new();
+    let mut headers = Vec::new();
+    for record in &records {
+        let record = record?;
+        if offsets.contains(&record.offset) {
+            headers.clear();
+            headers.extend(record.headers.iter().map(|header| (header.key, header.value.unwrap_or_default())));
+            let key = record.key.unwrap_or_default();
+            let body = record.value.unwrap_or_default();
+            messages.push((record.offset, Message::new(record.timestamp, key, body, headers.iter().copied())));
+        }
+    }
+    Ok(messages)
+}

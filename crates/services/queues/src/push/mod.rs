@@ -1,0 +1,246 @@
+//! Runs the queues of the crate `push-queue`: their storage, their timers, and the transport between brokers.
+//!
+//! Each queue that this broker owns has one task. A durable queue is owned by the leader of its partition, and stores
+//! its progress as the state of a share group (docs/architecture/decisions/0030-amqp-queues-push-from-their-leader.md).
+//!
+//! | module | job |
+//! |---|---|
+//! | `definitions` | creates queues, and changes exchanges and bindings for a client |
+//! | `owner` | the task of one queue |
+//! | `log`, `progress` | a durable queue's messages; its progress in `__share_group_state` |
+//! | `meter` | the figures and rates of a queue |
+//! | `dead_letters` | forwards discarded messages to other queues |
+//! | `transport` | ordered delivery of commands and events between brokers |
+//! | `lease` | detects that this broker was paused for so long that the others may have given up on it |
+//! | `presence` | decides which brokers are gone, and whether this one is isolated |
+//! | `supervisor` | starts and ends the tasks of queues, and deletes abandoned queues |
+//! | `relay` | lets AMQP clients consume the queues for Kafka clients |
+//! | `share_view` | shows a queue to the tools for share groups |
+
+pub(crate) mod dead_letters;
+pub(crate) mod definitions;
+pub(crate) mod lease;
+pub(crate) mod log;
+pub(crate) mod meter;
+pub(crate) mod owner;
+pub(crate) mod presence;
+pub(crate) mod progress;
+pub(crate) mod relay;
+pub(crate) mod share_view;
+pub(crate) mod supervisor;
+pub(crate) mod transport;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
+use std::time::Duration;
+
+use amqp_routing::{QueueDefinition, Storage, Topology};
+use controller::TopicImage;
+use meter::Meter;
+use model::{Mutex, RwLock, TopicId};
+use node::Env;
+use owner::Input;
+use push_queue::{Client, Command, DeadLetter, Envelope, Event, Message, QueueId, Transport};
+use tokio::sync::{Notify, mpsc, watch};
+use tokio::time::{Instant, timeout};
+use transport::Streams;
+
+use crate::push::lease::Lease;
+use crate::service::Queues;
+
+/// The maximum time that a stop waits for connections to release their messages, and then for queues to store their
+/// progress.
+const STOP_TIMEOUT: Duration = Duration::from_millis(200);
+
+/// Returns the copies of a queue's dead letter at a time in milliseconds, each with its target queue. The front end decides,
+/// because a dead letter's history is in the format of its protocol.
+pub type RouteDeadLetter = fn(&Topology, &QueueDefinition, &DeadLetter, i64) -> Vec<(QueueId, Message)>;
+
+/// The push queues of a broker.
+pub struct PushQueues {
+    /// The interface for clients of this broker.
+    pub client: Client,
+    /// A random number that identifies this process.
+    pub(crate) process: u64,
+    /// The numbers of the open connections, which may own exclusive queues.
+    pub connections: watch::Sender<BTreeSet<u64>>,
+    /// The reason why this broker serves no connections now.
+    pub unavailable: watch::Sender<Option<Unavailable>>,
+    /// False if this broker may have missed changes of the cluster image.
+    is_current: AtomicBool,
+    owned: RwLock<BTreeMap<QueueId, Arc<Owned>>>,
+    /// True if a task has ended, so that the supervisor may have to start another.
+    needs_scan: AtomicBool,
+    wake_supervisor: Notify,
+    /// The size of the messages of all queues in memory.
+    memory_bytes: AtomicUsize,
+    streams: Streams,
+    /// The last time at which this broker did not reach a majority.
+    cut_off_at: Mutex<Instant>,
+    lease: Lease,
+    route_dead_letter: RouteDeadLetter,
+}
+
+/// The reason why a broker serves no connections.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Unavailable {
+    /// The broker does not reach a majority, or the others may have given up on it.
+    Isolated,
+    /// The broker stops.
+    Stopping,
+}
+
+/// A queue that this broker owns.
+struct Owned {
+    mailbox: mpsc::UnboundedSender<Input>,
+    /// The figures, once the queue is open.
+    meter: Mutex<Option<Meter>>,
+    /// The first unfinished offset in the stored progress.
+    stored_start: AtomicI64,
+}
+
+/// The work of a queue's task.
+enum Job {
+    Own(Arc<QueueDefinition>),
+    Relay(Arc<TopicImage>),
+}
+
+impl PushQueues {
+    pub(crate) fn new(transport: Box<dyn Transport>, route_dead_letter: RouteDeadLetter, env: &Env) -> Self {
+        let process = env.random.number();
+        PushQueues {
+            client: Client::new(transport, process),
+            process,
+            connections: watch::Sender::default(),
+            unavailable: watch::Sender::new(None),
+            is_current: AtomicBool::new(false),
+            owned: RwLock::default(),
+            needs_scan: AtomicBool::new(false),
+            wake_supervisor: Notify::new(),
+            memory_bytes: AtomicUsize::new(0),
+            streams: Streams::default(),
+            cut_off_at: Mutex::new(Instant::now()),
+            lease: Lease::new(),
+            route_dead_letter,
+        }
+    }
+
+    /// Registers a connection, and returns its number.
+    pub fn add_connection(&self) -> u64 {
+        let number = self.client.unique_number();
+        self.connections.send_if_modified(|connections| connections.insert(number));
+        self.wake_supervisor.notify_one();
+        number
+    }
+
+    /// Removes a connection. With `has_queues`, the supervisor looks for exclusive queues that it has left behind.
+    pub fn remove_connection(&self, number: u64, has_queues: bool) {
+        self.connections.send_if_modified(|connections| connections.remove(&number));
+        self.needs_scan.fetch_or(has_queues, Ordering::Relaxed);
+    }
+
+    /// Returns the figures of the open queues: all, or only one.
+    pub fn meters(&self, only: Option<QueueId>) -> Vec<(QueueId, Meter)> {
+        let owned = self.owned.read();
+        let chosen = owned.range(only.unwrap_or(QueueId(0))..=only.unwrap_or(QueueId(u64::MAX)));
+        chosen.filter_map(|(id, owned)| Some((*id, (*owned.meter.lock())?))).collect()
+    }
+
+    /// Returns the size of the messages of all queues in memory.
+    pub fn memory_bytes(&self) -> usize {
+        self.memory_bytes.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn object_counts(&self) -> [(&'static str, usize); 2] {
+        [("owned queues", self.owned.read().len()), ("queue links", self.client.queues().len())]
+    }
+
+    /// Closes the connections, and stores the progress of all queues.
+    pub async fn shut_down(&self) {
+        self.unavailable.send_replace(Some(Unavailable::Stopping));
+        timeout(STOP_TIMEOUT, self.connections.subscribe().wait_for(BTreeSet::is_empty)).await.ok();
+        let owned: Vec<Arc<Owned>> = self.owned.read().values().cloned().collect();
+        owned.iter().for_each(|owned| drop(owned.mailbox.send(Input::Stop)));
+        let closed = async {
+            for owned in owned {
+                owned.mailbox.closed().await;
+            }
+        };
+        timeout(STOP_TIMEOUT, closed).await.ok();
+    }
+}
+
+impl Queues {
+    /// Starts a task on the thread that serves queues and their clients best: that of the Raft groups, if they share one.
+    pub fn spawn_for_queues(&self, task: model::BoxFuture) {
+        match self.workers.shared() {
+            Some(shared) => drop(model::spawn_in(&shared, task)),
+            None => drop(model::spawn(task)),
+        }
+    }
+
+    /// Returns true if this broker should run a queue.
+    fn should_own(&self, queue: &QueueDefinition) -> bool {
+        let Some(id) = queue.partition() else {
+            return queue.storage == Storage::Memory { broker: self.id(), process: self.push.process };
+        };
+        let shard = self.image().partition(id).map(|place| place.shard);
+        let shards = self.shards.load();
+        shard.and_then(|shard| shards.get(&shard)?.leading_term(self.id())).is_some()
+    }
+
+    /// Returns a queue that this broker owns, and starts its task if there is none.
+    fn owned_queue(self: &Arc<Self>, id: QueueId) -> Option<Arc<Owned>> {
+        if let Some(owned) = self.push.owned.read().get(&id) {
+            return Some(owned.clone());
+        }
+        let is_stopping = *self.push.unavailable.borrow() == Some(Unavailable::Stopping);
+        let image = Some(self.image()).filter(|_| !is_stopping)?;
+        let job = match image.topology().queue_by_id(id) {
+            Some(queue) => self.should_own(queue).then(|| Job::Own(queue.clone()))?,
+            None => Job::Relay(relay::relayed(&image, id)?.clone()),
+        };
+        let start = || {
+            let (mailbox, inputs) = mpsc::unbounded_channel();
+            let owned = Arc::new(Owned { mailbox, meter: Mutex::default(), stored_start: AtomicI64::new(0) });
+            self.spawn_for_queues(Box::pin(self.clone().run_queue(id, job, owned.clone(), inputs)));
+            owned
+        };
+        Some(self.push.owned.write().entry(id).or_insert_with(start).clone())
+    }
+
+    async fn run_queue(
+        self: Arc<Self>,
+        id: QueueId,
+        job: Job,
+        owned: Arc<Owned>,
+        mut inputs: mpsc::UnboundedReceiver<Input>,
+    ) {
+        let work = async {
+            match job {
+                Job::Own(queue) => owner::run(self.clone(), queue, owned, &mut inputs).await,
+                Job::Relay(topic) => Box::pin(relay::run(self.clone(), topic, &mut inputs)).await,
+            }
+        };
+        tokio::select! {
+            biased;
+            () = work => {}
+            () = self.stop.requested() => {}
+        }
+        self.push.owned.write().remove(&id);
+        self.push.needs_scan.store(true, Ordering::Relaxed);
+        inputs.close();
+        while let Some(input) = inputs.recv().await {
+            if let Input::Command(gateway, session, Command::Attach { .. }) = input {
+                self.send_envelope(gateway, Envelope::Event(id, session, Event::Detached));
+            }
+        }
+    }
+
+    /// Returns the offset up to which retention may delete a topic's records, if the topic belongs to a queue.
+    pub fn retention_limit(&self, topic: TopicId) -> Option<i64> {
+        let id = self.image().topology().queue_of_topic(topic)?.id;
+        Some(self.push.owned.read().get(&id).map_or(0, |owned| owned.stored_start.load(Ordering::Relaxed)))
+    }
+}

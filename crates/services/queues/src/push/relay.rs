@@ -1,0 +1,288 @@
+//! Lets this broker's AMQP clients consume a queue for Kafka clients (the module `queues`).
+//!
+//! Each consumer is a member of the queue's share group, as a lane is, and so is each `basic.get`. A member locks only as
+//! many records as it has credit for, and gets them immediately. Nothing else is stored, and the group's rules apply.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use controller::{ClusterImage, TopicImage};
+use futures::future::join_all;
+use model::TopicId;
+use partitions::source_of;
+use push_queue::{Command, Consumer, ConsumerId, Delivery, Envelope, Event, QueueError, QueueId, Reply, Request};
+use share::Verdict;
+use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::time::{Instant, sleep};
+
+use crate::lanes::reference::Reference;
+use crate::push::owner::Input;
+use crate::push::presence::RETRY_BACKOFF;
+use crate::service::Queues;
+use crate::shares::workers::Worker;
+
+/// The bit that distinguishes the id of a relay from the index of a controller's command.
+const RELAY_BIT: u64 = 1 << 63;
+
+/// The maximum number of records to take, and of inputs to process, at a time.
+const MAX_BATCH: usize = 500;
+
+/// The time for which a verdict is sent again. A record without one is delivered again when its lock expires.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The longest wait for records, after which the leaders are asked again.
+const MAX_WAIT: Duration = Duration::from_secs(2);
+
+/// Returns the id under which clients use the queue with this topic.
+pub fn relay_id(topic: TopicId) -> QueueId {
+    QueueId(topic.0.as_u64_pair().1 | RELAY_BIT)
+}
+
+/// Returns the queue that an id stands for, if it is that of a relay.
+pub(super) fn relayed(image: &ClusterImage, id: QueueId) -> Option<&Arc<TopicImage>> {
+    (id.0 & RELAY_BIT != 0).then_some(())?;
+    image.topics().find(|topic| relay_id(topic.id) == id && source_of(topic).is_some())
+}
+
+/// The owner of a queue for its only gateway, which is this broker.
+struct Relay {
+    service: Arc<Queues>,
+    id: QueueId,
+    group: Arc<str>,
+    source: String,
+    session: u64,
+    members: BTreeMap<ConsumerId, Member>,
+    /// The delivered records and their members, by the offsets that the gateway knows. These count deliveries.
+    held: BTreeMap<i64, (ConsumerId, Reference)>,
+    next_offset: i64,
+    /// The verdicts that are not stored yet, and the id of their last command.
+    verdicts: BTreeMap<(ConsumerId, Verdict), Vec<Reference>>,
+    last_settlement: Option<u64>,
+    /// True if the last attempt to store verdicts has failed.
+    has_lost_verdicts: bool,
+}
+
+struct Member {
+    consumer: Consumer,
+    /// The offset after its last delivery. The member with the lowest one is next.
+    turn: i64,
+    /// The times at which its locks expire, by offset.
+    locks: BTreeMap<i64, Instant>,
+}
+
+/// Runs until the queue is deleted, or the broker stops.
+pub(super) async fn run(service: Arc<Queues>, topic: Arc<TopicImage>, inputs: &mut UnboundedReceiver<Input>) {
+    let mut relay = Relay {
+        service,
+        id: relay_id(topic.id),
+        group: topic.name.as_str().into(),
+        source: source_of(&topic).unwrap_or_default().to_owned(),
+        session: 0,
+        members: BTreeMap::new(),
+        held: BTreeMap::new(),
+        next_offset: 0,
+        verdicts: BTreeMap::new(),
+        last_settlement: None,
+        has_lost_verdicts: false,
+    };
+    let mut received = Vec::new();
+    loop {
+        for input in received.drain(..) {
+            match input {
+                Input::Command(_, session, command) => relay.handle(session, command).await,
+                Input::Check if relayed(&relay.service.image(), relay.id).is_none() => {
+                    return relay.send(Event::Deleted);
+                }
+                Input::Stop => return relay.store_verdicts().await,
+                Input::Check | Input::Lose(_) => {}
+            }
+        }
+        relay.store_verdicts().await;
+        let mut has_delivered = true;
+        for _ in 0..relay.members.len() {
+            has_delivered = has_delivered && relay.deliver().await;
+        }
+        let wait = async {
+            if !has_delivered {
+                relay.service.wait_for_source(&relay.group, &relay.source, Instant::now() + MAX_WAIT).await;
+            }
+        };
+        tokio::select! {
+            biased;
+            _ = inputs.recv_many(&mut received, MAX_BATCH) => {}
+            () = wait, if relay.next_consumer().is_some() => {}
+        }
+    }
+}
+
+impl Relay {
+    async fn handle(&mut self, session: u64, command: Command) {
+        match command {
+            Command::Attach { consumers, held } => self.attach(session, consumers, held.into_iter().collect()),
+            _ if session != self.session => {}
+            Command::Settle { id, offsets, verdict } => {
+                let verdict = match verdict {
+                    push_queue::Verdict::Accept => Verdict::Accept,
+                    push_queue::Verdict::Reject => Verdict::Reject,
+                    push_queue::Verdict::Release => Verdict::Release,
+                    push_queue::Verdict::Undelivered => Verdict::Undelivered,
+                };
+                offsets.into_iter().for_each(|offset| self.settle(offset, verdict));
+                self.last_settlement = Some(id);
+            }
+            Command::Grant { consumer, limit } => {
+                self.members.entry(consumer).and_modify(|member| member.consumer.limit = limit);
+            }
+            Command::Request { id, request } => {
+                self.store_verdicts().await;
+                let result = self.answer(request).await;
+                self.send(Event::Reply { id, result });
+            }
+            Command::Publish { id, .. } => self.send(Event::Published { id, result: Err(only_consumed()) }),
+            Command::Absent => {}
+        }
+    }
+
+    /// Begins a session. A gateway attaches again after a request has timed out.
+    fn attach(&mut self, session: u64, consumers: Vec<Consumer>, held: BTreeSet<i64>) {
+        let released: Vec<i64> = self.held.keys().copied().filter(|offset| !held.contains(offset)).collect();
+        released.into_iter().for_each(|offset| self.settle(offset, Verdict::Release));
+        let mut before = std::mem::take(&mut self.members);
+        for consumer in consumers {
+            let locks = before.remove(&consumer.id).map(|member| member.locks).unwrap_or_default();
+            self.members.insert(consumer.id, Member { consumer, turn: 0, locks });
+        }
+        self.session = session;
+        self.send(Event::Attached { lost: Vec::new() });
+    }
+
+    async fn answer(&mut self, request: Request) -> Result<Reply, QueueError> {
+        let mut reply = Reply { consumers: self.members.len() as u64, ..Reply::default() };
+        match request {
+            Request::Subscribe(consumer) => {
+                self.members.insert(consumer.id, Member { consumer, turn: 0, locks: BTreeMap::new() });
+            }
+            Request::Unsubscribe(consumer) => drop(self.members.remove(&consumer)),
+            Request::Take => {
+                reply.ready = self.count().await?;
+                let member = ConsumerId(self.service.push.client.unique_number());
+                reply.delivery = self.take(member, 1, &Worker::default()).await?.pop();
+                reply.ready = reply.ready.saturating_sub(reply.delivery.is_some().into());
+            }
+            Request::Count { is_use: true } => reply.ready = self.count().await?,
+            Request::Flush if self.has_lost_verdicts => return Err(QueueError::Unavailable),
+            Request::Count { .. } | Request::Flush => {}
+            Request::Purge | Request::Seek(_) | Request::Delete { .. } => return Err(only_consumed()),
+        }
+        Ok(reply)
+    }
+
+    fn send(&self, event: Event) {
+        self.service.send_envelope(self.service.id(), Envelope::Event(self.id, self.session, event));
+    }
+
+    /// Returns the consumer for the next records. One that holds a record beyond its lock gets none: it may hang, and
+    /// would then use up the attempts of every record.
+    fn next_consumer(&self) -> Option<&Consumer> {
+        let now = Instant::now();
+        let is_ready = |member: &&Member| {
+            member.consumer.spare_messages() > 0 && member.locks.values().next().is_none_or(|until| *until > now)
+        };
+        let next = self.members.values().filter(is_ready).min_by_key(|it| (Reverse(it.consumer.priority), it.turn));
+        next.map(|member| &member.consumer)
+    }
+
+    /// Sends records to the next consumer. Returns false if there were none, or if no consumer can take any.
+    async fn deliver(&mut self) -> bool {
+        let Some((id, spare)) = self.next_consumer().map(|it| (it.id, it.spare_messages())) else { return false };
+        let worker = Worker { client_id: "AMQP".to_owned(), host: format!("broker {}", self.service.id()) };
+        let lock_ms = self.service.shares.settings_of(&self.service, &self.group).limits.lock_ms;
+        let until = Instant::now() + Duration::from_millis(lock_ms.unsigned_abs());
+        let deliveries = self.take(id, MAX_BATCH.min(spare as usize), &worker).await.unwrap_or_default();
+        let has_any = !deliveries.is_empty();
+        for delivery in deliveries {
+            self.members.entry(id).and_modify(|member| {
+                member.consumer.delivered.add(&delivery.message);
+                member.locks.insert(delivery.offset, until);
+                member.turn = delivery.offset + 1;
+            });
+            self.send(Event::Deliver { consumer: id, delivery });
+        }
+        has_any
+    }
+
+    /// Locks records for a member.
+    async fn take(
+        &mut self,
+        member: ConsumerId,
+        max_count: usize,
+        worker: &Worker,
+    ) -> Result<Vec<Delivery>, QueueError> {
+        let name = self.name_of(member).into();
+        let Ok(records) = self.service.take_records(&self.group, &name, &self.source, 0, max_count, worker).await
+        else {
+            sleep(RETRY_BACKOFF).await;
+            return Err(QueueError::Unavailable);
+        };
+        let mut deliveries = Vec::with_capacity(records.len());
+        for record in records {
+            let (offset, is_redelivered) = (self.next_offset, record.deliveries > 1);
+            self.next_offset += 1;
+            self.held.insert(offset, (member, record.reference()));
+            deliveries.push(Delivery { offset, is_redelivered, releases: 0, message: record.to_queue_message() });
+        }
+        Ok(deliveries)
+    }
+
+    fn name_of(&self, member: ConsumerId) -> String {
+        format!("amqp-{}-{}", self.service.id(), member.0)
+    }
+
+    /// Returns the number of records that the share group has available.
+    async fn count(&self) -> Result<u64, QueueError> {
+        let partitions: Vec<_> = self.service.image().topic(&self.source).into_iter().flat_map(|it| it.ids()).collect();
+        let described = self.service.describe_shares(&self.group, partitions.iter().copied()).await;
+        let ready = described.values().map(|partition| partition.counts().ready.unsigned_abs()).sum();
+        if described.len() == partitions.len() { Ok(ready) } else { Err(QueueError::Unavailable) }
+    }
+
+    fn settle(&mut self, offset: i64, verdict: Verdict) {
+        let Some((id, record)) = self.held.remove(&offset) else { return };
+        if let Some(member) = self.members.get_mut(&id) {
+            member.locks.remove(&offset);
+        }
+        self.verdicts.entry((id, verdict)).or_default().push(record);
+    }
+
+    /// Sends the verdicts to the leaders of their records, and waits until they are durable.
+    async fn store_verdicts(&mut self) {
+        let verdicts = std::mem::take(&mut self.verdicts);
+        let deadline = Instant::now() + SETTLE_TIMEOUT;
+        let stored = verdicts.iter().map(|((member, verdict), records)| {
+            let service = &self.service;
+            let group = &self.group;
+            let name = self.name_of(*member);
+            async move {
+                while service.settle(group, &name, records, *verdict).await.is_err() {
+                    if Instant::now() >= deadline {
+                        return false;
+                    }
+                    sleep(RETRY_BACKOFF).await;
+                }
+                true
+            }
+        });
+        if !verdicts.is_empty() {
+            self.has_lost_verdicts = join_all(stored).await.contains(&false);
+        }
+        if let Some(through) = self.last_settlement.take() {
+            self.send(Event::Saved { through });
+        }
+    }
+}
+
+fn only_consumed() -> QueueError {
+    QueueError::NotStored("a queue for Kafka clients can only be consumed".to_owned())
+}

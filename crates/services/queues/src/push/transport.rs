@@ -1,0 +1,229 @@
+//! Delivers commands and events between brokers, once and in order.
+//!
+//! Each broker has one stream to each other broker, with one numbered batch in flight. It repeats the batch until the
+//! receiver confirms it, or is gone. Credits and the limits of connections bound the length of a stream.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Arc, Weak};
+
+use amqp_routing::Storage;
+use backup_sync::Unconfirmed;
+use model::{BrokerId, Mutex};
+use node::{PeerRequest, encode, kinds};
+use peer::BoxFuture;
+use push_queue::{Command, Envelope, Event, QueueError, QueueId, Reply, Transport};
+use serde::{Deserialize, Serialize};
+use tokio::time::{Instant, sleep};
+
+use crate::push::owner::Input;
+use crate::push::presence::RETRY_BACKOFF;
+use crate::push::relay::relayed;
+use crate::service::Queues;
+
+/// The size above which no further envelope is added to a batch.
+const BATCH_BYTES: usize = 1 << 20;
+
+/// Direct messages have no credits, so they are dropped while a stream has this many bytes.
+const MAX_BYTES_FOR_DIRECT: usize = 64 << 20;
+
+/// The estimated size of an envelope without its message.
+const ENVELOPE_BYTES: usize = 64;
+
+/// A batch of a stream.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Envelopes {
+    from: BrokerId,
+    process: u64,
+    number: u64,
+    envelopes: Vec<Envelope>,
+}
+
+/// The streams to and from other brokers.
+#[derive(Default)]
+pub(super) struct Streams {
+    outgoing: Mutex<BTreeMap<BrokerId, Outgoing>>,
+    /// The process and the number of the last batch from each broker.
+    received: Mutex<BTreeMap<BrokerId, (u64, u64)>>,
+}
+
+#[derive(Default)]
+struct Outgoing {
+    envelopes: VecDeque<Envelope>,
+    bytes: usize,
+    /// The number of the batch in flight. A change tells the task to abandon that batch.
+    number: u64,
+    has_task: bool,
+}
+
+impl Streams {
+    /// Discards what was not sent to a broker that is gone.
+    pub(super) fn clear(&self, to: BrokerId) {
+        if let Some(stream) = self.outgoing.lock().get_mut(&to) {
+            *stream = Outgoing { number: stream.number + 1, has_task: stream.has_task, ..Outgoing::default() };
+        }
+    }
+
+    /// Returns the next batch with its number. Without one, the stream's task must end.
+    fn next_batch(&self, to: BrokerId) -> Option<(u64, Vec<Envelope>)> {
+        let mut outgoing = self.outgoing.lock();
+        let stream = outgoing.get_mut(&to)?;
+        let mut batch = Vec::new();
+        let mut bytes = 0;
+        while let Some(envelope) = stream.envelopes.pop_front_if(|_| bytes < BATCH_BYTES) {
+            bytes += size_of_envelope(&envelope);
+            batch.push(envelope);
+        }
+        (stream.bytes, stream.number, stream.has_task) = (stream.bytes - bytes, stream.number + 1, bytes > 0);
+        stream.has_task.then_some((stream.number, batch))
+    }
+
+    fn is_in_flight(&self, to: BrokerId, number: u64) -> bool {
+        self.outgoing.lock().get(&to).is_some_and(|stream| stream.number == number)
+    }
+}
+
+fn size_of_envelope(envelope: &Envelope) -> usize {
+    let content = match envelope {
+        Envelope::Command(_, _, Command::Publish { message, .. }) | Envelope::Direct(_, message) => {
+            message.size_bytes()
+        }
+        Envelope::Event(_, _, Event::Deliver { delivery, .. })
+        | Envelope::Event(_, _, Event::Reply { result: Ok(Reply { delivery: Some(delivery), .. }), .. }) => {
+            delivery.message.size_bytes()
+        }
+        Envelope::Command(_, _, Command::Attach { held: offsets, .. } | Command::Settle { offsets, .. }) => {
+            size_of_val(&offsets[..])
+        }
+        _ => 0,
+    };
+    ENVELOPE_BYTES + content
+}
+
+impl Queues {
+    /// Sends an envelope. Returns false if it is a command for a queue that this broker does not run.
+    pub(super) fn send_envelope(self: &Arc<Self>, to: BrokerId, envelope: Envelope) -> bool {
+        if to == self.id() {
+            return self.take_envelope(to, envelope);
+        }
+        let is_direct = matches!(envelope, Envelope::Direct(..));
+        if is_direct && self.is_gone(to) {
+            return true;
+        }
+        let mut outgoing = self.push.streams.outgoing.lock();
+        let stream = outgoing.entry(to).or_default();
+        if !is_direct || stream.bytes < MAX_BYTES_FOR_DIRECT {
+            stream.bytes += size_of_envelope(&envelope);
+            stream.envelopes.push_back(envelope);
+        }
+        if !std::mem::replace(&mut stream.has_task, true) {
+            model::spawn(self.clone().send_batches(to));
+        }
+        true
+    }
+
+    async fn send_batches(self: Arc<Self>, to: BrokerId) {
+        let streams = &self.push.streams;
+        let from = self.id();
+        let process = self.push.process;
+        while let Some((number, envelopes)) = streams.next_batch(to) {
+            let body = encode(&Envelopes { from, process, number, envelopes });
+            while streams.is_in_flight(to, number) && self.links.ask(to, Envelopes::KIND, body.clone()).await.is_err() {
+                if self.stop.is_requested() || self.image().broker(to).is_none() {
+                    streams.clear(to);
+                }
+                sleep(RETRY_BACKOFF).await;
+            }
+        }
+    }
+
+    fn take_envelope(self: &Arc<Self>, from: BrokerId, envelope: Envelope) -> bool {
+        match envelope {
+            Envelope::Command(queue, session, command) => {
+                let input = Input::Command(from, session, command);
+                return self.owned_queue(queue).is_some_and(|owned| owned.mailbox.send(input).is_ok());
+            }
+            Envelope::Event(queue, session, event) => self.push.client.receive(from, queue, session, event),
+            Envelope::Direct(address, message) => self.push.client.receive_direct(address, message),
+        }
+        true
+    }
+
+    fn take_batch(self: &Arc<Self>, Envelopes { from, process, number, envelopes }: Envelopes) {
+        // The lock is held throughout, so that an abandoned batch can't overlap with the next one.
+        let mut received = self.push.streams.received.lock();
+        if received.get(&from).is_some_and(|last| last.0 == process && last.1 >= number) {
+            return;
+        }
+        received.insert(from, (process, number));
+        for envelope in envelopes {
+            let sender =
+                if let Envelope::Command(queue, session, _) = envelope { Some((queue, session)) } else { None };
+            if let (false, Some((queue, session))) = (self.take_envelope(from, envelope), sender) {
+                self.send_envelope(from, Envelope::Event(queue, session, Event::Detached));
+            }
+        }
+    }
+}
+
+impl PeerRequest for Envelopes {
+    const KIND: u8 = kinds::ENVELOPES;
+    type Service = Queues;
+    type Response = ();
+
+    fn answer(self, service: Arc<Queues>) -> BoxFuture<()> {
+        service.take_batch(self);
+        Box::pin(async {})
+    }
+}
+
+/// The broker, as its [`push_queue::Client`] sees it.
+pub(crate) struct BrokerTransport {
+    /// Weak, because the broker owns the client.
+    service: Weak<Queues>,
+    started: Instant,
+}
+
+impl BrokerTransport {
+    pub(crate) fn new(service: Weak<Queues>) -> Self {
+        BrokerTransport { service, started: Instant::now() }
+    }
+}
+
+impl Transport for BrokerTransport {
+    fn owner_of(&self, queue: QueueId) -> Result<BrokerId, QueueError> {
+        let service = self.service.upgrade().ok_or(QueueError::Unavailable)?;
+        let image = service.image();
+        let Some(queue) = image.topology().queue_by_id(queue) else {
+            // This broker has seen the id, so its image is not too old.
+            return relayed(&image, queue).map(|_| service.id()).ok_or(QueueError::Deleted);
+        };
+        let owner = match (queue.storage, queue.partition()) {
+            (Storage::Memory { broker, .. }, _) => Some(broker),
+            // This broker's own partition may not be open yet. The queue's task waits for that.
+            _ if service.should_own(queue) => Some(service.id()),
+            (_, partition) => partition.and_then(|partition| service.leader_at(partition).ok()),
+        };
+        owner.filter(|owner| !service.has_lost(*owner) && !service.is_gone(*owner)).ok_or(QueueError::Unavailable)
+    }
+
+    fn send(&self, to: BrokerId, envelope: Envelope) -> bool {
+        self.service.upgrade().is_some_and(|service| service.send_envelope(to, envelope))
+    }
+
+    fn check_change(&self) -> Result<(), QueueError> {
+        self.service.upgrade().ok_or(QueueError::Unavailable)?.backups.check_fence().map_err(not_stored)
+    }
+
+    fn confirm_change(&self) -> BoxFuture<Result<(), QueueError>> {
+        let service = self.service.upgrade();
+        Box::pin(async move { service.ok_or(QueueError::Unavailable)?.backups.confirm().await.map_err(not_stored) })
+    }
+
+    fn steady_ms(&self) -> i64 {
+        i64::try_from(self.started.elapsed().as_millis()).unwrap_or(i64::MAX)
+    }
+}
+
+fn not_stored(reason: Unconfirmed) -> QueueError {
+    QueueError::NotStored(reason.to_string())
+}

@@ -1,0 +1,404 @@
+//! Reads records of a partition, and locks them for a member of a share group.
+//!
+//! There are two paths. Usually a member gets whole batches in log order. But with the group settings `queue.order` and
+//! `queue.delay.enable`, which Kafka does not have, a record's key or headers decide when it is delivered. The leader
+//! then reads ahead first, and chooses records one by one. It also takes this second path while failed records wait for
+//! a retry.
+//!
+//! Both paths must skip the same offsets: records removed by compaction, transaction markers, and aborted records.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use disk::{Chunk, ChunkReader};
+use log::{AbortedTransaction, LogError, ReadRange};
+use model::ErrorCode;
+use partitions::{RemoteRequest, log_error_code};
+use record::{BatchHeader, BatchView, HEADER_BYTES};
+use share::{Acquired, Acquirer, InFlight, Now};
+use tokio::time::Instant;
+
+use crate::service::Queues;
+use crate::shares::partition::SharePartition;
+use crate::shares::settings::ShareSettings;
+
+/// The maximum number of bytes that one request reads ahead.
+const AHEAD_BYTES: usize = 1 << 20;
+
+/// Changes to delayed records are normally saved with the next acknowledgement. Once this many are unsaved, a save
+/// starts without waiting for an acknowledgement.
+const MAX_UNSAVED_CHANGES: usize = 1_000;
+
+/// The maximum number of read-ahead rounds for describing a group. This keeps the request fast, and lets it count up to
+/// 20,000 delayed records that no member has fetched yet. Any further records are counted as ready.
+const MAX_LOOKS: usize = 20;
+
+/// Records that a member has acquired.
+#[derive(Default)]
+pub struct Taken {
+    /// Whole batches in the order of the log, perhaps with gaps.
+    pub records: Vec<Chunk>,
+    /// The records in those batches that the member may process.
+    pub acquired: Vec<Acquired>,
+}
+
+impl SharePartition {
+    /// Reads records and locks them for a member. With `whole_batches`, the member gets all records of a batch, even if
+    /// that is more than it requested. The flag has no effect if records are chosen one by one.
+    pub(super) async fn acquire(
+        self: &Arc<Self>,
+        service: &Arc<Queues>,
+        to: Acquirer,
+        max_bytes: usize,
+        whole_batches: bool,
+        settings: &ShareSettings,
+    ) -> (Acquirer, Result<Taken, ErrorCode>) {
+        self.flight().records.forget_before(self.partition.log.log_start());
+        let next = self.flight().records.next(to.now, &to.limits);
+        self.handle_failures(service); // `next` has ended expired locks, some perhaps after the last allowed delivery
+        match next.filter(|next| self.partition.log.is_remote(*next)).map(|next| self.prefetch(service, next)) {
+            Some(Ok(false)) => return (to, Ok(Taken::default())),
+            Some(Err(error)) => return (to, Err(error)),
+            Some(Ok(true)) | None => {}
+        }
+        let (to, taken) = if next.is_some_and(|next| self.partition.log.is_cold(next, max_bytes)) {
+            let (this, settings) = (self.clone(), settings.clone());
+            service.env.blocking(move || this.read_and_acquire(to, max_bytes, whole_batches, &settings)).await
+        } else {
+            self.read_and_acquire(to, max_bytes, whole_batches, settings)
+        };
+        self.save_many_changes(service).await;
+        let from = next.unwrap_or_else(|| self.flight().records.known());
+        match taken {
+            Ok(taken) => {
+                service.partitions.failed_reads.remove(self.partition.id, from);
+                (to, Ok(taken))
+            }
+            // Retention or DeleteRecords has removed the records a moment ago.
+            Err(LogError::OffsetOutOfRange { .. }) => (to, Ok(Taken::default())),
+            Err(err) => (to, Err(service.partitions.report_failed_read(&self.partition.replica, from, &err))),
+        }
+    }
+
+    /// Reads tiered records into the broker's cache in the background, so that a slow bucket blocks no other partition.
+    /// Returns true once the records are cached. Otherwise returns false, and a member is woken when the read
+    /// completes.
+    fn prefetch(self: &Arc<Self>, service: &Queues, offset: i64) -> Result<bool, ErrorCode> {
+        let request = RemoteRequest { offset, max_bytes: AHEAD_BYTES as u64, only_committed: false };
+        let nothing = ReadRange { from: offset, to: offset, max_bytes: 0, min_one_batch: true, may_wait: false };
+        // The cache identifies a reader by its connection id. Those ids are small, so groups use ids near `u64::MAX`. A
+        // hash collision between two groups would only cause repeated reads.
+        let group = u64::MAX - u64::from(crc32fast::hash(self.key.group.as_bytes()));
+        let consumer = (group, &self.partition.replica);
+        let this = self.clone();
+        match service
+            .partitions
+            .remote_reads
+            .poll(&*service.env.executor, consumer, request, &nothing, move || this.changes.pass_on())
+        {
+            None => Ok(false),
+            Some(Ok(_) | Err(LogError::OffsetOutOfRange { .. } | LogError::Corrupt { .. })) => Ok(true),
+            Some(Err(error)) => {
+                tracing::error!(topic = %self.partition.topic, partition = self.partition.id.index, %error, "a read failed");
+                Err(log_error_code(&error))
+            }
+        }
+    }
+
+    /// Saves the changes to delayed records if too many of them are unsaved.
+    pub(super) async fn save_many_changes(self: &Arc<Self>, service: &Arc<Queues>) {
+        let must_save = {
+            let mut flight = self.flight();
+            let must_save = flight.records.unsaved() >= MAX_UNSAVED_CHANGES;
+            flight.version += u64::from(must_save); // `save` writes nothing otherwise
+            must_save
+        };
+        if must_save && let Err(err) = self.save(service).await {
+            tracing::debug!(group = %self.key.group, err = err.name(), "delayed records are not saved yet");
+        }
+    }
+
+    /// Reads ahead, so that new delayed records are counted as delayed even before a member fetches.
+    pub(super) async fn look_ahead(
+        self: &Arc<Self>,
+        service: &Arc<Queues>,
+        settings: &ShareSettings,
+        deadline: Instant,
+    ) {
+        self.save_many_changes(service).await; // with as many as wait now, nothing more is read
+        for _ in 0..MAX_LOOKS {
+            if Instant::now() >= deadline {
+                return;
+            }
+            let this = self.clone();
+            let settings = settings.clone();
+            let now = service.shares.now();
+            if !service.env.blocking(move || this.look_ahead_once(now, &settings)).await {
+                return;
+            }
+            self.save_many_changes(service).await;
+        }
+    }
+
+    /// Expires locks and delays, and reads ahead, as one fetch request would. Returns false if nothing was read.
+    pub(super) fn look_ahead_once(&self, now: Now, settings: &ShareSettings) -> bool {
+        let records = &mut self.flight().records;
+        records.next(now, &settings.limits);
+        if !settings.may_delay {
+            return false;
+        }
+        records.forget_before(self.partition.log.log_start());
+        let before = records.known();
+        // A read error is ignored here. The next member that fetches will get it.
+        self.read_ahead(records, now, settings).is_ok() && records.known() > before
+    }
+
+    /// Reads and acquires records. May wait for the disk, and holds the lock on the records in flight meanwhile.
+    fn read_and_acquire(
+        &self,
+        mut to: Acquirer,
+        max_bytes: usize,
+        whole_batches: bool,
+        settings: &ShareSettings,
+    ) -> (Acquirer, Result<Taken, LogError>) {
+        let mut flight = self.flight();
+        let records = &mut flight.records;
+        records.forget_before(self.partition.log.log_start());
+        let taken = if settings.reads_headers_or_keys() || records.has_later() {
+            self.acquire_chosen(records, &mut to, max_bytes, settings)
+        } else {
+            self.acquire_in_log_order(records, &mut to, max_bytes, whole_batches, settings.only_committed)
+        };
+        (to, taken)
+    }
+
+    /// Acquires the next available records in the order of the log.
+    fn acquire_in_log_order(
+        &self,
+        records: &mut InFlight,
+        to: &mut Acquirer,
+        max_bytes: usize,
+        whole_batches: bool,
+        only_committed: bool,
+    ) -> Result<Taken, LogError> {
+        let mut taken = Taken::default();
+        // Keep reading until the member has acquired something. A read may find only aborted records, for example.
+        while to.left > 0 && taken.acquired.is_empty() {
+            let Some(from) = records.next(to.now, &to.limits) else { break };
+            let (chunks, aborted) = self.read(from, max_bytes, only_committed)?;
+            if chunks.is_empty() {
+                break;
+            }
+            let mut expected = from;
+            for chunk in chunks {
+                match taken.add_chunk(&chunk, &mut expected, records, to, whole_batches, &aborted) {
+                    Ok(()) => {}
+                    Err(error) if taken.acquired.is_empty() => return Err(self.partition.log.chunk_error(error)),
+                    Err(_) => break, // the next request gets the error
+                }
+            }
+        }
+        Ok(taken)
+    }
+
+    /// Reads ahead, and acquires records in the order that the group's settings ask for.
+    fn acquire_chosen(
+        &self,
+        records: &mut InFlight,
+        to: &mut Acquirer,
+        max_bytes: usize,
+        settings: &ShareSettings,
+    ) -> Result<Taken, LogError> {
+        self.read_ahead(records, to.now, settings)?;
+        let mut batches: BTreeMap<i64, Bytes> = BTreeMap::new();
+        let mut acquired = Vec::new();
+        let mut bytes = 0;
+        for offset in records.choose(settings.order, usize::try_from(to.left).unwrap_or(0)) {
+            let is_read = batches.range(..=offset).next_back().is_some_and(|(_, batch)| has(batch, offset));
+            let batch = match if is_read { Ok(None) } else { self.batch_at(offset) } {
+                Err(_) if !acquired.is_empty() => break, // the next request gets the error
+                batch => batch?,
+            };
+            if !is_read && batch.is_none() {
+                records.give_up(offset); // the log no longer has it
+                continue;
+            }
+            let more = batch.as_ref().map_or(0, Bytes::len);
+            // The first batch may exceed `max_bytes`, so that the member always makes progress.
+            if to.left <= 0 || (bytes > 0 && bytes + more > max_bytes) {
+                break;
+            }
+            if let Some(one) = records.acquire_one(offset, to) {
+                acquired.push(one);
+                bytes += more;
+                if let Some(batch) = batch
+                    && let Some(head) = BatchHeader::copy_of(&batch)
+                {
+                    batches.insert(head.base_offset(), batch);
+                }
+            }
+        }
+        acquired.sort_by_key(|one| one.first);
+        // Merge consecutive offsets with the same delivery count into one range.
+        acquired.dedup_by(|next, last| {
+            let follows = next.first == last.last + 1 && next.deliveries == last.deliveries;
+            last.last = if follows { next.last } else { last.last };
+            follows
+        });
+        Ok(Taken { records: batches.into_values().map(Chunk::from).collect(), acquired })
+    }
+
+    /// Reads new records, and registers each one's due time and its key or priority in `records`. Stops when the group
+    /// reaches its limit of records in flight, or when there are too many unsaved changes.
+    fn read_ahead(&self, records: &mut InFlight, now: Now, settings: &ShareSettings) -> Result<(), LogError> {
+        let mut left = AHEAD_BYTES;
+        while left > 0 && records.has_space(&settings.limits) && records.unsaved() < MAX_UNSAVED_CHANGES {
+            let from = records.known();
+            let (chunks, aborted) = self.read(from, left, settings.only_committed)?;
+            if chunks.is_empty() {
+                break;
+            }
+            for chunk in &chunks {
+                // Only the batches that there is room for are copied from the file.
+                let mut reader = ChunkReader::new(chunk);
+                let mut at = 0;
+                let failed = |error| self.partition.log.chunk_error(error);
+                while let Some(head) = head_at(&mut reader, at, chunk.len()).map_err(failed)? {
+                    if !records.has_space(&settings.limits) {
+                        return Ok(());
+                    }
+                    let Ok(batch) = BatchView::new(reader.get(at, head.size_bytes()).map_err(failed)?) else { break };
+                    at += head.size_bytes();
+                    left = left.saturating_sub(head.size_bytes());
+                    let first = head.base_offset().max(records.known());
+                    let last = head.last_offset();
+                    records.skip(records.known(), first - 1); // compaction has removed them
+                    if head.attributes().is_control() || aborted.iter().any(|aborted| aborted.has(&head)) {
+                        records.skip(first, last);
+                    } else {
+                        self.add_batch(records, &batch, first, now, settings);
+                    }
+                    records.learned(last + 1);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the batch that contains `offset`, or `None` if the log no longer has it.
+    pub(super) fn batch_at(&self, offset: i64) -> Result<Option<Bytes>, LogError> {
+        let range = ReadRange { from: offset, to: i64::MAX, max_bytes: 1, min_one_batch: true, may_wait: true };
+        let batches = match self.partition.log.read_range(&range) {
+            Err(LogError::OffsetOutOfRange { .. }) => return Ok(None),
+            read => read?,
+        };
+        let whole = batches.first().and_then(|bytes| {
+            let size = BatchHeader::copy_of(bytes)?.size_bytes().min(bytes.len());
+            Some(bytes.slice(..size))
+        });
+        Ok(whole.filter(|batch| has(batch, offset)))
+    }
+
+    /// Reads whole batches: at least one, unless `from` is the end of the log. With `only_committed`, also returns the
+    /// aborted transactions among these batches.
+    pub(super) fn read(
+        &self,
+        from: i64,
+        max_bytes: usize,
+        only_committed: bool,
+    ) -> Result<(Vec<Chunk>, Vec<AbortedTransaction>), LogError> {
+        // `i64::MAX`, because a partition log has only what Raft has committed: it ends at the high watermark.
+        let range = ReadRange { from, to: i64::MAX, max_bytes: max_bytes as u64, min_one_batch: true, may_wait: true };
+        if only_committed {
+            let committed = self.partition.fetch_committed(&range)?;
+            return Ok((committed.fetched.chunks, committed.aborted));
+        }
+        Ok((self.partition.log.fetch(&range)?.chunks, Vec::new()))
+    }
+}
+
+/// Returns the header of the batch at `at` in a chunk of `len` bytes, or `None` if no whole batch begins there.
+fn head_at(reader: &mut ChunkReader<'_>, at: usize, len: usize) -> io::Result<Option<BatchHeader>> {
+    let head = BatchHeader::copy_of(reader.get(at, HEADER_BYTES)?);
+    Ok(head.filter(|head| (HEADER_BYTES..=len - at).contains(&head.size_bytes())))
+}
+
+/// Returns true if an offset is in the range of a batch.
+pub(super) fn has(batch: &[u8], offset: i64) -> bool {
+    BatchHeader::copy_of(batch).is_some_and(|head| (head.base_offset()..=head.last_offset()).contains(&offset))
+}
+
+impl Taken {
+    /// Returns the size of the records.
+    pub fn bytes(&self) -> usize {
+        self.records.iter().map(|chunk| chunk.len()).sum()
+    }
+
+    /// Acquires records from a chunk of the log, and keeps the batches that contain acquired records. `expected` is the
+    /// offset that follows the previous batch.
+    fn add_chunk(
+        &mut self,
+        chunk: &Chunk,
+        expected: &mut i64,
+        records: &mut InFlight,
+        to: &mut Acquirer,
+        whole_batches: bool,
+        aborted: &[AbortedTransaction],
+    ) -> io::Result<()> {
+        // The byte range of adjacent batches that contain acquired records. Such batches are added as one slice.
+        let mut slice = 0..0;
+        let mut reader = ChunkReader::new(chunk);
+        let mut at = 0;
+        let mut result = Ok(());
+        while to.left > 0 {
+            let head = match head_at(&mut reader, at, chunk.len()) {
+                Ok(Some(head)) => head,
+                end => {
+                    result = end.map(drop);
+                    break;
+                }
+            };
+            let first = head.base_offset();
+            let last = head.last_offset();
+            let end = at + head.size_bytes();
+            if last >= records.end() && !records.may_grow(&to.limits) {
+                break;
+            }
+            if first > *expected {
+                records.skip(*expected, first - 1); // compaction has removed them
+            }
+            *expected = last + 1;
+            if head.attributes().is_control() || aborted.iter().any(|aborted| aborted.has(&head)) {
+                records.skip(first, last);
+            } else {
+                let left = to.left;
+                to.left = if whole_batches { i64::MAX } else { left };
+                let acquired = records.acquire(first, last, to);
+                let count: i64 = acquired.iter().map(|run| run.last - run.first + 1).sum();
+                // `acquire` sets `left` to 0 to end the fetch: a record that has failed often is delivered without
+                // others.
+                to.left = if to.left == 0 { 0 } else { (left - count).max(0) };
+                if !acquired.is_empty() {
+                    if slice.end != at {
+                        self.add_slice(chunk, slice);
+                        slice = at..at;
+                    }
+                    slice.end = end;
+                }
+                self.acquired.extend(acquired);
+            }
+            at = end;
+        }
+        self.add_slice(chunk, slice);
+        result
+    }
+
+    fn add_slice(&mut self, chunk: &Chunk, range: Range<usize>) {
+        if !range.is_empty() {
+            self.records.push(chunk.slice(range));
+        }
+    }
+}

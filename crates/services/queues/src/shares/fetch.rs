@@ -1,0 +1,163 @@
+//! Delivers records to a member of a share group. If none are available, waits for records until the deadline.
+
+use std::sync::Arc;
+
+use futures::future::{FutureExt, join_all, pending, select_all};
+use model::{ErrorCode, PartitionId};
+use node::Stop;
+use share::Acquirer;
+use tokio::time::{Instant, timeout_at};
+
+use crate::service::Queues;
+use crate::shares::acquire::Taken;
+use crate::shares::partition::SharePartition;
+use crate::shares::sessions::Member;
+use crate::shares::settings::ShareSettings;
+use crate::shares::workers::Worker;
+
+/// A member's request for records.
+pub struct ShareFetch {
+    /// The partitions, in the order in which to read them.
+    pub(crate) partitions: Vec<PartitionId>,
+    /// The limit for the size of all records. The first batch may be larger.
+    pub max_bytes: usize,
+    /// The limit for the number of records.
+    pub(crate) max_records: i64,
+    /// True if the member gets all records of a batch, even if they are more than `max_records`.
+    pub(crate) whole_batches: bool,
+    /// The end of the wait for records.
+    pub(crate) deadline: Instant,
+    /// The client behind the member.
+    pub(crate) worker: Worker,
+    /// The signal that the member has closed the connection. `None` if the caller watches the connection itself.
+    pub(crate) disconnected: Option<Arc<Stop>>,
+}
+
+impl ShareFetch {
+    /// Returns when the member has closed the connection.
+    pub(super) async fn disconnects(&self) {
+        match &self.disconnected {
+            Some(signal) => signal.requested().await,
+            None => pending().await,
+        }
+    }
+}
+
+/// The partitions that a member waits for. A change wakes only one member of the group. If that member's fetch ends
+/// without checking for records, for example because its connection closed, the wake-up must be passed to another
+/// member. Dropping this value does that.
+#[derive(Default)]
+struct WaitedFor(Vec<Arc<SharePartition>>);
+
+impl WaitedFor {
+    /// Returns when one of the partitions has changed.
+    async fn changed(&self) {
+        if self.0.is_empty() {
+            return pending().await;
+        }
+        select_all(self.0.iter().map(|partition| partition.changes.changed().boxed())).await;
+    }
+
+    /// Ends the wait after the member has checked `partitions` for records. For each partition that it waited for but
+    /// did not check, wakes another member.
+    fn end_after_looking_at(&mut self, partitions: &[Arc<SharePartition>]) {
+        self.0.retain(|waited| !partitions.iter().any(|partition| Arc::ptr_eq(partition, waited)));
+        drop(std::mem::take(self));
+    }
+}
+
+impl Drop for WaitedFor {
+    fn drop(&mut self) {
+        self.0.iter().for_each(|partition| partition.changes.pass_on());
+    }
+}
+
+type Opened = Vec<(PartitionId, Result<Arc<SharePartition>, ErrorCode>)>;
+
+impl Queues {
+    /// Returns as soon as there are records for a member or a partition has an error, and otherwise at the deadline.
+    pub async fn share_fetch(
+        self: &Arc<Self>,
+        member: &Member,
+        settings: &ShareSettings,
+        wanted: &ShareFetch,
+    ) -> Vec<(PartitionId, Result<Taken, ErrorCode>)> {
+        let mut waited = WaitedFor::default();
+        let is_gone = || wanted.disconnected.as_ref().is_some_and(|signal| signal.is_requested());
+        loop {
+            if is_gone() {
+                return Vec::new(); // nobody would get the records
+            }
+            // Look the partitions up again in each round, because their leaders may have changed.
+            let opened = join_all(
+                wanted
+                    .partitions
+                    .iter()
+                    .map(|&id| async move { (id, self.share_partition(&member.group, id, settings).await) }),
+            );
+            let opened: Opened = opened.await;
+            let partitions: Vec<Arc<SharePartition>> =
+                opened.iter().filter_map(|(_, opened)| opened.clone().ok()).collect();
+            let taken = self.acquire_from_all(member, settings, wanted, opened).await;
+            waited.end_after_looking_at(&partitions);
+            let has_error = taken.iter().any(|(_, taken)| taken.is_err());
+            let has_some = taken.iter().flat_map(|(_, taken)| taken).any(|taken| !taken.acquired.is_empty());
+            let takes_none = wanted.max_records <= 0 || wanted.max_bytes == 0;
+            if has_error || has_some || takes_none || Instant::now() >= wanted.deadline {
+                let now = self.shares.now();
+                // This member stops waiting. Wake another member to take the remaining records, and to watch for the
+                // next delayed record that becomes due.
+                let others = partitions.iter().filter(|partition| {
+                    partition.flight().records.has_later() || (has_some && partition.has_free_records(now, settings))
+                });
+                others.for_each(|partition| partition.changes.pass_on());
+                return taken;
+            }
+            let until = self.shares.next_expiry(&partitions, wanted.deadline);
+            waited = WaitedFor(partitions);
+            tokio::select! {
+                biased;
+                () = wanted.disconnects() => {}
+                _ = timeout_at(until, waited.changed()) => {}
+            }
+        }
+    }
+
+    async fn acquire_from_all(
+        self: &Arc<Self>,
+        member: &Member,
+        settings: &ShareSettings,
+        wanted: &ShareFetch,
+        opened: Opened,
+    ) -> Vec<(PartitionId, Result<Taken, ErrorCode>)> {
+        let mut acquirer = Acquirer {
+            member: member.id.clone(),
+            now: self.shares.now(),
+            limits: settings.limits,
+            left: wanted.max_records,
+            has_some: false,
+        };
+        let mut max_bytes = wanted.max_bytes;
+        let mut all = Vec::with_capacity(opened.len());
+        for (id, opened) in opened {
+            let taken = match opened {
+                Ok(partition) if acquirer.left > 0 && max_bytes > 0 => {
+                    let (after, taken) =
+                        partition.acquire(self, acquirer, max_bytes, wanted.whole_batches, settings).await;
+                    acquirer = after;
+                    taken
+                }
+                Ok(_) => Ok(Taken::default()),
+                Err(error) => Err(error),
+            };
+            if let Ok(taken) = &taken {
+                max_bytes = max_bytes.saturating_sub(taken.bytes());
+            }
+            all.push((id, taken));
+        }
+        if acquirer.has_some {
+            self.shares.workers.note(member, &wanted.worker);
+        }
+        all
+    }
+}

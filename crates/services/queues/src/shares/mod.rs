@@ -1,0 +1,163 @@
+//! The partition leader's side of share groups (KIP-932). A leader delivers records to members, and locks each record
+//! for its member until it is acknowledged. The leader writes the *share-partition state* to `__share_group_state`, and
+//! responds to an acknowledgement once that write is durable.
+//!
+//! The share-partition state is a group's progress in a partition: the start offset, before which the group has
+//! processed all records, and the records in flight after that offset.
+//!
+//! | module | job |
+//! |---|---|
+//! | `sessions` | the partitions that each member reads |
+//! | `fetch`, `min_bytes` | waits for records, and delivers them to a member; waits for `fetch.min.bytes` |
+//! | `acknowledge` | the acknowledgements of a request |
+//! | `open`, `partition` | all groups in the partitions that this broker leads; one group in one partition |
+//! | `save` | changes the records in flight of a group, and writes its state |
+//! | `acquire` | reads records, and locks them for a member |
+//! | `headers` | the due time, key and priority of a record |
+//! | `failures` | counts failed deliveries, and reports dropped records |
+//! | `dead_letters` | writes a copy of each record that is no longer delivered (KIP-1191) |
+//! | `state` | reads and writes share-partition states at their coordinator |
+//! | `settings`, `check` | the settings of a group; checks of requests |
+//! | `describe` | counts a group's records by state, and lists which member holds which records |
+//! | `workers` | the client id and host of each member |
+//! | `close` | makes leaders forget a group that an administrator has changed |
+
+pub(crate) mod acknowledge;
+pub(crate) mod acquire;
+pub(crate) mod check;
+pub(crate) mod close;
+pub(crate) mod dead_letters;
+pub(crate) mod describe;
+pub(crate) mod failures;
+pub(crate) mod fetch;
+pub(crate) mod headers;
+pub(crate) mod min_bytes;
+pub(crate) mod open;
+pub(crate) mod partition;
+pub(crate) mod save;
+pub(crate) mod sessions;
+pub(crate) mod settings;
+pub(crate) mod state;
+pub(crate) mod workers;
+
+use std::collections::BTreeMap;
+use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, MutexGuard};
+use std::time::Duration;
+
+use access::Peer;
+use model::{Clock, ErrorCode, Mutex, PartitionId, RwLock, TopicId};
+use node::{Env, Node};
+use partition::SharePartition;
+use sessions::Sessions;
+use settings::CachedSettings;
+use share::{Now, ShareKey};
+use tokio::time::Instant;
+use workers::Workers;
+
+use crate::shares::sessions::Member;
+use crate::shares::settings::ShareSettings;
+use crate::shares::workers::Worker;
+
+/// The maximum wait for a delayed record. After it, members check again. A record may be due in a thousand years, which
+/// an [`Instant`] may not be able to hold.
+const MAX_WAIT: Duration = Duration::from_secs(3600);
+
+/// The largest forward jump of the wall clock that takes effect on record delays immediately. A larger jump takes
+/// effect only when the stable clock, which ignores short-lived jumps, has followed it.
+const MAX_CORRECTION_MS: i64 = 3_600_000;
+
+/// The share groups of the partitions that this broker leads.
+pub struct Shares {
+    /// The start of the clock for locks.
+    started: Instant,
+    /// The clocks for delays.
+    clock: Arc<dyn Clock>,
+    stable_clock: Arc<dyn Clock>,
+    sessions: Mutex<Sessions>,
+    partitions: Mutex<BTreeMap<ShareKey, Arc<SharePartition>>>,
+    settings: RwLock<CachedSettings>,
+    workers: Workers,
+    /// Held while a share-partition state is looked up for the first time.
+    opening: tokio::sync::Mutex<()>,
+    /// The number of records that were discarded without being written to a dead-letter topic.
+    pub dropped_records: AtomicU64,
+    /// The number of offsets that were deleted before a share group had finished them.
+    pub deleted_unfinished: AtomicU64,
+}
+
+impl Shares {
+    pub(crate) fn new(env: &Env) -> Self {
+        Shares {
+            started: Instant::now(),
+            clock: env.clock.clone(),
+            stable_clock: env.stable_clock.clone(),
+            sessions: Mutex::default(),
+            partitions: Mutex::default(),
+            settings: RwLock::default(),
+            workers: Workers::default(),
+            opening: tokio::sync::Mutex::default(),
+            dropped_records: AtomicU64::new(0),
+            deleted_unfinished: AtomicU64::new(0),
+        }
+    }
+
+    /// Returns the settings of a group.
+    pub fn settings_of(&self, node: &Node, group: &str) -> Arc<ShareSettings> {
+        CachedSettings::get(&self.settings, node, group)
+    }
+
+    /// Returns the time for locks and delays.
+    pub fn now(&self) -> Now {
+        let set_ms = self.clock.now_ms();
+        let stable_ms = self.stable_clock.now_ms();
+        let wall_ms = if set_ms.saturating_sub(stable_ms) <= MAX_CORRECTION_MS { set_ms } else { stable_ms };
+        Now { wall_ms, steady_ms: i64::try_from(self.started.elapsed().as_millis()).unwrap_or(i64::MAX) }
+    }
+
+    /// Returns the next time at which a lock expires or a delayed record is due in any of the partitions, or `deadline`
+    /// if that is earlier.
+    pub(crate) fn next_expiry(&self, partitions: &[Arc<SharePartition>], deadline: Instant) -> Instant {
+        let now = self.now();
+        let wait_ms = partitions.iter().filter_map(|partition| partition.flight().records.next_expiry_in(now)).min();
+        let wait = wait_ms.map_or(MAX_WAIT, |wait_ms| Duration::from_millis(wait_ms.max(0).unsigned_abs()));
+        deadline.min(Instant::now() + wait.min(MAX_WAIT))
+    }
+
+    /// Forgets the in-memory state of all groups in the partitions of deleted topics.
+    pub(crate) fn forget_topics(&self, is_deleted: impl Fn(TopicId) -> bool) {
+        self.partitions().retain(|key, _| !is_deleted(key.partition.topic));
+    }
+
+    pub(crate) fn object_counts(&self) -> [(&'static str, usize); 2] {
+        let partitions = self.partitions().len();
+        let sessions = self.sessions().count();
+        [("share partitions", partitions), ("share sessions", sessions)]
+    }
+
+    fn worker(&self, member: &Member) -> Worker {
+        self.workers.get(member)
+    }
+
+    fn sessions(&self) -> MutexGuard<'_, Sessions> {
+        self.sessions.lock()
+    }
+
+    fn partitions(&self) -> MutexGuard<'_, BTreeMap<ShareKey, Arc<SharePartition>>> {
+        self.partitions.lock()
+    }
+
+    /// Updates a member's session with a request, and returns the session's partitions in the order in which to read
+    /// them. A request for a new session is rejected if the broker already has `most` sessions.
+    pub fn session(
+        &self,
+        member: &Member,
+        peer: &Peer,
+        epoch: i32,
+        wanted: &[PartitionId],
+        forgotten: &[PartitionId],
+        most: usize,
+    ) -> Result<Vec<PartitionId>, ErrorCode> {
+        self.sessions().request(member, peer.connection, epoch, wanted, forgotten, most)
+    }
+}
