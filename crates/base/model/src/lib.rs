@@ -1,7 +1,7 @@
 //! Types that every other crate shares: ids, names, error codes, and the seams. A seam is a trait that abstracts the
 //! environment (clock, threads, randomness), so that a simulation can replace it.
 //!
-//! The crate has no logic of its own. Only the implementations of the seams do I/O or hold state.
+//! Only the implementations of the seams do I/O or hold state.
 //!
 //! ```
 //! use model::{ErrorCode, TopicName};
@@ -13,6 +13,7 @@
 //! | module | job |
 //! |---|---|
 //! | `ids`, `topic`, `epoch` | ids, topic names and leader epochs |
+//! | `host_port` | network addresses |
 //! | `error_code` | Kafka's error codes |
 //! | [`limits`] | limits that several crates share |
 //! | `seams` | clock, randomness and threads as traits |
@@ -24,6 +25,7 @@
 mod epoch;
 mod error_code;
 mod histogram;
+mod host_port;
 mod ids;
 mod lateness;
 pub mod limits;
@@ -35,6 +37,7 @@ mod topic;
 pub use epoch::leader_epoch;
 pub use error_code::ErrorCode;
 pub use histogram::{BUCKETS, Histogram, Times, bucket_limit};
+pub use host_port::{DEFAULT_PORT, HostPort, InvalidAddress};
 pub use ids::{BrokerId, PartitionId, RaftGroupId, TopicId};
 pub use lateness::TimerDelay;
 pub use lock::{Mutex, RwLock};

@@ -5,14 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use model::{BrokerId, ErrorCode};
+use model::{BrokerId, ErrorCode, HostPort};
 use tokio::sync::{Mutex, OnceCell};
 use wire::messages::Request;
 use wire::messages::metadata_response::MetadataResponseBroker;
 
 use crate::connection::{Connection, NotOpened};
 use crate::retry::Retry;
-use crate::{Address, ClientError, ClusterBroker, Login, Options};
+use crate::{ClientError, ClusterBroker, Login, Options};
 
 /// A client of one cluster. Clones share its connections: one to each broker, opened on first use.
 #[derive(Clone, Debug)]
@@ -24,7 +24,7 @@ pub struct Client {
 
 #[derive(Debug)]
 struct Shared {
-    bootstrap: Vec<Address>,
+    bootstrap: Vec<HostPort>,
     options: Arc<Options>,
     state: Mutex<State>,
 }
@@ -32,22 +32,22 @@ struct Shared {
 #[derive(Debug, Default)]
 struct State {
     /// The brokers' addresses, from the last Metadata response.
-    brokers: BTreeMap<BrokerId, Address>,
+    brokers: BTreeMap<BrokerId, HostPort>,
     /// Connections by address, because the bootstrap address is usually a broker's own.
-    connections: BTreeMap<Address, Connection>,
+    connections: BTreeMap<HostPort, Connection>,
     /// The connection attempts in progress. Concurrent requests to one broker share an attempt.
-    opening: BTreeMap<Address, Arc<OnceCell<Result<Connection, NotOpened>>>>,
+    opening: BTreeMap<HostPort, Arc<OnceCell<Result<Connection, NotOpened>>>>,
     /// Addresses that were reached before. If one of them does not respond now, its broker is probably restarting, so a
     /// retry may succeed.
-    reached: BTreeSet<Address>,
+    reached: BTreeSet<HostPort>,
     /// The address through which this client last reached the cluster. It appears in the error for a wrongly advertised
     /// address.
-    entry: Option<Address>,
+    entry: Option<HostPort>,
 }
 
 impl Client {
     /// Creates a client of the cluster that the `bootstrap` addresses belong to. It does not connect yet.
-    pub fn new(bootstrap: Vec<Address>, options: Options) -> Self {
+    pub fn new(bootstrap: Vec<HostPort>, options: Options) -> Self {
         let retry_timeout = options.timeout;
         let shared = Shared { bootstrap, options: Arc::new(options), state: Mutex::default() };
         Client { shared: Arc::new(shared), retry_timeout }
@@ -107,7 +107,7 @@ impl Client {
         }
         // The cluster may have moved away from the bootstrap addresses, so other known brokers are tried too.
         let known = state.brokers.values().filter(|address| !self.shared.bootstrap.contains(address));
-        let mut candidates: Vec<Address> = self.shared.bootstrap.iter().chain(known).cloned().collect();
+        let mut candidates: Vec<HostPort> = self.shared.bootstrap.iter().chain(known).cloned().collect();
         // The broker that has closed the last connection comes last, because it may be cut off from the others.
         if state.brokers.len() > 1
             && let Some(last) = candidates.iter().position(|address| Some(address) == state.entry.as_ref())
@@ -173,7 +173,7 @@ impl Client {
     /// Stores the brokers' addresses from a Metadata response.
     pub(crate) async fn store_addresses(&self, brokers: &[MetadataResponseBroker]) {
         let addresses = brokers.iter().map(|broker| {
-            let address = Address { host: broker.host.to_string(), port: u16::try_from(broker.port).unwrap_or(0) };
+            let address = HostPort { host: broker.host.to_string(), port: u16::try_from(broker.port).unwrap_or(0) };
             (BrokerId(broker.node_id.0), address)
         });
         self.store(addresses.collect()).await;
@@ -184,7 +184,7 @@ impl Client {
         self.store(brokers.iter().map(|broker| (broker.id, broker.address.clone())).collect()).await;
     }
 
-    async fn store(&self, mut brokers: BTreeMap<BrokerId, Address>) {
+    async fn store(&self, mut brokers: BTreeMap<BrokerId, HostPort>) {
         if let Some((id, address)) = &self.options().own_broker
             && let Some(advertised) = brokers.get_mut(id)
         {
@@ -197,7 +197,7 @@ impl Client {
 /// Makes a new connection the shared one for its address.
 fn store_opened(
     state: &mut State,
-    address: &Address,
+    address: &HostPort,
     opened: Result<Connection, NotOpened>,
 ) -> Result<Connection, NotOpened> {
     let connection = opened.map_err(|err| lost_if_reached_before(state, address, err))?;
@@ -206,13 +206,13 @@ fn store_opened(
     Ok(connection)
 }
 
-fn address_of(state: &State, id: BrokerId) -> Result<Address, ClientError> {
+fn address_of(state: &State, id: BrokerId) -> Result<HostPort, ClientError> {
     let unknown = || ClientError::rejected(format!("finding broker {id}"), ErrorCode::LeaderNotAvailable, None);
     state.brokers.get(&id).cloned().ok_or_else(unknown)
 }
 
 /// If the address was reached before, returns the error for a lost connection instead, which is retried.
-fn lost_if_reached_before(state: &State, address: &Address, reason: NotOpened) -> NotOpened {
+fn lost_if_reached_before(state: &State, address: &HostPort, reason: NotOpened) -> NotOpened {
     let lost = |reason| NotOpened::Wrong(ClientError::Lost { address: address.clone(), reason });
     match reason {
         NotOpened::Unreachable(reason) if state.reached.contains(address) => lost(reason.to_string()),
@@ -222,7 +222,7 @@ fn lost_if_reached_before(state: &State, address: &Address, reason: NotOpened) -
 }
 
 /// Builds the error for a broker that cannot be reached at the address that the cluster advertises.
-fn advertised(state: &State, broker: BrokerId, advertised: Address, reason: NotOpened) -> ClientError {
+fn advertised(state: &State, broker: BrokerId, advertised: HostPort, reason: NotOpened) -> ClientError {
     match (reason, &state.entry) {
         (NotOpened::Unreachable(reason), Some(bootstrap)) => {
             let (bootstrap, brokers) = (bootstrap.clone(), state.brokers.len());

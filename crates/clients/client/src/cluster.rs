@@ -1,11 +1,11 @@
 //! A description of the whole cluster.
 
-use model::BrokerId;
+use model::{BrokerId, HostPort};
 use wire::messages::DescribeClusterRequest;
 use wire::messages::describe_cluster_response::DescribeClusterBroker;
 use wire::{ApiKey, StrBytes};
 
-use crate::{Address, Client, ClientError};
+use crate::{Client, ClientError};
 
 /// The cluster as DescribeCluster and ApiVersions describe it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,7 +28,7 @@ pub struct ClusterBroker {
     /// The broker's id.
     pub id: BrokerId,
     /// The address for clients of the listener that answered.
-    pub address: Address,
+    pub address: HostPort,
     /// The broker's rack (`broker.rack`).
     pub rack: Option<String>,
 }
@@ -88,7 +88,7 @@ impl Client {
 fn broker(described: &DescribeClusterBroker) -> ClusterBroker {
     ClusterBroker {
         id: BrokerId(described.broker_id.0),
-        address: Address { host: described.host.to_string(), port: u16::try_from(described.port).unwrap_or_default() },
+        address: HostPort { host: described.host.to_string(), port: u16::try_from(described.port).unwrap_or_default() },
         rack: described.rack.as_ref().map(StrBytes::to_string),
     }
 }

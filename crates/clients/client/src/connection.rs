@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
+use model::HostPort;
 use model::limits::MAX_FRAME_BYTES;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, split};
 use tokio::net::{TcpStream, lookup_host};
@@ -20,7 +21,7 @@ use wire::{Frame, FrameReader, Malformed, StrBytes};
 
 use crate::tls::objection;
 use crate::versions::Served;
-use crate::{Address, ClientError, NoConnection, Options, Stream};
+use crate::{ClientError, NoConnection, Options, Stream};
 
 /// The limit for requests in flight on one connection. The HTTP requests of one user share a connection, and only the
 /// writes that are in flight together can share an fsync.
@@ -38,7 +39,7 @@ const FROZEN_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// A connection. Clones share it, and it closes when the last clone is dropped.
 #[derive(Clone, Debug)]
 pub(crate) struct Connection {
-    address: Address,
+    address: HostPort,
     options: Arc<Options>,
     served: Arc<Served>,
     requests: mpsc::Sender<Outgoing>,
@@ -84,7 +85,7 @@ pub(crate) enum NotOpened {
 
 impl Connection {
     /// Connects, asks for the served API versions, and logs in.
-    pub(crate) async fn open(address: &Address, options: &Arc<Options>) -> Result<Self, NotOpened> {
+    pub(crate) async fn open(address: &HostPort, options: &Arc<Options>) -> Result<Self, NotOpened> {
         let connection = Connection::open_without_login(address, options).await?;
         if let Some(login) = &options.login {
             // The future is boxed, because a request may open another connection to see if the broker is frozen.
@@ -95,7 +96,7 @@ impl Connection {
     }
 
     /// Connects, and asks for the served API versions.
-    async fn open_without_login(address: &Address, options: &Arc<Options>) -> Result<Self, NotOpened> {
+    async fn open_without_login(address: &HostPort, options: &Arc<Options>) -> Result<Self, NotOpened> {
         let limit = options.connect_timeout.min(options.timeout);
         let stream = open_stream(address, options, limit).await?;
         let (requests, outgoing) = mpsc::channel(MAX_IN_FLIGHT);
@@ -310,7 +311,7 @@ impl Connection {
 }
 
 /// Connects, with TLS if the options have it.
-async fn open_stream(address: &Address, options: &Options, limit: Duration) -> Result<Box<dyn Stream>, NotOpened> {
+async fn open_stream(address: &HostPort, options: &Options, limit: Duration) -> Result<Box<dyn Stream>, NotOpened> {
     let waited_ms = limit.as_millis();
     let silent = |_| NotOpened::Unreachable(NoConnection::Silent { waited_ms });
     if let Some(network) = &options.network {
@@ -324,7 +325,7 @@ async fn open_stream(address: &Address, options: &Options, limit: Duration) -> R
     Ok(Box::new(timeout(limit, tls.connect(address, stream)).await.map_err(silent)??))
 }
 
-async fn connect(address: &Address) -> Result<TcpStream, NoConnection> {
+async fn connect(address: &HostPort) -> Result<TcpStream, NoConnection> {
     let found = lookup_host((address.host.as_str(), address.port)).await;
     let unknown = || NoConnection::UnknownName(address.host.clone());
     let mut err = unknown();

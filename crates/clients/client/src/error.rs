@@ -1,9 +1,7 @@
 //! Errors of the client. Each message names the address or resource, the cause, and the fix.
 
-use model::ErrorCode;
+use model::{ErrorCode, HostPort};
 use wire::StrBytes;
-
-use crate::Address;
 
 /// An error of an operation. Each message is one line for users.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -12,7 +10,7 @@ pub enum ClientError {
     #[error("cannot reach {}: {reason}; {}", list(.addresses), reason.hint(.addresses))]
     Unreachable {
         /// The addresses that were tried.
-        addresses: Vec<Address>,
+        addresses: Vec<HostPort>,
         /// The reason at the last address.
         reason: NoConnection,
     },
@@ -24,11 +22,11 @@ pub enum ClientError {
     )]
     Misadvertised {
         /// The bootstrap address that answered.
-        bootstrap: Address,
+        bootstrap: HostPort,
         /// The id of the unreachable broker.
         broker: i32,
         /// The broker's address in the Metadata response.
-        advertised: Address,
+        advertised: HostPort,
         /// The reason why the connection failed.
         reason: NoConnection,
         /// The number of brokers. One of several brokers may have just died, and others will soon lead in its place.
@@ -38,18 +36,18 @@ pub enum ClientError {
     #[error("lost the connection to {address}: {reason}")]
     Lost {
         /// The broker's address.
-        address: Address,
+        address: HostPort,
         /// The operating system's message.
         reason: String,
     },
     /// The address answers, but not in Kafka's protocol.
     #[error(
         "{address} does not speak Kafka's protocol ({reason}); check the port; a broker's default port is {}",
-        crate::DEFAULT_PORT
+        model::DEFAULT_PORT
     )]
     NotKafka {
         /// The address that was asked.
-        address: Address,
+        address: HostPort,
         /// The fault in the response.
         reason: String,
     },
@@ -57,7 +55,7 @@ pub enum ClientError {
     #[error("TLS with {address} failed: {reason}")]
     NoTls {
         /// The address that was asked.
-        address: Address,
+        address: HostPort,
         /// The fault, and the fix.
         reason: String,
     },
@@ -65,13 +63,13 @@ pub enum ClientError {
     #[error("{address} requires authentication; specify a user with --user")]
     NoLogin {
         /// The address that was asked.
-        address: Address,
+        address: HostPort,
     },
     /// A request timed out.
     #[error("{address} did not respond to {api} within {waited_ms} ms")]
     Silent {
         /// The broker's address.
-        address: Address,
+        address: HostPort,
         /// The API of the request, or the TLS handshake.
         api: &'static str,
         /// The waiting time, in milliseconds.
@@ -81,7 +79,7 @@ pub enum ClientError {
     #[error("{address} and this client have no version of {api} in common; use the client of the broker's own version")]
     Unsupported {
         /// The broker's address.
-        address: Address,
+        address: HostPort,
         /// The API.
         api: &'static str,
     },
@@ -172,11 +170,11 @@ pub enum NoConnection {
 }
 
 impl NoConnection {
-    fn hint(&self, addresses: &[Address]) -> &'static str {
+    fn hint(&self, addresses: &[HostPort]) -> &'static str {
         match self {
             NoConnection::UnknownName(_) => "is it spelled right?",
             NoConnection::NoHandshake => "does the listener use TLS?",
-            _ if addresses.iter().all(Address::is_local) => "is the broker running? start one with `tidelog`",
+            _ if addresses.iter().all(HostPort::is_local) => "is the broker running? start one with `tidelog`",
             NoConnection::Rejected => {
                 "is a broker running there, and open to other machines? start it with `tidelog --listen :9092 \
                  --advertise HOST:PORT`"
@@ -237,8 +235,8 @@ pub(crate) fn answered<T>(answers: Vec<Result<T, ClientError>>) -> Result<Vec<T>
     }
 }
 
-fn list(addresses: &[Address]) -> String {
-    addresses.iter().map(Address::to_string).collect::<Vec<_>>().join(" or ")
+fn list(addresses: &[HostPort]) -> String {
+    addresses.iter().map(HostPort::to_string).collect::<Vec<_>>().join(" or ")
 }
 
 fn did_you_mean(nearest: &Option<String>) -> String {
@@ -297,7 +295,7 @@ mod tests {
     use super::*;
 
     fn unreachable(addresses: &str, reason: NoConnection) -> String {
-        ClientError::Unreachable { addresses: Address::parse_list(addresses).unwrap(), reason }.to_string()
+        ClientError::Unreachable { addresses: HostPort::parse_list(addresses).unwrap(), reason }.to_string()
     }
 
     #[test]

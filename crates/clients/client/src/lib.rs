@@ -29,7 +29,7 @@
 //!
 //! | module | job |
 //! |---|---|
-//! | `address`, `error`, `options` | addresses, errors and options |
+//! | `error`, `options` | errors and options |
 //! | `connection`, `versions` | one connection: requests in order, in versions that both sides know |
 //! | `tls`, `login` | TLS, and the login by SASL |
 //! | `client`, `retry` | the connections to all brokers, and retries |
@@ -53,7 +53,6 @@
 //! | `queues`, `share` | share groups, and membership in one |
 
 mod acls;
-mod address;
 mod append;
 mod broker_status;
 mod client;
@@ -92,7 +91,6 @@ mod transactions;
 mod users;
 mod versions;
 
-pub use address::{Address, DEFAULT_PORT, InvalidAddress};
 pub use broker_status::{BackupStatus, ClientConnection, Connections, StorageStatus};
 pub use client::Client;
 pub use cluster::{Cluster, ClusterBroker, FinalizedFeature};

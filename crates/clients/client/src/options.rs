@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use model::BrokerId;
+use model::{BrokerId, HostPort};
 use tokio::io::{AsyncRead, AsyncWrite};
 
-use crate::{Address, Login, Tls};
+use crate::{Login, Tls};
 
 /// The name, the time limits and the login of a client.
 #[derive(Clone, Debug)]
@@ -26,7 +26,7 @@ pub struct Options {
     pub login: Option<Login>,
     /// A broker on this machine, and the address to use for it in place of the advertised one. The advertised address
     /// may work only from elsewhere, for example if it is a container's mapped port.
-    pub own_broker: Option<(BrokerId, Address)>,
+    pub own_broker: Option<(BrokerId, HostPort)>,
     /// A simulated network, in place of TCP and TLS.
     pub network: Option<Arc<dyn Dial>>,
 }
@@ -34,7 +34,7 @@ pub struct Options {
 /// Opens connections in a simulated network.
 pub trait Dial: Debug + Send + Sync {
     /// Connects to a broker. Returns `None` if the connection is refused.
-    fn dial(&self, to: &Address) -> BoxFuture<'static, Option<Box<dyn Stream>>>;
+    fn dial(&self, to: &HostPort) -> BoxFuture<'static, Option<Box<dyn Stream>>>;
 }
 
 /// The bytes of a simulated connection.

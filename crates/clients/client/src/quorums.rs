@@ -1,6 +1,6 @@
 //! Raft groups, and administration of brokers: DescribeQuorum, UnregisterBroker, and the setting that drains brokers.
 
-use model::{BrokerId, ErrorCode};
+use model::{BrokerId, ErrorCode, HostPort};
 use wire::messages::describe_quorum_request::TopicData;
 use wire::messages::describe_quorum_response::{Node, PartitionData, ReplicaState};
 use wire::messages::{
@@ -9,7 +9,7 @@ use wire::messages::{
 
 use crate::settings::{Change, Resource};
 use crate::topics::text;
-use crate::{Address, Client, ClientError};
+use crate::{Client, ClientError};
 
 /// The cluster-wide setting that lists the drained brokers.
 const DRAINED: &str = "drained.brokers";
@@ -90,13 +90,13 @@ impl Client {
     ///
     /// # Errors
     /// Fails if no broker can be reached.
-    pub async fn cluster_ports(&self) -> Result<Vec<(BrokerId, Address)>, ClientError> {
+    pub async fn cluster_ports(&self) -> Result<Vec<(BrokerId, HostPort)>, ClientError> {
         let response = self.describe_quorums("__shard", Vec::new()).await?; // this works even without a controller
         let port = |node: &Node| {
             let place = node.listeners.iter().find(|listener| listener.name.as_str() == "CLUSTER")?;
-            Some((BrokerId(node.node_id.0), Address { host: place.host.to_string(), port: place.port }))
+            Some((BrokerId(node.node_id.0), HostPort { host: place.host.to_string(), port: place.port }))
         };
-        let mut ports: Vec<(BrokerId, Address)> = response.nodes.iter().filter_map(port).collect();
+        let mut ports: Vec<(BrokerId, HostPort)> = response.nodes.iter().filter_map(port).collect();
         ports.sort_by_key(|(id, _)| *id);
         Ok(ports)
     }

@@ -3,6 +3,7 @@
 use std::io;
 use std::sync::Arc;
 
+use model::HostPort;
 use rustls::client::{Resumption, WantsClientCert};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
@@ -13,7 +14,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
 use crate::connection::NotOpened;
-use crate::{Address, ClientError, NoConnection};
+use crate::{ClientError, NoConnection};
 
 /// The CAs whose certificates a client accepts, and the client's own certificate, if it has one.
 #[derive(Clone, Debug)]
@@ -49,7 +50,7 @@ impl Tls {
         Some(Tls::new(accepting(servers)?.with_no_client_auth()))
     }
 
-    pub(crate) async fn connect(&self, to: &Address, stream: TcpStream) -> Result<TlsStream<TcpStream>, NotOpened> {
+    pub(crate) async fn connect(&self, to: &HostPort, stream: TcpStream) -> Result<TlsStream<TcpStream>, NotOpened> {
         let rejected = |reason: String| NotOpened::Wrong(ClientError::NoTls { address: to.clone(), reason });
         let name = ServerName::try_from(to.host.clone())
             .map_err(|reason| rejected(format!("{reason}; use another name of the host")))?;

@@ -3,7 +3,7 @@
 use amqp_routing::{
     Binding, Change, Definition, Destination, Exchange, ExchangeKind, Name, QueueDefinition, Storage, Table,
 };
-use model::{BrokerId, PartitionId, RaftGroupId, TopicId, TopicName};
+use model::{BrokerId, HostPort, PartitionId, RaftGroupId, TopicId, TopicName};
 use proptest::prelude::*;
 use push_queue::QueueId;
 use security::{
@@ -12,7 +12,7 @@ use security::{
 use uuid::Uuid;
 
 use crate::command::*;
-use crate::image::{Endpoint, PartitionImage, Resource, Settings};
+use crate::image::{PartitionImage, Resource, Settings};
 
 /// Generates a bootstrap command, followed by any commands.
 pub(crate) fn history() -> impl Strategy<Value = Vec<Command>> {
@@ -160,7 +160,7 @@ fn bootstrap() -> impl Strategy<Value = Bootstrap> {
 fn registration() -> impl Strategy<Value = Registration> {
     let listeners = prop::collection::btree_map("[A-Z]{1,3}", ("[a-z]{1,5}", any::<u16>()), 0..3);
     (broker(), 0..3_u128, prop::option::of("[a-c]"), listeners).prop_map(|(id, directory, rack, listeners)| {
-        let endpoint = |(name, (host, port))| (name, Endpoint { host, port });
+        let endpoint = |(name, (host, port))| (name, HostPort { host, port });
         let listeners: std::collections::BTreeMap<_, _> = listeners.into_iter().map(endpoint).collect();
         let cluster = listeners.values().next().cloned();
         let shards = cluster.as_ref().map(|_| 2);

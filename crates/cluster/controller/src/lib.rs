@@ -63,9 +63,11 @@ pub use format::FormatError;
 pub use forward::{Alone, Forward, ForwardError, Forwarding};
 pub use fsm::Machine;
 pub use image::{
-    BrokerImage, ClusterImage, Credentials, Draft, Endpoint, Key, MirrorImage, Move, PartitionImage, QuotaRates,
-    Quotas, Resource, Settings, ShardImage, TopicChanges, TopicImage,
+    BrokerImage, ClusterImage, Credentials, Draft, Key, MirrorImage, Move, PartitionImage, QuotaRates, Quotas,
+    Resource, Settings, ShardImage, TopicChanges, TopicImage,
 };
+/// An advertised address.
+pub use model::HostPort as Endpoint;
 pub use placement::{Defaults, Growth, Layout, TopicSpec};
 pub use shard_health::ShardHealth;
 pub use store::{checkpointed, checkpointed_image};

@@ -7,10 +7,10 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use config::BrokerConfig;
-use controller::{Bootstrap, Controller, Endpoint, Environment, Registration, initial_levels};
+use controller::{Bootstrap, Controller, Environment, Registration, initial_levels};
 use journal::Journal;
 use log::FileCache;
-use model::{BrokerId, RaftGroupId};
+use model::{BrokerId, HostPort, RaftGroupId};
 use raft::MemberId;
 use shard::sweep;
 use tokio::time::timeout;
@@ -66,7 +66,7 @@ impl Node {
         config: Arc<BrokerConfig>,
         env: Env,
         workers: Arc<Workers>,
-        listeners: BTreeMap<String, Endpoint>,
+        listeners: BTreeMap<String, HostPort>,
         port: Option<Port>,
         other_brokers: Option<OtherBrokers>,
     ) -> Result<(Arc<Node>, Lock), StartError> {
@@ -275,7 +275,7 @@ async fn start_controller(
     links: &Arc<Links>,
     sizes: Sizes,
     journal: &Journal,
-    listeners: BTreeMap<String, Endpoint>,
+    listeners: BTreeMap<String, HostPort>,
 ) -> Result<Controller, StartError> {
     let (id, directory) = (BrokerId(meta.node_id), meta.directory_id);
     let shards = shards_per_broker(config);
@@ -315,7 +315,7 @@ async fn start_controller(
     let broker = Registration {
         rack: config.rack().map(str::to_owned),
         listeners,
-        cluster: links.peers().map(|peers| endpoint(&peers.me().address)),
+        cluster: links.peers().map(|peers| peers.me().address.clone()),
         shards: Some(shards),
         ..Registration::new(id, directory)
     };
@@ -328,8 +328,4 @@ async fn start_controller(
     let registered = register::register(links, config, &controller, bootstrap, broker).await;
     distrust_if_diverged(&controller, env, &data_dir);
     registered.map(|()| controller)
-}
-
-fn endpoint(address: &peer::Address) -> Endpoint {
-    Endpoint { host: address.host.clone(), port: address.port }
 }

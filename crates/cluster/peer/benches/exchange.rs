@@ -11,10 +11,10 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
-use model::{BrokerId, SystemClock, SystemRandom};
+use model::{BrokerId, HostPort, SystemClock, SystemRandom};
 use peer::{
-    Address, BoxFuture, Credentials, Dialer, Identity, Message, Options, PeerState, Peers, PemFile, ReadCredentials,
-    Secret, Service, TcpDialer, TlsDialer, TlsError, Urgency,
+    BoxFuture, Credentials, Dialer, Identity, Message, Options, PeerState, Peers, PemFile, ReadCredentials, Secret,
+    Service, TcpDialer, TlsDialer, TlsError, Urgency,
 };
 use rcgen::{CertificateParams, KeyPair};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -86,7 +86,7 @@ impl ReadCredentials for Made {
 
 async fn broker(id: i32, certificate: Option<Credentials>) -> Peers {
     let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = Address { host: "127.0.0.1".to_owned(), port: socket.local_addr().unwrap().port() };
+    let address = HostPort { host: "127.0.0.1".to_owned(), port: socket.local_addr().unwrap().port() };
     let me = Identity::new(BrokerId(id), Uuid::from_u128(id as u128), address.clone(), None, &SystemRandom);
     let mut dialer: Arc<dyn Dialer> = Arc::new(TcpDialer);
     if let Some(certificate) = certificate {

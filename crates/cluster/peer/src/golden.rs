@@ -2,7 +2,7 @@
 //! during an upgrade. See `docs/architecture/peer-protocol.md`.
 
 use bytes::Bytes;
-use model::BrokerId;
+use model::{BrokerId, HostPort};
 use proptest::prelude::*;
 use uuid::Uuid;
 
@@ -10,7 +10,7 @@ use crate::frame::{FrameType, Goodbye, HEAD_BYTES, Head};
 use crate::handshake::greeting::{
     HandshakeAnswer, Introduction, Opening, Purpose, Reason, Rejection, Windows, put_identity, take_identity,
 };
-use crate::{Address, Identity, Secret, Urgency};
+use crate::{Identity, Secret, Urgency};
 
 fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
@@ -25,7 +25,7 @@ fn identity() -> Identity {
         broker: BrokerId(3),
         directory: Uuid::from_u128(0x0011_2233_4455_6677_8899_aabb_ccdd_eeff),
         incarnation: 0x0102_0304_0506_0708,
-        address: Address { host: "b3".to_owned(), port: 9190 },
+        address: HostPort { host: "b3".to_owned(), port: 9190 },
         cluster: Some("abc".to_owned()),
     }
 }
@@ -129,7 +129,7 @@ proptest! {
         broker in 0..i32::MAX, directory: u128, incarnation: u64, port in 1..u16::MAX,
         host in "[a-z0-9.-]{1,255}", cluster in proptest::option::of("[!-~]{1,64}"),
     ) {
-        let (directory, address) = (Uuid::from_u128(directory), Address { host, port });
+        let (directory, address) = (Uuid::from_u128(directory), HostPort { host, port });
         let identity = Identity { broker: BrokerId(broker), directory, incarnation, address, cluster };
         let mut body = Vec::new();
         put_identity(&mut body, &identity);

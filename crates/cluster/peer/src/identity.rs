@@ -1,9 +1,7 @@
 //! The identity of a broker.
 
-use model::{BrokerId, Random};
+use model::{BrokerId, HostPort, Random};
 use uuid::Uuid;
-
-use crate::Address;
 
 /// The identity of a broker's process, as it introduces itself to other brokers.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -15,7 +13,7 @@ pub struct Identity {
     /// Identifies the process. Each start picks a new random number, so incarnations have no order.
     pub incarnation: u64,
     /// The address at which others reach the cluster port.
-    pub address: Address,
+    pub address: HostPort,
     /// The id of the broker's cluster, once it is known: 64 bytes at most.
     pub cluster: Option<String>,
 }
@@ -25,7 +23,7 @@ impl Identity {
     pub fn new(
         broker: BrokerId,
         directory: Uuid,
-        address: Address,
+        address: HostPort,
         cluster: Option<String>,
         random: &dyn Random,
     ) -> Self {

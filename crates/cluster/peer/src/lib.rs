@@ -55,11 +55,10 @@
 //! | `handshake`, `secret` | proving the cluster's secret, and introductions |
 //! | `frame`, `message`, `call` | the protocol after the handshake (`docs/architecture/peer-protocol.md`); calls |
 //! | `service` | the trait that answers calls |
-//! | `identity`, `address`, `state` | a broker's process, its address, and the state of the connection with it |
+//! | `identity`, `state` | a broker's process, and the state of the connection with it |
 //! | `stream`, `tls` | TCP, and TLS on top of it |
 //! | `options`, `error` | limits; errors |
 
-mod address;
 mod call;
 mod connection;
 mod error;
@@ -78,7 +77,6 @@ mod state;
 mod stream;
 mod tls;
 
-pub use address::{Address, InvalidAddress};
 pub use call::Call;
 pub use connection::MAX_SILENCE;
 pub use error::CallError;

@@ -5,10 +5,9 @@ use std::future::Future;
 use std::io;
 use std::pin::Pin;
 
+use model::HostPort;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpStream, lookup_host};
-
-use crate::Address;
 
 /// A boxed future that may move to another thread.
 pub type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send + 'static>>;
@@ -26,7 +25,7 @@ pub trait Dialer: Send + Sync + Debug + 'static {
     /// # Errors
     /// [`io::ErrorKind::ConnectionRefused`] only if the machine is up and no process listens there. It is taken as a
     /// sign that the process is dead.
-    fn dial(&self, to: &Address) -> BoxFuture<io::Result<Box<dyn Stream>>>;
+    fn dial(&self, to: &HostPort) -> BoxFuture<io::Result<Box<dyn Stream>>>;
 
     /// Prepares a connection that another broker has opened. By default the stream stays as it is; TLS is added here.
     ///
@@ -43,8 +42,8 @@ pub trait Dialer: Send + Sync + Debug + 'static {
 pub struct TcpDialer;
 
 impl Dialer for TcpDialer {
-    fn dial(&self, to: &Address) -> BoxFuture<io::Result<Box<dyn Stream>>> {
-        let Address { host, port } = to.clone();
+    fn dial(&self, to: &HostPort) -> BoxFuture<io::Result<Box<dyn Stream>>> {
+        let HostPort { host, port } = to.clone();
         Box::pin(async move {
             let mut failed = io::Error::new(io::ErrorKind::NotFound, format!("{host} has no address"));
             for address in lookup_host((host.as_str(), port)).await? {

@@ -4,10 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
-use model::{BrokerId, SystemRandom};
-use peer::{
-    Address, BoxFuture, CallError, Identity, Message, Options, PeerState, Peers, Secret, Service, TcpDialer, Urgency,
-};
+use model::{BrokerId, HostPort, SystemRandom};
+use peer::{BoxFuture, CallError, Identity, Message, Options, PeerState, Peers, Secret, Service, TcpDialer, Urgency};
 use tokio::net::TcpListener;
 use uuid::Uuid;
 
@@ -33,7 +31,7 @@ impl Service for Echo {
 
 async fn broker(id: i32) -> (Peers, Arc<Echo>) {
     let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = Address { host: "localhost".to_owned(), port: socket.local_addr().unwrap().port() };
+    let address = HostPort { host: "localhost".to_owned(), port: socket.local_addr().unwrap().port() };
     let me = Identity::new(BrokerId(id), Uuid::from_u128(id as u128), address, None, &SystemRandom);
     let secret: Secret = "known to all brokers".parse().unwrap();
     let service = Arc::new(Echo::default());

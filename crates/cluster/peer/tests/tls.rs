@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use model::{BrokerId, Clock, Mutex, SystemClock, SystemRandom};
+use model::{BrokerId, Clock, HostPort, Mutex, SystemClock, SystemRandom};
 use peer::{
-    Address, BoxFuture, Credentials, Dialer, Identity, Message, Options, PeerState, Peers, PemFile, ReadCredentials,
-    Secret, Service, Stream, TcpDialer, TlsDialer, TlsError, Urgency,
+    BoxFuture, Credentials, Dialer, Identity, Message, Options, PeerState, Peers, PemFile, ReadCredentials, Secret,
+    Service, Stream, TcpDialer, TlsDialer, TlsError, Urgency,
 };
 use rcgen::{BasicConstraints, CertificateParams, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, date_time_ymd};
 use rustls::pki_types::pem::PemObject;
@@ -69,7 +69,7 @@ impl ReadCredentials for Files {
 struct Wire(mpsc::UnboundedSender<DuplexStream>);
 
 impl Dialer for Wire {
-    fn dial(&self, _: &Address) -> BoxFuture<io::Result<Box<dyn Stream>>> {
+    fn dial(&self, _: &HostPort) -> BoxFuture<io::Result<Box<dyn Stream>>> {
         let (near, far) = duplex(64 << 10);
         self.0.send(far).unwrap();
         Box::pin(async move { Ok(Box::new(near) as Box<dyn Stream>) })
@@ -85,8 +85,8 @@ struct End {
 
 const HOST: &str = "broker.example";
 
-fn address(host: &str) -> Address {
-    Address { host: host.to_owned(), port: 9093 }
+fn address(host: &str) -> HostPort {
+    HostPort { host: host.to_owned(), port: 9093 }
 }
 
 async fn try_end(credentials: Credentials, checks_names: bool) -> Result<End, TlsError> {
@@ -338,7 +338,7 @@ impl Service for Echo {
 
 async fn broker(id: i32, credentials: Option<Credentials>) -> Peers {
     let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = Address { host: "localhost".to_owned(), port: socket.local_addr().unwrap().port() };
+    let address = HostPort { host: "localhost".to_owned(), port: socket.local_addr().unwrap().port() };
     let me = Identity::new(BrokerId(id), Uuid::from_u128(id as u128), address.clone(), None, &SystemRandom);
     let mut dialer: Arc<dyn Dialer> = Arc::new(TcpDialer);
     if let Some(credentials) = credentials {

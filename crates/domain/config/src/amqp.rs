@@ -1,9 +1,11 @@
 //! `amqp`: the address at which the broker accepts AMQP clients.
 
+use model::HostPort;
+
 use crate::broker::BrokerConfig;
 use crate::error::ConfigError;
 use crate::layers::Layers;
-use crate::listeners::{HostPort, Listener};
+use crate::listeners::Listener;
 use crate::origin::Origin;
 use crate::security::ListenerSecurity;
 

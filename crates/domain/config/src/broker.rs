@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use model::BrokerId;
+use model::{BrokerId, HostPort};
 
 use crate::amqp::{self, AmqpListener};
 use crate::cluster::{self, ClusterConfig};
 use crate::error::ConfigError;
 use crate::http;
 use crate::layers::{Given, Layers};
-use crate::listeners::{self, HostPort, Listener};
+use crate::listeners::{self, Listener};
 use crate::origin::Origin;
 use crate::security::Authorizer;
 use crate::setting::Setting;

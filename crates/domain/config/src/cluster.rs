@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use model::BrokerId;
+use model::{BrokerId, HostPort};
 
 use crate::broker::BrokerConfig;
 use crate::error::ConfigError;
 use crate::layers::{Given, Layers};
-use crate::listeners::{HostPort, own_host};
+use crate::listeners::own_host;
 use crate::origin::Origin;
 
 /// The default port of an address in the cluster.

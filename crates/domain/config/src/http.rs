@@ -1,8 +1,9 @@
 //! `http`: the address at which the broker answers HTTP.
 
+use model::HostPort;
+
 use crate::error::ConfigError;
 use crate::layers::Layers;
-use crate::listeners::HostPort;
 
 /// The port of an address that names none.
 const HTTP_PORT: u16 = 9644;

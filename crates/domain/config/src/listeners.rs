@@ -4,16 +4,14 @@
 //! must not serve everyone in the same café. `--listen :9092` opens the broker to all, as Kafka's own default does.
 
 use std::collections::BTreeMap;
-use std::fmt;
+
+use model::{DEFAULT_PORT, HostPort};
 
 use crate::error::ConfigError;
 use crate::layers::{LISTENER_PREFIX, Layers};
 use crate::security::{ListenerSecurity, Protocol};
 use crate::setting::{Kind, Setting};
 use crate::table;
-
-/// The port of an address that names none.
-pub const DEFAULT_PORT: u16 = 9092;
 
 /// An address that accepts connections, and the address that clients are told to use.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,72 +29,6 @@ pub struct Listener {
     pub max_connections: i32,
     /// The limit of new connections per second (`max.connection.creation.rate` with the listener's prefix).
     pub max_connection_creation_rate: i32,
-}
-
-/// A host (a name, or an address without brackets) and a port.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct HostPort {
-    /// Empty for every interface.
-    pub host: String,
-    /// 0 for any free port.
-    pub port: u16,
-}
-
-impl fmt::Display for HostPort {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.host.contains(':') {
-            write!(f, "[{}]:{}", self.host, self.port)
-        } else {
-            write!(f, "{}:{}", self.host, self.port)
-        }
-    }
-}
-
-impl HostPort {
-    /// Parses an address: `host:port`, `[::1]:port`, `host` (port 9092), `port` (on localhost) or `:port` (on every
-    /// interface).
-    ///
-    /// # Errors
-    /// Returns one sentence that names the expected form.
-    pub fn parse(text: &str) -> Result<Self, String> {
-        HostPort::parse_with(text, DEFAULT_PORT)
-    }
-
-    /// Parses an address as [`HostPort::parse`] does, but with another default port.
-    pub(crate) fn parse_with(text: &str, default_port: u16) -> Result<Self, String> {
-        if let Ok(port) = text.parse() {
-            return Ok(HostPort { host: "localhost".to_owned(), port });
-        }
-        let (host, port) = match text.strip_prefix('[').map(|rest| rest.split_once(']')) {
-            Some(Some((host, ""))) => (host, None),
-            Some(Some((host, port))) => (host, Some(port.strip_prefix(':').ok_or_else(expected)?)),
-            Some(None) => return Err(expected()),
-            None => match text.rsplit_once(':') {
-                Some((host, _)) if host.contains(':') => {
-                    return Err(format!("must have an IPv6 address in brackets, e.g. [::1]:{DEFAULT_PORT}"));
-                }
-                Some((host, port)) => (host, Some(port)),
-                None => (text, None),
-            },
-        };
-        let legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '.' | '_' | ':' | '%');
-        if !host.chars().all(legal) || (host.is_empty() && port.is_none()) {
-            return Err(expected());
-        }
-        let port = port.map_or(Ok(default_port), |port| port.parse().map_err(|_| expected()))?;
-        Ok(HostPort { host: host.to_owned(), port })
-    }
-
-    /// Returns true if the host means "every interface". No client can connect to such an address.
-    pub(crate) fn is_wildcard(&self) -> bool {
-        matches!(self.host.as_str(), "" | "0.0.0.0" | "::" | "0:0:0:0:0:0:0:0")
-    }
-}
-
-fn expected() -> String {
-    format!(
-        "must be HOST:PORT, e.g. localhost:{DEFAULT_PORT}, [::1]:{DEFAULT_PORT}, or :{DEFAULT_PORT} for every interface"
-    )
 }
 
 /// Builds `listeners` from flags. The first listener is named after its protocol, such as PLAINTEXT, the next one

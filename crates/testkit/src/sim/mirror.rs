@@ -8,8 +8,9 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Address, Client, ClientError, Dial, OffsetAt, Options, Stream};
+use client::{Client, ClientError, Dial, OffsetAt, Options, Stream};
 use mirror_api::{MirrorOptions, Request, Response, Source};
+use model::HostPort;
 use peer::{BoxFuture, Dialer};
 use record::{BatchBuilder, BatchView, Marker};
 use tokio::task::JoinSet;
@@ -255,13 +256,13 @@ impl std::fmt::Debug for Clients {
 }
 
 impl Dial for Clients {
-    fn dial(&self, to: &Address) -> BoxFuture<Option<Box<dyn Stream>>> {
+    fn dial(&self, to: &HostPort) -> BoxFuture<Option<Box<dyn Stream>>> {
         Box::pin(std::future::ready(self.connect(&to.host).map(|stream| Box::new(stream) as _)))
     }
 }
 
 impl Dialer for Clients {
-    fn dial(&self, to: &peer::Address) -> BoxFuture<io::Result<Box<dyn peer::Stream>>> {
+    fn dial(&self, to: &HostPort) -> BoxFuture<io::Result<Box<dyn peer::Stream>>> {
         let stream = self.connect(&to.host).map(|stream| Box::new(stream) as _);
         Box::pin(std::future::ready(stream.ok_or_else(|| io::ErrorKind::ConnectionRefused.into())))
     }

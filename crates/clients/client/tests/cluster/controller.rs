@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 
 use bytes::Bytes;
-use client::{Address, Client, FeatureUpgrade};
-use model::ErrorCode;
+use client::{Client, FeatureUpgrade};
+use model::{ErrorCode, HostPort};
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpStream};
 use wire::messages::alter_user_scram_credentials_response::AlterUserScramCredentialsResult;
@@ -46,7 +46,7 @@ async fn changes_reach_the_controller_from_any_other_broker() {
 }
 
 /// Starts a server that acts as a broker other than the controller. It forwards the requests that it does not reject.
-async fn start_other_broker(controller: &Address) -> Address {
+async fn start_other_broker(controller: &HostPort) -> HostPort {
     let controller: SocketAddr = controller.to_string().parse().unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string().parse().unwrap();

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use client::{Address, Client, ClientError, Options, ProducerOptions};
+use client::{Client, ClientError, Options, ProducerOptions};
+use model::HostPort;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 
@@ -96,19 +97,19 @@ async fn a_server_with_another_protocol_is_recognized() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_that_never_answers_is_given_up() {
     let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address: Address = silent.local_addr().unwrap().to_string().parse().unwrap();
+    let address: HostPort = silent.local_addr().unwrap().to_string().parse().unwrap();
     let options = Options { timeout: Duration::from_millis(100), ..Options::default() };
     let said = Client::new(vec![address.clone()], options).topics().await.unwrap_err().to_string();
     assert!(said.starts_with(&format!("{address} did not respond to ApiVersions within 100 ms")), "{said}");
 }
 
 /// Returns an address without a listener.
-async fn nobody() -> Address {
+async fn nobody() -> HostPort {
     TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap().to_string().parse().unwrap()
 }
 
 /// Starts a server that reads a little, sends `greeting`, and closes the connection.
-async fn answering(greeting: &'static str) -> Address {
+async fn answering(greeting: &'static str) -> HostPort {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string().parse().unwrap();
     tokio::spawn(async move {

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use client::Address;
+use model::HostPort;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
@@ -14,7 +14,7 @@ const PRODUCE: i16 = 0;
 
 /// A proxy between a client and a broker. The broker advertises the proxy's address.
 pub(crate) struct Proxy {
-    pub(crate) address: Address,
+    pub(crate) address: HostPort,
     upstream: watch::Sender<Option<SocketAddr>>,
     /// The number of Produce responses that will be lost, together with their connections.
     losses: Arc<AtomicU32>,
@@ -38,7 +38,7 @@ impl Proxy {
         Proxy { address, upstream, losses }
     }
 
-    pub(crate) fn leads_to(&self, broker: Option<&Address>) {
+    pub(crate) fn leads_to(&self, broker: Option<&HostPort>) {
         self.upstream.send_replace(broker.map(|address| address.to_string().parse().unwrap()));
     }
 

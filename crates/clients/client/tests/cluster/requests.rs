@@ -1,7 +1,6 @@
 //! Requests that the client itself never sends.
 
-use client::Address;
-use model::ErrorCode;
+use model::{ErrorCode, HostPort};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use wire::messages::Request;
@@ -10,7 +9,7 @@ use wire::messages::Request;
 pub(crate) struct Requests(TcpStream);
 
 impl Requests {
-    pub(crate) async fn connect(address: &Address) -> Self {
+    pub(crate) async fn connect(address: &HostPort) -> Self {
         Requests(TcpStream::connect(address.to_string()).await.unwrap())
     }
 

@@ -5,10 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker::{Env, Running};
-use client::{
-    Address, Client, ClientError, NewTopic, Options, Producer, ProducerOptions, Reader, ReaderOptions, Record, Topic,
-};
+use client::{Client, ClientError, NewTopic, Options, Producer, ProducerOptions, Reader, ReaderOptions, Record, Topic};
 use config::{BrokerConfig, Flags, Sources};
+use model::HostPort;
 use tempfile::TempDir;
 
 /// The timeout of each step, with room for a busy machine.
@@ -18,7 +17,7 @@ pub(crate) const LIMIT: Duration = Duration::from_secs(60);
 pub(crate) struct TestBroker {
     running: Option<Running>,
     config: Arc<BrokerConfig>,
-    pub(crate) address: Address,
+    pub(crate) address: HostPort,
     _directory: TempDir,
 }
 
@@ -28,7 +27,7 @@ impl TestBroker {
     }
 
     /// Starts a broker with settings, and optionally with an advertised address that differs from its own.
-    pub(crate) async fn with(settings: &[&str], advertise: Option<&Address>) -> Self {
+    pub(crate) async fn with(settings: &[&str], advertise: Option<&HostPort>) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let sources = Sources {
             flags: Flags {
@@ -67,7 +66,7 @@ impl TestBroker {
     }
 }
 
-pub(crate) fn client_of(address: &Address) -> Client {
+pub(crate) fn client_of(address: &HostPort) -> Client {
     Client::new(vec![address.clone()], Options { timeout: LIMIT, ..Options::default() })
 }
 

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use model::{BrokerId, PartitionId, RaftGroupId, TopicId, TopicName};
+use model::{BrokerId, HostPort, PartitionId, RaftGroupId, TopicId, TopicName};
 use security::{Acl, Credential, DelegationToken, QuotaEntity, Scram};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::image::{BrokerImage, Endpoint, PartitionImage, Resource, Settings, ShardImage};
+use crate::image::{BrokerImage, PartitionImage, Resource, Settings, ShardImage};
 
 /// The fields of [`Command::Bootstrap`](super::Command::Bootstrap), which is rejected if a cluster exists already.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
@@ -37,10 +37,10 @@ pub struct Registration {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rack: Option<String>,
     /// The addresses for clients, by the listeners' names.
-    pub listeners: BTreeMap<String, Endpoint>,
+    pub listeners: BTreeMap<String, HostPort>,
     /// The address for other brokers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub cluster: Option<Endpoint>,
+    pub cluster: Option<HostPort>,
     /// The broker's `shards.per.broker`: the number of shards that it leads for each replication factor in use.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shards: Option<u32>,

@@ -2,7 +2,7 @@
 
 use amqp_routing::Change;
 use mirror_api::{MirrorOptions, Secret, Source, SourceLogin, SourceTls};
-use model::{BrokerId, PartitionId, RaftGroupId, TopicId, TopicName};
+use model::{BrokerId, HostPort, PartitionId, RaftGroupId, TopicId, TopicName};
 use push_queue::QueueId;
 use security::{
     Acl, Credential, DelegationToken, Named, Operation, Pattern, Permission, QuotaEntity, ResourceType, Scram,
@@ -10,16 +10,16 @@ use security::{
 use uuid::Uuid;
 
 use super::*;
-use crate::image::{Endpoint, PartitionImage, Resource};
+use crate::image::{PartitionImage, Resource};
 
 /// One command of each kind, and its bytes in version 1. Never change a line: existing logs have these bytes.
 fn golden() -> Vec<(Command, &'static [u8])> {
     let id = BrokerId(1);
     let topic = TopicId(Uuid::from_u128(1));
-    let listeners = [("PLAINTEXT".to_owned(), Endpoint { host: "localhost".into(), port: 9092 })].into();
+    let listeners = [("PLAINTEXT".to_owned(), HostPort { host: "localhost".into(), port: 9092 })].into();
     let directory = Uuid::from_u128(0x0102_0304_0506_0708_090a_0b0c_0d0e_0f10);
     let broker = Registration { rack: Some("r1".into()), listeners, ..Registration::new(id, directory) };
-    let cluster = Some(Endpoint { host: "node-1".into(), port: 9093 });
+    let cluster = Some(HostPort { host: "node-1".into(), port: 9093 });
     let of_a_cluster = Registration { cluster, shards: Some(4), ..Registration::new(id, directory) };
     let levels = [("metadata.version".to_owned(), 33)].into();
     let partitions = vec![PartitionImage::new(RaftGroupId(1)), PartitionImage { shard: RaftGroupId(2), base_epoch: 4 }];

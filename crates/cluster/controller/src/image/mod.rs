@@ -22,7 +22,7 @@ use crate::features::FinalizedFeatures;
 
 pub use changes::TopicChanges;
 pub use draft::{Draft, Key};
-pub use parts::{BrokerImage, Endpoint, MirrorImage, Move, PartitionImage, ShardImage, TopicImage};
+pub use parts::{BrokerImage, MirrorImage, Move, PartitionImage, ShardImage, TopicImage};
 pub use resource::Resource;
 
 /// The settings of one resource, by Kafka's names.

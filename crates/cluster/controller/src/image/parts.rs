@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use mirror_api::{Definition, MirroredTopic, TopicState};
-use model::{BrokerId, PartitionId, RaftGroupId, TopicId, TopicName};
+use model::{BrokerId, HostPort, PartitionId, RaftGroupId, TopicId, TopicName};
 use raft::MemberId;
 use security::Acl;
 use serde::{Deserialize, Serialize};
@@ -24,7 +24,7 @@ pub struct BrokerImage {
     /// The broker's `broker.rack`.
     pub rack: Option<String>,
     /// The addresses for clients, by the listeners' names.
-    pub listeners: BTreeMap<String, Endpoint>,
+    pub listeners: BTreeMap<String, HostPort>,
     /// True if the broker is known not to be serving. A fenced broker is hidden from clients.
     pub fenced: bool,
     /// The log index of the command that registered the broker, so it grows with each registration. 0 for an initial
@@ -32,7 +32,7 @@ pub struct BrokerImage {
     pub epoch: u64,
     /// The address for other brokers. `None` if the broker registered with a version that had no cluster support.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub cluster: Option<Endpoint>,
+    pub cluster: Option<HostPort>,
     /// The broker's `shards.per.broker`. `None` if the broker registered with a version that did not send it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shards: Option<u32>,
@@ -60,15 +60,6 @@ impl BrokerImage {
     pub fn is_available(&self) -> bool {
         !self.fenced && !self.drained
     }
-}
-
-/// An advertised address.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Endpoint {
-    /// The host name or IP address, as clients resolve it.
-    pub host: String,
-    /// The TCP port.
-    pub port: u16,
 }
 
 /// A shard: a Raft group that replicates partitions.

@@ -1,6 +1,6 @@
 //! Tests of the image in the manifest: its bytes, which must stay as they are, and restarts from any checkpoint.
 
-use model::{TopicId, TopicName};
+use model::{HostPort, TopicId, TopicName};
 use proptest::prelude::*;
 use security::{Credential, Operation, Pattern, Permission, ResourceType, Scram};
 use uuid::Uuid;
@@ -8,7 +8,7 @@ use uuid::Uuid;
 use super::*;
 use crate::arbitrary::history;
 use crate::command::*;
-use crate::image::{Endpoint, PartitionImage};
+use crate::image::PartitionImage;
 use crate::{Command, apply};
 
 /// Returns the keys of all parts in which two images differ. It does not use the draft's list of changes.
@@ -50,7 +50,7 @@ proptest! {
 
 /// Creates an image with a part of each kind.
 fn sample() -> Draft {
-    let listeners = [("PLAINTEXT".to_owned(), Endpoint { host: "localhost".into(), port: 9092 })].into();
+    let listeners = [("PLAINTEXT".to_owned(), HostPort { host: "localhost".into(), port: 9092 })].into();
     let directory = Uuid::from_u128(0x0102_0304_0506_0708_090a_0b0c_0d0e_0f10);
     let broker = Registration { rack: Some("r1".into()), listeners, ..Registration::new(BrokerId(1), directory) };
     let features = [("metadata.version".to_owned(), 33)].into();

@@ -9,8 +9,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use controller::Controller;
 use futures::future::join_all;
-use model::{BrokerId, RaftGroupId, RwLock, TimerDelay};
-use peer::{Address, BoxFuture, Identity, Message, PeerState, Peers, Urgency};
+use model::{BrokerId, HostPort, RaftGroupId, RwLock, TimerDelay};
+use peer::{BoxFuture, Identity, Message, PeerState, Peers, Urgency};
 use raft::transport::{Request, decode_request, encode_reply};
 use raft::{MemberId, Members, Status};
 use shard::Shard;
@@ -259,7 +259,7 @@ impl Links {
     /// Returns the addresses of the cluster's brokers, according to this broker's image. Until the controller runs,
     /// returns those of the connected brokers instead, because restored brokers must find each other before they start
     /// it.
-    pub(crate) fn broker_addresses(&self) -> BTreeMap<BrokerId, Address> {
+    pub(crate) fn broker_addresses(&self) -> BTreeMap<BrokerId, HostPort> {
         self.controller.get().map_or_else(|| self.connected_brokers(), |it| broker_addresses::of(&it.image()))
     }
 
@@ -401,7 +401,7 @@ mod tests {
 
     #[test]
     fn leadership_goes_to_none_that_there_is_no_connection_with() {
-        let place = Address { host: "localhost".to_owned(), port: 9093 };
+        let place = HostPort { host: "localhost".to_owned(), port: 9093 };
         let up = |id: i32, directory: u128| {
             let random = &model::SystemRandom;
             let directory = Uuid::from_u128(directory);

@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use config::{ClusterTls, ClusterTlsFiles};
 use disk::{Disk, Open};
-use peer::{Address, BoxFuture, Credentials, Dialer, PemFile, ReadCredentials, Secret, TlsDialer, TlsError};
+use model::HostPort;
+use peer::{BoxFuture, Credentials, Dialer, PemFile, ReadCredentials, Secret, TlsDialer, TlsError};
 use security::pem_lines;
 
 use crate::host::env::Env;
@@ -19,7 +20,7 @@ pub(crate) async fn dialer(
     tls: Option<&ClusterTls>,
     secret: &Secret,
     env: &Env,
-    own: &Address,
+    own: &HostPort,
 ) -> Result<Arc<dyn Dialer>, TlsError> {
     let (source, checks_names): (Arc<dyn ReadCredentials>, bool) = match tls {
         None => return Ok(env.dialer.clone()),

@@ -17,7 +17,7 @@ use crate::directory::meta::Meta;
 use crate::error::StartError;
 use crate::host::env::Env;
 use crate::joining::certificates;
-use crate::joining::founding::{OtherBrokers, address, discover_or_bootstrap, founders};
+use crate::joining::founding::{OtherBrokers, discover_or_bootstrap, founders};
 use crate::joining::port::Port;
 
 /// The maximum time to wait for a `node.id` from a cluster that is still starting.
@@ -95,7 +95,7 @@ fn start_standalone(
             meta
         }
     };
-    let nowhere = peer::Address { host: "localhost".to_owned(), port: 0 };
+    let nowhere = HostPort { host: "localhost".to_owned(), port: 0 };
     let me = Identity::new(BrokerId(meta.node_id), meta.directory_id, nowhere, None, &*env.random);
     Ok((meta, Links::new(&me)))
 }
@@ -138,7 +138,7 @@ struct IdRequestError {
 async fn ask_each(peers: &Peers, addresses: &[HostPort]) -> Result<BrokerId, IdRequestError> {
     let (mut errors, mut is_starting) = (Vec::new(), false);
     for broker in addresses {
-        match peers.ask(&address(broker), kinds::JOIN, Message::default()).await {
+        match peers.ask(broker, kinds::JOIN, Message::default()).await {
             Ok((_, answer)) => match <[u8; 4]>::try_from(&answer[..]) {
                 Ok(id) => return Ok(BrokerId(i32::from_le_bytes(id))),
                 Err(_) => errors.push(format!("{broker} responded in the format of another version")),

@@ -20,7 +20,7 @@ use std::time::Duration;
 use config::{BrokerConfig, ClusterConfig, HostPort};
 use futures::future::BoxFuture;
 use model::{BrokerId, Random};
-use peer::{Address, Identity, Message, Peers};
+use peer::{Identity, Message, Peers};
 use tokio::time::{Instant, sleep};
 
 use crate::calls::kinds;
@@ -78,10 +78,10 @@ pub(crate) async fn discover_or_bootstrap(
 ) -> ClusterToEnter {
     let mut others: BTreeMap<BrokerId, Identity> = BTreeMap::new();
     let other_founders = config.nodes.iter().filter(|(id, _)| **id != me.broker);
-    let addresses: Vec<(Option<BrokerId>, Address)> = if config.nodes.is_empty() {
-        config.join.iter().map(|place| (None, address(place))).collect()
+    let addresses: Vec<(Option<BrokerId>, HostPort)> = if config.nodes.is_empty() {
+        config.join.iter().map(|place| (None, place.clone())).collect()
     } else {
-        other_founders.map(|(id, place)| (Some(*id), address(place))).collect()
+        other_founders.map(|(id, place)| (Some(*id), place.clone())).collect()
     };
     let (mut pauses, message) = if config.nodes.is_empty() {
         (Pauses::joining(), "this broker is waiting for a response from the cluster that it joins")
@@ -132,7 +132,7 @@ async fn cluster_of_unlisted(
 ) -> Result<Option<ClusterToEnter>, String> {
     let mut missing = Vec::new();
     for unlisted in look_up().await?.iter().filter(|it| !config.nodes.values().any(|listed| listed == *it)) {
-        match peers.ask(&address(unlisted), kinds::IDENTITY, Message::default()).await {
+        match peers.ask(unlisted, kinds::IDENTITY, Message::default()).await {
             Ok((Identity { cluster: Some(id), .. }, _)) => return Ok(Some(ClusterToEnter::existing(id))),
             Ok(_) => {}
             Err(err) => missing.push(format!("{unlisted}: {err}")),
@@ -153,14 +153,9 @@ fn check_id(id: Option<BrokerId>, found: Identity) -> Result<Identity, String> {
 }
 
 /// Returns the initial members: the brokers in `cluster.nodes`. The list must be the same on each of them.
-pub(crate) fn founders(config: &BrokerConfig) -> BTreeMap<BrokerId, Address> {
+pub(crate) fn founders(config: &BrokerConfig) -> BTreeMap<BrokerId, HostPort> {
     let nodes = config.cluster_config().into_iter().flat_map(|cluster| &cluster.nodes);
-    nodes.map(|(id, place)| (*id, address(place))).collect()
-}
-
-/// Converts a configured address for the crate `peer`.
-pub(crate) fn address(place: &HostPort) -> Address {
-    Address { host: place.host.clone(), port: place.port }
+    nodes.map(|(id, place)| (*id, place.clone())).collect()
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use config::{ClusterConfig, HostPort};
-use peer::{Address, Peers, Stream};
+use peer::{Peers, Stream};
 use tokio::net::{TcpListener, UdpSocket};
 use tokio::sync::mpsc;
 
@@ -19,7 +19,7 @@ pub type Incoming = mpsc::Receiver<(Box<dyn Stream>, SocketAddr)>;
 /// The bound port. It accepts connections once it is opened.
 pub struct Port {
     /// The address that is advertised to other brokers.
-    pub(crate) address: Address,
+    pub(crate) address: HostPort,
     source: ConnectionSource,
 }
 
@@ -41,14 +41,14 @@ impl Port {
         let HostPort { host, port } = config.advertised.clone().unwrap_or(bind);
         let bound = || sockets.first().and_then(|socket| socket.local_addr().ok()).map_or(0, |address| address.port());
         let port = if port == 0 { bound() } else { port };
-        Ok(Port { address: Address { host, port }, source: ConnectionSource::Sockets(sockets) })
+        Ok(Port { address: HostPort { host, port }, source: ConnectionSource::Sockets(sockets) })
     }
 
     /// Creates a port without a socket, which takes its connections from `incoming`. Simulations use this.
     pub fn elsewhere(config: &ClusterConfig, incoming: Incoming) -> Port {
         let advertised = config.advertised.clone().or_else(|| config.listen.clone());
         let HostPort { host, port } = advertised.unwrap_or(HostPort { host: "localhost".to_owned(), port: 0 });
-        Port { address: Address { host, port }, source: ConnectionSource::Elsewhere(incoming) }
+        Port { address: HostPort { host, port }, source: ConnectionSource::Elsewhere(incoming) }
     }
 
     /// Accepts connections until `peers` is shut down.

@@ -11,8 +11,8 @@ use bytes::Bytes;
 use config::BrokerConfig;
 use controller::{Bootstrap, ClusterImage, Command, Controller, ControllerError, Registration, SubmitError};
 use futures::future::join;
-use model::{BrokerId, RaftGroupId};
-use peer::{Address, CallError, Message, Peers};
+use model::{BrokerId, HostPort, RaftGroupId};
+use peer::{CallError, Message, Peers};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
@@ -20,7 +20,7 @@ use crate::calls::kinds;
 use crate::calls::links::Links;
 use crate::error::StartError;
 use crate::joining::broker_addresses;
-use crate::joining::founding::{Pauses, address, founders};
+use crate::joining::founding::{Pauses, founders};
 use crate::node::Node;
 
 /// The interval at which this broker checks if the controller has a leader.
@@ -158,7 +158,7 @@ pub(crate) async fn discover_brokers(
 ) -> Infallible {
     let cluster = config.cluster_config();
     let listed = cluster.into_iter().flat_map(|cluster| cluster.join.iter().chain(cluster.nodes.values()));
-    let listed: Vec<Address> = listed.map(address).collect();
+    let listed: Vec<HostPort> = listed.cloned().collect();
     let mut known = founders(config);
     let mut pauses = Pauses::joining();
     loop {

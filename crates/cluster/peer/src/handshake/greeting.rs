@@ -3,11 +3,11 @@
 //! `docs/architecture/peer-protocol.md`. Later versions must understand these messages: `golden.rs` holds the expected
 //! bytes.
 
-use model::BrokerId;
+use model::{BrokerId, HostPort};
 use uuid::Uuid;
 
 use crate::secret::PROOF_BYTES;
-use crate::{Address, Identity, Secret};
+use crate::{Identity, Secret};
 
 /// The first bytes of the first two messages.
 const MAGIC: &[u8; 8] = b"TIDEPEER";
@@ -247,7 +247,7 @@ pub(crate) fn take_identity(body: &mut &[u8]) -> Option<Identity> {
     let directory = Uuid::from_bytes(take(body)?);
     let incarnation = u64::from_le_bytes(take(body)?);
     let port = u16::from_le_bytes(take(body)?);
-    let address = Address { host: take_text(body)?, port };
+    let address = HostPort { host: take_text(body)?, port };
     let cluster = Some(take_text(body)?).filter(|cluster| !cluster.is_empty());
     let identity = Identity { broker, directory, incarnation, address, cluster };
     is_legal(&identity).then_some(identity)
@@ -257,8 +257,14 @@ pub(crate) fn take_identity(body: &mut &[u8]) -> Option<Identity> {
 pub(crate) fn is_legal(identity: &Identity) -> bool {
     let cluster = identity.cluster.as_ref();
     identity.broker.0 >= 0
-        && identity.address.is_legal()
+        && is_dialable(&identity.address)
         && cluster.is_none_or(|id| id.len() <= MAX_CLUSTER_BYTES && id.chars().all(|c| c.is_ascii_graphic()))
+}
+
+fn is_dialable(address: &HostPort) -> bool {
+    /// The longest host name of the Domain Name System (RFC 1035).
+    const MAX_HOST_BYTES: usize = 255;
+    (1..=MAX_HOST_BYTES).contains(&address.host.len()) && address.has_ascii_host() && address.port != 0
 }
 
 fn take<const N: usize>(body: &mut &[u8]) -> Option<[u8; N]> {

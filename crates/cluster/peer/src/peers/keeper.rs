@@ -5,7 +5,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::BrokerId;
+use model::{BrokerId, HostPort};
 use tokio::time::{sleep, timeout};
 
 use super::table::Step;
@@ -13,7 +13,7 @@ use super::{Inner, Registration, relay};
 use crate::handshake::greeting::{Introduction, Purpose, Reason};
 use crate::handshake::{self, HandshakeError};
 use crate::stream::is_rejection;
-use crate::{Address, Identity, Stream};
+use crate::{Identity, Stream};
 
 /// The timeouts for opening a connection, and for the handshake that follows.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(1);
@@ -28,11 +28,11 @@ const MAX_WAIT: Duration = Duration::from_millis(500);
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum DialError {
     #[error("{0}: {1}")]
-    Unreachable(Address, io::Error),
+    Unreachable(HostPort, io::Error),
     #[error("{0}: no connection within {time} ms", time = .1.as_millis())]
-    TooSlow(Address, Duration),
+    TooSlow(HostPort, Duration),
     #[error("{0}: {1}")]
-    Handshake(Address, HandshakeError),
+    Handshake(HostPort, HandshakeError),
 }
 
 impl DialError {
@@ -104,7 +104,7 @@ async fn keep_direct(inner: &Arc<Inner>, id: BrokerId) {
     }
 }
 
-async fn attempt(inner: &Arc<Inner>, id: BrokerId, address: &Address) -> Result<(), DialError> {
+async fn attempt(inner: &Arc<Inner>, id: BrokerId, address: &HostPort) -> Result<(), DialError> {
     let (stream, registration) = connect(inner, address, Purpose::Pair, Some(id)).await?;
     let serves = true;
     inner.spawn(registration.run(stream, serves));
@@ -114,7 +114,7 @@ async fn attempt(inner: &Arc<Inner>, id: BrokerId, address: &Address) -> Result<
 /// Opens a connection and does the handshake.
 pub(crate) async fn connect(
     inner: &Arc<Inner>,
-    address: &Address,
+    address: &HostPort,
     purpose: Purpose,
     to: Option<BrokerId>,
 ) -> Result<(Box<dyn Stream>, Registration), DialError> {
@@ -123,7 +123,7 @@ pub(crate) async fn connect(
     Ok((stream, register(inner, address, them)?))
 }
 
-pub(super) async fn dial(inner: &Inner, address: &Address) -> Result<Box<dyn Stream>, DialError> {
+pub(super) async fn dial(inner: &Inner, address: &HostPort) -> Result<Box<dyn Stream>, DialError> {
     let dialled = timeout(DIAL_TIMEOUT, inner.dialer.dial(address)).await;
     let dialled = dialled.map_err(|_| DialError::TooSlow(address.clone(), DIAL_TIMEOUT))?;
     dialled.map_err(|err| DialError::Unreachable(address.clone(), err))
@@ -133,7 +133,7 @@ pub(super) async fn dial(inner: &Inner, address: &Address) -> Result<Box<dyn Str
 pub(super) async fn introduce(
     inner: &Inner,
     stream: &mut dyn Stream,
-    address: &Address,
+    address: &HostPort,
     (purpose, to): (Purpose, Option<BrokerId>),
     route: Vec<BrokerId>,
 ) -> Result<Introduction, DialError> {
@@ -149,7 +149,7 @@ pub(super) async fn introduce(
 }
 
 /// Registers a connection that this broker has opened.
-pub(super) fn register(inner: &Arc<Inner>, address: &Address, them: Introduction) -> Result<Registration, DialError> {
+pub(super) fn register(inner: &Arc<Inner>, address: &HostPort, them: Introduction) -> Result<Registration, DialError> {
     let dialled_by_me = true;
     let registration = inner.register(them, dialled_by_me);
     registration.map_err(|rejection| DialError::Handshake(address.clone(), HandshakeError::Rejected(rejection)))

@@ -25,7 +25,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use model::{BrokerId, Mutex, Random};
+use model::{BrokerId, HostPort, Mutex, Random};
 use tokio::net::TcpListener;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -36,9 +36,7 @@ use crate::connection::{Connection, End};
 use crate::frame::Goodbye;
 use crate::handshake::greeting::{Introduction, Purpose, Rejection, Windows, is_legal};
 use crate::link::{CALL_TIMEOUT, Link, URGENT_SHARE};
-use crate::{
-    Address, CallError, Dialer, Identity, LinkFault, Message, Options, PeerState, Secret, Service, Stream, Urgency,
-};
+use crate::{CallError, Dialer, Identity, LinkFault, Message, Options, PeerState, Secret, Service, Stream, Urgency};
 use acceptor::Acceptor;
 use keeper::{connect, keep};
 use relay::RelayLimit;
@@ -104,7 +102,7 @@ impl Peers {
     ///
     /// A broker that has the secret may connect even if it is not listed. It can call and be called like the others,
     /// since the cluster image that lists it may not have arrived yet.
-    pub fn set_addresses(&self, brokers: BTreeMap<BrokerId, Address>) {
+    pub fn set_addresses(&self, brokers: BTreeMap<BrokerId, HostPort>) {
         let mut table = self.0.table.lock();
         let without_keeper = table.set_addresses(brokers);
         self.0.publish(&table);
@@ -150,7 +148,7 @@ impl Peers {
     /// [`CallError::Unreachable`] if nothing answers, and [`CallError::Myself`] if the address is this broker's own.
     /// [`CallError::Rejected`], with an explanation for the operator, if the other broker belongs to another cluster or
     /// rejects this broker.
-    pub async fn ask(&self, at: &Address, kind: u8, message: Message) -> Result<(Identity, Bytes), CallError> {
+    pub async fn ask(&self, at: &HostPort, kind: u8, message: Message) -> Result<(Identity, Bytes), CallError> {
         let inner = &self.0;
         let asked = async {
             let (stream, registration) = connect(inner, at, Purpose::Ask, None).await?;

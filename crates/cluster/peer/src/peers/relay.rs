@@ -9,15 +9,15 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::BrokerId;
+use model::{BrokerId, HostPort};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, split};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{sleep, timeout};
 
 use super::Inner;
 use super::keeper::{DialError, dial, introduce, register};
+use crate::Stream;
 use crate::handshake::greeting::{Purpose, Reason, Rejection};
-use crate::{Address, Stream};
 
 /// The pause before each attempt to connect through relays. A direct connection has this much time to come back.
 const BACKOFF: Duration = Duration::from_millis(200);
@@ -35,7 +35,7 @@ const MAX_RELAYED: usize = 1024;
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Route {
     /// The address of the first relay.
-    pub(super) first: Address,
+    pub(super) first: HostPort,
     /// All relays, the nearest first.
     pub(super) relays: Vec<BrokerId>,
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::BrokerId;
+use model::{BrokerId, HostPort};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
@@ -16,7 +16,7 @@ use crate::connection::End;
 use crate::frame::Goodbye;
 use crate::handshake::greeting::{Introduction, MAX_RELAYS, Purpose, Reason, Rejection};
 use crate::link::Link;
-use crate::{Address, CallError, Identity, LinkFault, Options, PeerState};
+use crate::{CallError, Identity, LinkFault, Options, PeerState};
 
 /// The number of replaced processes that are remembered for each broker.
 const MAX_REPLACED: usize = 8;
@@ -39,7 +39,7 @@ pub(crate) struct Table {
 struct Entry {
     /// The address to dial. `None` for a broker that is not in the list of known brokers, but has connected to this
     /// one.
-    address: Option<Address>,
+    address: Option<HostPort>,
     link: Option<Arc<Link>>,
     state: PeerState,
     /// True if a live process was seen at `address`: this broker has dialled it there successfully, or the process has
@@ -65,7 +65,7 @@ struct Entry {
 /// The next step of the task that keeps a connection.
 pub(crate) enum Step {
     /// Dial, but not before this time has passed.
-    Dial(Address, Duration),
+    Dial(HostPort, Duration),
     /// Wait, since there is a direct connection.
     Wait,
     /// End, since the broker is no longer known.
@@ -84,7 +84,7 @@ impl Table {
     }
 
     /// Replaces the list of known brokers. Returns those that need a new task to keep their connection.
-    pub(crate) fn set_addresses(&mut self, mut brokers: BTreeMap<BrokerId, Address>) -> Vec<BrokerId> {
+    pub(crate) fn set_addresses(&mut self, mut brokers: BTreeMap<BrokerId, HostPort>) -> Vec<BrokerId> {
         brokers.remove(&self.me.broker);
         for (id, entry) in &mut self.entries {
             if entry.address.is_some() && !brokers.contains_key(id) {
@@ -167,7 +167,7 @@ impl Table {
     }
 
     /// Returns the address of a broker with which this one has a direct connection.
-    pub(super) fn neighbor_address(&self, id: BrokerId) -> Option<Address> {
+    pub(super) fn neighbor_address(&self, id: BrokerId) -> Option<HostPort> {
         let entry = self.entries.get(&id)?;
         let link = entry.link.as_ref().filter(|link| link.is_direct())?;
         Some(entry.address.clone().unwrap_or_else(|| link.identity().address.clone()))

@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::Clock;
+use model::{Clock, HostPort};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{Resumption, WebPkiServerVerifier};
 use rustls::crypto::ring;
@@ -18,7 +18,6 @@ use rustls::{
 };
 
 use super::{Credentials, PemFile, TlsError};
-use crate::Address;
 
 /// The TLS configurations for both ends of a connection.
 #[derive(Clone)]
@@ -76,7 +75,7 @@ impl Ends {
     }
 
     /// Checks that this broker's certificate names the host at which others reach it.
-    pub(super) fn check_name(&self, of: &Credentials, at: &Address) -> Result<(), TlsError> {
+    pub(super) fn check_name(&self, of: &Credentials, at: &HostPort) -> Result<(), TlsError> {
         let other = || TlsError::OtherName { chain: of.chain.name.clone(), host: at.host.clone() };
         let name = ServerName::try_from(at.host.as_str()).map_err(|_| other())?;
         let (own, between) = self.own.parts();

@@ -17,11 +17,11 @@ use std::fmt;
 use std::io;
 use std::sync::Arc;
 
-use model::Clock;
+use model::{Clock, HostPort};
 use rustls::pki_types::{InvalidDnsNameError, ServerName};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-use crate::{Address, BoxFuture, Dialer, Stream};
+use crate::{BoxFuture, Dialer, Stream};
 use check::Ends;
 pub use credentials::{Credentials, PemFile, ReadCredentials, TlsError};
 pub use renewed::Renewed;
@@ -51,7 +51,7 @@ impl TlsDialer {
         below: Arc<dyn Dialer>,
         source: Arc<dyn ReadCredentials>,
         clock: Arc<dyn Clock>,
-        own: &Address,
+        own: &HostPort,
         checks_names: bool,
     ) -> Result<Self, TlsError> {
         let credentials = source.read().await?;
@@ -73,7 +73,7 @@ impl Inner {
 }
 
 impl Dialer for TlsDialer {
-    fn dial(&self, to: &Address) -> BoxFuture<io::Result<Box<dyn Stream>>> {
+    fn dial(&self, to: &HostPort) -> BoxFuture<io::Result<Box<dyn Stream>>> {
         let (inner, to) = (self.0.clone(), to.clone());
         Box::pin(async move {
             let no_name = |_: InvalidDnsNameError| io::Error::new(io::ErrorKind::InvalidInput, "not a host name");

@@ -5,7 +5,8 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use peer::{Address, BoxFuture, Dialer, Stream};
+use model::HostPort;
+use peer::{BoxFuture, Dialer, Stream};
 use tokio::time::sleep;
 
 use super::connection::connect_pair;
@@ -26,7 +27,7 @@ pub(crate) struct SimDialer {
 }
 
 impl Dialer for SimDialer {
-    fn dial(&self, to: &Address) -> BoxFuture<io::Result<Box<dyn Stream>>> {
+    fn dial(&self, to: &HostPort) -> BoxFuture<io::Result<Box<dyn Stream>>> {
         let to = to.to_string();
         // A broker's id is the last byte of its IP address.
         let id = (1..=i32::from(u8::MAX)).find(|id| cluster_address(*id) == to);

@@ -28,7 +28,7 @@ use controller::{ClusterImage, Controller};
 use disk::Disk;
 use futures::future::join_all;
 use journal::Journal;
-use model::{BrokerId, Mutex, RaftGroupId};
+use model::{BrokerId, HostPort, Mutex, RaftGroupId};
 use raft::{LogSummary, MemberId};
 use shard::{distrust, trust};
 use tokio::time::{Instant, sleep, timeout};
@@ -200,7 +200,7 @@ impl Links {
     }
 
     /// Returns the brokers that have a connection with this one, with their addresses.
-    pub(crate) fn connected_brokers(&self) -> BTreeMap<BrokerId, peer::Address> {
+    pub(crate) fn connected_brokers(&self) -> BTreeMap<BrokerId, HostPort> {
         let states = self.peers().map(|peers| peers.states().borrow().clone()).unwrap_or_default();
         states.iter().filter_map(|(id, state)| Some((*id, state.identity()?.address.clone()))).collect()
     }

@@ -2,11 +2,10 @@
 
 use std::task::Waker;
 
-use model::BrokerId;
+use model::{BrokerId, HostPort};
 use uuid::Uuid;
 
 use super::*;
-use crate::Address;
 
 /// Replies a MiB at once to calls of kind 1, and never to others.
 struct Mebibytes;
@@ -27,7 +26,7 @@ impl Service for Mebibytes {
 }
 
 fn server(window_bytes: usize) -> (CallServer, Identity) {
-    let address = Address { host: "a".to_owned(), port: 1 };
+    let address = HostPort { host: "a".to_owned(), port: 1 };
     let directory = Uuid::nil();
     let from = Identity { broker: BrokerId(1), directory, incarnation: 1, address, cluster: None };
     (CallServer::new(Arc::new(Mebibytes), [window_bytes; 2]), from)

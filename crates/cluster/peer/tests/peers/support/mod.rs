@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use model::{BrokerId, Mutex, Random};
-use peer::{Address, Identity, Options, PeerState, Peers, Secret};
+use model::{BrokerId, HostPort, Mutex, Random};
+use peer::{Identity, Options, PeerState, Peers, Secret};
 use tokio::time::timeout;
 use uuid::Uuid;
 
@@ -22,7 +22,7 @@ pub(crate) struct Node {
     pub(crate) id: BrokerId,
     pub(crate) peers: Peers,
     pub(crate) service: Arc<TestService>,
-    pub(crate) address: Address,
+    pub(crate) address: HostPort,
 }
 
 /// The settings of a broker that is to be started.
@@ -52,7 +52,7 @@ impl Plan {
 
     /// Starts the broker. Others can connect from now on.
     pub(crate) fn start(self, network: &Arc<Network>) -> Node {
-        let address = Address { host: self.host.clone(), port: 9190 };
+        let address = HostPort { host: self.host.clone(), port: 9190 };
         let random = Arc::new(Lots(Mutex::new(self.seed)));
         let directory = Uuid::from_u128(self.directory);
         let me = Identity::new(BrokerId(self.id), directory, address.clone(), self.cluster.clone(), &*random);

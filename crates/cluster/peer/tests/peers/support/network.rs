@@ -6,8 +6,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::Mutex;
-use peer::{Address, BoxFuture, Dialer, Peers, Stream};
+use model::{HostPort, Mutex};
+use peer::{BoxFuture, Dialer, Peers, Stream};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, ReadHalf, WriteHalf, duplex, split};
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
@@ -28,12 +28,12 @@ pub(crate) struct Network(Mutex<State>);
 #[derive(Default)]
 struct State {
     /// The brokers whose ports are open.
-    doors: BTreeMap<Address, Peers>,
+    doors: BTreeMap<HostPort, Peers>,
     wires: Vec<Wire>,
     /// The pairs of addresses that can't reach each other: attempts to connect get no response.
-    holes: BTreeSet<(Address, Address)>,
+    holes: BTreeSet<(HostPort, HostPort)>,
     /// The directions in which large packets are lost.
-    small_mtu: BTreeSet<(Address, Address)>,
+    small_mtu: BTreeSet<(HostPort, HostPort)>,
     dials: usize,
     slowest: Duration,
     bytes_per_ms: Option<usize>,
@@ -42,8 +42,8 @@ struct State {
 
 /// A connection between two brokers.
 struct Wire {
-    from: Address,
-    to: Address,
+    from: HostPort,
+    to: HostPort,
     /// The task that carries the bytes.
     carry: AbortHandle,
     /// True while the connection is paused.
@@ -71,11 +71,11 @@ impl Network {
         self.0.lock().tamper = Some(tamper);
     }
 
-    pub(crate) fn open(&self, at: &Address, peers: Peers) {
+    pub(crate) fn open(&self, at: &HostPort, peers: Peers) {
         self.0.lock().doors.insert(at.clone(), peers);
     }
 
-    pub(crate) fn close(&self, at: &Address) {
+    pub(crate) fn close(&self, at: &HostPort) {
         self.0.lock().doors.remove(at);
     }
 
@@ -104,14 +104,14 @@ impl Network {
     }
 
     /// Pauses the connections between two addresses, and lets no new ones come about.
-    pub(crate) fn part(&self, one: &Address, other: &Address) {
+    pub(crate) fn part(&self, one: &HostPort, other: &HostPort) {
         self.hold();
         let holes = &mut self.0.lock().holes;
         holes.extend([(one.clone(), other.clone()), (other.clone(), one.clone())]);
     }
 
     /// Like [`Network::part`], but leaves the connections between other addresses alone.
-    pub(crate) fn break_link(&self, one: &Address, other: &Address) {
+    pub(crate) fn break_link(&self, one: &HostPort, other: &HostPort) {
         let (mut state, link) = (self.0.lock(), [(one.clone(), other.clone()), (other.clone(), one.clone())]);
         for wire in state.wires.iter().filter(|wire| link.contains(&(wire.from.clone(), wire.to.clone()))) {
             wire.held.send_replace(true);
@@ -120,7 +120,7 @@ impl Network {
     }
 
     /// Lets new connections stall at the first large write from one address to another.
-    pub(crate) fn lose_large_packets(&self, from: &Address, to: &Address) {
+    pub(crate) fn lose_large_packets(&self, from: &HostPort, to: &HostPort) {
         self.0.lock().small_mtu.insert((from.clone(), to.clone()));
     }
 
@@ -133,7 +133,7 @@ impl Network {
         }
     }
 
-    fn connect(&self, from: &Address, to: &Address) -> io::Result<Option<Box<dyn Stream>>> {
+    fn connect(&self, from: &HostPort, to: &HostPort) -> io::Result<Option<Box<dyn Stream>>> {
         let mut state = self.0.lock();
         state.dials += 1;
         if state.holes.contains(&(from.clone(), to.clone())) {
@@ -175,7 +175,7 @@ impl Network {
 /// The dialer of one broker.
 pub(crate) struct Line {
     pub(crate) network: Arc<Network>,
-    pub(crate) from: Address,
+    pub(crate) from: HostPort,
 }
 
 impl std::fmt::Debug for Line {
@@ -185,7 +185,7 @@ impl std::fmt::Debug for Line {
 }
 
 impl Dialer for Line {
-    fn dial(&self, to: &Address) -> BoxFuture<io::Result<Box<dyn Stream>>> {
+    fn dial(&self, to: &HostPort) -> BoxFuture<io::Result<Box<dyn Stream>>> {
         let (network, from, to) = (self.network.clone(), self.from.clone(), to.clone());
         Box::pin(async move {
             match network.connect(&from, &to)? {
