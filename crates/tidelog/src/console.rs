@@ -6,11 +6,11 @@ use std::sync::{Arc, Weak};
 use axum::Router;
 use broker::metrics::Pulse;
 use broker::{Broker, Listener, Running};
-use client::{Address, Client, Options, Tls};
+use client::{Client, Options, Tls};
 use config::{BrokerConfig, ListenerSecurity, Pem, Protocol};
 use console::{Access, BrokerHistory, BrokerSample, ClusterCa, Console, GroupLag, HostingBroker, INTERVAL};
 use httpd::HttpPort;
-use model::{Clock, SystemClock, Times, spawn};
+use model::{Clock, HostPort, SystemClock, Times, spawn};
 use security::{read_key_store, read_trust_store, root_certificate};
 use tokio::time::sleep;
 
@@ -82,14 +82,14 @@ async fn remember(broker: Weak<Broker>, past: BrokerHistory) {
 }
 
 /// Returns an address at which a listener is reachable from this machine.
-fn local_address(listener: &Listener) -> Option<Address> {
+fn local_address(listener: &Listener) -> Option<HostPort> {
     let bound = listener.bound.first()?;
     let host = match bound.ip() {
         IpAddr::V4(Ipv4Addr::UNSPECIFIED) => Ipv4Addr::LOCALHOST.to_string(),
         IpAddr::V6(Ipv6Addr::UNSPECIFIED) => Ipv6Addr::LOCALHOST.to_string(),
         other => other.to_string(),
     };
-    Some(Address { host, port: bound.port() })
+    Some(HostPort { host, port: bound.port() })
 }
 
 fn read(pem: &Pem) -> Option<Vec<u8>> {

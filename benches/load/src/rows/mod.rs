@@ -8,8 +8,8 @@ mod start;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::{Address, Client, NewTopic, Options};
-use model::BrokerId;
+use client::{Client, NewTopic, Options};
+use model::{BrokerId, HostPort};
 use tokio::runtime::Runtime;
 
 use crate::contender::{Contender, Started, StartedContenders};
@@ -246,7 +246,7 @@ pub(crate) async fn warm_up_java(broker: &mut Started) -> Result<(), Failure> {
 }
 
 pub(crate) fn client(address: &str) -> Result<Client, Failure> {
-    let bootstrap: Address = address.parse()?;
+    let bootstrap: HostPort = address.parse()?;
     Ok(Client::new(vec![bootstrap], Options::default()))
 }
 

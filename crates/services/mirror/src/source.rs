@@ -4,12 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{
-    Address, Catalog, Client, ClientError, Dial, Login, OffsetAt, Options, Stream, Tls, Topic, TopicPartition,
-};
+use client::{Catalog, Client, ClientError, Dial, Login, OffsetAt, Options, Stream, Tls, Topic, TopicPartition};
 use futures::future::BoxFuture;
 use mirror_api::{CLIENT_ID, Definition, MirroredTopic, SourceLogin, SourceTls};
-use model::{ErrorCode, TopicId};
+use model::{ErrorCode, HostPort, TopicId};
 use node::Node;
 
 /// The time for which an operation is retried. The tasks of a mirror retry later anyway, and report the error meanwhile.
@@ -31,7 +29,7 @@ impl SourceClient {
             network: node.env.source_dialer.clone().map(|dialer| Arc::new(SimulatedNetwork(dialer)) as _),
             ..Options::default()
         };
-        let bootstrap = Address::parse_list(&mirror.source.bootstrap).map_err(|err| err.to_string())?;
+        let bootstrap = HostPort::parse_list(&mirror.source.bootstrap).map_err(|err| err.to_string())?;
         let client = Client::new(bootstrap, options).with_retry_timeout(RETRY_TIME);
         Ok(SourceClient { client, cluster_id: mirror.cluster_id.clone() })
     }
@@ -86,7 +84,7 @@ pub(crate) fn explain(error: ClientError) -> String {
     match error {
         ClientError::GaveUp { last, .. } => explain(*last),
         ClientError::Unreachable { addresses, reason } => {
-            let addresses = addresses.iter().map(Address::to_string).collect::<Vec<_>>().join(" or ");
+            let addresses = addresses.iter().map(HostPort::to_string).collect::<Vec<_>>().join(" or ");
             format!("cannot reach the source at {addresses}: {reason}; check the address, the firewall, and {CONFIG}")
         }
         ClientError::Misadvertised { broker, advertised, reason, .. } => format!(
@@ -153,8 +151,8 @@ fn tls(SourceTls { ca, checks_names, identity }: &SourceTls) -> Result<Tls, Stri
 struct SimulatedNetwork(Arc<dyn peer::Dialer>);
 
 impl Dial for SimulatedNetwork {
-    fn dial(&self, to: &Address) -> BoxFuture<'static, Option<Box<dyn Stream>>> {
-        let stream = self.0.dial(&peer::Address { host: to.host.clone(), port: to.port });
+    fn dial(&self, to: &HostPort) -> BoxFuture<'static, Option<Box<dyn Stream>>> {
+        let stream = self.0.dial(to);
         Box::pin(async { stream.await.ok().map(|stream| Box::new(stream) as _) })
     }
 }

@@ -9,9 +9,10 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use clap::Args;
-use client::{Address, Client, InvalidAddress, Options};
+use client::{Client, Options};
 use config::{DEFAULT_PORT, Property, parse_properties};
 use mirror_api::Source;
+use model::{HostPort, InvalidAddress};
 
 use crate::commands::Failure;
 use crate::commands::login::{LoginAndTls, LoginArgs, LoginProperties, environment};
@@ -38,19 +39,19 @@ pub(crate) struct Connect {
 }
 
 #[derive(Clone)]
-struct Bootstrap(Vec<Address>);
+struct Bootstrap(Vec<HostPort>);
 
 impl FromStr for Bootstrap {
     type Err = InvalidAddress;
 
     fn from_str(text: &str) -> Result<Self, InvalidAddress> {
-        Address::parse_list(text).map(Bootstrap)
+        HostPort::parse_list(text).map(Bootstrap)
     }
 }
 
 impl fmt::Display for Bootstrap {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0.iter().map(Address::to_string).collect::<Vec<_>>().join(","))
+        f.write_str(&self.0.iter().map(HostPort::to_string).collect::<Vec<_>>().join(","))
     }
 }
 
@@ -124,7 +125,7 @@ pub(crate) fn read_source(bootstrap: Option<&str>, file: Option<&Path>) -> Resul
 fn bootstrap_of_environment() -> Result<Bootstrap, String> {
     match environment(BOOTSTRAP) {
         Some(text) => text.parse().map_err(|err: InvalidAddress| format!("{BOOTSTRAP}: {err}")),
-        None => Ok(Bootstrap(vec![Address { host: "localhost".to_owned(), port: DEFAULT_PORT }])),
+        None => Ok(Bootstrap(vec![HostPort { host: "localhost".to_owned(), port: DEFAULT_PORT }])),
     }
 }
 
