@@ -16,7 +16,7 @@
 //! | `host_port` | network addresses |
 //! | `error_code` | Kafka's error codes |
 //! | [`limits`] | limits that several crates share |
-//! | `seams` | clock, randomness and threads as traits |
+//! | `seams`, `network` | clock, randomness, threads and connections as traits |
 //! | `process` | several simulated processes in one thread |
 //! | `lateness` | the delay of a broker's own timers on a busy machine |
 //! | `lock` | locks that can't fail |
@@ -30,6 +30,7 @@ mod ids;
 mod lateness;
 pub mod limits;
 mod lock;
+mod network;
 mod process;
 mod seams;
 mod topic;
@@ -41,6 +42,7 @@ pub use host_port::{DEFAULT_PORT, HostPort, InvalidAddress};
 pub use ids::{BrokerId, PartitionId, RaftGroupId, TopicId};
 pub use lateness::TimerDelay;
 pub use lock::{Mutex, RwLock};
+pub use network::{Dialer, Stream};
 pub use process::{Process, Task, spawn, spawn_in, spawn_on};
 pub use seams::{BoxFuture, Clock, Executor, Inline, Random, SystemClock, SystemRandom, Threads};
 pub use topic::{InvalidTopicName, MAX_TOPIC_NAME_LENGTH, TopicName};

@@ -2,7 +2,7 @@
 //! seed, under simulation.
 //!
 //! Timers are tokio's (`tokio::time`): under simulation, the runtime's clock is paused and advances automatically.
-//! Files have their own seam, the crate `disk`.
+//! The seam for connections is [`Dialer`](crate::Dialer), and that for files is the crate `disk`.
 
 use std::fmt;
 use std::future::Future;
@@ -10,7 +10,7 @@ use std::pin::Pin;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 /// A future that can move to another thread.
-pub type BoxFuture = Pin<Box<dyn Future<Output = ()> + Send + 'static>>;
+pub type BoxFuture<T = ()> = Pin<Box<dyn Future<Output = T> + Send + 'static>>;
 
 /// The wall clock.
 pub trait Clock: Send + Sync + 'static {

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use model::HostPort;
 use model::limits::MAX_FRAME_BYTES;
+use model::{HostPort, Stream};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, split};
 use tokio::net::{TcpStream, lookup_host};
 use tokio::sync::{Notify, mpsc, oneshot};
@@ -21,7 +21,7 @@ use wire::{Frame, FrameReader, Malformed, StrBytes};
 
 use crate::tls::objection;
 use crate::versions::Served;
-use crate::{ClientError, NoConnection, Options, Stream};
+use crate::{ClientError, NoConnection, Options};
 
 /// The limit for requests in flight on one connection. The HTTP requests of one user share a connection, and only the
 /// writes that are in flight together can share an fsync.
@@ -316,7 +316,7 @@ async fn open_stream(address: &HostPort, options: &Options, limit: Duration) -> 
     let silent = |_| NotOpened::Unreachable(NoConnection::Silent { waited_ms });
     if let Some(network) = &options.network {
         let stream = timeout(limit, network.dial(address)).await.map_err(silent)?;
-        return stream.ok_or(NotOpened::Unreachable(NoConnection::Rejected));
+        return stream.map_err(|_| NotOpened::Unreachable(NoConnection::Rejected));
     }
     let stream = timeout(limit, connect(address)).await.map_err(silent)?.map_err(NotOpened::Unreachable)?;
     let Some(tls) = &options.tls else { return Ok(Box::new(stream)) };

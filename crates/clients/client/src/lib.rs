@@ -102,7 +102,7 @@ pub use login::Login;
 pub use management::{ManagementRequest, ManagementResponse, NO_AMQP};
 pub use member::{Member, MemberOptions};
 pub use offsets::OffsetAt;
-pub use options::{Dial, Options, Stream};
+pub use options::Options;
 pub use outcomes::Outcome;
 pub use partitioner::{murmur2, partition_for_key};
 pub use problems::BrokerProblem;

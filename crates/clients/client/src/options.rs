@@ -1,12 +1,9 @@
 //! Options of a client.
 
-use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::BoxFuture;
-use model::{BrokerId, HostPort};
-use tokio::io::{AsyncRead, AsyncWrite};
+use model::{BrokerId, Dialer, HostPort};
 
 use crate::{Login, Tls};
 
@@ -28,19 +25,8 @@ pub struct Options {
     /// may work only from elsewhere, for example if it is a container's mapped port.
     pub own_broker: Option<(BrokerId, HostPort)>,
     /// A simulated network, in place of TCP and TLS.
-    pub network: Option<Arc<dyn Dial>>,
+    pub network: Option<Arc<dyn Dialer>>,
 }
-
-/// Opens connections in a simulated network.
-pub trait Dial: Debug + Send + Sync {
-    /// Connects to a broker. Returns `None` if the connection is refused.
-    fn dial(&self, to: &HostPort) -> BoxFuture<'static, Option<Box<dyn Stream>>>;
-}
-
-/// The bytes of a simulated connection.
-pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
-
-impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
 
 impl Default for Options {
     fn default() -> Self {

@@ -1,41 +1,9 @@
-//! The byte streams between brokers, and the trait that opens them.
+//! Opens TCP connections between brokers.
 
-use std::fmt::Debug;
-use std::future::Future;
 use std::io;
-use std::pin::Pin;
 
-use model::HostPort;
-use tokio::io::{AsyncRead, AsyncWrite};
+use model::{BoxFuture, Dialer, HostPort, Stream};
 use tokio::net::{TcpStream, lookup_host};
-
-/// A boxed future that may move to another thread.
-pub type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send + 'static>>;
-
-/// The bytes of a connection, in both directions. It should support vectored writes; otherwise each frame is written in
-/// several pieces.
-pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin + 'static {}
-
-impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Stream for S {}
-
-/// Opens connections, and prepares accepted ones.
-pub trait Dialer: Send + Sync + Debug + 'static {
-    /// Connects to a broker's cluster port.
-    ///
-    /// # Errors
-    /// [`io::ErrorKind::ConnectionRefused`] only if the machine is up and no process listens there. It is taken as a
-    /// sign that the process is dead.
-    fn dial(&self, to: &HostPort) -> BoxFuture<io::Result<Box<dyn Stream>>>;
-
-    /// Prepares a connection that another broker has opened. By default the stream stays as it is; TLS is added here.
-    ///
-    /// # Errors
-    /// If the other end is rejected. The kind is [`io::ErrorKind::InvalidData`] if an operator has to correct the
-    /// fault.
-    fn accept(&self, stream: Box<dyn Stream>) -> BoxFuture<io::Result<Box<dyn Stream>>> {
-        Box::pin(std::future::ready(Ok(stream)))
-    }
-}
 
 /// Connects over TCP, without Nagle's delay.
 #[derive(Debug, Clone, Copy, Default)]

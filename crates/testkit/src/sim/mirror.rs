@@ -8,10 +8,9 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Client, ClientError, Dial, OffsetAt, Options, Stream};
+use client::{Client, ClientError, OffsetAt, Options};
 use mirror_api::{MirrorOptions, Request, Response, Source};
-use model::HostPort;
-use peer::{BoxFuture, Dialer};
+use model::{BoxFuture, Dialer, HostPort, Stream};
 use record::{BatchBuilder, BatchView, Marker};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
@@ -255,14 +254,8 @@ impl std::fmt::Debug for Clients {
     }
 }
 
-impl Dial for Clients {
-    fn dial(&self, to: &HostPort) -> BoxFuture<Option<Box<dyn Stream>>> {
-        Box::pin(std::future::ready(self.connect(&to.host).map(|stream| Box::new(stream) as _)))
-    }
-}
-
 impl Dialer for Clients {
-    fn dial(&self, to: &HostPort) -> BoxFuture<io::Result<Box<dyn peer::Stream>>> {
+    fn dial(&self, to: &HostPort) -> BoxFuture<io::Result<Box<dyn Stream>>> {
         let stream = self.connect(&to.host).map(|stream| Box::new(stream) as _);
         Box::pin(std::future::ready(stream.ok_or_else(|| io::ErrorKind::ConnectionRefused.into())))
     }
