@@ -1,11 +1,9 @@
 //! The client of a mirror's source, with error messages for the mirror's operator.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Catalog, Client, ClientError, Dial, Login, OffsetAt, Options, Stream, Tls, Topic, TopicPartition};
-use futures::future::BoxFuture;
+use client::{Catalog, Client, ClientError, Login, OffsetAt, Options, Tls, Topic, TopicPartition};
 use mirror_api::{CLIENT_ID, Definition, MirroredTopic, SourceLogin, SourceTls};
 use model::{ErrorCode, HostPort, TopicId};
 use node::Node;
@@ -26,7 +24,7 @@ impl SourceClient {
             client_id: CLIENT_ID.to_owned(),
             login: mirror.source.login.as_ref().map(login),
             tls: mirror.source.tls.as_ref().map(tls).transpose()?,
-            network: node.env.source_dialer.clone().map(|dialer| Arc::new(SimulatedNetwork(dialer)) as _),
+            network: node.env.source_dialer.clone(),
             ..Options::default()
         };
         let bootstrap = HostPort::parse_list(&mirror.source.bootstrap).map_err(|err| err.to_string())?;
@@ -145,14 +143,4 @@ fn tls(SourceTls { ca, checks_names, identity }: &SourceTls) -> Result<Tls, Stri
         None => Tls::trusting(ca.as_bytes(), *checks_names),
     };
     tls.ok_or_else(|| "the certificates for the source can't be used; check its truststore and keystore".to_owned())
-}
-
-#[derive(Debug)]
-struct SimulatedNetwork(Arc<dyn peer::Dialer>);
-
-impl Dial for SimulatedNetwork {
-    fn dial(&self, to: &HostPort) -> BoxFuture<'static, Option<Box<dyn Stream>>> {
-        let stream = self.0.dial(to);
-        Box::pin(async { stream.await.ok().map(|stream| Box::new(stream) as _) })
-    }
 }
