@@ -15,6 +15,7 @@
 //! | `ids`, `topic`, `epoch` | ids, topic names and leader epochs |
 //! | `host_port` | network addresses |
 //! | `error_code` | Kafka's error codes |
+//! | [`varint`] | variable-length integers |
 //! | [`limits`] | limits that several crates share |
 //! | `seams`, `network` | clock, randomness, threads and connections as traits |
 //! | `process` | several simulated processes in one thread |
@@ -34,6 +35,7 @@ mod network;
 mod process;
 mod seams;
 mod topic;
+pub mod varint;
 
 pub use epoch::leader_epoch;
 pub use error_code::ErrorCode;

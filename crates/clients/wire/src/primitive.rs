@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kafka_protocol::protocol::StrBytes;
+use model::varint;
 
 use crate::Fault;
 use crate::shape::Reader;
@@ -66,12 +67,8 @@ pub(crate) fn put_tags(out: &mut BytesMut, tags: &BTreeMap<i32, Bytes>) {
     }
 }
 
-pub(crate) fn put_varint(out: &mut BytesMut, mut value: u32) {
-    while value >= 0x80 {
-        out.put_u8(value as u8 | 0x80);
-        value >>= 7;
-    }
-    out.put_u8(value as u8);
+pub(crate) fn put_varint(out: &mut BytesMut, value: u32) {
+    varint::write(value.into(), |byte| out.put_u8(byte));
 }
 
 /// Encodes the length of an array, of bytes or of records. It is compact in flexible versions.

@@ -4,6 +4,7 @@
 use std::str;
 
 use model::TopicId;
+use model::varint::{self, MAX_VARINT_BYTES};
 
 use crate::{MAX_STRING_BYTES, RecordError};
 
@@ -73,15 +74,9 @@ impl<'a> Reader<'a> {
     }
 
     fn uvarint(&mut self) -> Result<u32, RecordError> {
-        let mut value = 0u32;
-        for shift in (0..35).step_by(7) {
-            let [byte] = self.array()?;
-            value |= u32::from(byte & 0x7f).checked_shl(shift).unwrap_or(0);
-            if byte & 0x80 == 0 {
-                return Ok(value);
-            }
-        }
-        Err(self.malformed("varint"))
+        let value = varint::read(MAX_VARINT_BYTES, || self.array().map(u8::from_be_bytes))?;
+        // Bits above the 32nd are dropped, as in Kafka.
+        value.map(|value| value as u32).ok_or_else(|| self.malformed("varint"))
     }
 
     /// Reads a length or count; `None` means null. The caller must check that enough bytes remain. `short` is true for
@@ -213,12 +208,8 @@ impl Writer {
     }
 
     /// Writes an unsigned varint.
-    pub fn uvarint(&mut self, mut value: u32) {
-        while value >= 0x80 {
-            self.out.push((value & 0x7f) as u8 | 0x80);
-            value >>= 7;
-        }
-        self.out.push(value as u8);
+    pub fn uvarint(&mut self, value: u32) {
+        varint::write(value.into(), |byte| self.out.push(byte));
     }
 
     /// Writes a string that may be null.

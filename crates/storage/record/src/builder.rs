@@ -1,10 +1,10 @@
 //! Builds batches: for internal topics, the command line and tests.
 
 use bytes::Bytes;
+use model::varint;
 
 use crate::compression::compress;
 use crate::header::{Attributes, CRC_COVERS_FROM, HEADER_BYTES, NONE, OVERHEAD_BYTES, TimestampType, crc32c};
-use crate::varint::{put_varint, varint_len};
 use crate::{Compression, Header};
 
 /// An error in building a batch.
@@ -116,20 +116,20 @@ impl BatchBuilder {
         let headers_len: usize =
             headers.iter().map(|header| nullable_len(Some(header.key)) + nullable_len(header.value)).sum();
         let length = 1
-            + varint_len(timestamp_delta)
-            + varint_len(i64::from(self.count))
+            + varint::signed_len(timestamp_delta)
+            + varint::signed_len(i64::from(self.count))
             + nullable_len(key)
             + nullable_len(value)
-            + varint_len(headers.len() as i64)
+            + varint::signed_len(headers.len() as i64)
             + headers_len;
         let out = &mut self.records;
-        put_varint(out, length as i64);
+        varint::put_signed(out, length as i64);
         out.push(0);
-        put_varint(out, timestamp_delta);
-        put_varint(out, i64::from(self.count));
+        varint::put_signed(out, timestamp_delta);
+        varint::put_signed(out, i64::from(self.count));
         put_nullable(out, key);
         put_nullable(out, value);
-        put_varint(out, headers.len() as i64);
+        varint::put_signed(out, headers.len() as i64);
         for header in headers {
             put_nullable(out, Some(header.key));
             put_nullable(out, header.value);
@@ -188,14 +188,14 @@ impl BatchBuilder {
 }
 
 fn nullable_len(bytes: Option<&[u8]>) -> usize {
-    bytes.map_or(varint_len(NONE), |bytes| varint_len(bytes.len() as i64) + bytes.len())
+    bytes.map_or(varint::signed_len(NONE), |bytes| varint::signed_len(bytes.len() as i64) + bytes.len())
 }
 
 fn put_nullable(out: &mut Vec<u8>, bytes: Option<&[u8]>) {
     match bytes {
-        None => put_varint(out, NONE),
+        None => varint::put_signed(out, NONE),
         Some(bytes) => {
-            put_varint(out, bytes.len() as i64);
+            varint::put_signed(out, bytes.len() as i64);
             out.extend_from_slice(bytes);
         }
     }

@@ -40,7 +40,6 @@
 //! | `keyed` | iterating over keys, for compaction |
 //! | `retain` | removing records from a batch, for compaction |
 //! | `compression` | the codecs, with limits |
-//! | `varint` | variable-length integers |
 //! | `error` | the reasons for rejecting a batch |
 
 mod builder;
@@ -55,7 +54,6 @@ mod recompress;
 mod records;
 mod rejected;
 mod retain;
-mod varint;
 mod walk;
 
 #[cfg(test)]

@@ -3,9 +3,10 @@
 
 use std::borrow::Cow;
 
+use model::varint::{self, MAX_VARINT_BYTES, MAX_VARLONG_BYTES, zigzag_decode};
+
 use crate::compression::decompress;
 use crate::header::{BatchHeader, BatchView, TimestampType};
-use crate::varint::{MAX_VARINT_BYTES, MAX_VARLONG_BYTES, zigzag_decode};
 use crate::walk::walk;
 use crate::{BatchError, Compression};
 
@@ -242,14 +243,5 @@ pub(crate) fn take_varlong(rest: &mut &[u8]) -> Option<i64> {
 }
 
 fn take_unsigned(rest: &mut &[u8], max_bytes: usize) -> Option<u64> {
-    let mut value = 0_u64;
-    for place in 0..max_bytes {
-        let (byte, after) = rest.split_first()?;
-        *rest = after;
-        value |= u64::from(byte & 0x7f) << (7 * place);
-        if *byte < 0x80 {
-            return Some(value);
-        }
-    }
-    None
+    varint::read(max_bytes, || rest.split_off_first().copied().ok_or(())).ok()?
 }

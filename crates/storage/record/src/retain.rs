@@ -3,6 +3,8 @@
 use std::io::{BufWriter, Write};
 use std::ops::ControlFlow;
 
+use model::varint;
+
 use crate::RecompressError;
 use crate::builder::BuildError;
 use crate::compression::compress_from;
@@ -11,7 +13,6 @@ use crate::header::{
 };
 use crate::keyed::{self, KeyedRecord, RecordHeader, with_records};
 use crate::recompress::Failure;
-use crate::varint::{put_varint, varint_len};
 use crate::walk::Source;
 
 /// The number of bytes passed to the codec at a time.
@@ -204,17 +205,17 @@ impl RecordHeader {
     /// Returns the encoded size of the record with a different timestamp delta.
     fn record_bytes(&self, timestamp_delta: i64) -> u64 {
         let length = self.length(timestamp_delta);
-        varint_len(length as i64) as u64 + length
+        varint::signed_len(length as i64) as u64 + length
     }
 
     fn length(&self, timestamp_delta: i64) -> u64 {
-        1 + varint_len(timestamp_delta) as u64 + self.tail_bytes
+        1 + varint::signed_len(timestamp_delta) as u64 + self.tail_bytes
     }
 
     /// Writes the length, attributes and timestamp delta.
     fn put_start(&self, timestamp_delta: i64, out: &mut Vec<u8>) {
-        put_varint(out, self.length(timestamp_delta) as i64);
+        varint::put_signed(out, self.length(timestamp_delta) as i64);
         out.push(self.attributes);
-        put_varint(out, timestamp_delta);
+        varint::put_signed(out, timestamp_delta);
     }
 }

@@ -1,8 +1,9 @@
 //! Iterates over the records of a batch and reads only their lengths. Nothing is allocated or kept.
 
+use model::varint::{self, MAX_VARINT_BYTES, MAX_VARLONG_BYTES, zigzag_decode};
+
 use crate::compression::{Inflater, with_scratch};
 use crate::header::BatchView;
-use crate::varint::{MAX_VARINT_BYTES, MAX_VARLONG_BYTES, zigzag_decode};
 use crate::{BatchError, Compression};
 
 /// The shape of a record: its small fields, without key and value.
@@ -251,13 +252,6 @@ fn unsigned<S: Source>(source: &mut S, max_bytes: usize, index: i32) -> Result<u
 }
 
 fn any_unsigned<S: Source>(source: &mut S, max_bytes: usize, index: i32) -> Result<u64, BatchError> {
-    let mut value = 0_u64;
-    for place in 0..max_bytes {
-        let byte = source.byte(index)?;
-        value |= u64::from(byte & 0x7f) << (7 * place);
-        if byte < 0x80 {
-            return Ok(value);
-        }
-    }
-    Err(BatchError::BadRecord { index, problem: "a varint is too long" })
+    varint::read(max_bytes, || source.byte(index))?
+        .ok_or(BatchError::BadRecord { index, problem: "a varint is too long" })
 }

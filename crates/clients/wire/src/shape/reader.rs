@@ -1,6 +1,7 @@
 //! A cursor over bytes that never reads beyond their end.
 
 use model::limits::MAX_TAGGED_FIELDS;
+use model::varint::{self, MAX_VARINT_BYTES};
 
 use crate::Fault;
 
@@ -49,18 +50,8 @@ impl<'a> Reader<'a> {
 
     /// Reads an unsigned varint of at most five bytes and 32 bits.
     pub(crate) fn varint(&mut self) -> Result<u32, Fault> {
-        let mut value = 0u32;
-        for shift in [0, 7, 14, 21, 28] {
-            let [byte] = self.array::<1>()?;
-            if shift == 28 && byte > 0x0f {
-                return Err(Fault::Varint);
-            }
-            value |= u32::from(byte & 0x7f) << shift;
-            if byte < 0x80 {
-                return Ok(value);
-            }
-        }
-        Err(Fault::Varint)
+        let value = varint::read(MAX_VARINT_BYTES, || self.array().map(u8::from_be_bytes))?;
+        value.and_then(|value| u32::try_from(value).ok()).ok_or(Fault::Varint)
     }
 
     /// Reads the number of fields in a tagged section.

@@ -2,6 +2,7 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use model::varint::zigzag_decode;
 use prost_reflect::prost::Message;
 use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
 use prost_reflect::prost_types::{DescriptorProto, FileDescriptorProto};
@@ -217,7 +218,7 @@ fn without_positions(bytes: &[u8]) -> Option<Vec<u8>> {
 
 fn zigzag(rest: &mut &[u8]) -> Option<usize> {
     let value = prost_reflect::prost::encoding::decode_varint(rest).ok()?;
-    usize::try_from((value >> 1).cast_signed() ^ -(value & 1).cast_signed()).ok()
+    usize::try_from(zigzag_decode(value)).ok()
 }
 
 /// Formats an error as a single line that includes its source location.

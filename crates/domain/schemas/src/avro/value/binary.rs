@@ -1,15 +1,9 @@
 //! The building blocks of Avro's binary encoding, and the representation of bytes in JSON.
 
-use crate::json::Json;
+pub(super) use model::varint::put_signed as write_long;
+use model::varint::{self, MAX_VARLONG_BYTES, zigzag_decode};
 
-pub(super) fn write_long(out: &mut Vec<u8>, value: i64) {
-    let mut remaining = ((value << 1) ^ (value >> 63)).cast_unsigned();
-    while remaining >= 0x80 {
-        out.push(remaining as u8 | 0x80);
-        remaining >>= 7;
-    }
-    out.push(remaining as u8);
-}
+use crate::json::Json;
 
 pub(super) fn write_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     write_long(out, bytes.len() as i64);
@@ -25,15 +19,11 @@ impl<'a> Reader<'a> {
     }
 
     pub(super) fn long(&mut self) -> Result<i64, &'static str> {
-        let mut value = 0u128;
-        for shift in (0..64).step_by(7) {
-            let byte = self.take(1)?[0];
-            value |= u128::from(byte & 0x7f) << shift;
-            if let (0, Ok(value)) = (byte & 0x80, u64::try_from(value)) {
-                return Ok((value >> 1).cast_signed() ^ -(value & 1).cast_signed());
-            }
-        }
-        Err("a number is too long")
+        let before = self.0;
+        let value = varint::read(MAX_VARLONG_BYTES, || self.take(1).map(|taken| taken[0]))?;
+        // The tenth byte has only the 64th bit.
+        let overflows = matches!(before[..before.len() - self.0.len()].get(MAX_VARLONG_BYTES - 1), Some(2..));
+        value.filter(|_| !overflows).map(zigzag_decode).ok_or("a number is too long")
     }
 
     pub(super) fn int(&mut self) -> Result<i32, &'static str> {

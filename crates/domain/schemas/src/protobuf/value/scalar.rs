@@ -3,6 +3,7 @@
 use base64::Engine;
 use base64::alphabet::STANDARD;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
+use model::varint::zigzag_encode;
 use prost_reflect::Kind;
 use prost_reflect::prost::encoding::encode_varint;
 
@@ -21,7 +22,7 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
 /// Returns the bytes of a value, without a tag or a length.
 pub(super) fn encode(kind: &Kind, value: &Json) -> Result<Vec<u8>, Mismatch> {
     let signed = |value: i64| varint(value.cast_unsigned());
-    let zigzag = |value: i64| signed((value << 1) ^ (value >> 63));
+    let zigzag = |value: i64| varint(zigzag_encode(value));
     let bytes = match (kind, value) {
         (Kind::Double, _) => float::<f64>(value)?.map(|it| it.to_le_bytes().to_vec()),
         (Kind::Float, _) => float::<f32>(value)?.map(|it| it.to_le_bytes().to_vec()),
