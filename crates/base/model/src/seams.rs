@@ -9,6 +9,8 @@ use std::future::Future;
 use std::pin::Pin;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use tokio::sync::oneshot;
+
 /// A future that can move to another thread.
 pub type BoxFuture<T = ()> = Pin<Box<dyn Future<Output = T> + Send + 'static>>;
 
@@ -66,6 +68,16 @@ pub trait Executor: Send + Sync + 'static {
 
     /// Runs a short job that may block, such as a read from disk, outside of the async threads.
     fn blocking(&self, job: Box<dyn FnOnce() + Send + 'static>);
+}
+
+impl dyn Executor {
+    /// Runs a job as [`blocking`](Executor::blocking) does, and waits for its result. Returns `None` if the job has
+    /// panicked, or was dropped because the runtime stops. The job continues if the caller stops waiting.
+    pub async fn run_blocking<T: Send + 'static>(&self, job: impl FnOnce() -> T + Send + 'static) -> Option<T> {
+        let (done, result) = oneshot::channel();
+        self.blocking(Box::new(move || drop(done.send(job()))));
+        result.await.ok()
+    }
 }
 
 /// Real threads.

@@ -7,7 +7,6 @@ use bucket::Store;
 use disk::{Disk, Open, RealDisk};
 use model::{Clock, Executor, Random, SystemClock, SystemRandom, Threads};
 use peer::{Dialer, TcpDialer};
-use tokio::sync::oneshot;
 
 use crate::host::stable_clock::{StableClock, machine_uptime_ms};
 use crate::host::{cgroup, descriptors};
@@ -49,9 +48,7 @@ const BOOT_ID_BYTES: usize = 36;
 impl Env {
     /// Runs a job that may wait for a disk on a thread that may block.
     pub async fn blocking<T: Send + 'static>(&self, job: impl FnOnce() -> T + Send + 'static) -> T {
-        let (done, result) = oneshot::channel();
-        self.executor.blocking(Box::new(move || drop(done.send(job())))); // the caller may have given up waiting
-        result.await.expect("the job runs to its end, unless it panics")
+        self.executor.run_blocking(job).await.expect("the job runs to its end, unless it panics")
     }
 
     /// Returns the interfaces to the real machine.

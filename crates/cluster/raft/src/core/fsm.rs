@@ -291,9 +291,10 @@ pub(crate) struct Checkpoint {
 impl Checkpoint {
     async fn run(&mut self) -> io::Result<()> {
         let Some(job) = self.job.lock().take() else { return Ok(()) };
-        let (done, outcome) = oneshot::channel();
-        self.executor.blocking(Box::new(move || drop(done.send(job())))); // openraft may have stopped waiting
-        outcome.await.unwrap_or_else(|_| Err(io::Error::other("the checkpoint was cancelled")))?;
+        self.executor
+            .run_blocking(job)
+            .await
+            .unwrap_or_else(|| Err(io::Error::other("the checkpoint was cancelled")))?;
         *self.checkpointed.lock() = self.meta.clone();
         Ok(())
     }

@@ -225,10 +225,9 @@ impl LogStore {
         if self.log.is_recent(range.start) {
             return self.read(range);
         }
-        let (log, (done, read)) = (self.log.clone(), oneshot::channel());
-        // openraft may have stopped waiting.
-        self.executor.blocking(Box::new(move || drop(done.send(log.read(range, READ_BYTES)))));
-        let entries = read.await.unwrap_or_else(|_| Err(io::Error::other("the read was cancelled")))?;
+        let log = self.log.clone();
+        let read = self.executor.run_blocking(move || log.read(range, READ_BYTES)).await;
+        let entries = read.unwrap_or_else(|| Err(io::Error::other("the read was cancelled")))?;
         entries.into_iter().map(from_journal).collect()
     }
 }

@@ -13,7 +13,7 @@ use disk::Disk;
 use log::{CompactionHold, LogDescription, LogError, PIECE_BYTES, Piece, Transfer};
 use model::{Executor, Mutex, PartitionId};
 use serde::{Deserialize, Serialize};
-use tokio::sync::{OwnedMutexGuard, oneshot};
+use tokio::sync::OwnedMutexGuard;
 
 use super::StagingDir;
 use super::offer::{Offer, OfferedState, Replica};
@@ -272,7 +272,5 @@ pub(crate) async fn blocking<T: Send + 'static>(
     executor: &dyn Executor,
     job: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
-    let (done, outcome) = oneshot::channel();
-    executor.blocking(Box::new(move || drop(done.send(job())))); // the caller may have gone
-    outcome.await.unwrap_or_else(|_| Err(io::Error::other("the broker is being stopped")))
+    executor.run_blocking(job).await.unwrap_or_else(|| Err(io::Error::other("the broker is being stopped")))
 }
