@@ -125,6 +125,10 @@ impl Disk for GuardedDisk {
         self.disk.status(path)
     }
 
+    fn mount_id(&self, path: &Path) -> Option<u64> {
+        self.disk.mount_id(path)
+    }
+
     fn is_denied(&self, path: &Path) -> bool {
         self.disk.is_denied(path)
     }

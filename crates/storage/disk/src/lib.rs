@@ -108,6 +108,12 @@ pub trait Disk: Send + Sync + 'static {
         Ok(None)
     }
 
+    /// Returns the id of a path's mount, which is not reused before a reboot. Returns `None` if the id is unknown, as it is
+    /// before Linux 6.8.
+    fn mount_id(&self, _path: &Path) -> Option<u64> {
+        None
+    }
+
     /// Returns true if the permissions of a file or directory keep this process from reading or writing it.
     fn is_denied(&self, _path: &Path) -> bool {
         false
@@ -244,8 +250,6 @@ pub struct Status {
     pub inode: (u64, u64),
     /// The time of the last change of the content or the metadata, in seconds and nanoseconds. No copy can preserve it.
     pub changed: (i64, i64),
-    /// The id of the mount, which is not reused before a reboot. `None` before Linux 6.8.
-    pub mount: Option<u64>,
     /// The permission bits.
     pub mode: u32,
 }

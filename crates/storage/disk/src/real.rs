@@ -95,13 +95,16 @@ impl Disk for RealDisk {
 
     fn status(&self, path: &Path) -> io::Result<Option<Status>> {
         let metadata = track(|| fs::metadata(or_here(path)))?;
-        let extended = statx(CWD, or_here(path), AtFlags::empty(), UNIQUE_MOUNT_ID).ok();
         Ok(Some(Status {
             inode: (metadata.dev(), metadata.ino()),
             changed: (metadata.ctime(), metadata.ctime_nsec()),
-            mount: extended.filter(|it| it.stx_mask & UNIQUE_MOUNT_ID.bits() != 0).map(|it| it.stx_mnt_id),
             mode: metadata.mode() & 0o7777,
         }))
+    }
+
+    fn mount_id(&self, path: &Path) -> Option<u64> {
+        let status = statx(CWD, or_here(path), AtFlags::empty(), UNIQUE_MOUNT_ID).ok()?;
+        (status.stx_mask & UNIQUE_MOUNT_ID.bits() != 0).then_some(status.stx_mnt_id)
     }
 
     fn is_denied(&self, path: &Path) -> bool {

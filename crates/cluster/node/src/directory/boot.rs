@@ -23,15 +23,11 @@ pub(crate) fn cache_id(disk: &dyn Disk, config: &BrokerConfig, boot: &str) -> io
     let mut id = boot.to_owned();
     let journal = journal_dir::folder(config);
     for path in lock_files(config).iter().chain([&journal]) {
-        match disk.status(path)? {
-            None => {}
-            Some(Status { mount: Some(mount), inode, changed, .. }) if !boot.is_empty() => {
-                // A lock file is never changed, unlike the journal's folder.
-                let changed = Some(changed).filter(|_| *path != journal);
-                id += &format!("\n{mount} {inode:?} {changed:?}");
-            }
-            Some(_) => return Ok(String::new()),
-        }
+        let Some(Status { inode, changed, .. }) = disk.status(path)? else { continue };
+        let Some(mount) = disk.mount_id(path).filter(|_| !boot.is_empty()) else { return Ok(String::new()) };
+        // A lock file is never changed, unlike the journal's folder.
+        let changed = Some(changed).filter(|_| *path != journal);
+        id += &format!("\n{mount} {inode:?} {changed:?}");
     }
     Ok(id)
 }
