@@ -10,11 +10,13 @@
 //! | `repair` | lets a shard continue without its corrupt entries, while no broker runs |
 //! | `lost_brokers` | lets groups continue without their majority, while no broker runs |
 //! | `permissions` | finds files that the broker's user may not use |
-//! | `watch` | notices a directory that disappears, or that other users can read |
+//! | `watch` | notices a directory that disappears |
+//! | `exposure` | warns about credentials that other users can read |
 //! | `restore` | fills an empty directory from the bucket |
 
 pub(crate) mod boot;
 pub(crate) mod bucket_record;
+mod exposure;
 pub(crate) mod journal_dir;
 mod lost_brokers;
 pub(crate) mod meta;

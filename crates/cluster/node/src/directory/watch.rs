@@ -1,14 +1,13 @@
-//! Watches the data directory while the broker runs: that it is still there, and that other users can't read its secrets.
+//! Checks that the data directory is still there while the broker runs. The same task also runs the [`Exposure`] check.
 
 use std::io;
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use config::BrokerConfig;
-use controller::{ClusterImage, Resource};
 use disk::{Disk, GuardedDisk};
 
+use super::exposure::Exposure;
 use super::{boot, journal_dir, lock_files};
 use crate::node::Node;
 
@@ -48,8 +47,7 @@ impl Node {
 /// Runs until the broker stops or its journal fails. Every acknowledgement needs the journal, so ending it stops them on all
 /// protocols.
 pub(crate) async fn run(node: Arc<Node>, disk: Arc<GuardedDisk>) {
-    let mut exposed = exposed_directories(&*node.env.disk, &node.config());
-    let mut checked_image = None;
+    let mut exposure = Exposure::new(&*node.env.disk, &node.config());
     loop {
         let checked = disk.clone();
         node.env.blocking(move || checked.check().is_some()).await; // a disk that hangs must not block the runtime
@@ -60,40 +58,11 @@ pub(crate) async fn run(node: Arc<Node>, disk: Arc<GuardedDisk>) {
         if node.journal.failed() {
             return node.record_failed_journal();
         }
-        let image = node.image();
-        if !exposed.is_empty() && checked_image.replace(image.version()) != Some(image.version()) && has_secrets(&image)
-        {
-            for dir in exposed.drain(..) {
-                let dir = dir.display();
-                tracing::warn!("other users of this machine can read the credentials in {dir}; run `chmod 700 {dir}`");
-            }
-        }
-        drop(image);
+        exposure.check(&node.image());
         tokio::select! {
             biased;
             () = node.stop.requested() => return,
             () = tokio::time::sleep(INTERVAL) => {}
         }
     }
-}
-
-/// Returns the directories in which other users can reach the cluster's metadata. Earlier versions created such directories.
-fn exposed_directories(disk: &dyn Disk, config: &BrokerConfig) -> Vec<PathBuf> {
-    const SET_GROUP_ID: u32 = 0o2000;
-    // Kubernetes opens a volume to the pod's own group, and marks that with this bit.
-    let others = |mode: u32| if mode & SET_GROUP_ID == 0 { mode & 0o011 } else { mode & 0o001 };
-    let is_open = |dir: &Path| matches!(disk.status(dir), Ok(Some(status)) if others(status.mode) != 0);
-    let folders = [config.data_dir().join("groups"), journal_dir::folder(config)];
-    let parents = folders.iter().filter(|folder| is_open(folder)).filter_map(|folder| folder.parent());
-    let mut exposed: Vec<PathBuf> = parents.filter(|dir| is_open(dir)).map(Path::to_owned).collect();
-    exposed.dedup();
-    exposed
-}
-
-/// Returns true if the metadata has password hashes, the credentials of a mirror, or a secret setting.
-fn has_secrets(image: &ClusterImage) -> bool {
-    let of_brokers =
-        image.all_settings().filter(|(resource, _)| matches!(resource, Resource::Broker(_) | Resource::ClusterDefault));
-    let mut names = of_brokers.flat_map(|(_, settings)| settings.keys());
-    image.users().next().is_some() || image.mirrors().next().is_some() || names.any(|name| config::is_secret(name))
 }
