@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::BoxFuture;
 use model::{BrokerId, ErrorCode, HostPort};
 use tokio::sync::{Mutex, OnceCell};
 use wire::messages::Request;
@@ -92,13 +91,8 @@ impl Client {
         self.retry().run(|| async { self.any_broker().await?.call(request).await }).await
     }
 
-    /// Returns a connection to any broker. The future is boxed, or the search would be compiled again for each kind of
-    /// request.
-    pub(crate) fn any_broker(&self) -> BoxFuture<'_, Result<Connection, ClientError>> {
-        Box::pin(self.find_any())
-    }
-
-    async fn find_any(&self) -> Result<Connection, ClientError> {
+    /// Returns a connection to any broker.
+    pub(crate) async fn any_broker(&self) -> Result<Connection, ClientError> {
         let mut state = self.shared.state.lock().await;
         state.connections.retain(|_, connection| connection.is_open());
         let local = self.options().own_broker.as_ref().and_then(|(_, address)| state.connections.get(address));
@@ -131,13 +125,8 @@ impl Client {
         Err(failed)
     }
 
-    /// Returns the shared connection to one broker. The future is boxed for the same reason as in
-    /// [`any_broker`](Self::any_broker).
-    pub(crate) fn broker(&self, id: BrokerId) -> BoxFuture<'_, Result<Connection, ClientError>> {
-        Box::pin(self.find_broker(id))
-    }
-
-    async fn find_broker(&self, id: BrokerId) -> Result<Connection, ClientError> {
+    /// Returns the shared connection to one broker.
+    pub(crate) async fn broker(&self, id: BrokerId) -> Result<Connection, ClientError> {
         let mut state = self.shared.state.lock().await;
         let address = address_of(&state, id)?;
         if let Some(connection) = state.connections.get(&address).filter(|connection| connection.is_open()) {

@@ -86,11 +86,10 @@ pub(crate) enum NotOpened {
 impl Connection {
     /// Connects, asks for the served API versions, and logs in.
     pub(crate) async fn open(address: &HostPort, options: &Arc<Options>) -> Result<Self, NotOpened> {
-        let connection = Connection::open_without_login(address, options).await?;
+        // Opening is rare, and TLS makes its future large. The box keeps it out of the future of every request.
+        let connection = Box::pin(Connection::open_without_login(address, options)).await?;
         if let Some(login) = &options.login {
-            // The future is boxed, because a request may open another connection to see if the broker is frozen.
-            let done: BoxFuture<'_, _> = Box::pin(connection.log_in(login));
-            done.await.map_err(NotOpened::Wrong)?;
+            connection.log_in(login).await.map_err(NotOpened::Wrong)?;
         }
         Ok(connection)
     }
@@ -171,7 +170,8 @@ impl Connection {
     }
 
     /// Returns true if the broker closed the connection at the first request because it requires a login. Probes this
-    /// on another connection, because Kafka gives no reason when it closes one.
+    /// on another connection, because Kafka gives no reason when it closes one. The future is boxed because it is
+    /// recursive: the probe is a request too.
     fn lacks_login(&self) -> BoxFuture<'_, bool> {
         Box::pin(async {
             if self.options.login.is_some() || self.has_responded.load(Ordering::Relaxed) {
@@ -189,7 +189,7 @@ impl Connection {
     }
 
     /// Sends a frame and waits for the response, until the timeout or until the broker seems frozen. The future is
-    /// boxed to avoid monomorphizing this code for every request type.
+    /// boxed because it is recursive: the check for a frozen broker opens a connection, which sends requests.
     fn exchange_within(
         &self,
         api: &'static str,

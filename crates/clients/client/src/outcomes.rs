@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use record::Marker;
 use wire::messages::describe_producers_request::TopicRequest;
 use wire::messages::fetch_response::AbortedTransaction;
 use wire::messages::{DescribeProducersRequest, ProducerId, TopicName};
@@ -99,8 +100,7 @@ impl Transactions {
                 }
             } else if let Some(first_offset) = self.undecided.remove(&producer) {
                 fetched.for_each_in(&batch, &mut |marker| {
-                    // The key has a version and a type of two bytes each. Type 0 is an abort.
-                    if matches!(marker.key, Some([_, _, 0, 0, ..])) {
+                    if marker.key.and_then(Marker::commits) == Some(false) {
                         let aborted = AbortedTransaction::default().with_producer_id(ProducerId(producer));
                         self.aborted.push(aborted.with_first_offset(first_offset));
                     }
