@@ -118,8 +118,7 @@ pub(crate) fn id_of_host(given: &BTreeMap<String, Given>, host_name: &str) -> Re
     if ["node.id", "broker.id"].iter().any(|name| given.contains_key(*name)) {
         return Ok(None);
     }
-    let none = BTreeMap::new();
-    let nodes = read_nodes(&Layers { at_start: given, for_all_brokers: &none, for_this_broker: &none, brokers: 1 })?;
+    let nodes = read_nodes(&Layers::at_start(given))?;
     let short = |host: &str| host.split('.').next().unwrap_or_default().to_owned();
     let own = short(host_name);
     let same = |(_, place): &(&BrokerId, &HostPort)| place.host == host_name;

@@ -37,6 +37,12 @@ pub(crate) struct Layers<'a> {
 }
 
 impl<'a> Layers<'a> {
+    /// Returns the layers of a single broker before any dynamic change.
+    pub(crate) fn at_start(given: &'a BTreeMap<String, Given>) -> Self {
+        static NO_CHANGES: BTreeMap<String, String> = BTreeMap::new();
+        Layers { at_start: given, for_all_brokers: &NO_CHANGES, for_this_broker: &NO_CHANGES, brokers: 1 }
+    }
+
     /// Returns the strongest value, or else the built-in default. `None` is Kafka's null.
     pub(crate) fn value(&self, name: &str) -> Option<&'a str> {
         let given = || self.at_start.get(name).map(|given| &given.value);

@@ -145,17 +145,14 @@ impl Flags {
                 check_and_insert(given, name, value, Origin::Flag(flag))?;
             }
         }
-        let no_changes = BTreeMap::new();
         if !self.listen.is_empty() {
-            let layers =
-                Layers { at_start: given, for_all_brokers: &no_changes, for_this_broker: &no_changes, brokers: 1 };
+            let layers = Layers::at_start(given);
             let value = listeners::from_flags(&self.listen, if is_secure { "SASL_SSL" } else { "PLAINTEXT" }, &layers)
                 .map_err(|reason| flag_error("--listen", &self.listen, reason))?;
             check_and_insert(given, "listeners", &value, Origin::Flag("--listen"))?;
         }
         if !self.advertise.is_empty() {
-            let layers =
-                Layers { at_start: given, for_all_brokers: &no_changes, for_this_broker: &no_changes, brokers: 1 };
+            let layers = Layers::at_start(given);
             let given_or_default = layers.value("listeners");
             // The secure defaults are not in `given` yet.
             let by_default = SECURE_DEFAULTS.iter().find(|(name, _)| is_secure && *name == "listeners");
