@@ -88,9 +88,10 @@ struct State {
     lanes: [Lane; 2],
     heartbeat_wanted: bool,
     introduction: Option<Arc<Identity>>,
-    /// The brokers to which this broker is directly connected, and a flag that is true until the list has been sent to
-    /// the other end.
-    own_neighbors: (Vec<BrokerId>, bool),
+    /// The brokers to which this broker is directly connected.
+    own_neighbors: Vec<BrokerId>,
+    /// True if `own_neighbors` has changed since it was last sent to the other end.
+    own_neighbors_changed: bool,
     /// The brokers with which the other end has a direct connection.
     neighbors: Vec<BrokerId>,
     /// Wakes the connection's task.
@@ -140,7 +141,8 @@ impl Link {
             lanes: [lane(windows.urgent), lane(windows.bulk)],
             heartbeat_wanted: false,
             introduction: None,
-            own_neighbors: Default::default(),
+            own_neighbors: Vec::new(),
+            own_neighbors_changed: false,
             neighbors: Vec::new(),
             task: None,
             identity: Arc::new(identity),
@@ -224,7 +226,7 @@ impl Link {
         let phase = state.phase.clone();
         let is_drained = state.lanes.iter().all(|lane| lane.queue.is_empty());
         let introduction = state.introduction.take();
-        let neighbors = std::mem::take(&mut state.own_neighbors.1).then(|| state.own_neighbors.0.clone());
+        let neighbors = std::mem::take(&mut state.own_neighbors_changed).then(|| state.own_neighbors.clone());
         Orders {
             phase,
             is_drained,
@@ -273,8 +275,9 @@ impl Link {
     /// Sends the other end the list of brokers to which this broker is directly connected, if the list has changed.
     pub(crate) fn announce_neighbors(&self, neighbors: &[BrokerId]) {
         let mut state = self.state.lock();
-        if state.own_neighbors.0 != neighbors {
-            state.own_neighbors = (neighbors.to_vec(), true);
+        if state.own_neighbors != neighbors {
+            state.own_neighbors = neighbors.to_vec();
+            state.own_neighbors_changed = true;
             state.wake();
         }
     }

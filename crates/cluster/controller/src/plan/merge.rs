@@ -17,11 +17,14 @@ const MAX_MOVES: usize = 16;
 /// Plans nothing while a broker is offline, or while another move or membership change is in progress. Pinned shards
 /// are left alone.
 pub fn merges(image: &ClusterImage, known: &Known, policy: &Policy) -> Option<MovePartitions> {
-    let is_calm = image.brokers().all(|broker| broker.is_available())
+    let is_stable = image.brokers().all(|broker| broker.is_available())
         && image.moves().next().is_none()
         && image.shards().all(|shard| known.matches_image(image, shard.id) == Some(true));
+    if !is_stable {
+        return None;
+    }
     let mut by_factor: BTreeMap<usize, Vec<&ShardImage>> = BTreeMap::new();
-    for shard in image.shards().filter(|shard| is_calm && !shard.pinned && shard.partitions > 0) {
+    for shard in image.shards().filter(|shard| !shard.pinned && shard.partitions > 0) {
         by_factor.entry(shard.members.len()).or_default().push(shard);
     }
     let limit = max_shards(image.brokers().map(AsRef::as_ref), policy.shards_per_broker);

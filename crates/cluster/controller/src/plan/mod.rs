@@ -172,7 +172,7 @@ impl Known {
 
     /// Returns the shards that have had no leader for `Policy::leaderless`. The planners no longer count on these
     /// shards.
-    fn leaderless_shards(&self, policy: &Policy) -> BTreeSet<RaftGroupId> {
+    pub fn leaderless_shards(&self, policy: &Policy) -> BTreeSet<RaftGroupId> {
         let is_for_long = |(_, time): &(&RaftGroupId, &Duration)| **time >= policy.leaderless;
         self.leaderless.iter().filter(is_for_long).map(|(shard, _)| *shard).collect()
     }

@@ -31,8 +31,8 @@ impl Node {
         });
         let answers: Vec<Bytes> = join_all(asked).await.into_iter().flatten().flatten().collect();
         let cleared: BTreeSet<RaftGroupId> = answers.iter().flat_map(|answer| decode_groups(answer)).collect();
-        let is_lost = |time: &Duration| *time >= policy.leaderless;
-        known.empty.retain(|shard, _| cleared.contains(shard) || known.leaderless.get(shard).is_some_and(is_lost));
+        let leaderless = known.leaderless_shards(policy);
+        known.empty.retain(|shard, _| cleared.contains(shard) || leaderless.contains(shard));
     }
 
     /// Handles [`kinds::CLEARED_SHARDS`]: returns the requested shards that this broker leads, and that have neither

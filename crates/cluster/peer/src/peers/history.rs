@@ -68,6 +68,7 @@ impl History {
             let (link, (since, reason)) = link.zip(self.not_direct.as_ref())?;
             Some(LinkFault::Relayed { route: link.route.clone(), duration: since.elapsed(), reason: reason.clone() })
         };
+        // The other broker notices the lost probe, and reports it only in the text of its rejection.
         let is_mtu = |(_, reason): &(Instant, String)| reason.contains(&HandshakeError::ProbeLost.to_string());
         if link.is_none() && self.not_direct.as_ref().is_some_and(is_mtu) {
             return Some(LinkFault::LargePacketsLost);

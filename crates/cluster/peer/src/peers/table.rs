@@ -176,12 +176,15 @@ impl Table {
     /// Returns the routes to broker `id` if it is not connected, the shortest first. Each route extends the route to a
     /// broker that has a direct connection with `id`.
     pub(super) fn routes_to(&self, id: BrokerId) -> Vec<Route> {
+        if self.link(id).is_ok() {
+            return Vec::new();
+        }
         let route = |last: &Arc<Link>| {
             let relays = [&last.route[..], &[last.broker]].concat();
             let is_usable = last.has_neighbor(id) && relays.len() <= MAX_RELAYS && !relays.contains(&id);
             Some(Route { first: self.neighbor_address(relays[0]).filter(|_| is_usable)?, relays })
         };
-        let mut routes: Vec<Route> = self.pairs().filter(|_| self.link(id).is_err()).filter_map(route).collect();
+        let mut routes: Vec<Route> = self.pairs().filter_map(route).collect();
         routes.sort_by_key(|route| route.relays.len());
         routes
     }
