@@ -153,6 +153,13 @@ pub struct Stats {
     pub discarded: u64,
 }
 
+impl Stats {
+    /// Returns the number of messages in the queue, in any state.
+    pub fn messages(&self) -> u64 {
+        self.ready + self.held + self.dead
+    }
+}
+
 impl Queue {
     /// Creates a queue whose messages exist only in memory.
     pub fn in_memory(options: Options, now_ms: i64) -> Self {
