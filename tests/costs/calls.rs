@@ -3,11 +3,10 @@
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
-use std::process::Command;
 
 use rustix::process::Signal;
-use support::LIMIT;
-use testkit::process::{Broker, Child, Usage, require};
+use support::{LIMIT, attach_strace};
+use testkit::process::{Broker, Usage};
 
 use crate::budget::{Column, check};
 use crate::requests;
@@ -44,13 +43,7 @@ pub(crate) fn exchange(stream: &mut TcpStream, frame: &[u8]) -> Vec<u8> {
 /// Counts the system calls of a process while `work` runs: all, or those that strace's arguments choose.
 pub(crate) fn calls(process: u32, folder: &Path, which: &[&str], work: impl FnOnce()) -> f64 {
     let summary = folder.join("calls");
-    let mut strace = Command::new(require::program("strace"));
-    require::ptrace_attach();
-    strace.args(["-f", "-c", "-p", &process.to_string()]).args(which).arg("-o").arg(&summary);
-    let mut strace = Child::spawn(&mut strace).expect("strace starts");
-    strace
-        .wait_for_line("strace's word that it counts", LIMIT, |line| line.contains("attached").then_some(()))
-        .unwrap();
+    let mut strace = attach_strace(process, &summary, ["-c"].iter().chain(which));
     work();
     strace.signal(Signal::INT).expect("strace runs");
     strace.wait(LIMIT).expect("strace ends");

@@ -13,6 +13,7 @@ pub mod librdkafka;
 pub mod load;
 pub mod network;
 mod program;
+mod strace;
 mod tools;
 
 use std::time::Duration;
@@ -24,6 +25,7 @@ pub use program::{
     Program, go, java_client, java_program, jvm_of_tools, kafka_program, kafka_tool, kcat, node, node_modules, python,
     python_program,
 };
+pub use strace::attach_strace;
 pub use tools::Tools;
 
 /// The timeout of each step. On an idle machine every step takes a few seconds at most.

@@ -1,9 +1,9 @@
 //! System calls that fail, or during which the process is killed. strace injects these faults.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use support::LIMIT;
+use support::attach_strace;
 use testkit::process::{Child, Launch, require};
 
 /// The command. With -D strace is not the parent, so the started process is the broker itself.
@@ -63,12 +63,7 @@ impl Fault {
     /// Blocks this call and all later ones in a running process, until the returned strace ends.
     #[track_caller]
     pub(crate) fn blocks(&self, process: u32) -> Child {
-        require::ptrace_attach();
-        let mut strace = Command::new(require::program("strace"));
-        strace.args(["-f", "-o", "/dev/null", "-p", &process.to_string()]);
-        let mut strace = Child::spawn(strace.args(self.arguments("delay_enter=600s", "+"))).unwrap();
-        strace.wait_for_lines("attached", 1, LIMIT).unwrap();
-        strace
+        attach_strace(process, Path::new("/dev/null"), self.arguments("delay_enter=600s", "+"))
     }
 
     /// `later` is `+` to include the calls after this one.
