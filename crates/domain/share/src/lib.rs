@@ -13,5 +13,8 @@ mod in_flight;
 pub mod schema;
 mod store;
 
-pub use in_flight::*;
+pub use in_flight::{
+    AcknowledgedBatch, Acknowledgement, Acquired, Acquirer, Failure, Failures, InFlight, Lock, MAX_LATER, Now, Order,
+    Pause, ShareLimits, Stored, Traits, Undeliverable, Verdict,
+};
 pub use store::{Delivery, LaterRecord, ShareKey, ShareState, ShareStore, StateBatch};
