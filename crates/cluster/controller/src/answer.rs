@@ -23,7 +23,7 @@ const UNKNOWN: u8 = 3;
 
 /// The result of a forwarded command.
 #[derive(Clone, PartialEq, Debug)]
-pub(crate) enum CommandAnswer {
+pub(crate) enum CommandResponse {
     /// The command was applied or rejected. Every broker gives the same answer to that command.
     Applied(Applied),
     /// The command was not written, because another broker leads, or an election is in progress.
@@ -52,26 +52,26 @@ pub(crate) struct Unknown {
     pub(crate) reason: String,
 }
 
-impl CommandAnswer {
+impl CommandResponse {
     pub(crate) fn rejected(rejection: Rejection) -> Self {
-        CommandAnswer::Applied(Applied { index: 0, outcome: Err(rejection) })
+        CommandResponse::Applied(Applied { index: 0, outcome: Err(rejection) })
     }
 
     pub(crate) fn encode(&self) -> Bytes {
         match self {
-            CommandAnswer::Applied(body) => encode(APPLIED, body),
-            CommandAnswer::NotLeader(body) => encode(NOT_LEADER, body),
-            CommandAnswer::Unknown(body) => encode(UNKNOWN, body),
+            CommandResponse::Applied(body) => encode(APPLIED, body),
+            CommandResponse::NotLeader(body) => encode(NOT_LEADER, body),
+            CommandResponse::Unknown(body) => encode(UNKNOWN, body),
         }
     }
 
-    pub(crate) fn decode(bytes: &[u8]) -> Result<CommandAnswer, FormatError> {
+    pub(crate) fn decode(bytes: &[u8]) -> Result<CommandResponse, FormatError> {
         let body = format::check_version("controller's answer", ANSWER_VERSION, bytes)?;
         let (kind, fields) = body.split_first().ok_or(FormatError::Empty { what: "controller's answer" })?;
         match *kind {
-            APPLIED => read(fields).map(CommandAnswer::Applied),
-            NOT_LEADER => read(fields).map(CommandAnswer::NotLeader),
-            UNKNOWN => read(fields).map(CommandAnswer::Unknown),
+            APPLIED => read(fields).map(CommandResponse::Applied),
+            NOT_LEADER => read(fields).map(CommandResponse::NotLeader),
+            UNKNOWN => read(fields).map(CommandResponse::Unknown),
             unknown => Err(FormatError::UnknownAnswer { kind: unknown }),
         }
     }

@@ -42,12 +42,12 @@ use crate::live_config::LiveConfig;
 use crate::members;
 use crate::members::follow;
 use crate::members::lost_shards::ReportedHealth;
+use crate::members::maintenance;
 use crate::members::power_loss;
 use crate::members::rejoin_controller::{UnstartedController, distrust_if_diverged};
 use crate::members::restarts;
 use crate::members::restored;
 use crate::members::untrusted::UntrustedReplicas;
-use crate::members::upkeep;
 use crate::moves;
 use crate::node::{Node, Stop};
 use crate::topics::Topics;
@@ -187,7 +187,7 @@ impl Node {
             model::spawn(follow::report_dead_processes(self.clone()));
             model::spawn(members::run(self.clone()));
             model::spawn(moves::run(self.clone()));
-            model::spawn(upkeep::run(self.clone()));
+            model::spawn(maintenance::run(self.clone()));
         } else {
             model::spawn(restarts::run(self.clone()));
         }

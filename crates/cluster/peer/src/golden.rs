@@ -8,7 +8,7 @@ use uuid::Uuid;
 
 use crate::frame::{FrameType, Goodbye, HEAD_BYTES, Head};
 use crate::handshake::greeting::{
-    HandshakeAnswer, Introduction, Opening, Purpose, Reason, Rejection, Windows, put_identity, take_identity,
+    HandshakeResponse, Introduction, Opening, Purpose, Reason, Rejection, Windows, put_identity, take_identity,
 };
 use crate::{Identity, Secret, Urgency};
 
@@ -65,9 +65,9 @@ fn an_introduction() {
 
 #[test]
 fn an_answer() {
-    let welcome = HandshakeAnswer::Welcome { windows: WINDOWS, identity: identity() };
+    let welcome = HandshakeResponse::Welcome { windows: WINDOWS, identity: identity() };
     assert_eq!(hex(&welcome.encode()), format!("000000200000000002{IDENTITY}"));
-    let rejection = |reason, words: &str| HandshakeAnswer::Rejection(Rejection { reason, words: words.to_owned() });
+    let rejection = |reason, words: &str| HandshakeResponse::Rejection(Rejection { reason, words: words.to_owned() });
     assert_eq!(hex(&rejection(Reason::Misplaced, "no").encode()), "016e6f");
     for answer in [
         welcome,
@@ -76,9 +76,9 @@ fn an_answer() {
         rejection(Reason::Duplicate, "ü"),
         rejection(Reason::Later, "busy"),
     ] {
-        assert_eq!(HandshakeAnswer::decode(&answer.encode()), Some(answer));
+        assert_eq!(HandshakeResponse::decode(&answer.encode()), Some(answer));
     }
-    assert_eq!(HandshakeAnswer::decode(b"\x09?"), Some(rejection(Reason::Later, "?")), "a reason of a later version");
+    assert_eq!(HandshakeResponse::decode(b"\x09?"), Some(rejection(Reason::Later, "?")), "a reason of a later version");
     assert_eq!(rejection(Reason::Later, &"ü".repeat(1000)).encode().len(), 401);
 }
 
@@ -118,7 +118,7 @@ proptest! {
             if let Some(introduction) = Introduction::decode(&body, 2) {
                 prop_assert!(introduction.encode(2).len() <= 512);
             }
-            if let Some(answer) = HandshakeAnswer::decode(&body) {
+            if let Some(answer) = HandshakeResponse::decode(&body) {
                 prop_assert!(answer.encode().len() <= 512);
             }
         }

@@ -21,18 +21,18 @@ use tokio_rustls::TlsConnector;
 use uuid::Uuid;
 
 /// A certificate authority.
-struct Authority {
+struct Ca {
     issuer: Issuer<'static, KeyPair>,
     pem: String,
 }
 
-impl Authority {
+impl Ca {
     fn new() -> Self {
         let key = KeyPair::generate().unwrap();
         let mut params = CertificateParams::new([]).unwrap();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let pem = params.self_signed(&key).unwrap().pem();
-        Authority { issuer: Issuer::new(params, key), pem }
+        Ca { issuer: Issuer::new(params, key), pem }
     }
 
     /// Returns the credentials of a broker at this host.
@@ -129,14 +129,14 @@ fn rejected(end: &Result<(), String>, words: &str) {
 
 #[tokio::test(start_paused = true)]
 async fn brokers_with_certificates_by_one_authority_meet() {
-    let authority = Authority::new();
+    let authority = Ca::new();
     let (one, other) = (end(authority.credentials(HOST)).await, end(authority.credentials(HOST)).await);
     assert_eq!(meet(&one, &other).await, [Ok(()), Ok(())]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_broker_by_another_authority_is_rejected_at_either_end_and_both_say_why() {
-    let (one, other) = (Authority::new(), Authority::new());
+    let (one, other) = (Ca::new(), Ca::new());
     let (ours, theirs) = (end(one.credentials(HOST)).await, end(other.credentials(HOST)).await);
     for (from, to) in [(&ours, &theirs), (&theirs, &ours)] {
         let [dialled, accepted] = meet(from, to).await;
@@ -167,7 +167,7 @@ async fn brokers_that_make_their_certificates_from_one_secret_meet_and_no_others
 
 #[tokio::test(start_paused = true)]
 async fn a_stranger_without_a_certificate_is_let_in_nowhere() {
-    let authority = Authority::new();
+    let authority = Ca::new();
     let broker = end(authority.credentials(HOST)).await;
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_slice(authority.pem.as_bytes()).unwrap()).unwrap();
@@ -188,7 +188,7 @@ async fn a_stranger_without_a_certificate_is_let_in_nowhere() {
 
 #[tokio::test(start_paused = true)]
 async fn one_that_does_not_speak_tls_is_told_apart_from_one_that_breaks_off() {
-    let broker = end(Authority::new().credentials(HOST)).await;
+    let broker = end(Ca::new().credentials(HOST)).await;
     let (mut near, far) = duplex(64 << 10);
     near.write_all(b"TIDEPEER and more of it").await.unwrap();
     let plain = broker.dialer.accept(Box::new(far)).await.map(drop).unwrap_err();
@@ -203,7 +203,7 @@ async fn one_that_does_not_speak_tls_is_told_apart_from_one_that_breaks_off() {
 
 #[tokio::test(start_paused = true)]
 async fn a_certificate_for_another_host_will_do_only_where_names_are_not_looked_at() {
-    let authority = Authority::new();
+    let authority = Ca::new();
     let own = try_end(authority.credentials("other.example"), true).await.err().unwrap().to_string();
     rejected(
         &Err(own),
@@ -219,7 +219,7 @@ async fn a_certificate_for_another_host_will_do_only_where_names_are_not_looked_
 
 #[tokio::test(start_paused = true)]
 async fn unusable_certificates_are_rejected_at_the_start_with_file_and_hint() {
-    let authority = Authority::new();
+    let authority = Ca::new();
     let good = || authority.credentials(HOST);
     let file = |name: &str, text: &str| PemFile { name: name.to_owned(), text: text.as_bytes().to_vec() };
     let year = |from, to| {
@@ -247,10 +247,7 @@ async fn unusable_certificates_are_rejected_at_the_start_with_file_and_hint() {
         ),
         (Credentials { trusted: file("t", ""), ..good() }, "there is no certificate in t"),
         (Credentials { trusted: file("t", nonsense), ..good() }, "a certificate in t can't be used"),
-        (
-            Credentials { trusted: Authority::new().credentials(HOST).trusted, ..good() },
-            "not signed by a CA in trusted.pem",
-        ),
+        (Credentials { trusted: Ca::new().credentials(HOST).trusted, ..good() }, "not signed by a CA in trusted.pem"),
         (year(2001, 2002), "the certificate in chain.pem has expired; renew it"),
         (year(2901, 2902), "the certificate in chain.pem is not valid yet"),
         (for_servers_only, "extended key usages serverAuth and clientAuth"),
@@ -281,7 +278,7 @@ fn no_error_quotes_a_private_key() {
 
 #[tokio::test(start_paused = true)]
 async fn certificates_are_renewed_without_a_restart_and_bad_ones_change_nothing() {
-    let (old, new) = (Authority::new(), Authority::new());
+    let (old, new) = (Ca::new(), Ca::new());
     let (one, other) = (end(old.credentials(HOST)).await, end(old.credentials(HOST)).await);
     let later = || tokio::time::advance(Duration::from_secs(2));
     one.files.0.lock().key.text.clear();
@@ -303,7 +300,7 @@ async fn a_certificate_that_runs_out_later_is_rejected_from_then_on() {
             SystemClock.now_ms() + 400 * 86_400_000
         }
     }
-    let authority = Authority::new();
+    let authority = Ca::new();
     let year = this_year();
     let soon = |params: &mut CertificateParams| params.not_after = date_time_ymd(year + 1, 1, 1);
     let short = end(authority.credentials_with(HOST, soon)).await;
@@ -366,7 +363,7 @@ async fn see(peers: &Peers, other: &Peers, is_wanted: impl Fn(&PeerState) -> boo
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn calls_and_heartbeats_go_over_tls_and_nobody_else_gets_in_with_the_secret_alone() {
-    let authority = Authority::new();
+    let authority = Ca::new();
     let (first, second) = (
         broker(1, Some(authority.credentials("localhost"))).await,
         broker(2, Some(authority.credentials("localhost"))).await,
@@ -380,7 +377,7 @@ async fn calls_and_heartbeats_go_over_tls_and_nobody_else_gets_in_with_the_secre
     let echo = first.call(BrokerId(2), 1, Urgency::Bulk, message).await.unwrap();
     assert!(echo[..100] == [7; 100] && echo[100..] == large);
 
-    let (plain, stranger) = (broker(3, None).await, broker(4, Some(Authority::new().credentials("localhost"))).await);
+    let (plain, stranger) = (broker(3, None).await, broker(4, Some(Ca::new().credentials("localhost"))).await);
     let down = |words: &'static str| move |it: &PeerState| matches!(it, PeerState::Down { reason, .. } if reason.contains(words));
     for (who, words) in [(&plain, "without a response"), (&stranger, "not signed by a CA that this broker trusts")] {
         know(who, &first);

@@ -16,7 +16,7 @@ use tokio::sync::oneshot;
 
 use crate::entry::{self, Command};
 use crate::fsm::Machine;
-use crate::restore::Home;
+use crate::restore::ShardStorage;
 use crate::{Options, ShardError};
 
 /// The byte limit of a journal read. A read returns at least one entry, so this limit reads entries one by one.
@@ -70,7 +70,7 @@ pub fn examine(options: Options, journal: &Journal) -> Result<Option<Loss>, Shar
     let group = options.raft.group;
     let log = journal.group(group);
     let Options { disk, files, dir, topics, .. } = options;
-    let mut machine = Machine::restore(group, Home { disk, files, dir, topics })?;
+    let mut machine = Machine::restore(group, ShardStorage { disk, files, dir, topics })?;
     let beyond = |reason: &str| ShardError::BeyondRepair { group, reason: reason.to_owned() };
     let applied = machine.applied().map(|applied| applied.id.index);
     if let Some(purged) = log.state().purged.filter(|purged| Some(purged.index) > applied) {
@@ -119,7 +119,8 @@ pub fn examine(options: Options, journal: &Journal) -> Result<Option<Loss>, Shar
 /// The errors of starting a shard.
 pub fn newest_state(options: Options, journal: &Journal) -> Result<(i64, Vec<LostRecords>), ShardError> {
     let (group, Options { disk, files, dir, topics, .. }) = (options.raft.group, options);
-    let (mut machine, log) = (Machine::restore(group, Home { disk, files, dir, topics })?, journal.group(group));
+    let (mut machine, log) =
+        (Machine::restore(group, ShardStorage { disk, files, dir, topics })?, journal.group(group));
     let first = machine.applied().map_or(0, |applied| applied.id.index + 1);
     replay(&mut machine, &log, first..log.state().last.map_or(0, |id| id.index + 1))?;
     Ok((machine.clock_ms, partitions(&machine, &BTreeMap::new())))

@@ -28,7 +28,7 @@ use crate::view::View;
 const FIRST_LEVEL: u16 = 1;
 
 /// The disk, the open files and the directories of a shard.
-pub(crate) struct Home {
+pub(crate) struct ShardStorage {
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) files: Arc<FileCache>,
     /// The directory of the shard's manifest.
@@ -38,7 +38,7 @@ pub(crate) struct Home {
 }
 
 impl Machine {
-    pub(crate) fn restore(group: RaftGroupId, home: Home) -> Result<Machine, ShardError> {
+    pub(crate) fn restore(group: RaftGroupId, home: ShardStorage) -> Result<Machine, ShardError> {
         let (manifest, stored) = Manifest::open(home.disk.clone(), &home.dir)?;
         let mut machine = Machine {
             group,

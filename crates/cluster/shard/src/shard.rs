@@ -22,7 +22,7 @@ use crate::outcome::Outcome;
 use crate::partition::Partition;
 use crate::pending_checkpoint::PendingCheckpoint;
 use crate::producer_queries::{ActiveProducer, ProducerQueries};
-use crate::restore::Home;
+use crate::restore::ShardStorage;
 use crate::sweep::partitions_with_files;
 use crate::view::View;
 
@@ -66,7 +66,7 @@ impl Shard {
     pub async fn start(options: Options, journal: Journal, executor: Arc<dyn Executor>) -> Result<Shard, ShardError> {
         let Options { raft, disk, files, dir, topics } = options;
         let all_topics = topics.clone();
-        let machine = Machine::restore(raft.group, Home { disk: disk.clone(), files, dir, topics })?;
+        let machine = Machine::restore(raft.group, ShardStorage { disk: disk.clone(), files, dir, topics })?;
         let (view, health, unsaved) = (machine.view.clone(), machine.health.clone(), machine.unsaved.clone());
         let (producer_queries, stage) = (machine.producer_queries.clone(), machine.stage.clone());
         let spare_objects = machine.spare_objects.clone();

@@ -15,18 +15,18 @@ fn topic() -> Arc<TopicImage> {
     Arc::new(TopicImage { id: TopicId(Uuid::from_u128(1)), name, partitions, configs, mirror: None })
 }
 
-fn applied(outcome: Result<Outcome, Rejection>) -> CommandAnswer {
-    CommandAnswer::Applied(Applied { index: 300, outcome })
+fn applied(outcome: Result<Outcome, Rejection>) -> CommandResponse {
+    CommandResponse::Applied(Applied { index: 300, outcome })
 }
 
 /// One answer of each kind, one outcome of each sort, and their bytes in version 1. Brokers of different versions
 /// exchange these bytes.
-fn golden() -> Vec<(CommandAnswer, &'static [u8])> {
+fn golden() -> Vec<(CommandResponse, &'static [u8])> {
     let rejection = || Rejection::new(ErrorCode::TopicAlreadyExists, "no");
     vec![
-        (CommandAnswer::NotLeader(NotLeader { leader: Some(BrokerId(3)) }), b"\x01\x02\x81\xa6leader\x03"),
-        (CommandAnswer::NotLeader(NotLeader { leader: None }), b"\x01\x02\x81\xa6leader\xc0"),
-        (CommandAnswer::Unknown(Unknown { reason: "late".into() }), b"\x01\x03\x81\xa6reason\xa4late"),
+        (CommandResponse::NotLeader(NotLeader { leader: Some(BrokerId(3)) }), b"\x01\x02\x81\xa6leader\x03"),
+        (CommandResponse::NotLeader(NotLeader { leader: None }), b"\x01\x02\x81\xa6leader\xc0"),
+        (CommandResponse::Unknown(Unknown { reason: "late".into() }), b"\x01\x03\x81\xa6reason\xa4late"),
         (
             applied(Err(rejection())),
             b"\x01\x01\x82\xa5index\xcd\x01,\xa7outcome\x81\xa3Err\x82\xa4code$\xa7message\xa2no",
@@ -118,7 +118,7 @@ fn answers_hold_these_bytes() {
     for (answer, bytes) in golden() {
         let written = answer.encode();
         assert_eq!(written.escape_ascii().to_string(), bytes.escape_ascii().to_string(), "{answer:?}");
-        assert_eq!(CommandAnswer::decode(bytes), Ok(answer));
+        assert_eq!(CommandResponse::decode(bytes), Ok(answer));
     }
 }
 
@@ -126,14 +126,14 @@ fn answers_hold_these_bytes() {
 fn an_answer_cut_short_anywhere_is_an_error() {
     for (_, bytes) in golden() {
         for end in 0..bytes.len() {
-            CommandAnswer::decode(&bytes[..end]).unwrap_err();
+            CommandResponse::decode(&bytes[..end]).unwrap_err();
         }
     }
 }
 
 #[test]
 fn answers_of_a_newer_build_are_rejected_with_the_reason() {
-    let rejected = |answer: &[u8]| CommandAnswer::decode(answer).unwrap_err().to_string();
+    let rejected = |answer: &[u8]| CommandResponse::decode(answer).unwrap_err().to_string();
     let newer = "a controller's answer has format version 2, this build reads up to 1: start a newer build";
     assert_eq!(rejected(&[2, 1, 0x80]), newer);
     assert_eq!(rejected(&[1, 9, 0x80]), "a controller's response is of the unknown kind 9: start a newer build");

@@ -8,7 +8,7 @@ use raft::{ProposeError, Status};
 use tokio::time::timeout;
 
 use super::{Controller, is_settled};
-use crate::answer::{Applied, CommandAnswer, NotLeader, Unknown};
+use crate::answer::{Applied, CommandResponse, NotLeader, Unknown};
 use crate::apply::{Outcome, Rejection};
 use crate::command::{Command, CreateShards, MAX_COMMAND_BYTES};
 use crate::error::{SubmitError, too_large};
@@ -83,20 +83,20 @@ impl Controller {
         self.answer(entry).await.encode()
     }
 
-    async fn answer(&self, entry: Bytes) -> CommandAnswer {
+    async fn answer(&self, entry: Bytes) -> CommandResponse {
         if let Err(rejection) = check_size(&entry) {
-            return CommandAnswer::rejected(rejection);
+            return CommandResponse::rejected(rejection);
         }
         if let Err(error) = Command::decode(&entry) {
-            return CommandAnswer::rejected(unreadable(&error));
+            return CommandResponse::rejected(unreadable(&error));
         }
         // Copied, because the log keeps the entry and must not keep the whole message in memory.
         let entry = Bytes::copy_from_slice(&entry);
         match timeout(self.inner.config.submit_timeout, self.propose(entry)).await {
-            Ok(Attempt::Applied(applied)) => CommandAnswer::Applied(applied),
-            Ok(Attempt::NotWritten { leader }) => CommandAnswer::NotLeader(NotLeader { leader }),
-            Ok(Attempt::Unknown(error)) => CommandAnswer::Unknown(Unknown { reason: error.to_string() }),
-            Err(_) => CommandAnswer::Unknown(Unknown { reason: SubmitError::TimedOut.to_string() }),
+            Ok(Attempt::Applied(applied)) => CommandResponse::Applied(applied),
+            Ok(Attempt::NotWritten { leader }) => CommandResponse::NotLeader(NotLeader { leader }),
+            Ok(Attempt::Unknown(error)) => CommandResponse::Unknown(Unknown { reason: error.to_string() }),
+            Err(_) => CommandResponse::Unknown(Unknown { reason: SubmitError::TimedOut.to_string() }),
         }
     }
 
@@ -158,11 +158,11 @@ impl Controller {
 
     async fn forward(&self, leader: BrokerId, entry: Bytes) -> Attempt {
         let unknown = |reason: String| Attempt::Unknown(SubmitError::Unknown { leader, reason });
-        match self.inner.config.forward.forward(leader, entry).await.map(|answer| CommandAnswer::decode(&answer)) {
-            Ok(Ok(CommandAnswer::Applied(applied))) => Attempt::Applied(applied),
-            Ok(Ok(CommandAnswer::NotLeader(NotLeader { leader }))) => Attempt::NotWritten { leader },
+        match self.inner.config.forward.forward(leader, entry).await.map(|answer| CommandResponse::decode(&answer)) {
+            Ok(Ok(CommandResponse::Applied(applied))) => Attempt::Applied(applied),
+            Ok(Ok(CommandResponse::NotLeader(NotLeader { leader }))) => Attempt::NotWritten { leader },
             Err(ForwardError::NotSent(_)) => Attempt::NotWritten { leader: None },
-            Ok(Ok(CommandAnswer::Unknown(Unknown { reason }))) => unknown(reason),
+            Ok(Ok(CommandResponse::Unknown(Unknown { reason }))) => unknown(reason),
             Ok(Err(error)) => unknown(error.to_string()),
             Err(error @ ForwardError::Unanswered(_)) => unknown(error.to_string()),
         }

@@ -22,7 +22,7 @@ use peer::{BoxFuture, Message};
 use crate::copies::{batch_repair, catch_up};
 use crate::image_sync;
 use crate::leadership::{report, transfer};
-use crate::moves::Question;
+use crate::moves::MoveRequest;
 use crate::node::Node;
 
 /// Answers a call. Calls about records, groups and transactions go to the part of the broker that serves clients.
@@ -42,7 +42,7 @@ pub(crate) fn answer(node: Option<Arc<Node>>, kind: u8, body: Bytes) -> BoxFutur
                 node.links.transfer_leadership_to(group, to).await;
                 Ok(Message::default())
             }
-            kinds::MOVE => Question::serve(&node, body).await,
+            kinds::MOVE => MoveRequest::serve(&node, body).await,
             kinds::BATCHES => batch_repair::serve(&node, body).await,
             kinds::CORRUPT => batch_repair::note_corruption(&node, &body),
             kinds::CATCH_UP => catch_up::serve(&node.links, body).await,

@@ -43,26 +43,26 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 /// Looks up the cluster ports of all other brokers, including those that `cluster.nodes` does not list.
 pub type OtherBrokers = Box<dyn Fn() -> BoxFuture<'static, Result<Vec<HostPort>, String>> + Send + Sync>;
 
-/// Exponential backoff: each pause is twice as long as the previous one, up to `longest`.
-pub(crate) struct Pauses {
+/// Exponential backoff: each pause is twice as long as the previous one, up to `max`.
+pub(crate) struct Backoff {
     next: Duration,
-    longest: Duration,
+    max: Duration,
 }
 
-impl Pauses {
-    fn up_to(longest: Duration) -> Self {
-        Pauses { next: FIRST_BACKOFF, longest }
+impl Backoff {
+    fn up_to(max: Duration) -> Self {
+        Backoff { next: FIRST_BACKOFF, max }
     }
 
     /// Returns the backoff for a joining broker.
     pub(crate) fn joining() -> Self {
-        Pauses::up_to(JOINING_MAX_BACKOFF)
+        Backoff::up_to(JOINING_MAX_BACKOFF)
     }
 
     /// Sleeps for the current pause, and doubles the next.
     pub(crate) async fn wait(&mut self) {
         sleep(self.next).await;
-        self.next = (self.next * 2).min(self.longest);
+        self.next = (self.next * 2).min(self.max);
     }
 }
 
@@ -83,10 +83,10 @@ pub(crate) async fn discover_or_bootstrap(
     } else {
         other_founders.map(|(id, place)| (Some(*id), place.clone())).collect()
     };
-    let (mut pauses, message) = if config.nodes.is_empty() {
-        (Pauses::joining(), "this broker is waiting for a response from the cluster that it joins")
+    let (mut backoff, message) = if config.nodes.is_empty() {
+        (Backoff::joining(), "this broker is waiting for a response from the cluster that it joins")
     } else {
-        (Pauses::up_to(FOUNDERS_MAX_BACKOFF), "this broker is waiting for the other initial members of the cluster")
+        (Backoff::up_to(FOUNDERS_MAX_BACKOFF), "this broker is waiting for the other initial members of the cluster")
     };
     let mut warn_at = Instant::now() + FIRST_WARNING_AFTER;
     loop {
@@ -120,7 +120,7 @@ pub(crate) async fn discover_or_bootstrap(
                 if missing.is_empty() { "the bootstrapping broker".to_owned() } else { missing.join("; ") };
             tracing::warn!(waiting_for, "{message}");
         }
-        pauses.wait().await;
+        backoff.wait().await;
     }
 }
 
@@ -164,10 +164,10 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn joining_brokers_ask_often_at_first_and_then_once_a_second() {
-        let (begun, mut pauses) = (Instant::now(), Pauses::joining());
+        let (begun, mut backoff) = (Instant::now(), Backoff::joining());
         let mut waited = Vec::new();
         for _ in 0..7 {
-            pauses.wait().await;
+            backoff.wait().await;
             waited.push(begun.elapsed().as_millis());
         }
         assert_eq!(waited, [50, 150, 350, 750, 1550, 2550, 3550]);

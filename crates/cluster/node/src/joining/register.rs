@@ -20,7 +20,7 @@ use crate::calls::kinds;
 use crate::calls::links::Links;
 use crate::error::StartError;
 use crate::joining::broker_addresses;
-use crate::joining::founding::{Pauses, founders};
+use crate::joining::founding::{Backoff, founders};
 use crate::node::Node;
 
 /// The interval at which this broker checks if the controller has a leader.
@@ -160,7 +160,7 @@ pub(crate) async fn discover_brokers(
     let listed = cluster.into_iter().flat_map(|cluster| cluster.join.iter().chain(cluster.nodes.values()));
     let listed: Vec<HostPort> = listed.cloned().collect();
     let mut known = founders(config);
-    let mut pauses = Pauses::joining();
+    let mut backoff = Backoff::joining();
     loop {
         known.extend(links.broker_addresses());
         let mut failed = String::new();
@@ -177,6 +177,6 @@ pub(crate) async fn discover_brokers(
         known.remove(&peers.me().broker);
         peers.set_addresses(known.clone());
         failures.send_replace(failed);
-        pauses.wait().await;
+        backoff.wait().await;
     }
 }

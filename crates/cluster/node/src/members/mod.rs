@@ -9,13 +9,14 @@
 //! | `restarts` | restarts replicas that have failed |
 //! | `untrusted`, `power_loss`, `restored` | replicas that can not be trusted |
 //! | `rejoin`, `rejoin_controller`, `removal_requests` | replaces untrusted replicas with new ones |
-//! | `upkeep` | automatic changes: fencing, replacement of brokers, balance |
+//! | `maintenance` | automatic changes: fencing, replacement of brokers, balance |
 //! | `empty_shards` | keeps empty shards that still have objects in the bucket |
 
 mod empty_shards;
 pub(crate) mod follow;
 pub(crate) mod leave;
 pub(crate) mod lost_shards;
+pub(crate) mod maintenance;
 pub(crate) mod power_loss;
 pub(crate) mod rejoin;
 pub(crate) mod rejoin_controller;
@@ -23,7 +24,6 @@ pub(crate) mod removal_requests;
 pub(crate) mod restarts;
 pub(crate) mod restored;
 pub(crate) mod untrusted;
-pub(crate) mod upkeep;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

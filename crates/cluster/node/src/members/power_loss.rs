@@ -32,7 +32,7 @@ pub(crate) const IN_DOUBT: &str = "the machine was started anew while durability
 /// The state of a replica, as earlier versions ask for it when theirs is in doubt. The variant names are sent to them, so they
 /// must not change.
 #[derive(Clone, Copy, Serialize)]
-enum Standing {
+enum ReplicaTrust {
     /// The replica runs and votes.
     Trusted,
     /// The replica is in doubt and not started.
@@ -77,18 +77,18 @@ impl Node {
     /// Returns the response to another broker's request for the standing of replicas here.
     pub(crate) fn standings(&self, groups: &[RaftGroupId]) -> Bytes {
         let rows = groups.iter().filter_map(|group| Some((group.0, self.standing(*group)?)));
-        let rows: Vec<(u32, Standing)> = rows.collect();
+        let rows: Vec<(u32, ReplicaTrust)> = rows.collect();
         rmp_serde::to_vec(&rows).expect("writing numbers to memory cannot fail").into()
     }
 
     /// Returns the standing of the local replica, or `None` if it is not marked as untrusted but has not started yet.
-    fn standing(&self, group: RaftGroupId) -> Option<Standing> {
+    fn standing(&self, group: RaftGroupId) -> Option<ReplicaTrust> {
         match self.untrusted.reason(group) {
-            Some(Reason::InDoubt | Reason::Restored) => return Some(Standing::InDoubt),
-            Some(_) => return Some(Standing::Nothing),
+            Some(Reason::InDoubt | Reason::Restored) => return Some(ReplicaTrust::InDoubt),
+            Some(_) => return Some(ReplicaTrust::Nothing),
             None => {}
         }
         let voters = self.shards.load().get(&group)?.shard.group().members().all_voters();
-        Some(if voters.contains(&self.voter()) { Standing::Trusted } else { Standing::Nothing })
+        Some(if voters.contains(&self.voter()) { ReplicaTrust::Trusted } else { ReplicaTrust::Nothing })
     }
 }

@@ -7,7 +7,7 @@
 //! for new records. The rest is fetched, the target shard adopts the partition, and the cluster image is updated.
 //! Clients get a retriable error, and find the new shard when they retry.
 
-mod carry;
+mod mover;
 mod rate;
 mod source;
 
@@ -24,9 +24,9 @@ use tokio::time::{sleep, timeout};
 use crate::copies::throttle::Meter;
 use crate::node::Node;
 use crate::shard_replica::ShardReplica;
-use carry::Carrier;
+use mover::Mover;
 
-pub(crate) use source::Question;
+pub(crate) use source::MoveRequest;
 
 /// The maximum number of partitions that are fetched at a time. Each has a response of a megabyte in flight.
 const MAX_MOVES_AT_ONCE: usize = 4;
@@ -37,7 +37,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Fetches the partitions that move to shards which this broker leads, until the broker stops.
 pub(crate) async fn run(node: Arc<Node>) {
     let mut images = node.controller.watch();
-    let mut carried = FuturesUnordered::new();
+    let mut running = FuturesUnordered::new();
     let mut under_way = BTreeSet::new();
     let meter = Arc::new(Meter::default());
     loop {
@@ -49,27 +49,27 @@ pub(crate) async fn run(node: Arc<Node>) {
                 && under_way.len() < MAX_MOVES_AT_ONCE
                 && under_way.insert(partition)
             {
-                carried.push(carry(node.clone(), here, partition, to, meter.clone()));
+                running.push(move_partition(node.clone(), here, partition, to, meter.clone()));
             }
         }
         tokio::select! {
             biased;
             () = node.stop.requested() => return,
-            Some(partition) = carried.next() => drop(under_way.remove(&partition)),
+            Some(partition) = running.next() => drop(under_way.remove(&partition)),
             changed = timeout(CHECK_INTERVAL, images.changed()) => if matches!(changed, Ok(Err(_))) { return },
         }
     }
 }
 
 /// Moves one partition to its new shard, or logs the failure. Returns the partition.
-async fn carry(
+async fn move_partition(
     node: Arc<Node>,
     here: ShardReplica,
     partition: PartitionId,
     to: Move,
     meter: Arc<Meter>,
 ) -> PartitionId {
-    if let Err(reason) = Carrier::new(&node, &here, partition, to, &meter).carry().await {
+    if let Err(reason) = Mover::new(&node, &here, partition, to, &meter).run().await {
         tracing::warn!(%partition, to = %to.to, reason, "the move of a partition failed; the broker retries");
         sleep(CHECK_INTERVAL).await;
     }

@@ -18,16 +18,16 @@ const READ_BYTES: usize = 1024 * 1024;
 /// A request about a moving partition. Requests and responses are sent between brokers, so the names of fields and
 /// variants must not change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Question {
+pub(crate) struct MoveRequest {
     /// The shard that has the partition.
     pub(super) shard: RaftGroupId,
     pub(super) partition: PartitionId,
-    pub(super) ask: Ask,
+    pub(super) ask: RequestKind,
 }
 
 /// The kind of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Ask {
+pub(super) enum RequestKind {
     /// Asks for the partition's bounds.
     Extent,
     /// Asks for batches from this offset on.
@@ -53,14 +53,14 @@ pub(super) struct Batches {
     pub(super) batches: Vec<Bytes>,
 }
 
-impl Question {
+impl MoveRequest {
     /// Answers another broker's request.
     pub(crate) async fn serve(node: &Arc<Node>, body: Bytes) -> Result<Message, String> {
-        let question: Question = rmp_serde::from_slice(&body).map_err(|err| format!("a malformed request: {err}"))?;
-        match question.ask {
-            Ask::Extent => Ok(Message::from(pack(&question.extent(node)?))),
-            Ask::Batches(from) => Ok(question.batches(node, from).await?.encode()),
-            Ask::Depart { id, as_of } => Ok(Message::from(pack(&question.depart(node, id, as_of).await?))),
+        let request: MoveRequest = rmp_serde::from_slice(&body).map_err(|err| format!("a malformed request: {err}"))?;
+        match request.ask {
+            RequestKind::Extent => Ok(Message::from(pack(&request.extent(node)?))),
+            RequestKind::Batches(from) => Ok(request.batches(node, from).await?.encode()),
+            RequestKind::Depart { id, as_of } => Ok(Message::from(pack(&request.depart(node, id, as_of).await?))),
         }
     }
 

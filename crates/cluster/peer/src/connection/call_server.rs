@@ -29,7 +29,7 @@ pub(crate) struct CallServer {
     windows: [usize; 2],
     /// Bytes of the calls without a reply, by lane.
     taken_bytes: [usize; 2],
-    calls: BTreeMap<u64, Taken>,
+    calls: BTreeMap<u64, PendingCall>,
     /// The running calls, by lane. Some may be aborted already.
     running: [FuturesUnordered<Abortable<BoxFuture<Served>>>; 2],
     bulk_running: usize,
@@ -43,7 +43,7 @@ pub(crate) struct CallServer {
 type Served = (u64, Result<Message, String>);
 
 /// A call of the other broker that has no reply yet.
-struct Taken {
+struct PendingCall {
     lane: Urgency,
     charge: usize,
     /// The means to abort the call. `None` while the call waits for its turn.
@@ -90,7 +90,7 @@ impl CallServer {
         if *taken_bytes > self.windows[lane as usize] && !is_only {
             return Err(Violation::Window);
         }
-        if self.calls.insert(call, Taken { lane, charge, abort: None }).is_some() {
+        if self.calls.insert(call, PendingCall { lane, charge, abort: None }).is_some() {
             return Err(Violation::OutOfPlace);
         }
         match lane {
@@ -102,7 +102,7 @@ impl CallServer {
 
     /// Aborts a call that the caller has cancelled.
     pub(crate) fn cancel(&mut self, call: u64) {
-        let Some(Taken { lane, charge, abort }) = self.calls.remove(&call) else { return }; // answered meanwhile
+        let Some(PendingCall { lane, charge, abort }) = self.calls.remove(&call) else { return }; // answered meanwhile
         self.taken_bytes[lane as usize] -= charge;
         match abort {
             Some(abort) => {
@@ -174,7 +174,7 @@ impl CallServer {
     }
 
     fn reply(&mut self, call: u64, result: Result<Message, String>) {
-        let Some(Taken { lane, charge, .. }) = self.calls.remove(&call) else { return }; // cancelled meanwhile
+        let Some(PendingCall { lane, charge, .. }) = self.calls.remove(&call) else { return }; // cancelled meanwhile
         self.taken_bytes[lane as usize] -= charge;
         self.bulk_running -= usize::from(lane == Urgency::Bulk);
         let bytes = result.as_ref().map_or(0, Message::bytes);

@@ -124,7 +124,7 @@ pub(crate) struct Introduction {
 
 /// The fourth message: the dialled broker introduces itself, or rejects the connection.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) enum HandshakeAnswer {
+pub(crate) enum HandshakeResponse {
     Welcome { windows: Windows, identity: Identity },
     Rejection(Rejection),
 }
@@ -185,16 +185,16 @@ impl Introduction {
     }
 }
 
-impl HandshakeAnswer {
+impl HandshakeResponse {
     pub(crate) fn encode(&self) -> Vec<u8> {
         match self {
-            HandshakeAnswer::Welcome { windows, identity } => {
+            HandshakeResponse::Welcome { windows, identity } => {
                 let mut body = vec![0];
                 put_windows(&mut body, *windows);
                 put_identity(&mut body, identity);
                 body
             }
-            HandshakeAnswer::Rejection(Rejection { reason, words }) => {
+            HandshakeResponse::Rejection(Rejection { reason, words }) => {
                 let mut body = vec![*reason as u8];
                 body.extend(words[..words.floor_char_boundary(MAX_WORDS_BYTES)].bytes());
                 body
@@ -206,14 +206,14 @@ impl HandshakeAnswer {
         let reason = match take(&mut body)? {
             [0] => {
                 let windows = take_windows(&mut body)?;
-                return Some(HandshakeAnswer::Welcome { windows, identity: take_identity(&mut body)? });
+                return Some(HandshakeResponse::Welcome { windows, identity: take_identity(&mut body)? });
             }
             [1] => Reason::Misplaced,
             [2] => Reason::Myself,
             [3] => Reason::Duplicate,
             _ => Reason::Later,
         };
-        Some(HandshakeAnswer::Rejection(Rejection { reason, words: String::from_utf8_lossy(body).into_owned() }))
+        Some(HandshakeResponse::Rejection(Rejection { reason, words: String::from_utf8_lossy(body).into_owned() }))
     }
 }
 

@@ -19,7 +19,7 @@ use tokio::time::timeout;
 use crate::secret::PROOF_BYTES;
 use crate::{Identity, Secret, Stream, tls};
 use greeting::{
-    HandshakeAnswer, Introduction, MAX_BODY_BYTES, OPENING_BYTES, Opening, RELAYS_SINCE, Reason, Rejection, VERSIONS,
+    HandshakeResponse, Introduction, MAX_BODY_BYTES, OPENING_BYTES, Opening, RELAYS_SINCE, Reason, Rejection, VERSIONS,
     Windows,
 };
 
@@ -67,7 +67,7 @@ pub(crate) enum HandshakeError {
 
 impl From<io::Error> for HandshakeError {
     fn from(reason: io::Error) -> Self {
-        tls::objection(&reason).map_or_else(|| HandshakeError::Broken(reason), HandshakeError::Tls)
+        tls::explain_rejection(&reason).map_or_else(|| HandshakeError::Broken(reason), HandshakeError::Tls)
     }
 }
 
@@ -102,9 +102,9 @@ pub(crate) async fn dial(
     let answer = Sealed::read(stream).await?;
     let said = [&knock.0[..], &challenge.0, &introduction.0];
     let body = answer.open(secret, "tidelog peer answer", &said).ok_or(HandshakeError::WrongSecret)?;
-    match HandshakeAnswer::decode(body).ok_or(HandshakeError::Malformed)? {
-        HandshakeAnswer::Rejection(rejection) => Err(HandshakeError::Rejected(rejection)),
-        HandshakeAnswer::Welcome { windows, identity } => Ok((windows, identity)),
+    match HandshakeResponse::decode(body).ok_or(HandshakeError::Malformed)? {
+        HandshakeResponse::Rejection(rejection) => Err(HandshakeError::Rejected(rejection)),
+        HandshakeResponse::Welcome { windows, identity } => Ok((windows, identity)),
     }
 }
 
@@ -142,7 +142,7 @@ pub(crate) async fn receive(
     let probed = read_probe(stream, version).await;
     if let Err(err @ HandshakeError::ProbeLost) = &probed {
         let rejection = Rejection { reason: Reason::Misplaced, words: err.to_string() };
-        introduced.answer(stream, secret, &HandshakeAnswer::Rejection(rejection)).await?;
+        introduced.answer(stream, secret, &HandshakeResponse::Rejection(rejection)).await?;
     }
     probed.map(|()| introduced)
 }
@@ -153,7 +153,7 @@ impl Introduced {
         &self,
         stream: &mut dyn Stream,
         secret: &Secret,
-        answer: &HandshakeAnswer,
+        answer: &HandshakeResponse,
     ) -> Result<(), HandshakeError> {
         let sealed = Sealed::seal(secret, "tidelog peer answer", &[&self.said], answer.encode());
         Ok(sealed.write(stream).await?)

@@ -11,12 +11,12 @@ use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-use super::judge::judge;
-use super::keeper::HANDSHAKE_TIMEOUT;
+use super::connector::HANDSHAKE_TIMEOUT;
+use super::identity_check::check_introduction;
 use super::logged_faults::LoggedFaults;
-use super::relay::Onward;
+use super::relay::NextHop;
 use super::{Inner, Registration};
-use crate::handshake::greeting::{HandshakeAnswer, Purpose, Reason};
+use crate::handshake::greeting::{HandshakeResponse, Purpose, Reason};
 use crate::handshake::{HandshakeError, receive};
 use crate::{Identity, Stream};
 
@@ -40,7 +40,7 @@ struct Waiting {
 /// The use of a connection after its handshake.
 enum Accepted {
     Direct(Registration),
-    Relayed(Onward),
+    Relayed(NextHop),
 }
 
 /// Accepts connections until this broker stops.
@@ -138,14 +138,14 @@ async fn handshake(inner: &Arc<Inner>, stream: Box<dyn Stream>) -> Result<(Box<d
     them.route.reverse(); // the route as seen from this end
     let me = inner.table.lock().me.clone();
     let dialled_by_me = false;
-    let registered = match (judge(&me, &them), them.purpose) {
+    let registered = match (check_introduction(&me, &them), them.purpose) {
         (Err(rejection), _) => Err(rejection),
-        (Ok(()), Purpose::Relay) => Onward::open(inner, them.route[0]).await.map(Accepted::Relayed),
+        (Ok(()), Purpose::Relay) => NextHop::open(inner, them.route[0]).await.map(Accepted::Relayed),
         (Ok(()), Purpose::Pair | Purpose::Ask) => inner.register(them, dialled_by_me).map(Accepted::Direct),
     };
     let answer = match &registered {
-        Ok(_) => HandshakeAnswer::Welcome { windows: inner.windows(), identity: Identity::clone(&me) },
-        Err(rejection) => HandshakeAnswer::Rejection(rejection.clone()),
+        Ok(_) => HandshakeResponse::Welcome { windows: inner.windows(), identity: Identity::clone(&me) },
+        Err(rejection) => HandshakeResponse::Rejection(rejection.clone()),
     };
     introduced.answer(&mut *stream, &inner.secret, &answer).await?;
     Ok((stream, registered.map_err(HandshakeError::Rejected)?))

@@ -3,17 +3,17 @@
 //! | module | job |
 //! |---|---|
 //! | `table` | which brokers are known and connected, and which of two connections stays |
-//! | `keeper` | opens connections |
+//! | `connector` | opens connections |
 //! | `acceptor` | accepts connections |
 //! | `relay` | connections through other brokers |
 //! | `history` | the recent faults of a connection |
-//! | `judge` | decides if two brokers belong together |
+//! | `identity_check` | decides if two brokers belong together |
 //! | `logged_faults` | logs each fault only once |
 
 mod acceptor;
+mod connector;
 mod history;
-mod judge;
-mod keeper;
+mod identity_check;
 mod logged_faults;
 mod relay;
 mod table;
@@ -38,7 +38,7 @@ use crate::handshake::greeting::{Introduction, Purpose, Rejection, Windows, is_l
 use crate::link::{CALL_TIMEOUT, Link, URGENT_SHARE};
 use crate::{CallError, Dialer, Identity, LinkFault, Message, Options, PeerState, Secret, Service, Stream, Urgency};
 use acceptor::Acceptor;
-use keeper::{connect, keep};
+use connector::{connect, keep};
 use relay::RelayLimit;
 use table::Table;
 
@@ -314,14 +314,14 @@ impl fmt::Debug for Peers {
     }
 }
 
-impl From<keeper::DialError> for CallError {
-    fn from(reason: keeper::DialError) -> Self {
+impl From<connector::DialError> for CallError {
+    fn from(reason: connector::DialError) -> Self {
         match reason {
             myself if myself.is_myself() => CallError::Myself,
-            keeper::DialError::Unreachable(..) | keeper::DialError::TooSlow(..) => {
+            connector::DialError::Unreachable(..) | connector::DialError::TooSlow(..) => {
                 CallError::Unreachable(reason.to_string())
             }
-            keeper::DialError::Handshake(..) => CallError::Rejected(reason.to_string()),
+            connector::DialError::Handshake(..) => CallError::Rejected(reason.to_string()),
         }
     }
 }

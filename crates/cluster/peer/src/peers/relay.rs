@@ -15,7 +15,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{sleep, timeout};
 
 use super::Inner;
-use super::keeper::{DialError, dial, introduce, register};
+use super::connector::{DialError, dial, introduce, register};
 use crate::Stream;
 use crate::handshake::greeting::{Purpose, Reason, Rejection};
 
@@ -79,20 +79,20 @@ impl Default for RelayLimit {
 }
 
 /// A relay's connection to the next broker.
-pub(super) struct Onward {
+pub(super) struct NextHop {
     stream: Box<dyn Stream>,
     _permit: OwnedSemaphorePermit,
 }
 
-impl Onward {
+impl NextHop {
     /// Connects to a broker with which this one has a direct connection.
-    pub(super) async fn open(inner: &Inner, next: BrokerId) -> Result<Onward, Rejection> {
+    pub(super) async fn open(inner: &Inner, next: BrokerId) -> Result<NextHop, Rejection> {
         let later = |words: String| Rejection { reason: Reason::Later, words };
         let address = inner.table.lock().neighbor_address(next);
         let address = address.ok_or_else(|| later(format!("the relay has no direct connection with broker {next}")))?;
         let permit = inner.relay_limit.0.clone().try_acquire_owned();
         let permit = permit.map_err(|_| later("the relay has too many connections".to_owned()))?;
-        Ok(Onward { stream: dial(inner, &address).await.map_err(|err| later(err.to_string()))?, _permit: permit })
+        Ok(NextHop { stream: dial(inner, &address).await.map_err(|err| later(err.to_string()))?, _permit: permit })
     }
 
     /// Copies bytes in both directions, until one of the connections ends.

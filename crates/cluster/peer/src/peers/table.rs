@@ -10,7 +10,7 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::history::History;
-use super::judge::{check_cluster, in_use};
+use super::identity_check::{check_cluster, in_use};
 use super::relay::Route;
 use crate::connection::End;
 use crate::frame::Goodbye;

@@ -24,16 +24,16 @@ use super::{Credentials, PemFile, TlsError};
 pub(super) struct Ends {
     pub(super) client: Arc<ClientConfig>,
     pub(super) server: Arc<ServerConfig>,
-    own: Own,
+    own: CertificateChain,
     verifier: Arc<WebPkiServerVerifier>,
     time: Time,
 }
 
 /// This broker's certificate, followed by the intermediate ones up to a trusted CA.
 #[derive(Clone)]
-struct Own(Arc<[CertificateDer<'static>]>);
+struct CertificateChain(Arc<[CertificateDer<'static>]>);
 
-impl Own {
+impl CertificateChain {
     fn parts(&self) -> (&CertificateDer<'static>, &[CertificateDer<'static>]) {
         self.0.split_first().expect("a file without a certificate is refused")
     }
@@ -54,7 +54,7 @@ impl Ends {
         let clients = clients.build().map_err(|reason| bad_roots(&reason))?;
         let servers = WebPkiServerVerifier::builder_with_provider(roots, provider.clone());
         let verifier = servers.build().map_err(|reason| bad_roots(&reason))?;
-        let (time, own) = (Time(clock.clone()), Own(chain.clone().into()));
+        let (time, own) = (Time(clock.clone()), CertificateChain(chain.clone().into()));
         check(of, &own, &time, &*clients, &verifier)?;
 
         let unusable = |reason| match reason {
@@ -99,7 +99,7 @@ fn authorities(of: &PemFile) -> Result<RootCertStore, TlsError> {
 /// Checks this broker's own certificate as other brokers will.
 fn check(
     of: &Credentials,
-    own: &Own,
+    own: &CertificateChain,
     time: &Time,
     clients: &dyn ClientCertVerifier,
     servers: &WebPkiServerVerifier,

@@ -9,9 +9,9 @@
 
 mod check;
 mod credentials;
+mod explain;
 mod from_secret;
 mod renewed;
-mod words;
 
 use std::fmt;
 use std::io;
@@ -24,9 +24,9 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 use crate::{BoxFuture, Dialer, Stream};
 use check::Ends;
 pub use credentials::{Credentials, PemFile, ReadCredentials, TlsError};
+use explain::explain;
+pub(crate) use explain::explain_rejection;
 pub use renewed::Renewed;
-use words::explained;
-pub(crate) use words::objection;
 
 /// Adds TLS to the connections of another dialer. See the module.
 #[derive(Clone)]
@@ -80,7 +80,7 @@ impl Dialer for TlsDialer {
             let name = ServerName::try_from(to.host.clone()).map_err(no_name)?;
             let stream = inner.below.dial(&to).await?;
             let connector = TlsConnector::from(inner.ends().await.client);
-            let shaken = connector.connect(name, stream).await.map_err(explained)?;
+            let shaken = connector.connect(name, stream).await.map_err(explain)?;
             Ok(Box::new(shaken) as Box<dyn Stream>)
         })
     }
@@ -89,7 +89,7 @@ impl Dialer for TlsDialer {
         let inner = self.0.clone();
         Box::pin(async move {
             let acceptor = TlsAcceptor::from(inner.ends().await.server);
-            let shaken = acceptor.accept(stream).await.map_err(explained)?;
+            let shaken = acceptor.accept(stream).await.map_err(explain)?;
             Ok(Box::new(shaken) as Box<dyn Stream>)
         })
     }

@@ -217,7 +217,7 @@ async fn a_caller_is_told_when_too_much_waits_to_be_sent() {
 async fn calls_that_come_and_go_leave_no_trace_in_the_windows() {
     let network = Network::slow(Duration::from_millis(2));
     let (first, second) = with_small_windows(&network).await;
-    let lots = crate::peers::support::Lots(model::Mutex::new(1));
+    let lots = crate::peers::support::SeededRandom(model::Mutex::new(1));
     let mut calls = std::collections::VecDeque::new();
     for _ in 0..3000 {
         let urgency = if lots.next().is_multiple_of(3) { Urgency::Urgent } else { Urgency::Bulk };

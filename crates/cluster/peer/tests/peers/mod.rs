@@ -7,13 +7,13 @@
 //! | `relays` | broken links, a wrong MTU, and connections through other brokers |
 //! | `secrecy` | strangers, wrong secrets, tampering |
 //! | `calls` | replies, order, urgency, limits, timeouts |
-//! | `trouble` | random faults in all of that, from a seed |
+//! | `random_faults` | random faults in all of that, from a seed |
 //! | `support` | the network, and a service that does what a call's kind says |
 
 mod calls;
 mod membership;
 mod presence;
+mod random_faults;
 mod relays;
 mod secrecy;
 mod support;
-mod trouble;

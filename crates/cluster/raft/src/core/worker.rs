@@ -259,7 +259,7 @@ fn seed(config: &Config) -> u64 {
 
 /// The periodic work of a member while its status does not change.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Duty {
+enum PeriodicWork {
     /// None, since there are no other members.
     Nothing,
     /// Sends heartbeats.
@@ -289,9 +289,9 @@ impl Watcher<'_> {
             let duty = self.publish();
             let due = async {
                 match duty {
-                    Duty::Nothing => future::pending().await,
-                    Duty::Lead => drop(beats.tick().await),
-                    Duty::Follow { until } => sleep_until(until).await,
+                    PeriodicWork::Nothing => future::pending().await,
+                    PeriodicWork::Lead => drop(beats.tick().await),
+                    PeriodicWork::Follow { until } => sleep_until(until).await,
                 }
             };
             let ended = tokio::select! {
@@ -299,7 +299,7 @@ impl Watcher<'_> {
                 changed = server.changed() => changed.is_err(),
                 changed = self.terms.changed() => changed.is_err(),
                 changed = stopping.changed() => changed.is_err(),
-                () = due => duty == Duty::Lead && {
+                () = due => duty == PeriodicWork::Lead && {
                     self.note_progress();
                     self.raft.trigger().heartbeat().await.is_err()
                         || catch_up::purge_given_up(&self.raft, &self.shared).await.is_err()
@@ -331,7 +331,7 @@ impl Watcher<'_> {
     }
 
     /// Publishes the status, switches openraft's tick on or off, and returns the next regular work.
-    fn publish(&mut self) -> Duty {
+    fn publish(&mut self) -> PeriodicWork {
         let (leader, term, members) = {
             let server = self.raft.server_metrics();
             let server = server.borrow_watched();
@@ -355,11 +355,11 @@ impl Watcher<'_> {
         // cost of an idle group.
         self.raft.runtime_config().tick(follows && until.is_none());
         if follows {
-            Duty::Follow { until: until.unwrap_or(now + time_limit) }
+            PeriodicWork::Follow { until: until.unwrap_or(now + time_limit) }
         } else if members > 1 {
-            Duty::Lead
+            PeriodicWork::Lead
         } else {
-            Duty::Nothing
+            PeriodicWork::Nothing
         }
     }
 

@@ -2,7 +2,6 @@
 #![allow(clippy::unwrap_used, reason = "a helper that fails fails its test")]
 
 mod appends;
-mod calm;
 mod catch_up;
 mod cluster;
 mod crash;
@@ -12,4 +11,5 @@ mod lost_majority;
 mod members;
 mod replication;
 mod restart;
+mod single_voter;
 mod support;

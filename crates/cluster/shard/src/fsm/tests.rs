@@ -25,7 +25,7 @@ use crate::entry::{
     AdvanceStart, AppendEntry, ClosePartitions, LogStart, OpenPartition, OpenPartitions, PartitionSettings,
 };
 use crate::outcome::{AppendResult, Appended};
-use crate::restore::Home;
+use crate::restore::ShardStorage;
 
 const TERM: u64 = 3;
 
@@ -111,7 +111,8 @@ fn restore(disk: &SimDisk, bucket: &Arc<SimStore>) -> Machine {
     disk.create_dir_all(Path::new("groups")).unwrap();
     disk.create_dir_all(Path::new("topics")).unwrap();
     disk.sync_dir(Path::new("")).unwrap();
-    Machine::restore(RaftGroupId(1), Home { disk, files, dir: "groups/1".into(), topics: "topics".into() }).unwrap()
+    Machine::restore(RaftGroupId(1), ShardStorage { disk, files, dir: "groups/1".into(), topics: "topics".into() })
+        .unwrap()
 }
 
 fn id(index: usize) -> EntryId {

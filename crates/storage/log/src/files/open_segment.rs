@@ -31,7 +31,7 @@ pub(crate) struct OpenSegment {
     unsynced: AtomicU8,
     /// `sync_failed` of the [log](crate::log_state::SharedLog).
     sync_failed: Arc<Mutex<bool>>,
-    places: Mutex<Places>,
+    places: Mutex<ReadPositions>,
 }
 
 /// A memory map of the `.log` file, with its length.
@@ -174,13 +174,13 @@ impl Drop for OpenSegment {
 }
 
 /// A ring of the offsets and file positions that [`OpenSegment::remember`] has stored. Offset -1 marks a free slot.
-struct Places {
+struct ReadPositions {
     ring: [(i64, u64); MAX_REMEMBERED_READERS],
     oldest: usize,
 }
 
-impl Default for Places {
+impl Default for ReadPositions {
     fn default() -> Self {
-        Places { ring: [(-1, 0); MAX_REMEMBERED_READERS], oldest: 0 }
+        ReadPositions { ring: [(-1, 0); MAX_REMEMBERED_READERS], oldest: 0 }
     }
 }

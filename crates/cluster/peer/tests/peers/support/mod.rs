@@ -53,7 +53,7 @@ impl Plan {
     /// Starts the broker. Others can connect from now on.
     pub(crate) fn start(self, network: &Arc<Network>) -> Node {
         let address = HostPort { host: self.host.clone(), port: 9190 };
-        let random = Arc::new(Lots(Mutex::new(self.seed)));
+        let random = Arc::new(SeededRandom(Mutex::new(self.seed)));
         let directory = Uuid::from_u128(self.directory);
         let me = Identity::new(BrokerId(self.id), directory, address.clone(), self.cluster.clone(), &*random);
         let service = Arc::new(TestService::default());
@@ -127,9 +127,9 @@ impl Node {
 }
 
 /// Random bytes from a seed (splitmix64).
-pub(crate) struct Lots(pub(crate) Mutex<u64>);
+pub(crate) struct SeededRandom(pub(crate) Mutex<u64>);
 
-impl Lots {
+impl SeededRandom {
     pub(crate) fn next(&self) -> u64 {
         let mut state = self.0.lock();
         *state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
@@ -139,7 +139,7 @@ impl Lots {
     }
 }
 
-impl Random for Lots {
+impl Random for SeededRandom {
     fn bytes(&self) -> [u8; 16] {
         Uuid::from_u64_pair(self.next(), self.next()).into_bytes()
     }

@@ -13,7 +13,7 @@ use tokio::sync::watch;
 use tokio::task::AbortHandle;
 use tokio::time::sleep;
 
-use super::Lots;
+use super::SeededRandom;
 
 /// The maximum number of bytes in flight in one direction.
 const ON_THE_WAY: usize = 64 << 10;
@@ -143,7 +143,7 @@ impl Network {
         let ((near, near_side), (far_side, far)) = (duplex(ON_THE_WAY), duplex(ON_THE_WAY));
         let ((from_near, to_near), (from_far, to_far)) = (split(near_side), split(far_side));
         let (held, is_held) = watch::channel(false);
-        let way = |outward: bool| Way {
+        let way = |outward: bool| Direction {
             outward,
             carried: 0,
             has_small_mtu: state.small_mtu.contains(&if outward {
@@ -151,7 +151,7 @@ impl Network {
             } else {
                 (to.clone(), from.clone())
             }),
-            lots: Lots(Mutex::new(state.dials as u64 * 2 + u64::from(outward))),
+            lots: SeededRandom(Mutex::new(state.dials as u64 * 2 + u64::from(outward))),
             slowest: state.slowest,
             bytes_per_ms: state.bytes_per_ms,
             tamper: state.tamper.clone(),
@@ -197,18 +197,18 @@ impl Dialer for Line {
 }
 
 /// One direction of a connection.
-struct Way {
+struct Direction {
     outward: bool,
     carried: usize,
     has_small_mtu: bool,
-    lots: Lots,
+    lots: SeededRandom,
     slowest: Duration,
     bytes_per_ms: Option<usize>,
     tamper: Option<Tamper>,
     is_held: watch::Receiver<bool>,
 }
 
-impl Way {
+impl Direction {
     async fn carry(mut self, mut from: ReadHalf<DuplexStream>, mut to: WriteHalf<DuplexStream>) {
         let mut buffer = vec![0; 16 << 10];
         loop {

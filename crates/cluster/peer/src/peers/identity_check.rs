@@ -5,7 +5,7 @@ use crate::Identity;
 use crate::handshake::greeting::{Introduction, Reason, Rejection};
 
 /// Checks the introduction of a broker that has dialled this one.
-pub(crate) fn judge(me: &Identity, them: &Introduction) -> Result<(), Rejection> {
+pub(crate) fn check_introduction(me: &Identity, them: &Introduction) -> Result<(), Rejection> {
     let Introduction { identity, to, .. } = them;
     if identity.is_process(me) {
         return Err(Rejection { reason: Reason::Myself, words: "this is the broker's own address".to_owned() });

@@ -1,4 +1,4 @@
-//! Opens this broker's connections. Each known broker has one task, its *keeper*, which dials it while there is no
+//! Opens this broker's connections. Each known broker has one task, which dials it while there is no
 //! direct connection.
 
 use std::io;

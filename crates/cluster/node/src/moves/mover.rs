@@ -12,7 +12,7 @@ use shard::{EpochBase, Outcome};
 use tokio::time::Instant;
 
 use super::rate::rate;
-use super::source::{Ask, Batches, Extent, Question, pack};
+use super::source::{Batches, Extent, MoveRequest, RequestKind, pack};
 use crate::calls::kinds;
 use crate::copies::throttle::Meter;
 use crate::node::Node;
@@ -27,7 +27,7 @@ const LITTLE_BYTES: usize = 256 * 1024;
 const MAX_SMALL_FETCHES: u32 = 20;
 
 /// The move of one partition to a shard that this broker leads.
-pub(super) struct Carrier<'a> {
+pub(super) struct Mover<'a> {
     node: &'a Node,
     here: &'a ShardReplica,
     partition: PartitionId,
@@ -50,7 +50,7 @@ enum CopyState {
     Adopted(EpochBase),
 }
 
-impl<'a> Carrier<'a> {
+impl<'a> Mover<'a> {
     pub(super) fn new(
         node: &'a Node,
         here: &'a ShardReplica,
@@ -58,11 +58,11 @@ impl<'a> Carrier<'a> {
         the_move: Move,
         meter: &'a Meter,
     ) -> Self {
-        Carrier { node, here, partition, the_move, meter }
+        Mover { node, here, partition, the_move, meter }
     }
 
     /// Moves the partition. Returns when the cluster image assigns it to its new shard.
-    pub(super) async fn carry(&self) -> Result<(), String> {
+    pub(super) async fn run(&self) -> Result<(), String> {
         let place = self.place()?;
         let extent = self.extent(place.from).await?;
         let base = match self.begin(&place, &extent).await? {
@@ -196,22 +196,22 @@ impl<'a> Carrier<'a> {
     }
 
     async fn extent(&self, from: RaftGroupId) -> Result<Extent, String> {
-        unpack(&self.ask(from, Ask::Extent).await?)
+        unpack(&self.ask(from, RequestKind::Extent).await?)
     }
 
     async fn batches(&self, from: RaftGroupId, offset: i64) -> Result<Batches, String> {
-        Batches::decode(self.ask(from, Ask::Batches(offset)).await?)
+        Batches::decode(self.ask(from, RequestKind::Batches(offset)).await?)
     }
 
     async fn depart(&self, from: RaftGroupId) -> Result<Departure, String> {
-        unpack(&self.ask(from, Ask::Depart { id: self.the_move.id, as_of: self.as_of()? }).await?)
+        unpack(&self.ask(from, RequestKind::Depart { id: self.the_move.id, as_of: self.as_of()? }).await?)
     }
 
     /// Asks the leader of a shard about the partition.
-    async fn ask(&self, shard: RaftGroupId, ask: Ask) -> Result<Bytes, String> {
+    async fn ask(&self, shard: RaftGroupId, ask: RequestKind) -> Result<Bytes, String> {
         let lead = self.node.lead_of(shard).ok_or_else(|| format!("{shard} has no leader"))?;
-        let question = Question { shard, partition: self.partition, ask };
-        self.node.links.ask(lead.leader, kinds::MOVE, pack(&question)).await
+        let request = MoveRequest { shard, partition: self.partition, ask };
+        self.node.links.ask(lead.leader, kinds::MOVE, pack(&request)).await
     }
 
     /// Returns the operator's rate limit in bytes per second, if there is one. Fails if the move was cancelled.

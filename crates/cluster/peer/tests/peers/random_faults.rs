@@ -10,12 +10,12 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::peers::support::network::Network;
 use crate::peers::support::service::ECHO;
-use crate::peers::support::{Lots, Node, Plan, pattern, start};
+use crate::peers::support::{Node, Plan, SeededRandom, pattern, start};
 
 /// Lets things fail for a while, with calls all the time. Returns the result and time of each call, and a checksum over
 /// all bytes that were sent.
 async fn run(seed: u64) -> (Vec<String>, u64) {
-    let lots = Lots(Mutex::new(seed));
+    let lots = SeededRandom(Mutex::new(seed));
     let network = Network::slow(Duration::from_millis(1 + lots.next() % 20));
     let (sum, bodies) = (Arc::new(Mutex::new(0)), pattern(100_000));
     let summed = sum.clone();

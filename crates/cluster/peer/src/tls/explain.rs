@@ -6,8 +6,8 @@ use rustls::{AlertDescription, CertificateError, Error};
 
 /// Adds an explanation and a fix to the error of a TLS handshake. The kind is [`io::ErrorKind::InvalidData`] if one end
 /// rejects the other's certificate or protocol.
-pub(super) fn explained(reason: io::Error) -> io::Error {
-    match objection(&reason) {
+pub(super) fn explain(reason: io::Error) -> io::Error {
+    match explain_rejection(&reason) {
         Some(words) => io::Error::new(io::ErrorKind::InvalidData, words),
         None if matches!(reason.kind(), io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset) => {
             let words = "it closed the connection in the TLS handshake, as a broker without cluster.ssl settings does";
@@ -19,7 +19,7 @@ pub(super) fn explained(reason: io::Error) -> io::Error {
 
 /// Returns an explanation if TLS reports that one end rejects the other. With TLS 1.3 the dialling end learns of a
 /// rejection only after its own handshake has ended.
-pub(crate) fn objection(reason: &io::Error) -> Option<String> {
+pub(crate) fn explain_rejection(reason: &io::Error) -> Option<String> {
     let reason = reason.get_ref()?.downcast_ref::<Error>()?;
     Some(match reason {
         Error::NoCertificatesPresented => {
