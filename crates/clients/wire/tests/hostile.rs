@@ -55,9 +55,9 @@ fn attack_response<M: Request>(golden: &Golden, body: Bytes) {
 }
 
 /// Pseudo-random numbers from a seed (xorshift64*).
-struct Dice(u64);
+struct Rng(u64);
 
-impl Dice {
+impl Rng {
     fn below(&mut self, bound: usize) -> usize {
         self.0 ^= self.0 >> 12;
         self.0 ^= self.0 << 25;
@@ -80,37 +80,37 @@ const BOMBS: [&[u8]; 9] = [
 ];
 
 /// Returns variants of `body`: with these counts at each position, cut, padded, and with random bytes changed.
-fn mutations(body: &Bytes, dice: &mut Dice) -> Vec<Bytes> {
+fn mutations(body: &Bytes, rng: &mut Rng) -> Vec<Bytes> {
     let mut mutated = Vec::new();
     let step = (body.len() / 120).max(1);
     for position in (0..=body.len()).step_by(step) {
-        let bomb = BOMBS[dice.below(BOMBS.len())];
-        let behind = [&b""[..], &[0; 40], &[1; 2000], &[0; 70_000]][dice.below(4)];
+        let bomb = BOMBS[rng.below(BOMBS.len())];
+        let behind = [&b""[..], &[0; 40], &[1; 2000], &[0; 70_000]][rng.below(4)];
         mutated.push(Bytes::from([&body[..position], bomb, behind].concat()));
-        let rest = &body[(position + dice.below(6)).min(body.len())..];
+        let rest = &body[(position + rng.below(6)).min(body.len())..];
         mutated.push(Bytes::from([&body[..position], bomb, rest].concat()));
     }
     for _ in 0..40 {
         let mut bytes = body.to_vec();
-        for _ in 0..=dice.below(4) {
+        for _ in 0..=rng.below(4) {
             if !bytes.is_empty() {
-                let position = dice.below(bytes.len());
-                bytes[position] = [0, 1, 0x7f, 0x80, 0xff, dice.below(256) as u8][dice.below(6)];
+                let position = rng.below(bytes.len());
+                bytes[position] = [0, 1, 0x7f, 0x80, 0xff, rng.below(256) as u8][rng.below(6)];
             }
         }
         mutated.push(Bytes::from(bytes));
     }
     for _ in 0..10 {
-        mutated.push((0..dice.below(300)).map(|_| dice.below(256) as u8).collect());
+        mutated.push((0..rng.below(300)).map(|_| rng.below(256) as u8).collect());
     }
     mutated
 }
 
 fn attack<M: Request + PartialEq + Debug>() {
-    let mut dice = Dice(0x5eed + M::API.code() as u64);
+    let mut rng = Rng(0x5eed + M::API.code() as u64);
     for direction in ["request", "response"] {
         for golden in golden_file::of(M::API.name(), direction).iter().filter(|g| M::API.serves(g.version)) {
-            for body in mutations(&golden.body, &mut dice) {
+            for body in mutations(&golden.body, &mut rng) {
                 match direction {
                     "request" => attack_request::<M>(golden, body),
                     _ => attack_response::<M>(golden, body),
@@ -165,13 +165,13 @@ fn conversions_to_the_newest_form_keep_the_memory_rule() {
 
 #[test]
 fn no_header_makes_the_parser_panic() {
-    let mut dice = Dice(1);
+    let mut rng = Rng(1);
     for golden in golden_file::all().filter(|golden| golden.name == "RequestHeader") {
         for key in -1..96i16 {
             for version in -1..20i16 {
                 let start = [&key.to_be_bytes()[..], &version.to_be_bytes(), &golden.body[4..]].concat();
                 let frame = Bytes::from(start);
-                let cut = frame.slice(..dice.below(frame.len() + 1));
+                let cut = frame.slice(..rng.below(frame.len() + 1));
                 for frame in [frame, cut] {
                     holds_the_memory_rule("header", &frame.clone(), || drop(parse_request(frame)));
                 }

@@ -17,7 +17,7 @@ use crate::consumer::{ConsumerConfig, ConsumerGroups, DescribedConsumerGroup, Jo
 use crate::context::Context;
 use crate::effects::{CallerId, Effects, WriteId};
 use crate::group_type::GroupType;
-use crate::outbox::{After, Outbox, client_error};
+use crate::outbox::{AfterWrite, Outbox, client_error};
 use crate::reply::{ConsumerHeartbeatReply, Reply};
 use crate::request::{ConsumerHeartbeatRequest, HeartbeatRequest, Request};
 use crate::store::GroupStore;
@@ -171,10 +171,10 @@ impl Groups {
     pub fn written(&mut self, context: Context<'_>, write: WriteId, result: Result<(), ErrorCode>) -> Effects {
         let outcome = result.map_err(client_error);
         match self.outbox.end(write, outcome) {
-            Some((name, After::Classic(after))) => {
+            Some((name, AfterWrite::Classic(after))) => {
                 self.classic.written(context.now_ms, &name, (write, after), outcome, &mut self.outbox);
             }
-            Some((name, After::Consumer { metadata_version })) => {
+            Some((name, AfterWrite::Consumer { metadata_version })) => {
                 let waiting = self.consumer.written(context, &name, metadata_version, outcome, &mut self.outbox);
                 if let Some(waiting) = waiting {
                     self.migrated(context, &name, waiting, outcome);
@@ -183,7 +183,7 @@ impl Groups {
                 let max_size = self.classic.config().max_size;
                 self.consumer.downgrade_if_classic(context, &name, max_size, &mut self.outbox);
             }
-            Some((_, After::Nothing)) | None => {}
+            Some((_, AfterWrite::Nothing)) | None => {}
         }
         self.outbox.take_effects()
     }

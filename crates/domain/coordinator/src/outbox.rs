@@ -13,9 +13,9 @@ use crate::reply::Reply;
 use crate::request::InTransaction;
 
 /// The step to run when a write completes, in addition to sending the replies that waited for the write.
-pub(crate) enum After {
+pub(crate) enum AfterWrite {
     /// The write has records of a classic group.
-    Classic(classic::After),
+    Classic(classic::AfterWrite),
     /// The write has records of a group for which the broker assigns partitions.
     Consumer {
         /// The version of the cluster's metadata in which the group's topics were looked up for this write. It becomes
@@ -29,7 +29,7 @@ pub(crate) enum After {
 /// A write in progress.
 struct PendingWrite {
     group: Arc<str>,
-    after: After,
+    after: AfterWrite,
     /// The replies to send when the write is applied. If the write fails, they are sent with its error.
     answers: Vec<(CallerId, Reply)>,
 }
@@ -51,7 +51,7 @@ impl Outbox {
     }
 
     /// Adds a write. `after` is the next step when the write's result is known.
-    pub(crate) fn write(&mut self, group: &str, records: Vec<KeyValue>, after: After) -> WriteId {
+    pub(crate) fn write(&mut self, group: &str, records: Vec<KeyValue>, after: AfterWrite) -> WriteId {
         self.write_in(None, group, records, after)
     }
 
@@ -61,7 +61,7 @@ impl Outbox {
         transaction: Option<InTransaction>,
         group: &str,
         records: Vec<KeyValue>,
-        after: After,
+        after: AfterWrite,
     ) -> WriteId {
         self.last += 1;
         let id = WriteId(self.last);
@@ -79,7 +79,7 @@ impl Outbox {
 
     /// Ends a write, and sends the replies that waited for it. Returns its group and the next step, or `None` for a write
     /// of an earlier leadership.
-    pub(crate) fn end(&mut self, id: WriteId, outcome: Result<(), ErrorCode>) -> Option<(Arc<str>, After)> {
+    pub(crate) fn end(&mut self, id: WriteId, outcome: Result<(), ErrorCode>) -> Option<(Arc<str>, AfterWrite)> {
         let PendingWrite { group, after, answers } = self.by_id.remove(&id)?;
         let of_group = self.by_group.get_mut(&group).expect("each write is listed under its group");
         of_group.remove(&id);

@@ -1,10 +1,10 @@
-//! Heartbeat in classic groups, and session expiry. A [`Turn`] is one step of the state machine.
+//! Heartbeat in classic groups, and session expiry.
 
 use model::ErrorCode;
 
 use super::group::Group;
 use super::request::HeartbeatRequest;
-use super::turn::Turn;
+use super::step::StepContext;
 use super::{GroupState, Reply, SyncReply};
 
 impl Group {
@@ -29,7 +29,7 @@ impl Group {
     }
 }
 
-impl Turn<'_> {
+impl StepContext<'_> {
     /// Handles a session's timer: removes a member, or a pending member, that sent nothing for the whole session
     /// timeout.
     pub(super) fn session_ran_out(&mut self, group: &mut Group, member_id: &str) {
@@ -53,7 +53,7 @@ impl Turn<'_> {
     }
 
     /// Ends the join phase if it waited only for a member that has just been removed. Unlike
-    /// [`Turn::complete_if_all_joined`], this also cuts the delay of a group's first rebalance short.
+    /// [`StepContext::complete_if_all_joined`], this also cuts the delay of a group's first rebalance short.
     fn complete_without(&mut self, group: &mut Group) {
         if group.state == GroupState::PreparingRebalance && group.all_joined() {
             self.complete_join_phase(group);

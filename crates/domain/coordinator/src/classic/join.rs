@@ -1,4 +1,4 @@
-//! JoinGroup in a classic group. A [`Turn`] is one step of the state machine.
+//! JoinGroup in a classic group.
 //!
 //! | client | state of the group | result |
 //! |---|---|---|
@@ -23,10 +23,10 @@ use super::config::{MAX_PENDING_MEMBERS, NEW_MEMBER_JOIN_TIMEOUT_MS};
 use super::group::Group;
 use super::member::Member;
 use super::request::JoinRequest;
-use super::turn::Turn;
+use super::step::StepContext;
 use super::{CallerId, GroupState, JoinReply, JoinedMember, Reply};
 
-impl Turn<'_> {
+impl StepContext<'_> {
     pub(super) fn join(&mut self, group: &mut Group, caller: CallerId, request: JoinRequest) {
         if !self.has_space(group, &request.member_id) {
             self.reject_to_full_group(group, caller, &request.member_id);

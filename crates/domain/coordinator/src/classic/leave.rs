@@ -1,14 +1,14 @@
 //! LeaveGroup in a classic group: a member leaves, or an administrator removes several members (KIP-345). If that
-//! empties the group, the reply waits until the empty group is durable. A [`Turn`] is one step of the state machine.
+//! empties the group, the reply waits until the empty group is durable.
 
 use model::ErrorCode;
 
 use super::group::Group;
 use super::request::{LeaveRequest, LeavingMember};
-use super::turn::Turn;
+use super::step::StepContext;
 use super::{CallerId, GroupState, LeaveReply, LeftMember, Reply};
 
-impl Turn<'_> {
+impl StepContext<'_> {
     pub(super) fn leave(&mut self, group: &mut Group, caller: CallerId, request: LeaveRequest) {
         let before = group.members.len();
         let leave = |leaving: LeavingMember| {

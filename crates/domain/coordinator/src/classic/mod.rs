@@ -7,7 +7,7 @@
 //! joined yet, KIP-394), or a state that is not written yet. Any other group is only in the [`GroupStore`].
 //!
 //! A *step* handles one event of one group: a request, the result of a write, or a timer. The rules are methods of
-//! [`Turn`], which has everything that a step may use.
+//! [`StepContext`], which has everything that a step may use.
 //!
 //! ```text
 //!            join                      all joined, or time is up                leader's assignment is durable
@@ -26,9 +26,9 @@
 //! | `describe` | shows groups to tools |
 //! | `release` | converts groups to the consumer protocol (KIP-848), and back |
 //! | `group`, `member` | the state in memory |
-//! | `turn`, `timers`, `after` | what a step may use: time, timers, and steps that follow a write |
+//! | `step`, `timers`, `after_write` | what a step may use: time, timers, and steps that follow a write |
 
-mod after;
+mod after_write;
 mod config;
 mod describe;
 mod group;
@@ -42,11 +42,11 @@ mod offsets;
 mod rebalance;
 mod release;
 mod static_join;
+mod step;
 mod sync;
 #[cfg(test)]
 pub(crate) mod tests;
 mod timers;
-mod turn;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -57,11 +57,11 @@ use model::{ErrorCode, Random};
 pub use config::Config;
 pub use describe::{DescribedGroup, DescribedMember, GroupState, ListFilter, ListedGroup};
 
-pub(crate) use after::After;
+pub(crate) use after_write::AfterWrite;
 use group::Group;
 use leave::leave_unknown_group;
+use step::StepContext;
 use timers::{Timer, Timers};
-use turn::Turn;
 
 use crate::effects::{CallerId, WriteId};
 use crate::outbox::Outbox;
@@ -118,10 +118,10 @@ impl ClassicGroups {
             return outbox.reply(caller, unknown_group_reply(request));
         }
         self.insert_empty(&name);
-        self.step_then_forget_if_idle(now_ms, &name, outbox, |turn, group| match request {
-            Request::Join(request) => turn.join(group, caller, request),
-            Request::Sync(request) => turn.sync(group, caller, request),
-            Request::Leave(request) => turn.leave(group, caller, request),
+        self.step_then_forget_if_idle(now_ms, &name, outbox, |context, group| match request {
+            Request::Join(request) => context.join(group, caller, request),
+            Request::Sync(request) => context.sync(group, caller, request),
+            Request::Leave(request) => context.leave(group, caller, request),
             _ => unreachable!("`Groups` passes no other requests"),
         });
     }
@@ -135,15 +135,17 @@ impl ClassicGroups {
         &mut self,
         now_ms: i64,
         name: &str,
-        (write, after): (WriteId, After),
+        (write, after): (WriteId, AfterWrite),
         outcome: Result<(), ErrorCode>,
         outbox: &mut Outbox,
     ) {
-        self.step_then_forget_if_idle(now_ms, name, outbox, |turn, group| match after {
-            After::Assigned { assignments } => turn.assignment_written(group, write, assignments, outcome),
-            After::StaticMemberReplaced(replacement) => turn.static_member_replaced(group, *replacement, outcome),
-            After::Saved if outcome.is_ok() => drop(group.unsaved.take_if(|last| *last <= write)),
-            After::Saved => {}
+        self.step_then_forget_if_idle(now_ms, name, outbox, |context, group| match after {
+            AfterWrite::Assigned { assignments } => context.assignment_written(group, write, assignments, outcome),
+            AfterWrite::StaticMemberReplaced(replacement) => {
+                context.static_member_replaced(group, *replacement, outcome)
+            }
+            AfterWrite::Saved if outcome.is_ok() => drop(group.unsaved.take_if(|last| *last <= write)),
+            AfterWrite::Saved => {}
         });
     }
 
@@ -151,10 +153,10 @@ impl ClassicGroups {
     pub(crate) fn expire(&mut self, now_ms: i64, outbox: &mut Outbox) {
         while let Some(timer) = self.timers.pop_due(now_ms) {
             let name = timer.group().clone();
-            self.step_then_forget_if_idle(now_ms, &name, outbox, |turn, group| match timer {
-                Timer::Session { member, .. } => turn.session_ran_out(group, &member),
-                Timer::Join { .. } => turn.join_phase_ran_out(group),
-                Timer::Sync { .. } => turn.sync_phase_ran_out(group),
+            self.step_then_forget_if_idle(now_ms, &name, outbox, |context, group| match timer {
+                Timer::Session { member, .. } => context.session_ran_out(group, &member),
+                Timer::Join { .. } => context.join_phase_ran_out(group),
+                Timer::Sync { .. } => context.sync_phase_ran_out(group),
             });
         }
     }
@@ -177,12 +179,12 @@ impl ClassicGroups {
         let live = Group::load(name, stored);
         let too_large = live.members.len() > self.config.max_size;
         self.groups.insert(live.name.clone(), live);
-        self.step(now_ms, name, outbox, |turn, group| {
+        self.step(now_ms, name, outbox, |context, group| {
             for member in group.members.values() {
-                turn.start_session(group, &member.id, turn.in_ms(member.session_timeout_ms));
+                context.start_session(group, &member.id, context.in_ms(member.session_timeout_ms));
             }
             if too_large {
-                turn.prepare_rebalance(group);
+                context.prepare_rebalance(group);
             }
         });
     }
@@ -240,7 +242,7 @@ impl ClassicGroups {
         now_ms: i64,
         name: &str,
         outbox: &mut Outbox,
-        step: impl FnOnce(&mut Turn<'_>, &mut Group) -> R,
+        step: impl FnOnce(&mut StepContext<'_>, &mut Group) -> R,
     ) -> Option<R> {
         let result = self.step(now_ms, name, outbox, step);
         self.forget_if_idle(name);
@@ -253,11 +255,11 @@ impl ClassicGroups {
         now_ms: i64,
         name: &str,
         outbox: &mut Outbox,
-        step: impl FnOnce(&mut Turn<'_>, &mut Group) -> R,
+        step: impl FnOnce(&mut StepContext<'_>, &mut Group) -> R,
     ) -> Option<R> {
         let group = self.groups.get_mut(name)?;
         let Self { config, random, timers, .. } = self;
-        Some(step(&mut Turn { now_ms, config, random: &**random, timers, outbox }, group))
+        Some(step(&mut StepContext { now_ms, config, random: &**random, timers, outbox }, group))
     }
 
     fn forget_if_idle(&mut self, name: &str) {

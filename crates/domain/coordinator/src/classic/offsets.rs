@@ -7,7 +7,7 @@ use model::ErrorCode;
 
 use super::group::Group;
 use super::request::CommitRequest;
-use super::turn::Turn;
+use super::step::StepContext;
 use super::{ClassicGroups, GroupState, Outbox};
 use crate::store::GroupStore;
 
@@ -21,7 +21,7 @@ impl ClassicGroups {
         request: &CommitRequest,
         outbox: &mut Outbox,
     ) -> Result<(), ErrorCode> {
-        let checked = self.step(now_ms, &request.group, outbox, |turn, group| turn.check_commit(group, request));
+        let checked = self.step(now_ms, &request.group, outbox, |context, group| context.check_commit(group, request));
         checked.unwrap_or(match request.generation {
             ..0 => Ok(()),
             _ if exists => Err(ErrorCode::UnknownMemberId),
@@ -64,16 +64,16 @@ impl ClassicGroups {
         if self.state(group) != GroupState::Empty {
             return Err(ErrorCode::NonEmptyGroup);
         }
-        self.step_then_forget_if_idle(now_ms, group, outbox, |turn, group| {
+        self.step_then_forget_if_idle(now_ms, group, outbox, |context, group| {
             for id in std::mem::take(&mut group.pending) {
-                turn.end_session(group, &id);
+                context.end_session(group, &id);
             }
         });
         Ok(())
     }
 }
 
-impl Turn<'_> {
+impl StepContext<'_> {
     fn check_commit(&mut self, group: &mut Group, request: &CommitRequest) -> Result<(), ErrorCode> {
         check_commit(group, request)?;
         // A commit shows that the member is alive. Without membership, there is no session to extend.

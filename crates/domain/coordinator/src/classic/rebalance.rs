@@ -1,17 +1,17 @@
 //! Rebalances of classic groups, from the first cause to the new generation: all members join again (join phase), then
-//! the leader assigns partitions (sync phase). A [`Turn`] is one step of the state machine.
+//! the leader assigns partitions (sync phase).
 
 use model::ErrorCode;
 
 use super::group::{Group, InitialDelay};
-use super::turn::Turn;
-use super::{After, GroupState, Reply, SyncReply, WriteId};
+use super::step::StepContext;
+use super::{AfterWrite, GroupState, Reply, SyncReply, WriteId};
 
 /// The minimum time before an unsuccessful join phase is repeated. A client may send a rebalance timeout of 0, and the
 /// broker would then be busy with its group forever.
 const MIN_JOIN_PHASE_RETRY_MS: i32 = 1_000;
 
-impl Turn<'_> {
+impl StepContext<'_> {
     /// Starts a rebalance. If the group is already in a join phase, ends that phase if all members have joined.
     ///
     /// If the group is empty afterwards, returns the id of the write that stores the empty group, so that a reply can
@@ -101,7 +101,7 @@ impl Turn<'_> {
         group.protocol = group.choose_protocol();
         if group.members.is_empty() {
             group.enter(GroupState::Empty, self.now_ms);
-            group.unsaved = Some(self.write_group(group, |member| member.assignment.clone(), After::Saved));
+            group.unsaved = Some(self.write_group(group, |member| member.assignment.clone(), AfterWrite::Saved));
             return group.unsaved;
         }
         group.enter(GroupState::CompletingRebalance, self.now_ms);

@@ -31,14 +31,14 @@ impl ClassicGroups {
         self.ensure_loaded(now_ms, store, name, outbox);
         self.insert_empty(name);
         let snapshot = snapshot(self.groups.get(name)?)?;
-        self.step(now_ms, name, outbox, |turn, group| {
-            turn.end_join_phase(group);
-            turn.end_sync_phase(group);
+        self.step(now_ms, name, outbox, |context, group| {
+            context.end_join_phase(group);
+            context.end_sync_phase(group);
             for id in std::mem::take(&mut group.pending).iter().chain(group.members.keys()) {
-                turn.end_session(group, id);
+                context.end_session(group, id);
             }
             for member in group.members.values() {
-                member.answer_with_error(ErrorCode::RebalanceInProgress, turn.outbox);
+                member.answer_with_error(ErrorCode::RebalanceInProgress, context.outbox);
             }
         });
         self.groups.remove(name);
@@ -48,9 +48,9 @@ impl ClassicGroups {
     /// Takes over a group that was a consumer group. Its members must assign the partitions again among themselves.
     pub(crate) fn adopt(&mut self, now_ms: i64, group: &str, stored: &StoredGroup, outbox: &mut Outbox) {
         self.load(now_ms, group, stored, outbox);
-        self.step_then_forget_if_idle(now_ms, group, outbox, |turn, group| {
+        self.step_then_forget_if_idle(now_ms, group, outbox, |context, group| {
             if group.state == GroupState::Stable {
-                turn.prepare_rebalance(group);
+                context.prepare_rebalance(group);
             }
         });
     }

@@ -8,13 +8,13 @@ use std::sync::Arc;
 
 use model::ErrorCode;
 
-use super::after::StaticReplacement;
+use super::after_write::StaticReplacement;
 use super::group::Group;
 use super::request::JoinRequest;
-use super::turn::Turn;
-use super::{After, CallerId, GroupState, JoinReply, Reply, SyncReply};
+use super::step::StepContext;
+use super::{AfterWrite, CallerId, GroupState, JoinReply, Reply, SyncReply};
 
-impl Turn<'_> {
+impl StepContext<'_> {
     /// Handles the JoinGroup of a process whose instance id is that of the member `old_id`.
     pub(super) fn rejoin_static(
         &mut self,
@@ -31,7 +31,7 @@ impl Turn<'_> {
         self.keep_alive(group, new_id);
         match group.state {
             GroupState::Stable if group.choose_protocol() == group.protocol => {
-                let after = After::StaticMemberReplaced(Box::new(StaticReplacement {
+                let after = AfterWrite::StaticMemberReplaced(Box::new(StaticReplacement {
                     caller,
                     old_id: old_id.clone(),
                     new_id: new_id.clone(),

@@ -1,5 +1,4 @@
-//! SyncGroup in a classic group: the leader sends the assignment, and all members wait until it is durable. A [`Turn`]
-//! is one step of the state machine.
+//! SyncGroup in a classic group: the leader sends the assignment, and all members wait until it is durable.
 //!
 //! The sync phase begins with a new generation, and ends when all members have sent SyncGroup. The group may be stable
 //! before that: a follower that comes later gets its assignment at once.
@@ -11,10 +10,10 @@ use model::ErrorCode;
 
 use super::group::Group;
 use super::request::SyncRequest;
-use super::turn::Turn;
-use super::{After, CallerId, GroupState, Reply, SyncReply, WriteId};
+use super::step::StepContext;
+use super::{AfterWrite, CallerId, GroupState, Reply, SyncReply, WriteId};
 
-impl Turn<'_> {
+impl StepContext<'_> {
     pub(super) fn sync(&mut self, group: &mut Group, caller: CallerId, request: SyncRequest) {
         if let Err(error) = validate(group, &request) {
             return self.reply(caller, Reply::Sync(SyncReply::error(error)));
@@ -46,7 +45,7 @@ impl Turn<'_> {
         if group.is_leader(&request.member_id) && group.assigning.is_none() {
             let assignments = of_members(group, request.assignments);
             let by_id = assignments.clone();
-            let after = After::Assigned { assignments };
+            let after = AfterWrite::Assigned { assignments };
             let given = |member: &super::member::Member| by_id.get(&*member.id).cloned().unwrap_or_default();
             group.assigning = Some(self.write_group(group, given, after));
         }

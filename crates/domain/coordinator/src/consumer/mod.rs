@@ -65,7 +65,7 @@ use crate::cluster::GroupSettings;
 use crate::context::Context;
 use crate::effects::CallerId;
 use crate::group_type::GroupType;
-use crate::outbox::{After, Outbox};
+use crate::outbox::{AfterWrite, Outbox};
 use crate::reply::{ConsumerHeartbeatReply, JoinReply, Reply, SyncReply};
 use crate::request::{
     CommitPartition, CommitRequest, CommitTopic, ConsumerHeartbeatRequest, HeartbeatRequest, Request, SyncRequest,
@@ -320,7 +320,7 @@ impl ConsumerGroups {
         outbox: &mut Outbox,
     ) {
         self.live.entry(name.clone()).or_default().is_writing = true;
-        let write = outbox.write(name, records, After::Consumer { metadata_version });
+        let write = outbox.write(name, records, AfterWrite::Consumer { metadata_version });
         answers.into_iter().for_each(|(caller, reply)| outbox.answer_after(write, caller, reply));
     }
 

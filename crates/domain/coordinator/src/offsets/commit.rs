@@ -9,7 +9,7 @@ use crate::consumer::ConsumerGroups;
 use crate::context::Context;
 use crate::effects::CallerId;
 use crate::groups::Groups;
-use crate::outbox::After;
+use crate::outbox::AfterWrite;
 use crate::reply::{CommitReply, CommittedPartition, CommittedTopic, Reply};
 use crate::request::{CommitPartition, CommitRequest, CommitTopic};
 use crate::schema::{Key, encode_offset};
@@ -39,7 +39,7 @@ impl Groups {
         if records.is_empty() {
             return self.outbox.reply(caller, reply);
         }
-        let write = self.outbox.write_in(request.transaction, &request.group, records, After::Nothing);
+        let write = self.outbox.write_in(request.transaction, &request.group, records, AfterWrite::Nothing);
         self.outbox.answer_after(write, caller, reply);
     }
 

@@ -10,7 +10,7 @@ use crate::classic::{self, check_name};
 use crate::context::Context;
 use crate::effects::{CallerId, Effects};
 use crate::groups::Groups;
-use crate::outbox::After;
+use crate::outbox::AfterWrite;
 use crate::reply::{DeleteOffsetsReply, Reply};
 use crate::request::DeleteOffsetsRequest;
 use crate::schema::Key;
@@ -25,7 +25,7 @@ impl Groups {
         let offsets = self.committed(context.store, name);
         let mut records: Vec<_> = offsets.map(|(topic, partition)| offset_tombstone(name, topic, partition)).collect();
         records.push((Key::Group(name).encode(), None));
-        let write = self.outbox.write(name, records, After::Classic(classic::After::Saved));
+        let write = self.outbox.write(name, records, AfterWrite::Classic(classic::AfterWrite::Saved));
         self.outbox.answer_after(write, caller, Reply::DeleteGroup(ErrorCode::None));
     }
 
@@ -80,7 +80,7 @@ impl Groups {
         if records.is_empty() {
             return self.outbox.reply(caller, reply);
         }
-        let write = self.outbox.write(name, records, After::Nothing);
+        let write = self.outbox.write(name, records, AfterWrite::Nothing);
         self.outbox.answer_after(write, caller, reply);
     }
 

@@ -22,7 +22,7 @@ use internal_topic::KeyValue;
 use model::ErrorCode;
 
 use crate::groups::Groups;
-use crate::outbox::After;
+use crate::outbox::AfterWrite;
 use crate::schema::Key;
 use crate::store::GroupStore;
 
@@ -52,7 +52,7 @@ impl Groups {
     fn write_tombstones(&mut self, group: &str, mut records: Vec<KeyValue>) {
         while !records.is_empty() {
             let rest = records.split_off(records.len().min(TOMBSTONES_PER_WRITE));
-            self.outbox.write(group, records, After::Nothing);
+            self.outbox.write(group, records, AfterWrite::Nothing);
             records = rest;
         }
     }

@@ -1,6 +1,6 @@
 //! Applies the acknowledgements of members to the records in flight. Most of these records are in the window, a
 //! contiguous range of offsets. Delayed records and records in a retry backoff are tracked outside the window
-//! (`later`), even after they become due.
+//! (`deferred`), even after they become due.
 
 use model::ErrorCode;
 use serde::{Deserialize, Serialize};

@@ -10,7 +10,7 @@
 //! change, every acquired record is available again. `tests.rs` checks every order of events in a small model.
 //!
 //! A *deferred* record (delayed, or retried after a backoff) is marked as archived in the window, and is tracked and
-//! delivered from outside the window (`later`). Acquired records are *set aside* in the same way when they keep a full
+//! delivered from outside the window (`deferred`). Acquired records are *set aside* in the same way when they keep a full
 //! window from advancing. So an unfinished record takes one of the group's slots (`share.partition.max.record.locks`),
 //! however old it is.
 //!
@@ -27,22 +27,22 @@
 //! | `acknowledge` | acknowledgements, and their effects |
 //! | `failures` | failed deliveries: retries, backoff, and dead-lettering |
 //! | `runs` | the window |
-//! | `later` | the deferred records, which are outside the window |
+//! | `deferred` | the deferred records, which are outside the window |
 //! | `due` | the deferred records whose time has come, with indexes |
-//! | `room` | decides if more records may be in flight; sets held records aside |
+//! | `capacity` | decides if more records may be in flight; sets held records aside |
 //! | `choice` | delivers records by key or by priority |
 //! | `locks` | lists which member holds which records |
 
 mod acknowledge;
+mod capacity;
 mod choice;
+mod deferred;
 mod due;
 mod failures;
-mod later;
 mod limits;
 mod locks;
 #[cfg(test)]
 mod long_jobs;
-mod room;
 mod runs;
 #[cfg(test)]
 mod tests;
@@ -54,8 +54,8 @@ use std::sync::Arc;
 use crate::store::{Delivery, LaterRecord, ShareState, StateBatch};
 pub use acknowledge::{AcknowledgedBatch, Acknowledgement, Verdict};
 pub use choice::Order;
+use deferred::DeferredRecords;
 pub use failures::Failures;
-use later::LaterRecords;
 pub use limits::{Pause, ShareLimits};
 pub use locks::Lock;
 pub use runs::Failure;
@@ -127,7 +127,7 @@ pub struct Acquired {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct InFlight {
     runs: Runs,
-    later: LaterRecords,
+    later: DeferredRecords,
     /// The ranks of the unfinished records in the window that have one.
     ranks: BTreeMap<i64, u32>,
     /// The offset up to which the caller has read ahead. The traits of all records before it are known.
@@ -156,7 +156,7 @@ pub struct Stored {
 impl InFlight {
     /// Creates an empty window that begins at an offset.
     pub fn begin(offset: i64) -> Self {
-        let later = LaterRecords::default();
+        let later = DeferredRecords::default();
         let (ranks, failures) = (BTreeMap::new(), Failures::default());
         InFlight { runs: Runs::new(offset), later, ranks, known: offset, turn: 0, failures, clock_offset_ms: i64::MAX }
     }

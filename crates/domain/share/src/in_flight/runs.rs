@@ -1,6 +1,6 @@
 //! The window: the contiguous offset range that a share group has in flight in one partition. It is stored as a map of
 //! runs, without gaps. A run is a range of consecutive records in the same state. Deferred records are tracked outside
-//! the window (see `later`).
+//! the window (see `deferred`).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -28,9 +28,9 @@ const CLIENTS: [(&str, Option<&str>); 7] =
 
 /// The generator SplitMix64. One seed determines the whole walk.
 #[derive(Clone)]
-struct Dice(Arc<AtomicU64>);
+struct Rng(Arc<AtomicU64>);
 
-impl Dice {
+impl Rng {
     fn next(&self) -> u64 {
         let mut x = self.0.fetch_add(0x9e37_79b9_7f4a_7c15, Ordering::Relaxed);
         x = (x ^ (x >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -51,7 +51,7 @@ impl Dice {
     }
 }
 
-impl Random for Dice {
+impl Random for Rng {
     fn bytes(&self) -> [u8; 16] {
         (u128::from(self.next()) << 64 | u128::from(self.next())).to_be_bytes()
     }
@@ -77,7 +77,7 @@ enum Next {
 }
 
 struct Walk {
-    dice: Dice,
+    rng: Rng,
     now_ms: i64,
     groups: Groups,
     topics: Topics,
@@ -122,12 +122,12 @@ fn one_seed_is_one_walk() {
 
 impl Walk {
     fn new(seed: u64) -> Self {
-        let dice = Dice(Arc::new(AtomicU64::new(seed)));
+        let rng = Rng(Arc::new(AtomicU64::new(seed)));
         Walk {
             now_ms: 0,
-            groups: machine(&dice),
+            groups: machine(&rng),
             topics: Topics::default(),
-            dice,
+            rng,
             store: GroupStore::default(),
             memories: BTreeMap::new(),
             waiting: BTreeMap::new(),
@@ -143,13 +143,13 @@ impl Walk {
     }
 
     fn step(&mut self) {
-        let client = self.dice.below(CLIENTS.len());
-        let group = *self.dice.pick(&GROUPS);
+        let client = self.rng.below(CLIENTS.len());
+        let group = *self.rng.pick(&GROUPS);
         let waits = self.waiting.values().any(|&who| who == (client, group));
-        let effects = match self.dice.below(70) {
+        let effects = match self.rng.below(70) {
             // Half of the time clients follow the protocol. Otherwise no group would ever become stable.
             40.. if waits => {
-                if self.dice.one_in(2) {
+                if self.rng.one_in(2) {
                     self.settle_one()
                 } else {
                     self.pass_time()
@@ -165,7 +165,7 @@ impl Walk {
             9..=20 => self.ask(client, group, Self::heartbeat),
             21 => self.ask(client, group, Self::leave),
             22..=24 => self.ask(client, group, Self::commit),
-            25 if self.dice.one_in(3) => {
+            25 if self.rng.one_in(3) => {
                 self.ask(client, group, |_, _, group| Request::DeleteGroup { group: group.into() })
             }
             26 => self.ask(client, group, |_, _, group| {
@@ -174,7 +174,7 @@ impl Walk {
             }),
             27 => self.consult(|groups, context| groups.forget_topics(context, |topic, _| topic == "u")),
             28 => self.consult(|groups, context| groups.expire_offsets(context, None, 10).0),
-            29 if self.dice.one_in(8) => return self.change_leader(),
+            29 if self.rng.one_in(8) => return self.change_leader(),
             30..=33 => self.pass_time(),
             _ => self.settle_one(),
         };
@@ -200,24 +200,24 @@ impl Walk {
 
     fn join(&self, client: usize, group: &'static str) -> Request {
         let (name, instance) = CLIENTS[client];
-        let dice = &self.dice;
+        let rng = &self.rng;
         let protocol =
-            |name: &&str| Protocol { name: (*name).into(), metadata: Bytes::copy_from_slice(&[dice.below(2) as u8]) };
+            |name: &&str| Protocol { name: (*name).into(), metadata: Bytes::copy_from_slice(&[rng.below(2) as u8]) };
         let choices: [&[&str]; 5] = [&["range"], &["range", "sticky"], &["range"], &["sticky", "range"], &["sticky"]];
-        let protocols = dice.pick(&choices).iter();
-        let member_id = if dice.one_in(4) { String::new() } else { self.memory(client, group).member_id };
+        let protocols = rng.pick(&choices).iter();
+        let member_id = if rng.one_in(4) { String::new() } else { self.memory(client, group).member_id };
         Request::Join(JoinRequest {
             group: group.into(),
             member_id,
             instance_id: instance.map(Into::into),
             client_id: name.into(),
             client_host: "/host".into(),
-            session_timeout_ms: *dice.pick(&[6_000, 10_000, 30_000]),
-            rebalance_timeout_ms: *dice.pick(&[-1, 0, 5_000, 20_000, 60_000]),
-            protocol_type: if dice.one_in(20) { "connect" } else { "consumer" }.into(),
+            session_timeout_ms: *rng.pick(&[6_000, 10_000, 30_000]),
+            rebalance_timeout_ms: *rng.pick(&[-1, 0, 5_000, 20_000, 60_000]),
+            protocol_type: if rng.one_in(20) { "connect" } else { "consumer" }.into(),
             protocols: protocols.map(protocol).collect(),
-            member_id_required: dice.one_in(2),
-            can_skip_assignment: dice.one_in(2),
+            member_id_required: rng.one_in(2),
+            can_skip_assignment: rng.one_in(2),
             reason: None,
         })
     }
@@ -242,7 +242,7 @@ impl Walk {
     }
 
     fn leave(&self, client: usize, group: &'static str) -> Request {
-        let member_id = if self.dice.one_in(3) { String::new() } else { self.memory(client, group).member_id };
+        let member_id = if self.rng.one_in(3) { String::new() } else { self.memory(client, group).member_id };
         let leaving = LeavingMember { member_id, instance_id: CLIENTS[client].1.map(Into::into), reason: None };
         Request::Leave(LeaveRequest { group: group.into(), members: vec![leaving] })
     }
@@ -251,9 +251,9 @@ impl Walk {
         let Memory { member_id, generation, .. } = self.memory(client, group);
         let offset = |partition| CommitPartition { partition, offset: self.now_ms, leader_epoch: 1, metadata: None };
         let topic = CommitTopic {
-            name: (*self.dice.pick(&["t", "u"])).into(),
+            name: (*self.rng.pick(&["t", "u"])).into(),
             id: TopicId::NIL,
-            partitions: (0..self.dice.below(3) as i32).map(offset).collect(),
+            partitions: (0..self.rng.below(3) as i32).map(offset).collect(),
         };
         Request::Commit(CommitRequest {
             group: group.into(),
@@ -268,9 +268,9 @@ impl Walk {
     }
 
     fn pass_time(&mut self) -> Effects {
-        match (self.dice.one_in(4), self.groups.next_deadline()) {
+        match (self.rng.one_in(4), self.groups.next_deadline()) {
             (true, Some(due)) => self.now_ms = self.now_ms.max(due),
-            _ => self.now_ms += self.dice.below(1_000) as i64,
+            _ => self.now_ms += self.rng.below(1_000) as i64,
         }
         self.consult(|groups, context| groups.expire(context))
     }
@@ -278,7 +278,7 @@ impl Walk {
     /// Ends the first write in progress. One in ten fails.
     fn settle_one(&mut self) -> Effects {
         let Some(write) = self.writes.pop_front() else { return Effects::default() };
-        if self.dice.one_in(10) {
+        if self.rng.one_in(10) {
             return self
                 .consult(|groups, context| groups.written(context, write.id, Err(ErrorCode::NotEnoughReplicas)));
         }
@@ -304,12 +304,12 @@ impl Walk {
         self.execute(effects);
         assert!(self.waiting.is_empty(), "nobody is left waiting: {:?}", self.waiting);
         assert_eq!((self.groups.classic.is_empty(), self.groups.next_deadline()), (true, None));
-        let happen = self.dice.below(self.writes.len() + 1);
+        let happen = self.rng.below(self.writes.len() + 1);
         for write in self.writes.drain(..).take(happen).collect::<Vec<_>>() {
             self.apply(&write);
             assert_eq!(self.consult(|groups, context| groups.written(context, write.id, Ok(()))), Effects::default());
         }
-        self.groups = machine(&self.dice);
+        self.groups = machine(&self.rng);
         self.consult(|groups, context| groups.load_all(context));
         self.groups.classic.check_invariants();
         self.generations.clear();
@@ -392,7 +392,7 @@ impl Walk {
     }
 }
 
-fn machine(dice: &Dice) -> Groups {
+fn machine(rng: &Rng) -> Groups {
     let config = Config { max_size: 5, offsets_retention_ms: 20_000, ..Config::default() };
-    new_groups(config, dice.clone())
+    new_groups(config, rng.clone())
 }

@@ -27,9 +27,9 @@ const CLIENTS: usize = 4;
 const MAX_SILENCE_MS: i64 = 10_000;
 
 /// A generator of reproducible numbers (xorshift).
-struct Dice(u64);
+struct Rng(u64);
 
-impl Dice {
+impl Rng {
     fn below(&mut self, most: u64) -> u64 {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
@@ -59,7 +59,7 @@ struct Client {
 }
 
 struct World {
-    dice: Dice,
+    rng: Rng,
     ids: Arc<Counter>,
     groups: Groups,
     store: GroupStore,
@@ -83,7 +83,7 @@ impl World {
     fn new(seed: u64) -> Self {
         let ids = Arc::new(Counter::default());
         World {
-            dice: Dice(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1),
+            rng: Rng(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1),
             groups: new_groups(&ids),
             ids,
             store: GroupStore::default(),
@@ -154,7 +154,7 @@ impl World {
 
     /// Another broker leads from now on. Some of the last writes were not committed.
     fn change_leader(&mut self) {
-        while self.dice.below(2) == 0 && !self.writes.is_empty() {
+        while self.rng.below(2) == 0 && !self.writes.is_empty() {
             self.finish_write(Ok(()));
         }
         self.writes.clear();
@@ -175,11 +175,11 @@ impl World {
     }
 
     fn step(&mut self) {
-        let number = self.dice.below(CLIENTS as u64) as usize;
-        match self.dice.below(100) {
+        let number = self.rng.below(CLIENTS as u64) as usize;
+        match self.rng.below(100) {
             0..40 => self.send(number),
             40..50 => {
-                let is_classic = self.dice.below(2) == 0;
+                let is_classic = self.rng.below(2) == 0;
                 self.calls += 1; // the number is part of the new member's id
                 let id = if is_classic { String::new() } else { format!("member-{}", self.calls) };
                 let new = Client { is_classic, id, heard_ms: self.now_ms, ..Client::default() };
@@ -192,7 +192,7 @@ impl World {
             90 => self.finish_write(Err(ErrorCode::NotEnoughReplicas)),
             91 => self.change_leader(),
             _ => {
-                let ms = self.dice.below(500) as i64;
+                let ms = self.rng.below(500) as i64;
                 self.pass_time(ms);
             }
         }

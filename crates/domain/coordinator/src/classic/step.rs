@@ -1,4 +1,4 @@
-//! `Turn`, the context of one step of the state machine: everything that the step may use or change, apart from the
+//! `StepContext`, the context of one step of the state machine: everything that the step may use or change, apart from the
 //! group. A step handles one event of one group: a request, the result of a write, or a timer.
 
 use std::sync::Arc;
@@ -8,13 +8,13 @@ use model::Random;
 
 use super::group::Group;
 use super::timers::{Timer, Timers};
-use super::{After, CallerId, Config, Outbox, Reply, WriteId};
+use super::{AfterWrite, CallerId, Config, Outbox, Reply, WriteId};
 use crate::outbox;
 use crate::schema::{Key, encode_group};
 
 /// The context of one step. The rules of groups are methods of this type: one file for each request (`join`, `sync`,
 /// ...), and `rebalance`.
-pub(super) struct Turn<'a> {
+pub(super) struct StepContext<'a> {
     pub(super) now_ms: i64,
     pub(super) config: &'a Config,
     pub(super) random: &'a dyn Random,
@@ -22,7 +22,7 @@ pub(super) struct Turn<'a> {
     pub(super) outbox: &'a mut Outbox,
 }
 
-impl Turn<'_> {
+impl StepContext<'_> {
     pub(super) fn reply(&mut self, caller: CallerId, reply: Reply) {
         self.outbox.reply(caller, reply);
     }
@@ -33,11 +33,11 @@ impl Turn<'_> {
         &mut self,
         group: &Group,
         assignment: impl FnMut(&super::member::Member) -> Bytes,
-        after: After,
+        after: AfterWrite,
     ) -> WriteId {
         let value = encode_group(&group.stored(assignment));
         let records = vec![(Key::Group(&group.name).encode(), Some(value))];
-        self.outbox.write(&group.name, records, outbox::After::Classic(after))
+        self.outbox.write(&group.name, records, outbox::AfterWrite::Classic(after))
     }
 
     /// Returns the time `delay_ms` from now. A negative delay is treated as zero.

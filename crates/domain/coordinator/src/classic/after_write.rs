@@ -9,7 +9,7 @@ use super::CallerId;
 use super::group::JoinSettings;
 
 /// The step to run when a write completes, in addition to sending the replies that waited for the write.
-pub(crate) enum After {
+pub(crate) enum AfterWrite {
     /// The write stores the leader's assignment. Next, each member is sent its part.
     Assigned { assignments: BTreeMap<String, Bytes> },
     /// The write stores the new id of a static member that rejoined a stable group. Next, the member gets its response,
@@ -20,7 +20,7 @@ pub(crate) enum After {
     Saved,
 }
 
-/// The context of [`After::StaticMemberReplaced`].
+/// The context of [`AfterWrite::StaticMemberReplaced`].
 pub(crate) struct StaticReplacement {
     pub(super) caller: CallerId,
     pub(super) old_id: Arc<str>,

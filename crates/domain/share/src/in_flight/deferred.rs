@@ -21,7 +21,7 @@ struct Waiting {
 
 /// The deferred records of a partition, both waiting and due.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct LaterRecords {
+pub(super) struct DeferredRecords {
     /// The records that are not due yet, by offset, and their offsets by time.
     waiting: BTreeMap<i64, Waiting>,
     by_time: BTreeSet<(i64, i64)>,
@@ -35,7 +35,7 @@ pub(super) struct LaterRecords {
     unsaved: BTreeMap<i64, Option<LaterRecord>>,
 }
 
-impl LaterRecords {
+impl DeferredRecords {
     pub(super) fn len(&self) -> usize {
         self.waiting.len() + self.due.len()
     }
