@@ -24,7 +24,7 @@ use super::scenario::Scenario;
 use super::tampering::Tampering;
 use super::topics::{Topic, Topics};
 use super::world::Phase;
-use super::{chores, heal};
+use super::{admin_tasks, heal};
 
 const NAME: &str = "old";
 
@@ -71,7 +71,7 @@ impl MirrorWorkload {
         });
         let (context, copies) = (&workload.context, copies.collect::<Vec<_>>());
         if scenario.moves && !copies.is_empty() {
-            workload.tasks.spawn(chores::move_partitions(context.clone(), copies));
+            workload.tasks.spawn(admin_tasks::move_partitions(context.clone(), copies));
         }
         workload.forced = (!rng.one_in(3)).then(|| "topic-0".to_owned());
         let force_at = Instant::now() + rng.millis(0..of_source.fault_time.as_millis() as u64);

@@ -30,7 +30,7 @@
 //! | `client`, `topics` | producers, readers, group members, administrators |
 //! | `amqp` | AMQP publishers and consumers, with their checks |
 //! | `mirror` | a second cluster that mirrors the first, with its checks |
-//! | `chores` | topics created and deleted, records deleted, partitions moved, brokers drained |
+//! | `admin_tasks` | topics created and deleted, records deleted, partitions moved, brokers drained |
 //! | `backups` | the failures of an object store; the restore of all brokers at the end |
 //! | `fault`, `nemesis` | the kinds of faults, and who causes them |
 //! | `heal`, `handled`, `replicas` | the checks after the faults |
@@ -40,9 +40,9 @@
 #[cfg(not(tokio_unstable))]
 compile_error!("a run cannot repeat itself unless tokio is seeded: build with the flags of .cargo/config.toml");
 
+mod admin_tasks;
 mod amqp;
 mod backups;
-mod chores;
 mod client;
 mod env;
 mod fault;

@@ -329,9 +329,9 @@ impl Node {
         let number = (self.id as u64) << 32 | *connections;
         let connection = network::connect(number, rng, disk.clone(), self.world.trace.clone());
         let address = SocketAddr::from(([10, 0, 0, 1], *connections as u16));
-        let broker = match &self.tampering.meddler {
+        let broker = match &self.tampering.interceptor {
             None => connection.broker,
-            Some(meddler) => network::meddled(connection.broker, meddler.clone()),
+            Some(interceptor) => network::intercepted(connection.broker, interceptor.clone()),
         };
         process.within(|| attach(running, broker, address));
         connection_handles.retain(|handle| !handle.is_finished());

@@ -10,11 +10,11 @@ use tokio::runtime::RngSeed;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
+use super::admin_tasks;
 use super::amqp::AmqpWorkload;
 use super::backups;
-use super::chores;
 use super::client::{
-    Admin, CONSUMERS, Consumer, Context, Member, Producer, Reader, SHARERS, Sharer, Transactor, Warden,
+    AclAdmin, Admin, CONSUMERS, Consumer, Context, Member, Producer, Reader, SHARE_CONSUMERS, ShareConsumer, Transactor,
 };
 use super::fault::Down;
 use super::fleet::Fleet;
@@ -166,24 +166,24 @@ async fn simulate(world: &Arc<World>, fleet: &Arc<Fleet>, scenario: &Scenario, t
     } else {
         None
     };
-    until_calm.spawn(chores::look_up_leaders(context.clone(), topics.clone()));
+    until_calm.spawn(admin_tasks::look_up_leaders(context.clone(), topics.clone()));
     if let Some(bucket) = &tampering.bucket {
         until_calm.spawn(backups::trouble_store(context.clone(), bucket.real.clone(), scenario.backup_trial));
     }
     if scenario.rights {
-        until_calm.spawn(Warden::new(&context).run());
+        until_calm.spawn(AclAdmin::new(&context).run());
     }
     if scenario.recreates_topic {
-        until_calm.spawn(chores::recreate_topic(context.clone(), scenario.replication()));
+        until_calm.spawn(admin_tasks::recreate_topic(context.clone(), scenario.replication()));
     }
     if scenario.deletes_records {
-        until_calm.spawn(chores::delete_records(context.clone(), topics.clone()));
+        until_calm.spawn(admin_tasks::delete_records(context.clone(), topics.clone()));
     }
     if scenario.moves {
-        until_calm.spawn(chores::move_partitions(context.clone(), topics.clone()));
+        until_calm.spawn(admin_tasks::move_partitions(context.clone(), topics.clone()));
     }
     if scenario.drains {
-        until_calm.spawn(chores::drain_brokers(context.clone()));
+        until_calm.spawn(admin_tasks::drain_brokers(context.clone()));
     }
     let mirror = if tampering.is_mirrored { MirrorWorkload::start(&context, scenario).await } else { None };
 
@@ -269,9 +269,9 @@ async fn start_share_group(
         ("share.delivery.count.limit", &*MAX_DELIVERIES.to_string()),
         ("errors.deadletterqueue.topic.name", &*dead_letters.name),
     ];
-    admin.configure_group(SHARERS, &settings).await;
+    admin.configure_group(SHARE_CONSUMERS, &settings).await;
     for number in 0..scenario.sharers {
-        until_over.spawn(Sharer::new(context, number, topic.places().collect()).run());
+        until_over.spawn(ShareConsumer::new(context, number, topic.places().collect()).run());
     }
     dead_letters
 }

@@ -13,11 +13,11 @@ use super::fault::Fault;
 pub(crate) type DiskWrapper = Arc<dyn Fn(i32, SimDisk) -> Arc<dyn Disk> + Send + Sync>;
 
 /// Decides on each request of a client before the broker gets it. The arguments are the request's header and body.
-pub(crate) type Meddler = Arc<dyn Fn(&RequestHeader, bytes::Bytes) -> Meddling + Send + Sync>;
+pub(crate) type Interceptor = Arc<dyn Fn(&RequestHeader, bytes::Bytes) -> Interception + Send + Sync>;
 
 /// The treatment of a request.
-#[cfg_attr(not(test), allow(dead_code, reason = "only tests meddle"))]
-pub(crate) enum Meddling {
+#[cfg_attr(not(test), allow(dead_code, reason = "only tests intercept"))]
+pub(crate) enum Interception {
     /// The broker gets the request unchanged.
     Pass,
     /// The broker gets another request.
@@ -57,7 +57,7 @@ impl BucketOfAll {
 #[derive(Clone, Default)]
 pub(crate) struct Tampering {
     pub(crate) disks: Option<DiskWrapper>,
-    pub(crate) meddler: Option<Meddler>,
+    pub(crate) interceptor: Option<Interceptor>,
     /// True if each start finds the disk as it was one end of the broker earlier, as if an old backup was put back.
     pub(crate) restores_backups: bool,
     /// True if a broker that was restored from the bucket takes its controller's replica for a complete one.

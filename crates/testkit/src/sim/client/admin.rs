@@ -28,7 +28,7 @@ pub(crate) struct NewTopic {
     pub(crate) nth: usize,
 }
 
-/// A client for administration. `steering` has more of its requests.
+/// A client for administration. `reassignment` has more of its requests.
 pub(crate) struct Admin {
     pub(super) context: Context,
     name: String,

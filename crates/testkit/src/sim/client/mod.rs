@@ -8,9 +8,9 @@
 //! | `transactor` | a producer with transactions |
 //! | `fetcher`, `reader` | fetching records, and a consumer without a group |
 //! | `group`, `member` | requests to coordinators, and a member of a classic group |
-//! | `consumer`, `sharer` | members of a consumer group and of a share group |
-//! | `admin`, `steering` | topics and records; moving partitions and draining brokers |
-//! | `rights` | granting and revoking a right |
+//! | `consumer`, `share_consumer` | members of a consumer group and of a share group |
+//! | `admin`, `reassignment` | topics and records; moving partitions and draining brokers |
+//! | `permissions` | granting and revoking a permission |
 
 mod admin;
 mod connection;
@@ -19,11 +19,11 @@ mod contacts;
 mod fetcher;
 mod group;
 mod member;
+mod permissions;
 mod producer;
 mod reader;
-mod rights;
-mod sharer;
-mod steering;
+mod reassignment;
+mod share_consumer;
 mod transactor;
 
 use std::sync::Arc;
@@ -38,10 +38,10 @@ pub(crate) use fetcher::Fetcher;
 pub(crate) use group::committed;
 pub(crate) use member::Member;
 use model::ErrorCode;
+pub(crate) use permissions::{AUTHORIZER_SETTINGS, AclAdmin};
 pub(crate) use producer::{Producer, Style};
 pub(crate) use reader::Reader;
-pub(crate) use rights::{AUTHORIZER_SETTINGS, Warden};
-pub(crate) use sharer::{SHARE_SETTINGS, SHARERS, Sharer};
+pub(crate) use share_consumer::{SHARE_CONSUMERS, SHARE_SETTINGS, ShareConsumer};
 pub(crate) use transactor::{LONG_TIMEOUT_MS, Transactor};
 use wire::ApiKey;
 

@@ -11,7 +11,7 @@ use wire::{Frame, FrameReader, Incoming};
 
 use super::WINDOW_BYTES;
 use crate::sim::rng::Rng;
-use crate::sim::tampering::{Meddler, Meddling};
+use crate::sim::tampering::{Interception, Interceptor};
 use crate::sim::trace::Trace;
 
 /// Both ends of a connection, and a handle that cuts it.
@@ -41,9 +41,9 @@ pub(crate) fn connect(number: u64, mut rng: Rng, power: SimDisk, trace: Arc<Trac
     ClientConnection { client, broker, cut: carry.abort_handle() }
 }
 
-/// Puts a meddler between a client's connection and the broker, and returns the broker's new end. The meddler sees each
+/// Puts an interceptor between a client's connection and the broker, and returns the broker's new end. The interceptor sees each
 /// request, and may change it or answer it.
-pub(crate) fn meddled(outer: DuplexStream, meddler: Meddler) -> DuplexStream {
+pub(crate) fn intercepted(outer: DuplexStream, interceptor: Interceptor) -> DuplexStream {
     let (inner, broker) = duplex(WINDOW_BYTES);
     let (mut from_client, mut to_client) = split(outer);
     let (mut from_broker, mut to_broker) = split(inner);
@@ -53,14 +53,14 @@ pub(crate) fn meddled(outer: DuplexStream, meddler: Meddler) -> DuplexStream {
         loop {
             while let Ok(Some(frame)) = frames.next_frame() {
                 let Ok(Incoming::Request(header, body)) = wire::parse_request(frame.clone()) else { return };
-                match meddler(&header, body) {
-                    Meddling::Pass => {
+                match interceptor(&header, body) {
+                    Interception::Pass => {
                         to_broker.write_i32(frame.len() as i32).await.ok(); // `next_frame` has removed the length
                         to_broker.write_all(&frame).await.ok();
                     }
-                    Meddling::Replace(mut frame) => drop(to_broker.write_all_buf(&mut frame).await),
-                    Meddling::Answer(frame) => drop(answers.send(frame)),
-                    Meddling::Both(mut frame, answer) => {
+                    Interception::Replace(mut frame) => drop(to_broker.write_all_buf(&mut frame).await),
+                    Interception::Answer(frame) => drop(answers.send(frame)),
+                    Interception::Both(mut frame, answer) => {
                         to_broker.write_all_buf(&mut frame).await.ok();
                         drop(answers.send(answer));
                     }

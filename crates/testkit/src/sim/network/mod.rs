@@ -17,7 +17,7 @@ mod links;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use clients::{connect, meddled};
+pub(crate) use clients::{connect, intercepted};
 pub(crate) use dialer::{SimDialer, cluster_address};
 pub(crate) use links::{Links, Listener, ProcessState};
 

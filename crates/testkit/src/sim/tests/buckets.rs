@@ -15,7 +15,7 @@ use crate::sim::promises::Rule;
 use crate::sim::tampering::{BucketOfAll, Tampering};
 
 #[derive(Clone, Copy, PartialEq)]
-enum Lie {
+enum Defect {
     /// Each object below this folder is lost at once.
     LosesEach(&'static str),
     /// The previous tiered segment is lost with each new one.
@@ -24,12 +24,12 @@ enum Lie {
     OverwritesSeals,
 }
 
-struct Liar {
+struct FaultyStore {
     real: Arc<SimStore>,
-    lie: Lie,
+    defect: Defect,
 }
 
-impl Store for Liar {
+impl Store for FaultyStore {
     fn put(&self, name: &str, parts: Parts<'_>) -> io::Result<()> {
         let parts: Vec<Bytes> = parts.collect::<io::Result<_>>()?;
         self.put_if(name, parts.concat().into(), Condition::None).map(drop)
@@ -37,12 +37,12 @@ impl Store for Liar {
 
     fn put_if(&self, name: &str, bytes: Bytes, condition: Condition<'_>) -> io::Result<Version> {
         let is_data = (name.starts_with("brokers/") || name.starts_with("topics/")) && !name.ends_with("/current");
-        let overwrites = self.lie == Lie::OverwritesSeals && is_data && bytes != "TIDESEAL";
+        let overwrites = self.defect == Defect::OverwritesSeals && is_data && bytes != "TIDESEAL";
         let previous = self.real.names("topics").pop().filter(|previous| previous != name);
         let version = self.real.put_if(name, bytes, if overwrites { Condition::None } else { condition })?;
-        match self.lie {
-            Lie::LosesEach(folder) if is_data && name.starts_with(folder) => self.real.remove(name),
-            Lie::LosesPrevious if name.starts_with("topics/") => previous.iter().for_each(|it| self.real.remove(it)),
+        match self.defect {
+            Defect::LosesEach(folder) if is_data && name.starts_with(folder) => self.real.remove(name),
+            Defect::LosesPrevious if name.starts_with("topics/") => previous.iter().for_each(|it| self.real.remove(it)),
             _ => {}
         }
         Ok(version)
@@ -65,30 +65,30 @@ impl Store for Liar {
     }
 }
 
-fn liar(lie: Lie) -> Tampering {
-    let bucket = BucketOfAll::new(Arc::new(move |real| Arc::new(Liar { real, lie })));
-    let faults = (lie != Lie::OverwritesSeals).then(|| vec![Fault::ClockJump]);
+fn faulty_store(defect: Defect) -> Tampering {
+    let bucket = BucketOfAll::new(Arc::new(move |real| Arc::new(FaultyStore { real, defect })));
+    let faults = (defect != Defect::OverwritesSeals).then(|| vec![Fault::ClockJump]);
     Tampering { bucket: Some(bucket), faults, ..Tampering::default() }
 }
 
 #[test]
 fn an_upload_that_counts_before_it_is_complete_is_noticed() {
-    assert_found(&liar(Lie::LosesEach("topics/")), &[Rule::NotHealed]);
+    assert_found(&faulty_store(Defect::LosesEach("topics/")), &[Rule::NotHealed]);
 }
 
 #[test]
 fn an_object_that_is_removed_while_a_segment_names_it_is_noticed() {
-    assert_found(&liar(Lie::LosesPrevious), &[Rule::NotHealed]);
+    assert_found(&faulty_store(Defect::LosesPrevious), &[Rule::NotHealed]);
 }
 
 #[test]
 fn a_backup_that_lacks_an_object_is_noticed() {
-    assert_found(&liar(Lie::LosesEach("brokers/")), &[Rule::NotHealed, Rule::Unavailable]);
+    assert_found(&faulty_store(Defect::LosesEach("brokers/")), &[Rule::NotHealed, Rule::Unavailable]);
 }
 
 #[test]
 fn a_broker_that_can_write_after_a_takeover_loses_what_it_acknowledged() {
-    assert_found(&liar(Lie::OverwritesSeals), &[Rule::History(Check::LostWrite)]);
+    assert_found(&faulty_store(Defect::OverwritesSeals), &[Rule::History(Check::LostWrite)]);
 }
 
 #[test]

@@ -10,13 +10,13 @@ use wire::messages::list_partition_reassignments_response::{OngoingPartitionReas
 use wire::messages::{ListOffsetsRequest, ListOffsetsResponse, ListPartitionReassignmentsResponse};
 use wire::{ApiKey, RequestHeader};
 
-use super::liars::{Lie, liar, liars_of};
-use super::meddlers::{answer, is_chosen};
-use super::{LOSS, POWER_CUT, assert_found_with, meddler, with_disks};
+use super::faulty_disks::{Defect, faulty_disks, faulty_disks_of};
+use super::intercepted::{answer, is_chosen};
+use super::{LOSS, POWER_CUT, assert_found_with, interceptor, with_disks};
 use crate::history::Check;
 use crate::sim::fault::{Cut, Down, Fault};
 use crate::sim::promises::Rule;
-use crate::sim::tampering::{Meddling, Tampering};
+use crate::sim::tampering::{Interception, Tampering};
 
 const ALL_POWER_CUT: Fault = Fault::AllDown(Down::PowerCut);
 
@@ -27,12 +27,12 @@ fn assert_found_in_three(tampering: &Tampering, rules: &[Rule]) {
 
 #[test]
 fn a_cluster_that_does_not_wait_for_its_disks_loses_what_was_acknowledged_when_all_power_fails() {
-    assert_found_in_three(&with_disks(liar(Lie::SyncedLater("journal/")), &[ALL_POWER_CUT]), &LOSS);
+    assert_found_in_three(&with_disks(faulty_disks(Defect::SyncedLater("journal/")), &[ALL_POWER_CUT]), &LOSS);
 }
 
 #[test]
 fn followers_that_confirm_before_they_have_synced_lose_what_was_acknowledged() {
-    let followers = liars_of(|broker| broker != 1, Lie::SyncedLater("journal/"));
+    let followers = faulty_disks_of(|broker| broker != 1, Defect::SyncedLater("journal/"));
     assert_found_in_three(&with_disks(followers, &[ALL_POWER_CUT]), &[Rule::EndWentBack]);
 }
 
@@ -56,7 +56,7 @@ fn members_that_go_on_with_what_a_power_cut_left_of_their_memory_lose_what_was_a
 
 #[test]
 fn a_replica_that_stores_something_else_than_the_others_is_noticed() {
-    let one = liars_of(|broker| broker == 2, Lie::Garbles(".log"));
+    let one = faulty_disks_of(|broker| broker == 2, Defect::Garbles(".log"));
     assert_found_in_three(&with_disks(one, &[Fault::ClockJump]), &[Rule::ReplicasDiffer]);
 }
 
@@ -65,7 +65,7 @@ fn an_answer_from_before_what_others_were_told_is_noticed() {
     // The response is like that of a leader whose lease has ended, but that still answers.
     let stale = |header: &RequestHeader, body: Bytes| {
         if !is_chosen(header, ApiKey::ListOffsets) {
-            return Meddling::Pass;
+            return Interception::Pass;
         }
         let request: ListOffsetsRequest = wire::decode(header.version, body).unwrap();
         let topics = request.topics.into_iter().map(|topic| {
@@ -77,12 +77,12 @@ fn an_answer_from_before_what_others_were_told_is_noticed() {
         });
         answer(header, ListOffsetsResponse::default().with_topics(topics.collect()))
     };
-    assert_found_in_three(&meddler(stale, &[Fault::Partition(Cut::Full)]), &[Rule::EndWentBack]);
+    assert_found_in_three(&interceptor(stale, &[Fault::Partition(Cut::Full)]), &[Rule::EndWentBack]);
 }
 
 #[test]
 fn a_replica_that_arrives_as_something_else_than_the_others_is_noticed() {
-    let one = liars_of(|broker| broker == 2, Lie::GarblesArrivals);
+    let one = faulty_disks_of(|broker| broker == 2, Defect::GarblesArrivals);
     assert_found_in_three(&with_disks(one, &[Fault::ClockJump]), &[Rule::ReplicasDiffer]);
 }
 
@@ -90,12 +90,12 @@ fn a_replica_that_arrives_as_something_else_than_the_others_is_noticed() {
 fn a_move_that_does_not_end_is_noticed() {
     let endless = |header: &RequestHeader, _: Bytes| {
         if header.api != ApiKey::ListPartitionReassignments {
-            return Meddling::Pass;
+            return Interception::Pass;
         }
         let topic = OngoingTopicReassignment::default().with_partitions(vec![OngoingPartitionReassignment::default()]);
         answer(header, ListPartitionReassignmentsResponse::default().with_topics(vec![topic]))
     };
-    assert_found_in_three(&meddler(endless, &[Fault::ClockJump]), &[Rule::NotHealed]);
+    assert_found_in_three(&interceptor(endless, &[Fault::ClockJump]), &[Rule::NotHealed]);
 }
 
 #[test]

@@ -6,19 +6,19 @@ use wire::messages::consumer_group_heartbeat_response::{Assignment, TopicPartiti
 use wire::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, OffsetCommitRequest};
 use wire::{ApiKey, RequestHeader};
 
-use super::meddlers::{answer, commit_response};
-use super::{assert_found_among_all, meddler};
+use super::intercepted::{answer, commit_response};
+use super::{assert_found_among_all, interceptor};
 use crate::sim::client::CONSUMERS;
 use crate::sim::fault::Fault;
 use crate::sim::promises::Rule;
-use crate::sim::tampering::Meddling;
+use crate::sim::tampering::Interception;
 
 /// Answers a heartbeat with other partitions than the coordinator would.
 fn assign(
     header: &RequestHeader,
     request: &ConsumerGroupHeartbeatRequest,
     partitions: Vec<TopicPartitions>,
-) -> Meddling {
+) -> Interception {
     let response = ConsumerGroupHeartbeatResponse::default()
         .with_member_id(Some(request.member_id.clone()))
         .with_member_epoch(request.member_epoch.max(1))
@@ -31,7 +31,7 @@ fn a_partition_that_two_members_have_is_noticed() {
     let reported = Mutex::new(None);
     let gives_twice = move |header: &RequestHeader, body: Bytes| {
         if header.api != ApiKey::ConsumerGroupHeartbeat {
-            return Meddling::Pass;
+            return Interception::Pass;
         }
         let request: ConsumerGroupHeartbeatRequest = wire::decode(header.version, body).unwrap();
         let mut reported = reported.lock();
@@ -43,32 +43,32 @@ fn a_partition_that_two_members_have_is_noticed() {
                 let topic = TopicPartitions::default().with_topic_id(*topic).with_partitions(partitions.clone());
                 assign(header, &request, vec![topic])
             }
-            _ => Meddling::Pass,
+            _ => Interception::Pass,
         }
     };
-    assert_found_among_all(meddler(gives_twice, &[Fault::CutConnections]), &[Rule::TwoOwners]);
+    assert_found_among_all(interceptor(gives_twice, &[Fault::CutConnections]), &[Rule::TwoOwners]);
 }
 
 #[test]
 fn a_commit_of_a_member_that_has_lost_its_partition_is_noticed() {
     let takes_all = |header: &RequestHeader, body: Bytes| {
         if header.api != ApiKey::OffsetCommit {
-            return Meddling::Pass;
+            return Interception::Pass;
         }
         let request: OffsetCommitRequest = wire::decode(header.version, body).unwrap();
         match &**request.group_id {
             CONSUMERS => answer(header, commit_response(request)),
-            _ => Meddling::Pass,
+            _ => Interception::Pass,
         }
     };
-    assert_found_among_all(meddler(takes_all, &[Fault::CutConnections]), &[Rule::CommitNotFenced]);
+    assert_found_among_all(interceptor(takes_all, &[Fault::CutConnections]), &[Rule::CommitNotFenced]);
 }
 
 #[test]
 fn a_group_whose_members_get_no_partitions_has_not_healed() {
     let gives_none = |header: &RequestHeader, body: Bytes| match header.api {
         ApiKey::ConsumerGroupHeartbeat => assign(header, &wire::decode(header.version, body).unwrap(), Vec::new()),
-        _ => Meddling::Pass,
+        _ => Interception::Pass,
     };
-    assert_found_among_all(meddler(gives_none, &[Fault::CutConnections]), &[Rule::NotHealed]);
+    assert_found_among_all(interceptor(gives_none, &[Fault::CutConnections]), &[Rule::NotHealed]);
 }

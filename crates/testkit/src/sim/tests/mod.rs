@@ -4,11 +4,11 @@ mod buckets;
 mod churn;
 mod clocks;
 mod clusters;
+mod faulty_disks;
 mod groups;
-mod liars;
+mod intercepted;
 mod links;
-mod meddlers;
-mod rights;
+mod permissions;
 mod shares;
 mod takeovers;
 mod transactions;
@@ -19,7 +19,7 @@ use std::sync::Arc;
 use super::fault::{Down, Fault};
 use super::promises::Rule;
 use super::run::{run_with, run_with_all_clients};
-use super::tampering::{DiskWrapper, Meddler, Tampering};
+use super::tampering::{DiskWrapper, Interceptor, Tampering};
 use super::{Summary, run, run_cluster, run_with_amqp, run_with_bucket, run_with_mirror};
 use crate::history::Check;
 
@@ -69,12 +69,12 @@ fn with_disks(
 }
 
 /// Returns a run's deliberate errors: changed requests or responses, and only these faults.
-fn meddler(
-    meddler: impl Fn(&wire::RequestHeader, bytes::Bytes) -> super::tampering::Meddling + Send + Sync + 'static,
+fn interceptor(
+    interceptor: impl Fn(&wire::RequestHeader, bytes::Bytes) -> super::tampering::Interception + Send + Sync + 'static,
     faults: &[Fault],
 ) -> Tampering {
-    let meddler: Meddler = Arc::new(meddler);
-    Tampering { meddler: Some(meddler), faults: Some(faults.to_vec()), ..Tampering::default() }
+    let interceptor: Interceptor = Arc::new(interceptor);
+    Tampering { interceptor: Some(interceptor), faults: Some(faults.to_vec()), ..Tampering::default() }
 }
 
 const POWER_CUT: Fault = Fault::Down(Down::PowerCut);

@@ -5,11 +5,11 @@ use wire::messages::share_acknowledge_response::{PartitionData, ShareAcknowledge
 use wire::messages::{IncrementalAlterConfigsRequest, ShareAcknowledgeRequest, ShareAcknowledgeResponse};
 use wire::{ApiKey, RequestHeader, StrBytes};
 
-use super::meddlers::{answer, replace};
-use super::{assert_found_among_all, meddler};
+use super::intercepted::{answer, replace};
+use super::{assert_found_among_all, interceptor};
 use crate::sim::fault::Fault;
 use crate::sim::promises::Rule;
-use crate::sim::tampering::Meddling;
+use crate::sim::tampering::Interception;
 
 /// The acknowledgements of a record that a member gives back, and of one that is not there.
 const RELEASE: i8 = 2;
@@ -19,7 +19,7 @@ const GAP: i8 = 0;
 fn an_acknowledgement_that_is_answered_and_dropped_is_noticed() {
     let drops = |header: &RequestHeader, body: Bytes| {
         if header.api != ApiKey::ShareAcknowledge {
-            return Meddling::Pass;
+            return Interception::Pass;
         }
         let request: ShareAcknowledgeRequest = wire::decode(header.version, body).unwrap();
         let topics = request.topics.into_iter().map(|topic| {
@@ -29,14 +29,14 @@ fn an_acknowledgement_that_is_answered_and_dropped_is_noticed() {
         });
         answer(header, ShareAcknowledgeResponse { responses: topics.collect(), ..Default::default() })
     };
-    assert_found_among_all(meddler(drops, &[Fault::CutConnections]), &[Rule::AcceptedAgain]);
+    assert_found_among_all(interceptor(drops, &[Fault::CutConnections]), &[Rule::AcceptedAgain]);
 }
 
 #[test]
 fn a_record_that_is_delivered_more_often_than_allowed_is_noticed() {
     let raises = |header: &RequestHeader, body: Bytes| {
         if header.api != ApiKey::IncrementalAlterConfigs {
-            return Meddling::Pass;
+            return Interception::Pass;
         }
         let mut request: IncrementalAlterConfigsRequest = wire::decode(header.version, body).unwrap();
         for setting in request.resources.iter_mut().flat_map(|resource| &mut resource.configs) {
@@ -46,14 +46,14 @@ fn a_record_that_is_delivered_more_often_than_allowed_is_noticed() {
         }
         replace(header, &request)
     };
-    assert_found_among_all(meddler(raises, &[Fault::CutConnections]), &[Rule::DeliveredTooOften]);
+    assert_found_among_all(interceptor(raises, &[Fault::CutConnections]), &[Rule::DeliveredTooOften]);
 }
 
 #[test]
 fn a_record_that_is_neither_accepted_nor_a_dead_letter_is_noticed() {
     let forgets = |header: &RequestHeader, body: Bytes| {
         if header.api != ApiKey::ShareAcknowledge {
-            return Meddling::Pass;
+            return Interception::Pass;
         }
         let mut request: ShareAcknowledgeRequest = wire::decode(header.version, body).unwrap();
         let partitions = request.topics.iter_mut().flat_map(|topic| &mut topic.partitions);
@@ -62,5 +62,5 @@ fn a_record_that_is_neither_accepted_nor_a_dead_letter_is_noticed() {
         }
         replace(header, &request)
     };
-    assert_found_among_all(meddler(forgets, &[Fault::CutConnections]), &[Rule::NotHandled]);
+    assert_found_among_all(interceptor(forgets, &[Fault::CutConnections]), &[Rule::NotHandled]);
 }

@@ -5,32 +5,42 @@ use model::ErrorCode;
 use wire::messages::{EndTxnRequest, FetchRequest, ProduceRequest};
 use wire::{ApiKey, RequestHeader};
 
-use super::meddlers::{answer, is_chosen, produce_response, replace};
-use super::{assert_found_among_all, meddler};
+use super::intercepted::{answer, is_chosen, produce_response, replace};
+use super::{assert_found_among_all, interceptor};
 use crate::history::Check;
 use crate::sim::fault::Fault;
 use crate::sim::promises::Rule;
-use crate::sim::tampering::Meddling;
+use crate::sim::tampering::Interception;
 
 /// Ends transactions in the other way than their producers request.
-fn reversed(commits: bool) -> impl Fn(&RequestHeader, Bytes) -> Meddling + Send + Sync + 'static {
+fn reversed(commits: bool) -> impl Fn(&RequestHeader, Bytes) -> Interception + Send + Sync + 'static {
     move |header, body| {
         if header.api != ApiKey::EndTxn {
-            return Meddling::Pass;
+            return Interception::Pass;
         }
         let request: EndTxnRequest = wire::decode(header.version, body).unwrap();
-        if request.committed == commits { replace(header, &request.with_committed(!commits)) } else { Meddling::Pass }
+        if request.committed == commits {
+            replace(header, &request.with_committed(!commits))
+        } else {
+            Interception::Pass
+        }
     }
 }
 
 #[test]
 fn an_aborted_transaction_that_is_committed_is_noticed() {
-    assert_found_among_all(meddler(reversed(false), &[Fault::CutConnections]), &[Rule::History(Check::AbortedRead)]);
+    assert_found_among_all(
+        interceptor(reversed(false), &[Fault::CutConnections]),
+        &[Rule::History(Check::AbortedRead)],
+    );
 }
 
 #[test]
 fn a_committed_transaction_that_is_aborted_is_noticed() {
-    assert_found_among_all(meddler(reversed(true), &[Fault::CutConnections]), &[Rule::History(Check::LostTransaction)]);
+    assert_found_among_all(
+        interceptor(reversed(true), &[Fault::CutConnections]),
+        &[Rule::History(Check::LostTransaction)],
+    );
 }
 
 #[test]
@@ -40,22 +50,22 @@ fn a_broker_that_shows_open_transactions_is_noticed() {
             let request: FetchRequest = wire::decode(header.version, body).unwrap();
             replace(header, &request.with_isolation_level(0))
         }
-        _ => Meddling::Pass,
+        _ => Interception::Pass,
     };
-    assert_found_among_all(meddler(shows_all, &[Fault::CutConnections]), &[Rule::History(Check::PrecommittedRead)]);
+    assert_found_among_all(interceptor(shows_all, &[Fault::CutConnections]), &[Rule::History(Check::PrecommittedRead)]);
 }
 
 #[test]
 fn a_transaction_that_lacks_an_acknowledged_batch_is_noticed() {
     let drops = |header: &RequestHeader, body: Bytes| {
         if !is_chosen(header, ApiKey::Produce) {
-            return Meddling::Pass;
+            return Interception::Pass;
         }
         let request: ProduceRequest = wire::decode(header.version, body).unwrap();
         match request.transactional_id {
             Some(_) => answer(header, produce_response(request, ErrorCode::None, 0)),
-            None => Meddling::Pass,
+            None => Interception::Pass,
         }
     };
-    assert_found_among_all(meddler(drops, &[Fault::CutConnections]), &[Rule::History(Check::TornTransaction)]);
+    assert_found_among_all(interceptor(drops, &[Fault::CutConnections]), &[Rule::History(Check::TornTransaction)]);
 }

@@ -1,5 +1,5 @@
 //! Administration while clients work: creating and deleting topics, deleting records, moving partitions, draining
-//! brokers. Each chore ends soon after the faults do.
+//! brokers. Each task ends soon after the faults do.
 
 use std::sync::Arc;
 

@@ -9,11 +9,11 @@ use wire::messages::produce_response::{PartitionProduceResponse, TopicProduceRes
 use wire::messages::{OffsetCommitRequest, OffsetCommitResponse, ProduceRequest, ProduceResponse, Request, Response};
 use wire::{ApiKey, RequestHeader};
 
-use super::{POWER_CUT, assert_found, meddler};
+use super::{POWER_CUT, assert_found, interceptor};
 use crate::history::Check;
 use crate::sim::fault::Fault;
 use crate::sim::promises::Rule;
-use crate::sim::tampering::Meddling;
+use crate::sim::tampering::Interception;
 
 /// Where a test changes only some requests of a connection, it changes one out of this many.
 const ONE_IN: i32 = 20;
@@ -24,14 +24,14 @@ pub(super) fn is_chosen(header: &RequestHeader, api: ApiKey) -> bool {
 }
 
 /// Answers a request in the broker's place, which does not get it.
-pub(super) fn answer<R: Response>(header: &RequestHeader, response: R) -> Meddling {
-    Meddling::Answer(wire::encode_response(header.version, header.correlation_id, response).unwrap())
+pub(super) fn answer<R: Response>(header: &RequestHeader, response: R) -> Interception {
+    Interception::Answer(wire::encode_response(header.version, header.correlation_id, response).unwrap())
 }
 
 /// Returns another request of the same kind for the broker.
-pub(super) fn replace<M: Request>(header: &RequestHeader, request: &M) -> Meddling {
+pub(super) fn replace<M: Request>(header: &RequestHeader, request: &M) -> Interception {
     let client = header.client_id.as_ref().map(|client| client.as_str());
-    Meddling::Replace(wire::encode_request(header.version, header.correlation_id, client, request).unwrap())
+    Interception::Replace(wire::encode_request(header.version, header.correlation_id, client, request).unwrap())
 }
 
 /// Returns the response to a Produce request, with the same error and base offset for each partition.
@@ -66,11 +66,11 @@ fn an_acknowledgement_of_what_was_never_written_is_noticed() {
         if is_chosen(header, ApiKey::Produce) {
             answer(header, produce_response(wire::decode(header.version, body).unwrap(), ErrorCode::None, 0))
         } else {
-            Meddling::Pass
+            Interception::Pass
         }
     };
     let rules = [Rule::History(Check::InconsistentOffsets), Rule::History(Check::LostWrite)];
-    assert_found(&meddler(acknowledges, &[Fault::CutConnections]), &rules);
+    assert_found(&interceptor(acknowledges, &[Fault::CutConnections]), &rules);
 }
 
 #[test]
@@ -78,7 +78,7 @@ fn a_broker_that_knows_no_producers_writes_twice() {
     // Batches lose their producer id and sequence number on the way to the broker.
     let forgets = |header: &RequestHeader, body: Bytes| {
         if header.api != ApiKey::Produce {
-            return Meddling::Pass;
+            return Interception::Pass;
         }
         let mut request: ProduceRequest = wire::decode(header.version, body).unwrap();
         for data in request.topic_data.iter_mut().flat_map(|topic| &mut topic.partition_data) {
@@ -86,7 +86,7 @@ fn a_broker_that_knows_no_producers_writes_twice() {
         }
         replace(header, &request)
     };
-    assert_found(&meddler(forgets, &[POWER_CUT, Fault::CutConnections]), &[Rule::History(Check::Duplicate)]);
+    assert_found(&interceptor(forgets, &[POWER_CUT, Fault::CutConnections]), &[Rule::History(Check::Duplicate)]);
 }
 
 fn without_producer(batch: &Bytes) -> Bytes {
@@ -106,11 +106,11 @@ fn without_producer(batch: &Bytes) -> Bytes {
 fn a_commit_that_is_answered_and_dropped_is_noticed() {
     let drops = |header: &RequestHeader, body: Bytes| {
         if !is_chosen(header, ApiKey::OffsetCommit) {
-            return Meddling::Pass;
+            return Interception::Pass;
         }
         answer(header, commit_response(wire::decode(header.version, body).unwrap()))
     };
-    assert_found(&meddler(drops, &[POWER_CUT]), &[Rule::CommitLost]);
+    assert_found(&interceptor(drops, &[POWER_CUT]), &[Rule::CommitLost]);
 }
 
 #[test]
@@ -126,10 +126,10 @@ fn a_record_that_was_rejected_and_is_read_all_the_same_is_noticed() {
                 let silent = request.with_acks(0); // so the broker does not answer
                 let passed = wire::encode_request(header.version, header.correlation_id, client, &silent).unwrap();
                 let response = wire::encode_response(header.version, header.correlation_id, rejection).unwrap();
-                Meddling::Both(passed, response)
+                Interception::Both(passed, response)
             }
-            _ => Meddling::Pass,
+            _ => Interception::Pass,
         }
     };
-    assert_found(&meddler(rejects, &[Fault::CutConnections]), &[Rule::History(Check::AbortedRead)]);
+    assert_found(&interceptor(rejects, &[Fault::CutConnections]), &[Rule::History(Check::AbortedRead)]);
 }

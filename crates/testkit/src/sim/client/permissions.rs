@@ -48,7 +48,7 @@ const DESCRIBE: i8 = 8;
 const ALLOW: i8 = 3;
 
 /// An administrator of ACLs.
-pub(crate) struct Warden {
+pub(crate) struct AclAdmin {
     context: Context,
     contacts: Contacts,
     rng: Rng,
@@ -61,9 +61,9 @@ pub(crate) struct Warden {
     may_be_granted_late: bool,
 }
 
-impl Warden {
-    pub(crate) fn new(context: &Context) -> Warden {
-        Warden {
+impl AclAdmin {
+    pub(crate) fn new(context: &Context) -> AclAdmin {
+        AclAdmin {
             context: context.clone(),
             contacts: Contacts::new(context, "warden"),
             rng: context.world.rng(),

@@ -23,7 +23,7 @@ use crate::sim::topics::SimPartition;
 use crate::sim::world::Phase;
 
 /// The name of the share group. A run has at most one.
-pub(crate) const SHARERS: &str = "sharers";
+pub(crate) const SHARE_CONSUMERS: &str = "sharers";
 
 /// Settings of all brokers, as `key=value`. Their short times let locks and sessions end within a short run.
 pub(crate) const SHARE_SETTINGS: [&str; 6] = [
@@ -51,7 +51,7 @@ const REJECT: i8 = 3;
 const POISON_EVERY: i64 = 41;
 
 /// A member of the share group.
-pub(crate) struct Sharer {
+pub(crate) struct ShareConsumer {
     context: Context,
     contacts: Contacts,
     name: String,
@@ -99,10 +99,10 @@ impl Ack {
     }
 }
 
-impl Sharer {
-    pub(crate) fn new(context: &Context, number: usize, places: Vec<SimPartition>) -> Sharer {
-        let name = format!("{SHARERS}/{number}");
-        Sharer {
+impl ShareConsumer {
+    pub(crate) fn new(context: &Context, number: usize, places: Vec<SimPartition>) -> ShareConsumer {
+        let name = format!("{SHARE_CONSUMERS}/{number}");
+        ShareConsumer {
             context: context.clone(),
             contacts: Contacts::new(context, &name),
             name,
@@ -166,11 +166,11 @@ impl Sharer {
 
     /// Sends a heartbeat with a member epoch, and applies the response. It is repeated soon if there is none.
     async fn heartbeat(&mut self, epoch: i32) {
-        let Some(address) = self.contacts.coordinator(SHARERS).await else { return };
+        let Some(address) = self.contacts.coordinator(SHARE_CONSUMERS).await else { return };
         let names: BTreeSet<&str> = self.places.iter().map(|place| place.topic.name.as_str()).collect();
         let names = names.into_iter().map(|name| TopicName(text(name)));
         let request = ShareGroupHeartbeatRequest::default()
-            .with_group_id(group_id(SHARERS))
+            .with_group_id(group_id(SHARE_CONSUMERS))
             .with_member_id(text(&self.id()))
             .with_member_epoch(epoch)
             .with_subscribed_topic_names((epoch == JOIN || self.must_report).then(|| names.collect()));
@@ -245,7 +245,7 @@ impl Sharer {
         });
         let records = *self.rng.pick(&[1, 10, 500]);
         let request = ShareFetchRequest {
-            group_id: Some(text(SHARERS)),
+            group_id: Some(text(SHARE_CONSUMERS)),
             member_id: Some(text(&self.id())),
             share_session_epoch: epoch,
             max_wait_ms: 300,
@@ -306,7 +306,7 @@ impl Sharer {
             AcknowledgeTopic::default().with_topic_id(place.topic.id.0).with_partitions(vec![partition])
         });
         let request = ShareAcknowledgeRequest {
-            group_id: Some(text(SHARERS)),
+            group_id: Some(text(SHARE_CONSUMERS)),
             member_id: Some(text(&self.id())),
             share_session_epoch: epoch,
             topics: partitions.collect(),

@@ -5,21 +5,21 @@ use wire::messages::delete_acls_response::DeleteAclsFilterResult;
 use wire::messages::{DeleteAclsRequest, DeleteAclsResponse};
 use wire::{ApiKey, RequestHeader};
 
-use super::meddlers::answer;
-use super::{assert_found_among_all, meddler};
+use super::intercepted::answer;
+use super::{assert_found_among_all, interceptor};
 use crate::sim::fault::Fault;
 use crate::sim::promises::Rule;
-use crate::sim::tampering::Meddling;
+use crate::sim::tampering::Interception;
 
 #[test]
 fn a_right_that_is_revoked_only_in_words_is_noticed() {
     let revokes_nothing = |header: &RequestHeader, body: Bytes| {
         if header.api != ApiKey::DeleteAcls {
-            return Meddling::Pass;
+            return Interception::Pass;
         }
         let request: DeleteAclsRequest = wire::decode(header.version, body).unwrap();
         let results = request.filters.iter().map(|_| DeleteAclsFilterResult::default()).collect();
         answer(header, DeleteAclsResponse::default().with_filter_results(results))
     };
-    assert_found_among_all(meddler(revokes_nothing, &[Fault::CutConnections]), &[Rule::RightNotRevoked]);
+    assert_found_among_all(interceptor(revokes_nothing, &[Fault::CutConnections]), &[Rule::RightNotRevoked]);
 }

@@ -16,7 +16,7 @@ use crate::sim::promises::Rule;
 
 /// The broken promise of a disk. Some variants have a text: they concern only files whose path contains it.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Lie {
+pub(super) enum Defect {
     /// It reports a sync that it did not make.
     NotSynced(&'static str),
     /// It reports a sync, and makes it a little later.
@@ -33,43 +33,49 @@ pub(super) enum Lie {
     GarblesArrivals,
 }
 
-struct Liar {
+struct FaultyDisk {
     disk: SimDisk,
-    lie: Lie,
+    defect: Defect,
     was_full: AtomicBool,
 }
 
-struct LyingFile {
+struct FaultyFile {
     file: Arc<dyn File>,
-    /// `None` if the lie does not concern this file.
-    lie: Option<Lie>,
+    /// `None` if the defect does not concern this file.
+    defect: Option<Defect>,
 }
 
 /// Returns disks that break a promise, for all brokers.
-pub(super) fn liar(lie: Lie) -> impl Fn(i32, SimDisk) -> Arc<dyn Disk> + Send + Sync + 'static {
-    liars_of(|_| true, lie)
+pub(super) fn faulty_disks(defect: Defect) -> impl Fn(i32, SimDisk) -> Arc<dyn Disk> + Send + Sync + 'static {
+    faulty_disks_of(|_| true, defect)
 }
 
 /// Returns disks that break a promise, for some brokers.
-pub(super) fn liars_of(
-    lies: impl Fn(i32) -> bool + Send + Sync + 'static,
-    lie: Lie,
+pub(super) fn faulty_disks_of(
+    is_faulty: impl Fn(i32) -> bool + Send + Sync + 'static,
+    defect: Defect,
 ) -> impl Fn(i32, SimDisk) -> Arc<dyn Disk> + Send + Sync + 'static {
     move |broker, disk| {
-        if lies(broker) { Arc::new(Liar { disk, lie, was_full: AtomicBool::new(false) }) } else { Arc::new(disk) }
+        if is_faulty(broker) {
+            Arc::new(FaultyDisk { disk, defect, was_full: AtomicBool::new(false) })
+        } else {
+            Arc::new(disk)
+        }
     }
 }
 
-impl Disk for Liar {
+impl Disk for FaultyDisk {
     fn open(&self, path: &Path, how: Open) -> io::Result<Arc<dyn File>> {
         let file = self.disk.open(path, how)?;
         let here = |part: &str| path.to_string_lossy().contains(part);
-        let lie = match self.lie {
-            Lie::NotSynced(part) | Lie::SyncedLater(part) | Lie::Garbles(part) => here(part).then_some(self.lie),
-            Lie::GarblesArrivals => (here(".log") && has_arrived(path)).then_some(Lie::Garbles("")),
-            lie => Some(lie),
+        let defect = match self.defect {
+            Defect::NotSynced(part) | Defect::SyncedLater(part) | Defect::Garbles(part) => {
+                here(part).then_some(self.defect)
+            }
+            Defect::GarblesArrivals => (here(".log") && has_arrived(path)).then_some(Defect::Garbles("")),
+            defect => Some(defect),
         };
-        Ok(Arc::new(LyingFile { file, lie }))
+        Ok(Arc::new(FaultyFile { file, defect }))
     }
 
     fn create_dir_all(&self, path: &Path) -> io::Result<()> {
@@ -101,8 +107,8 @@ impl Disk for Liar {
     }
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
-        match self.lie {
-            Lie::NamesNotSynced => Ok(()),
+        match self.defect {
+            Defect::NamesNotSynced => Ok(()),
             _ => self.disk.sync_dir(dir),
         }
     }
@@ -110,7 +116,7 @@ impl Disk for Liar {
     fn available_bytes(&self, dir: &Path) -> io::Result<u64> {
         const A_LOT: u64 = 1 << 30; // without a capacity limit, the simulated disk reports more
         let bytes = self.disk.available_bytes(dir)?;
-        if matches!(self.lie, Lie::FullForEver) && bytes < A_LOT {
+        if matches!(self.defect, Defect::FullForEver) && bytes < A_LOT {
             self.was_full.store(true, Ordering::Relaxed);
         }
         Ok(if self.was_full.load(Ordering::Relaxed) { 0 } else { bytes })
@@ -129,7 +135,7 @@ fn has_arrived(path: &Path) -> bool {
     dir.is_some_and(|dir| dir.split_once('-').is_some_and(|(_, rest)| rest.len() > TOPIC_ID_CHARS))
 }
 
-impl File for LyingFile {
+impl File for FaultyFile {
     fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
         self.file.read_at(buf, offset)
     }
@@ -137,7 +143,7 @@ impl File for LyingFile {
     fn write_all_at(&self, parts: &[IoSlice<'_>], offset: u64) -> io::Result<()> {
         self.file.write_all_at(parts, offset)?;
         let len: usize = parts.iter().map(|part| part.len()).sum();
-        if matches!(self.lie, Some(Lie::Garbles(_))) && len > 0 {
+        if matches!(self.defect, Some(Defect::Garbles(_))) && len > 0 {
             let last = parts.iter().flat_map(|part| part.last()).next_back().copied().unwrap_or_default();
             self.file.write_all_at(&[IoSlice::new(&[!last])], offset + len as u64 - 1)?;
         }
@@ -145,9 +151,9 @@ impl File for LyingFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        match self.lie {
-            Some(Lie::NotSynced(_)) => Ok(()),
-            Some(Lie::SyncedLater(_)) => {
+        match self.defect {
+            Some(Defect::NotSynced(_)) => Ok(()),
+            Some(Defect::SyncedLater(_)) => {
                 let file = self.file.clone();
                 tokio::spawn(async move {
                     tokio::time::sleep(Duration::from_millis(100)).await;
@@ -155,7 +161,7 @@ impl File for LyingFile {
                 });
                 Ok(())
             }
-            Some(Lie::NoSyncFails) => self.file.sync_data().or(Ok(())),
+            Some(Defect::NoSyncFails) => self.file.sync_data().or(Ok(())),
             _ => self.file.sync_data(),
         }
     }
@@ -188,38 +194,38 @@ impl File for LyingFile {
 #[test]
 fn a_journal_that_is_never_synced_cannot_be_started_from_and_nothing_is_left_to_read() {
     let rules = [Rule::Unavailable, Rule::History(Check::Unseen)];
-    assert_found(&with_disks(liar(Lie::NotSynced("journal/")), &[POWER_CUT]), &rules);
+    assert_found(&with_disks(faulty_disks(Defect::NotSynced("journal/")), &[POWER_CUT]), &rules);
 }
 
 #[test]
 fn an_answer_before_the_sync_loses_what_was_acknowledged() {
-    assert_found(&with_disks(liar(Lie::SyncedLater("journal/")), &[POWER_CUT]), &LOSS);
+    assert_found(&with_disks(faulty_disks(Defect::SyncedLater("journal/")), &[POWER_CUT]), &LOSS);
 }
 
 #[test]
 fn segments_that_a_checkpoint_does_not_sync_lose_what_was_acknowledged() {
     // The journal has already deleted the entries that these files should hold.
-    let unsynced = with_disks(liar(Lie::NotSynced("topics/")), &[POWER_CUT]);
+    let unsynced = with_disks(faulty_disks(Defect::NotSynced("topics/")), &[POWER_CUT]);
     assert_found(&unsynced, &[Rule::NotHealed]);
 }
 
 #[test]
 fn a_manifest_that_is_not_synced_is_missed_at_the_start() {
-    assert_found(&with_disks(liar(Lie::NotSynced("groups/")), &[POWER_CUT]), &[Rule::Unavailable]);
+    assert_found(&with_disks(faulty_disks(Defect::NotSynced("groups/")), &[POWER_CUT]), &[Rule::Unavailable]);
 }
 
 #[test]
 fn names_that_are_not_synced_lose_files() {
-    assert_found(&with_disks(liar(Lie::NamesNotSynced), &[POWER_CUT]), &[Rule::EndWentBack]);
+    assert_found(&with_disks(faulty_disks(Defect::NamesNotSynced), &[POWER_CUT]), &[Rule::EndWentBack]);
 }
 
 #[test]
 fn going_on_after_a_failed_sync_loses_what_was_acknowledged() {
     let failing = [Fault::FailedSync("journal/"), POWER_CUT];
-    assert_found(&with_disks(liar(Lie::NoSyncFails), &failing), &LOSS);
+    assert_found(&with_disks(faulty_disks(Defect::NoSyncFails), &failing), &LOSS);
 }
 
 #[test]
 fn a_broker_that_stays_read_only_after_a_full_disk_has_not_healed() {
-    assert_found(&with_disks(liar(Lie::FullForEver), &[Fault::FullDisk]), &[Rule::NotHealed]);
+    assert_found(&with_disks(faulty_disks(Defect::FullForEver), &[Fault::FullDisk]), &[Rule::NotHealed]);
 }
