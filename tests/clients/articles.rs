@@ -55,7 +55,7 @@ fn the_string_of_article_004_is_rejected_by_kafkajs_itself() {
 /// The application of article 000. All messages of both producers arrive in order, and none is missing after the
 /// consumer was offline.
 #[test]
-fn the_queue_of_article_000_keeps_its_messages_while_the_consumer_is_away() {
+fn the_queue_of_article_000_keeps_its_messages_while_the_consumer_is_offline() {
     let broker = TestBroker::with_defaults();
     let topic = unique("messages");
     let part = |name: &str| {

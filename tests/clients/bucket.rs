@@ -116,7 +116,7 @@ fn consumers_read_from_the_bucket_what_has_left_the_disk() {
 }
 
 #[test]
-fn a_killed_broker_and_a_bucket_that_was_away_lose_nothing() {
+fn a_killed_broker_and_a_bucket_that_was_offline_lose_nothing() {
     let s3 = S3::start();
     let mut broker = s3.broker().start().unwrap();
     let at = |broker: &Broker| TestBroker::Elsewhere(broker.address());
@@ -248,7 +248,7 @@ fn count_words(broker: &Broker, counts: usize) -> Vec<String> {
 }
 
 #[test]
-fn kafka_streams_and_an_open_transaction_go_on_over_a_restored_broker() {
+fn kafka_streams_and_an_open_transaction_continue_over_a_restored_broker() {
     let s3 = S3::start();
     let launch = s3.broker().http(Some("127.0.0.1:0")).set("default.remote.storage.enable", true);
     let mut broker = launch.clone().start().unwrap();

@@ -11,7 +11,7 @@ use wire::messages::{DescribeTopicPartitionsRequest, TopicName};
 use crate::java_cluster::{metadata, send_request, start, wait_until};
 
 #[test]
-fn a_broker_that_is_away_is_named_offline_and_what_it_led_alone_keeps_its_epoch() {
+fn a_broker_that_is_offline_is_reported_so_and_what_it_led_alone_keeps_its_epoch() {
     let mut cluster = start();
     let (shared, alone) = (unique("shared"), unique("alone"));
     create_replicated_topic(&cluster.addresses(), &shared, 1, 3);

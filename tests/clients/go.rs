@@ -19,7 +19,7 @@ fn a_franz_go_consumer_starts_anywhere_seeks_pauses_and_returns_to_its_commit() 
 }
 
 #[test]
-fn a_franz_go_consumer_finds_topics_that_appear_and_reads_one_that_was_made_anew() {
+fn a_franz_go_consumer_finds_topics_that_appear_and_reads_one_that_was_recreated() {
     walk("franz", "topics");
 }
 

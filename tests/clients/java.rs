@@ -47,7 +47,7 @@ fn the_console_consumer_prints_what_the_console_producer_was_given() {
 }
 
 #[test]
-fn a_console_group_goes_on_where_it_left_and_is_listed_and_described() {
+fn a_console_group_resumes_where_it_left_and_is_listed_and_described() {
     let broker = TestBroker::new();
     let mut tools = Tools::new(&broker);
     let (topic, group) = (unique("console-group"), unique("console-readers"));

@@ -76,7 +76,7 @@ fn start_connect(broker: &TestBroker, folder: &Path, topic: &str, sink: &str) ->
 }
 
 #[test]
-fn connect_copies_a_file_through_a_topic_and_goes_on_where_it_stopped() {
+fn connect_copies_a_file_through_a_topic_and_resumes_where_it_stopped() {
     let broker = TestBroker::new();
     let (topic, sink) = (unique("lines"), unique("sink"));
     let folder = tempfile::tempdir().unwrap();

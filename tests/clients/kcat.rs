@@ -50,7 +50,7 @@ fn kcat_finds_offsets_by_timestamp() {
 }
 
 #[test]
-fn a_kcat_group_goes_on_where_it_left() {
+fn a_kcat_group_resumes_where_it_left() {
     let broker = TestBroker::new();
     let (topic, group) = (unique("kcat-group"), unique("readers"));
     let read = || {

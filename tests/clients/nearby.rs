@@ -251,7 +251,7 @@ fn read(consumer: &BaseConsumer<ReadsFrom>, count: usize, from: usize) -> Vec<Ow
 }
 
 #[test]
-fn librdkafka_reads_in_its_rack_goes_on_at_the_leader_when_that_replica_dies_and_comes_back() {
+fn librdkafka_reads_in_its_rack_continues_at_the_leader_when_that_replica_dies_and_comes_back() {
     let mut nearby = ClusterInRacks::start(100);
     let mut config = config(&nearby.cluster.addresses());
     config.set("group.id", "none").set("client.rack", nearby.rack()).set("statistics.interval.ms", "100");
@@ -273,7 +273,7 @@ fn librdkafka_reads_in_its_rack_goes_on_at_the_leader_when_that_replica_dies_and
 }
 
 #[test]
-fn kafkas_consumer_reads_in_its_rack_and_goes_on_at_the_leader_when_that_replica_dies() {
+fn kafkas_consumer_reads_in_its_rack_and_continues_at_the_leader_when_that_replica_dies() {
     let mut nearby = ClusterInRacks::start(100);
     let (bootstrap, rack) = (nearby.cluster.addresses(), format!("client.rack={}", nearby.rack()));
     let mut reader = kafka_tool("consumer.ConsoleConsumer")

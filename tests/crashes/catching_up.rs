@@ -25,7 +25,7 @@ const MISSED_BYTES: usize = 24 << 20;
 const STEP: usize = 200;
 
 #[test]
-fn a_broker_with_an_empty_disk_and_one_that_was_away_for_long_are_brought_up_to_date_under_load() {
+fn a_broker_with_an_empty_disk_and_one_that_was_offline_for_long_are_brought_up_to_date_under_load() {
     let _alone = alone();
     let launch = Broker::launch().set("group.initial.rebalance.delay.ms", 0).set("broker.session.timeout.ms", 2000);
     let launch = launch.set("journal.file.bytes", 1 << 20).set("journal.checkpoint.bytes", CHECKPOINT_BYTES);

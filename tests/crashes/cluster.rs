@@ -154,7 +154,7 @@ fn the_command_line_finds_who_leads_in_the_place_of_a_broker_that_has_just_died(
 }
 
 #[test]
-fn the_command_line_goes_on_without_a_broker_that_froze() {
+fn the_command_line_continues_without_a_broker_that_froze() {
     const RECORDS: usize = 100;
     let _alone = alone();
     let mut cluster = Cluster::start(BROKERS).unwrap();

@@ -48,7 +48,7 @@ fn wait_for_progress(cluster: &Cluster, load: &Load, when: &str) {
 }
 
 #[test]
-fn a_broker_with_corruption_in_its_journal_or_its_manifests_comes_back_by_itself_under_load() {
+fn a_broker_with_corruption_in_its_journal_or_its_manifests_recovers_automatically_under_load() {
     let _alone = alone();
     // The third broker takes no checkpoint, so the marked record stays in its journal.
     let small = launch().set("journal.file.bytes", 1 << 20).set("journal.checkpoint.bytes", CHECKPOINT_BYTES);

@@ -88,7 +88,7 @@ fn admin(address: &str) -> AdminClient<DefaultClientContext> {
 }
 
 #[test]
-fn on_a_full_disk_produce_is_rejected_until_a_topic_is_deleted_and_reads_go_on() {
+fn on_a_full_disk_produce_is_rejected_until_a_topic_is_deleted_and_reads_continue() {
     let disk = Tmpfs::of_mib(DISK_MIB);
     let (mut broker, mut kept) = full_broker(&disk);
     kept.check(&broker.address(), 0);
@@ -101,7 +101,7 @@ fn on_a_full_disk_produce_is_rejected_until_a_topic_is_deleted_and_reads_go_on()
 }
 
 #[test]
-fn deleting_records_makes_room_on_a_full_disk() {
+fn deleting_records_frees_space_on_a_full_disk() {
     let disk = Tmpfs::of_mib(DISK_MIB);
     let (mut broker, mut kept) = full_broker(&disk);
     let (_, end) = bounds(&broker.address(), "kept", 0);
@@ -115,7 +115,7 @@ fn deleting_records_makes_room_on_a_full_disk() {
 }
 
 #[test]
-fn a_broker_starts_on_a_full_disk_and_retention_makes_room() {
+fn a_broker_starts_on_a_full_disk_and_retention_frees_space() {
     let disk = Tmpfs::of_mib(DISK_MIB);
     let (mut broker, mut kept) = full_broker(&disk);
     broker.kill().unwrap();

@@ -106,7 +106,7 @@ fn a_journal_that_was_linked_to_the_disk_moves_there_and_other_files_stay() {
 }
 
 #[test]
-fn a_full_disk_of_the_journal_loses_nothing_and_takes_records_again_with_room() {
+fn a_full_disk_of_the_journal_loses_nothing_and_takes_records_again_with_free_space() {
     let disk = Tmpfs::of_mib(64);
     let (mut broker, mut kept) = killed_broker(launch_with(disk.path()));
     broker.restart().unwrap();

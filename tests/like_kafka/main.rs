@@ -121,7 +121,7 @@ impl Scenario {
 }
 
 #[test]
-fn kafka_gives_the_same_answers() {
+fn kafka_gives_the_same_responses() {
     let wanted = std::env::var("SCENARIO").unwrap_or_default();
     let kafka = Kafka::start();
     let (mut differing, mut seen) = (Vec::new(), BTreeSet::new());

@@ -38,7 +38,7 @@ fn a_start_takes_at_most_twelve_lines_of_the_terminal() {
 }
 
 #[test]
-fn it_serves_at_once_again_after_a_kill() {
+fn it_serves_immediately_again_after_a_kill() {
     let _alone = alone();
     let mut broker = Broker::start().unwrap();
     create_topic(&broker.address(), "kept", 10, &[]);

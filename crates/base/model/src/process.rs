@@ -184,7 +184,7 @@ mod tests {
     const HALF_A_SECOND: Duration = Duration::from_millis(500);
 
     #[tokio::test(start_paused = true)]
-    async fn a_paused_process_does_nothing_and_goes_on_where_it_was() {
+    async fn a_paused_process_does_nothing_and_resumes_where_it_was() {
         let (process, other) = (Process::default(), Process::default());
         let (count, of_other) = (counting(&process), counting(&other));
         sleep(Duration::from_secs(1) + HALF_A_SECOND).await;

@@ -143,7 +143,7 @@ async fn two_growths_of_one_topic_in_one_request_are_planned_one_after_the_other
 }
 
 #[tokio::test]
-async fn many_creators_at_once_each_get_a_topic_or_a_no() {
+async fn many_concurrent_creators_each_get_a_topic_or_a_no() {
     let node = Node::empty().await;
     let creators: Vec<_> = (0..20)
         .map(|number| {
@@ -178,7 +178,7 @@ async fn a_restart_finds_the_image_in_the_manifest_and_the_log() {
 }
 
 #[tokio::test]
-async fn no_producer_id_is_handed_out_twice() {
+async fn no_producer_id_is_issued_twice() {
     let mut node = Node::empty().await;
     let mut seen = BTreeSet::new();
     for restart in 0..3 {

@@ -128,14 +128,14 @@ fn rejected(end: &Result<(), String>, words: &str) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn brokers_with_certificates_by_one_authority_meet() {
+async fn brokers_with_certificates_by_one_ca_meet() {
     let authority = Ca::new();
     let (one, other) = (end(authority.credentials(HOST)).await, end(authority.credentials(HOST)).await);
     assert_eq!(meet(&one, &other).await, [Ok(()), Ok(())]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_broker_by_another_authority_is_rejected_at_either_end_and_both_say_why() {
+async fn a_broker_by_another_ca_is_rejected_at_either_end_and_both_say_why() {
     let (one, other) = (Ca::new(), Ca::new());
     let (ours, theirs) = (end(one.credentials(HOST)).await, end(other.credentials(HOST)).await);
     for (from, to) in [(&ours, &theirs), (&theirs, &ours)] {

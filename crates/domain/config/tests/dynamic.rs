@@ -56,7 +56,7 @@ fn a_change_that_cannot_be_is_rejected_in_kafkas_words() {
 }
 
 #[test]
-fn a_change_that_can_be_is_given_back_in_its_plain_form() {
+fn a_change_that_can_be_is_returned_in_its_plain_form() {
     for (name, value, of_all, plain) in [
         ("log.retention.ms", Some(" +77777 "), false, Some("77777")),
         ("log.retention.ms", None, false, None),

@@ -20,7 +20,7 @@ fn listeners(listen: &[&str], advertise: &[&str], set: &[&str]) -> String {
 }
 
 #[test]
-fn addresses_are_read_as_people_write_them() {
+fn addresses_are_read_as_users_write_them() {
     for (text, host, port) in [
         ("localhost:9092", "localhost", 9092),
         ("10.0.0.1:1", "10.0.0.1", 1),

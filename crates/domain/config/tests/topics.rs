@@ -115,7 +115,7 @@ fn a_compacted_topic_does_not_leave_the_bucket() {
 }
 
 #[test]
-fn values_are_given_back_as_kafka_prints_them() {
+fn values_are_returned_as_kafka_prints_them() {
     for (name, value, printed) in [
         ("retention.ms", " +5000 ", "5000"),
         ("retention.bytes", "-5", "-5"),

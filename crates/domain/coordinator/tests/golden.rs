@@ -377,7 +377,7 @@ fn groups_are_written_as_kafka_4_4_writes_them() {
 }
 
 #[test]
-fn fields_that_a_later_kafka_adds_are_passed_over() {
+fn fields_that_a_later_kafka_adds_are_skipped() {
     let golden = golden();
     let topic_id = TopicId(uuid::Uuid::from_u64_pair(1, 2));
     assert_eq!(decode_offset(&golden["offset-4-later-field"]), Ok(CommittedOffset { topic_id, ..offset() }));

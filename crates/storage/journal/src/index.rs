@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn a_truncation_within_a_run_leaves_its_head_and_the_next_push_goes_on() {
+    fn a_truncation_within_a_run_leaves_its_head_and_the_next_push_continues() {
         let mut positions = WritePositions::new();
         positions.push(1, Position(10));
         positions.truncate(3);

@@ -146,7 +146,7 @@ fn entries_that_do_not_follow_are_rejected_and_change_nothing() {
 }
 
 #[test]
-fn a_log_goes_on_after_a_purge_beyond_its_end() {
+fn a_log_continues_after_a_purge_beyond_its_end() {
     let disk = new_disk(1);
     in_one_thread(async {
         let log = journal_on(&disk).group(A);
@@ -163,7 +163,7 @@ fn a_log_goes_on_after_a_purge_beyond_its_end() {
 }
 
 #[test]
-fn a_group_that_is_forgotten_begins_anew_over_a_restart_too() {
+fn a_group_that_is_forgotten_begins_again_over_a_restart_too() {
     in_one_thread(async {
         let disk = new_disk(1);
         let journal = journal_on(&disk);
@@ -265,7 +265,7 @@ fn after_a_failed_sync_nothing_is_accepted_and_it_is_not_tried_again() {
 }
 
 #[test]
-fn on_a_full_disk_appends_wait_and_a_purge_lets_them_go_on() {
+fn on_a_full_disk_appends_wait_and_a_purge_lets_them_continue() {
     in_one_thread(async {
         let disk = new_disk(1);
         disk.set_capacity(Some(300 << 10));
@@ -293,7 +293,7 @@ fn on_a_full_disk_appends_wait_and_a_purge_lets_them_go_on() {
 }
 
 #[test]
-fn on_a_full_disk_appends_go_on_by_themselves_when_there_is_room_again() {
+fn on_a_full_disk_appends_resume_when_there_is_space_again() {
     in_one_thread(async {
         let disk = new_disk(1);
         disk.set_capacity(Some(200 << 10));

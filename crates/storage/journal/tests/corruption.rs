@@ -78,7 +78,7 @@ fn a_bad_payload_fences_its_group_and_no_other() {
 }
 
 #[test]
-fn a_group_that_gives_up_what_is_corrupt_goes_on_with_the_rest() {
+fn a_group_that_gives_up_what_is_corrupt_continues_with_the_rest() {
     let small = Options { file_bytes: 64 << 10, first_file_bytes: 64 << 10, ..Options::default() };
     let on = |journal: &Journal| journal.group(A);
     let disk = new_disk(1);

@@ -41,7 +41,7 @@ async fn append(log: GroupLog, range: std::ops::Range<u64>) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn groups_append_and_read_at_once_and_find_all_again() {
+async fn groups_append_and_read_concurrently_and_find_all_again() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("journal");
     let (journal, recovery) = open(&path, options());

@@ -288,7 +288,7 @@ fn a_name_that_could_not_be_synced_for_want_of_a_descriptor_is_synced_before_the
 }
 
 #[test]
-fn a_full_disk_rejects_a_commit_and_takes_the_next_once_there_is_room() {
+fn a_full_disk_rejects_a_commit_and_takes_the_next_once_there_is_space() {
     let disk = SimDisk::new(1);
     let (manifest, _) = open(&disk).unwrap();
     manifest.commit(vec![put("a", "1")]).unwrap();
@@ -301,7 +301,7 @@ fn a_full_disk_rejects_a_commit_and_takes_the_next_once_there_is_room() {
 }
 
 #[test]
-fn a_rewrite_that_finds_no_room_leaves_the_file_as_it_was() {
+fn a_rewrite_that_finds_no_space_leaves_the_file_as_it_was() {
     let disk = SimDisk::new(1);
     let (manifest, _) = open(&disk).unwrap();
     manifest.commit(vec![put("kept", &"x".repeat(40_000))]).unwrap();
@@ -324,7 +324,7 @@ fn keys_beyond_the_format_are_rejected() {
 }
 
 #[test]
-fn a_commit_of_any_size_is_taken_at_once_or_not_at_all() {
+fn a_commit_of_any_size_is_taken_whole_or_not_at_all() {
     let disk = SimDisk::new(1);
     let (manifest, _) = open(&disk).unwrap();
     manifest.commit(vec![put("state", "before"), put("kept", "1")]).unwrap();

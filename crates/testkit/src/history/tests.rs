@@ -50,7 +50,7 @@ fn an_unacknowledged_send_may_be_in_the_log_or_not() {
 }
 
 #[test]
-fn offsets_without_a_known_value_may_be_passed_over() {
+fn offsets_without_a_known_value_may_be_skipped() {
     let recorder = Recorder::default();
     recorder.send("producer", &at(), 1);
     recorder.acknowledged(1, 0);
@@ -229,7 +229,7 @@ fn a_transaction_that_is_read_whole_after_its_commit_has_no_findings() {
 }
 
 #[test]
-fn consumers_of_committed_records_pass_over_an_aborted_transaction() {
+fn consumers_of_committed_records_skip_an_aborted_transaction() {
     let recorder = transaction();
     recorder.aborted(7);
     for (value, offset) in [(1, 2), (2, 3)] {
@@ -264,7 +264,7 @@ fn a_value_that_is_read_before_its_producer_commits_is_a_precommitted_read() {
 }
 
 #[test]
-fn a_transaction_of_which_a_part_is_read_is_torn_even_if_its_producer_has_no_answer() {
+fn a_transaction_of_which_a_part_is_read_is_torn_even_if_its_producer_has_no_response() {
     let recorder = transaction();
     recorder.committing(7);
     poll(&recorder, "another", &[(0, 10), (1, 11)]);

@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn records_before_the_position_are_passed_over() {
+    fn records_before_the_position_are_skipped() {
         let fetched = fetched(11, [batch(10, &["a", "b"]), batch(12, &["c"])].concat()).unwrap();
         assert_eq!(values(&fetched).unwrap(), ["11=b", "12=c"]);
         assert_eq!(fetched.next_offset(), 13);
@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn corruption_names_the_partition_and_where_to_go_on() {
+    fn corruption_names_the_partition_and_where_to_continue() {
         let mut bytes = batch(5, &["a", "b"]);
         let last = bytes.len() - 1;
         bytes[last] ^= 1;

@@ -64,7 +64,7 @@ async fn an_address_that_was_never_reached_is_not_retried() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_first_address_that_answers_is_enough() {
+async fn the_first_address_that_responds_is_enough() {
     let broker = TestBroker::start().await;
     let bootstrap = vec![nobody().await, broker.address.clone()];
     assert!(Client::new(bootstrap, Options::default()).topics().await.unwrap().is_empty());
@@ -95,7 +95,7 @@ async fn a_server_with_another_protocol_is_recognized() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_that_never_answers_is_given_up() {
+async fn a_server_that_never_responds_is_given_up() {
     let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address: HostPort = silent.local_addr().unwrap().to_string().parse().unwrap();
     let options = Options { timeout: Duration::from_millis(100), ..Options::default() };

@@ -114,7 +114,7 @@ async fn a_record_that_is_too_large_is_rejected_and_those_before_it_are_kept() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_partition_that_is_not_there_is_rejected_at_once() {
+async fn a_partition_that_is_not_there_is_rejected_immediately() {
     let broker = TestBroker::start().await;
     let client = broker.client();
     let topic = create(&client, "t", 3, &[]).await;

@@ -94,7 +94,7 @@ async fn reading_ends_when_the_topic_is_deleted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn several_topics_are_read_at_once() {
+async fn several_topics_are_read_concurrently() {
     let broker = TestBroker::start().await;
     let client = broker.client();
     let mut topics = Vec::new();

@@ -57,7 +57,7 @@ fn names_and_versions_of_client_software_are_checked_from_version_3() {
 }
 
 #[test]
-fn a_client_that_means_another_broker_must_bootstrap_anew() {
+fn a_client_that_means_another_broker_must_bootstrap_again() {
     let meaning = |cluster: Option<&'static str>, node_id| ApiVersionsRequest {
         cluster_id: cluster.map(StrBytes::from_static_str),
         node_id,

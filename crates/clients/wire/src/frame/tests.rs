@@ -68,7 +68,7 @@ fn room_is_never_much_more_than_what_arrived() {
 }
 
 #[test]
-fn a_length_out_of_bounds_is_rejected_at_once() {
+fn a_length_out_of_bounds_is_rejected_immediately() {
     for announced in [-1, i32::MIN, 1001, i32::MAX] {
         let mut reader = FrameReader::new(1000);
         reader.buffer().extend_from_slice(&announced.to_be_bytes());

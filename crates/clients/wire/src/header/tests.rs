@@ -29,7 +29,7 @@ fn a_header_that_is_not_flexible_has_no_tags() {
 }
 
 #[test]
-fn unknown_tags_of_a_header_are_passed_over_within_bounds() {
+fn unknown_tags_of_a_header_are_skipped_within_bounds() {
     let start = [0, 3, 0, 12, 0, 0, 0, 9, 0xff, 0xff];
     let (_, body) = header_of(&[&start[..], &[2, 0, 1, 0xbb, 7, 0, 0xaa]].concat());
     assert_eq!(body, [0xaa][..]);

@@ -114,7 +114,7 @@ fn golden() -> Vec<(CommandResponse, &'static [u8])> {
 }
 
 #[test]
-fn answers_hold_these_bytes() {
+fn responses_hold_these_bytes() {
     for (answer, bytes) in golden() {
         let written = answer.encode();
         assert_eq!(written.escape_ascii().to_string(), bytes.escape_ascii().to_string(), "{answer:?}");
@@ -123,7 +123,7 @@ fn answers_hold_these_bytes() {
 }
 
 #[test]
-fn an_answer_cut_short_anywhere_is_an_error() {
+fn a_response_cut_short_anywhere_is_an_error() {
     for (_, bytes) in golden() {
         for end in 0..bytes.len() {
             CommandResponse::decode(&bytes[..end]).unwrap_err();
@@ -132,7 +132,7 @@ fn an_answer_cut_short_anywhere_is_an_error() {
 }
 
 #[test]
-fn answers_of_a_newer_build_are_rejected_with_the_reason() {
+fn responses_of_a_newer_build_are_rejected_with_the_reason() {
     let rejected = |answer: &[u8]| CommandResponse::decode(answer).unwrap_err().to_string();
     let newer = "a controller's answer has format version 2, this build reads up to 1: start a newer build";
     assert_eq!(rejected(&[2, 1, 0x80]), newer);

@@ -147,7 +147,7 @@ fn a_cluster_is_bootstrapped_once() {
 }
 
 #[test]
-fn each_topic_of_a_command_stands_or_falls_by_itself() {
+fn each_topic_of_a_command_succeeds_or_fails_independently() {
     let mut trial = Trial::with_brokers(1);
     let results = trial.create(vec![
         topic("orders", 1, &[1, 2, 1]),
@@ -189,7 +189,7 @@ fn names_that_share_a_metric_collide_until_the_first_is_deleted() {
 }
 
 #[test]
-fn a_late_delete_does_not_hit_the_topic_created_anew() {
+fn a_late_delete_does_not_hit_the_topic_recreated() {
     let mut trial = Trial::with_brokers(1);
     trial.create(vec![topic("orders", 1, &[1, 1])]);
     assert_eq!(trial.delete(&[id(1), id(1)]), [Ok(name("orders")), Err(ErrorCode::UnknownTopicId)]);
@@ -256,7 +256,7 @@ fn a_topics_settings_live_and_die_with_it() {
 }
 
 #[test]
-fn producer_ids_are_handed_out_once() {
+fn producer_ids_are_issued_once() {
     let mut trial = Trial::with_brokers(1);
     let allocate =
         |broker, count| Command::AllocateProducerIds(AllocateProducerIds { broker: BrokerId(broker), count });

@@ -228,7 +228,7 @@ fn an_entry_cut_short_anywhere_is_an_error() {
 }
 
 #[test]
-fn a_field_of_a_newer_build_is_passed_over() {
+fn a_field_of_a_newer_build_is_skipped() {
     #[derive(Serialize)]
     struct Newer {
         topics: Vec<TopicId>,

@@ -75,7 +75,7 @@ fn new_partitions_fill_the_emptiest_shard() {
 }
 
 #[test]
-fn an_internal_topic_counts_on_brokers_that_are_away() {
+fn an_internal_topic_counts_on_brokers_that_are_offline() {
     let mut draft = cluster(&[None; 3]);
     fence(&mut draft, 2);
     fence(&mut draft, 3);
@@ -131,7 +131,7 @@ fn more_replicas_than_brokers_are_rejected_in_kafkas_words() {
 }
 
 #[test]
-fn partitions_avoid_leaders_that_are_away_as_long_as_there_are_others() {
+fn partitions_avoid_leaders_that_are_offline_as_long_as_there_are_others() {
     let mut draft = with_shards(cluster(&[None, None]), &spread(1, 1), 2);
     fence(&mut draft, 1);
     let leads = |draft: &Draft| -> BTreeSet<_> {
@@ -308,7 +308,7 @@ fn a_few_partitions_go_to_as_many_leaders() {
 }
 
 #[test]
-fn a_replication_factor_that_needs_a_broker_that_is_away_has_it_as_a_follower() {
+fn a_replication_factor_that_needs_a_broker_that_is_offline_has_it_as_a_follower() {
     let mut draft = cluster(&[None, None, None]);
     fence(&mut draft, 2);
     let draft = with_shards(draft, &spread(1, 3), 1);

@@ -63,7 +63,7 @@ async fn a_command_that_was_not_sent_goes_to_the_next_leader() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_command_whose_answer_is_lost_is_not_sent_again() {
+async fn a_command_whose_response_is_lost_is_not_sent_again() {
     let cluster = Cluster::start().await;
     let follower = cluster.at(cluster.follower().await);
     follower.create_topics(vec![spec("first")]).await.unwrap();
@@ -78,7 +78,7 @@ async fn a_command_whose_answer_is_lost_is_not_sent_again() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn producer_ids_are_asked_for_again_when_an_answer_is_lost_and_never_twice_the_same() {
+async fn producer_ids_are_asked_for_again_when_a_response_is_lost_and_never_twice_the_same() {
     let mut cluster = Cluster::start().await;
     let mut seen = BTreeSet::new();
     for round in 0..3 {

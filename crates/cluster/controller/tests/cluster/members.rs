@@ -78,7 +78,7 @@ async fn with_a_newcomer() -> (Cluster, Controller, SimDisk) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_member_whose_disk_is_full_takes_the_image_once_there_is_room() {
+async fn a_member_whose_disk_is_full_takes_the_image_once_there_is_space() {
     let (cluster, leader, disk) = with_a_newcomer().await;
     disk.set_capacity(Some(0));
     let joining = cluster.at(4);

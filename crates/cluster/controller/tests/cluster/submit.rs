@@ -63,7 +63,7 @@ async fn creators_of_one_topic_at_all_brokers_make_it_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn no_producer_id_is_handed_out_by_two_brokers() {
+async fn no_producer_id_is_issued_by_two_brokers() {
     let cluster = Cluster::start().await;
     let mut seen = BTreeSet::new();
     for _ in 0..1100 {

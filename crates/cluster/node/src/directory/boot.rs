@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_machine_that_was_started_anew_before_a_clean_stop_has_lost_power() {
+    fn only_a_machine_that_was_restarted_before_a_clean_stop_has_lost_power() {
         let disk = SimDisk::new(1);
         let dir = Path::new("data");
         disk.create_dir_all(dir).unwrap();

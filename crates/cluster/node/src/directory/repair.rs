@@ -197,7 +197,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_replica_that_waits_to_be_trusted_goes_on_once_its_loss_is_accepted() {
+    async fn a_replica_that_waits_to_be_trusted_continues_once_its_loss_is_accepted() {
         let (disk, executor) = (Arc::new(SimDisk::new(1)), Arc::new(Inline));
         let env = Env { executor: executor.clone(), disk: disk.clone(), ..Env::real() };
         let (dir, group) = (Path::new("data"), RaftGroupId(7));

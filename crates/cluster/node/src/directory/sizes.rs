@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn a_small_file_system_is_left_most_of_its_room() {
+    fn a_small_file_system_is_left_most_of_its_space() {
         let config = BrokerConfig::default();
         assert_eq!(sizes(&config, 1 << 20), [256, 64, 64]);
         assert_eq!(sizes(&config, 2048), [256, 64, 64]);

@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn small_steps_are_followed_at_once_and_jumps_once_they_have_lasted() {
+    fn small_steps_are_followed_immediately_and_jumps_once_they_have_lasted() {
         assert_eq!(errors(&[(0, 0), (1, 9000), (2, 18_000)]), [0, 9000, 18_000]);
         for jump in [MONTH_MS, -MONTH_MS] {
             assert_eq!(errors(&[(0, 0), (400, jump), (700, jump), (701, jump)]), [0, 0, jump, jump]);

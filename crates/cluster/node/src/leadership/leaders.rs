@@ -252,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_tells_anew_who_keeps_up() {
+    fn a_leader_tells_again_who_keeps_up() {
         let leaders = Leaders::default();
         says(&leaders, 2, 7, 5, &[1, 2]);
         says(&leaders, 2, 7, 5, &[2]);

@@ -72,7 +72,7 @@ async fn calls_of_a_lane_arrive_in_the_order_in_which_they_were_made() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_slow_call_does_not_hold_up_those_behind_it() {
+async fn a_slow_call_does_not_block_those_behind_it() {
     let network = Network::new();
     let (first, second) = pair(&network).await;
     let slow = first.peers.call(second.id, SLEEP, Urgency::Bulk, text(3000));
@@ -122,7 +122,7 @@ async fn the_words_of_a_rejection_come_back() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_call_to_whom_there_is_no_connection_fails_at_once() {
+async fn a_call_to_whom_there_is_no_connection_fails_immediately() {
     let network = Network::new();
     let (first, second) = pair(&network).await;
     let call = |to: BrokerId| first.peers.call(to, ECHO, Urgency::Urgent, Message::default());

@@ -11,7 +11,7 @@ use crate::peers::support::service::{ECHO, WAIT};
 use crate::peers::support::{Plan, pair, start};
 
 #[tokio::test(start_paused = true)]
-async fn brokers_that_start_together_are_connected_at_once() {
+async fn brokers_that_start_together_are_connected_immediately() {
     let (network, began) = (Network::new(), Instant::now());
     let nodes = start(&network, [1, 2, 3]);
     for node in &nodes {
@@ -23,7 +23,7 @@ async fn brokers_that_start_together_are_connected_at_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_broker_that_starts_later_is_not_waited_for_and_connects_by_itself() {
+async fn a_broker_that_starts_later_is_not_waited_for_and_connects_automatically() {
     let network = Network::new();
     let mut nodes = start(&network, [1, 2]);
     let third = Plan::of(3).start(&network);
@@ -44,7 +44,7 @@ async fn a_broker_that_starts_later_is_not_waited_for_and_connects_by_itself() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_broker_is_away_since_its_last_connection_however_often_it_is_dialled_meanwhile() {
+async fn a_broker_is_offline_since_its_last_connection_however_often_it_is_dialled_meanwhile() {
     let network = Network::new();
     let nodes = start(&network, [1, 2]);
     nodes[0].up(&nodes[1]).await;
@@ -118,7 +118,7 @@ async fn no_call_is_lost_while_two_connections_become_one() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_connection_that_breaks_is_made_anew_and_its_calls_are_told() {
+async fn a_connection_that_breaks_is_reopened_and_its_calls_are_told() {
     let network = Network::new();
     let (first, second) = pair(&network).await;
     let call = first.peers.call(second.id, WAIT, Urgency::Bulk, Message::default());
@@ -168,7 +168,7 @@ async fn a_broker_that_runs_late_itself_has_time_limit_with_a_silent_one() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_process_that_dies_is_known_to_be_gone_at_once() {
+async fn a_process_that_dies_is_known_to_be_gone_immediately() {
     let network = Network::new();
     let (first, second) = pair(&network).await;
     let began = Instant::now();

@@ -24,7 +24,7 @@ async fn write(broker: &Broker, count: usize, bytes: usize) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn several_appends_are_on_their_way_at_once() {
+async fn several_appends_are_in_flight_together() {
     let cluster = Cluster::start().await;
     let (leader, _) = cluster.leader().await;
     cluster.board.delay(Duration::from_millis(20));
@@ -43,7 +43,7 @@ async fn several_appends_are_on_their_way_at_once() {
 
 /// The leader's cache is small, so most entries are only in its files.
 #[tokio::test(start_paused = true)]
-async fn a_follower_that_was_away_is_fed_from_the_files_piece_by_piece() {
+async fn a_follower_that_was_offline_is_fed_from_the_files_piece_by_piece() {
     let cluster = Cluster::start().await;
     let (leader, _) = cluster.leader().await;
     let away = leader % 3 + 1;

@@ -83,7 +83,7 @@ async fn a_checkpoint_leaves_in_every_journal_what_one_member_lacks() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_journal_keeps_no_more_than_it_may_for_a_member_that_is_away() {
+async fn a_journal_keeps_no_more_than_it_may_for_a_member_that_is_offline() {
     // Room for two files, one of them being written.
     let mut cluster = Cluster::retaining(1, 3, 128 << 10).await;
     let (leader, _) = cluster.leader().await;
@@ -124,7 +124,7 @@ async fn a_journal_keeps_no_more_than_it_may_for_a_member_that_is_slow() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_that_cannot_read_old_entries_goes_on_and_offers_its_state() {
+async fn a_leader_that_cannot_read_old_entries_continues_and_offers_its_state() {
     let mut cluster = Cluster::retaining(1, 3, PLENTY).await;
     let (leader, before) = cluster.leader().await;
     let away = leader % 3 + 1;
@@ -142,7 +142,7 @@ async fn a_leader_that_cannot_read_old_entries_goes_on_and_offers_its_state() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_follower_behind_the_journal_takes_the_state_and_goes_on_from_there() {
+async fn a_follower_behind_the_journal_takes_the_state_and_continues_from_there() {
     for seed in 0..8 {
         let (mut cluster, leader, away, disk) = one_behind(seed).await;
         cluster.start_broker(away, &disk).await;

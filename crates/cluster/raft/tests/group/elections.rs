@@ -112,7 +112,7 @@ async fn a_living_leader_is_not_replaced_because_one_member_takes_it_for_dead() 
 
 /// A late answer says nothing about the time since its request was sent. Its sender may have voted for another member.
 #[tokio::test(start_paused = true)]
-async fn late_answers_do_not_renew_a_lease() {
+async fn late_responses_do_not_renew_a_lease() {
     for seed in 0..FEW_SEEDS {
         let cluster = Cluster::start_with(seed).await;
         let (old, _) = cluster.leader().await;
@@ -198,7 +198,7 @@ async fn a_leader_keeps_its_lease_while_round_trips_are_long() {
 
 /// The steady clock stands still while a machine is suspended. Others may have elected a leader meanwhile.
 #[tokio::test(start_paused = true)]
-async fn a_leader_whose_machine_was_suspended_hears_others_before_it_answers() {
+async fn a_leader_whose_machine_was_suspended_hears_others_before_it_responds() {
     let cluster = Cluster::start().await;
     let (leader, _) = cluster.leader().await;
     sleep(Duration::from_secs(1)).await;
@@ -211,7 +211,7 @@ async fn a_leader_whose_machine_was_suspended_hears_others_before_it_answers() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_member_that_was_away_does_not_disturb_the_others() {
+async fn a_member_that_was_offline_does_not_disturb_the_others() {
     for seed in 0..FEW_SEEDS {
         let cluster = Cluster::start_with(seed).await;
         let (leader, before) = cluster.leader().await;
@@ -287,7 +287,7 @@ async fn any_line_may_be_cut_and_there_is_still_a_leader() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn when_a_leaders_process_is_known_to_be_dead_another_leads_at_once() {
+async fn when_a_leaders_process_is_known_to_be_dead_another_leads_immediately() {
     let mut worst = Duration::ZERO;
     for seed in 0..SEEDS {
         let mut cluster = Cluster::start_with(seed).await;
@@ -410,7 +410,7 @@ async fn a_hand_over_under_load_loses_nothing_and_two_never_hold_the_lease() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn leadership_is_not_handed_to_one_that_is_away_or_behind() {
+async fn leadership_is_not_handed_to_one_that_is_offline_or_behind() {
     let mut cluster = Cluster::start().await;
     let (leader, before) = cluster.leader().await;
     let away = leader % 3 + 1;

@@ -28,7 +28,7 @@ async fn a_failed_fsync_fails_proposals_and_ends_the_group() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn proposers_that_wait_for_room_are_told_of_a_failed_fsync() {
+async fn proposers_that_wait_for_space_are_told_of_a_failed_fsync() {
     let broker = Broker::start(&SimDisk::new(1)).await;
     broker.disk.fail_syncs("journal", 1);
     // More bytes than the group's budget.
@@ -72,7 +72,7 @@ async fn postponed_entries_are_applied_in_order_before_the_next_checkpoint() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_restart_goes_on_with_what_waits() {
+async fn a_restart_continues_with_what_waits() {
     let broker = Broker::start(&SimDisk::new(1)).await;
     broker.write(0..10).await;
     broker.history.lock().rejects = true;

@@ -165,7 +165,7 @@ async fn a_broker_that_lost_its_disk_is_not_the_voter_it_was() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_new_voter_that_is_away_is_given_up_and_the_others_go_on() {
+async fn a_new_voter_that_is_offline_is_given_up_and_the_others_continue() {
     let cluster = Cluster::start().await;
     let (leader, _) = cluster.leader().await;
     let voters = cluster.voters(&[1, 2, 3, 4]);

@@ -67,7 +67,7 @@ async fn checkpoints_of_many_callers_all_resolve() {
 
 /// openraft ignores a request for a checkpoint until it has noticed the end of the last one.
 #[tokio::test(start_paused = true)]
-async fn a_checkpoint_can_follow_at_once_on_one_that_has_failed() {
+async fn a_checkpoint_can_follow_immediately_on_one_that_has_failed() {
     let broker = Broker::start(&SimDisk::new(1)).await;
     broker.write(0..10).await;
     for _ in 0..3 {

@@ -24,7 +24,7 @@ fn an_append_is_laid_out_as_its_page_says() {
 }
 
 #[test]
-fn an_append_gives_back_its_batches_in_order() {
+fn an_append_returns_its_batches_in_order() {
     let mut entry = AppendEntry::default();
     entry.push(partition(1), b"ab");
     entry.push(partition(2), b"c");

@@ -249,7 +249,7 @@ fn producers_are_remembered_by_a_checkpoint_alone() {
 }
 
 #[test]
-fn apply_waits_for_a_full_disk_and_goes_on_in_order() {
+fn apply_waits_for_a_full_disk_and_continues_in_order() {
     let mut bench = Bench::new();
     bench.append(0, &batch(1, b"before")).unwrap();
     bench.disk.set_capacity(Some(0));

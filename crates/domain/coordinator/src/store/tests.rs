@@ -87,7 +87,7 @@ fn tombstones_of_what_was_never_there_do_no_harm() {
 }
 
 #[test]
-fn records_of_other_kinds_of_groups_are_passed_over() {
+fn records_of_other_kinds_of_groups_are_skipped() {
     let mut store = GroupStore::default();
     for kind in [4, 9, 15, 18].into_iter().chain(24..30i16) {
         store.apply(0, &[&kind.to_be_bytes()[..], b"whatever"].concat(), Some(b"whatever")).unwrap();

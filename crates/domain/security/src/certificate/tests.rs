@@ -39,7 +39,7 @@ fn the_first_rule_that_fits_a_whole_name_counts() {
 }
 
 #[test]
-fn rules_stand_between_commas_and_empty_ones_are_passed_over() {
+fn rules_stand_between_commas_and_empty_ones_are_skipped() {
     check(" ,, RULE:a/b/U  ,  DEFAULT ,", "a", Some("B"));
     check("RULE:,/RULE:,/,DEFAULT", ",", Some("RULE:,"));
     check(r"RULE:\/\(/\/\\/", "/(", Some(r"/\"));

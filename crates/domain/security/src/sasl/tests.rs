@@ -68,7 +68,7 @@ fn an_unknown_user_gets_a_challenge_like_any_other_and_never_logs_in() {
 }
 
 #[test]
-fn a_recorded_answer_is_rejected() {
+fn a_recorded_response_is_rejected() {
     let known = credential("right");
     let (mut client, first) = ScramClient::begin(Scram::Sha256, "shop", b"client");
     let begin = |nonce| ScramServer::begin(Scram::Sha256, &first, nonce, |_, _| known.clone()).unwrap();

@@ -34,7 +34,7 @@ fn check_both(trusted: &str, chain: &str, expected: bool) {
 }
 
 #[test]
-fn an_authority_is_trusted_with_certificates_of_all_versions_and_curves() {
+fn a_ca_is_trusted_with_certificates_of_all_versions_and_curves() {
     check_both("authority", "version1", true);
     check_both("authority", "key521", true);
     check_both("p521", "by521", true);
@@ -51,7 +51,7 @@ fn a_certificate_in_the_trust_store_is_trusted_by_itself() {
 }
 
 #[test]
-fn only_authorities_sign_for_others() {
+fn only_cas_sign_for_others() {
     check_both("version1", "by_version1", false);
     check_both("alone", "by_alone", false);
     check_both("alone", "by_alone alone", false);

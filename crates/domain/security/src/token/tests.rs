@@ -118,7 +118,7 @@ fn a_token_for_something_else_is_rejected() {
 }
 
 #[test]
-fn keys_that_cannot_check_signatures_are_passed_over() {
+fn keys_that_cannot_check_signatures_are_skipped() {
     assert!(matches!(TokenKeys::read(b"<html>"), Err(InvalidKeys::Format { line: 1, .. })));
     assert_eq!(TokenKeys::read(br#"{"keys":[{"kty":"oct","k":"c2VjcmV0"}]}"#).unwrap_err(), InvalidKeys::Empty);
 }

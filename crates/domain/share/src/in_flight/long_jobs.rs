@@ -66,7 +66,7 @@ fn records_that_are_set_aside_keep_their_locks_and_survive_a_change_of_leader() 
 }
 
 #[test]
-fn a_held_record_holds_up_only_its_own_key() {
+fn a_held_record_blocks_only_its_own_key() {
     let (mut flight, limits) = (InFlight::begin(0), ShareLimits { by_key: true, ..LONG });
     assert_eq!(take(&mut flight, "slow", 0, limits), Some(0));
     for offset in (0..50_000).filter(|offset| offset % 1000 != 0) {

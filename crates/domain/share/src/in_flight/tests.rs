@@ -282,7 +282,7 @@ fn the_records_of_a_key_are_with_one_member_at_a_time() {
 }
 
 #[test]
-fn a_delayed_record_holds_up_only_those_behind_it_with_the_same_key() {
+fn a_delayed_record_blocks_only_those_behind_it_with_the_same_key() {
     let mut flight = InFlight::begin(0);
     for (offset, due_ms) in [(0, 0), (1, 100), (2, 0), (3, 200), (4, 0)] {
         flight.learn(offset, Traits { due_ms, rank: 7 }, at(0));
@@ -293,7 +293,7 @@ fn a_delayed_record_holds_up_only_those_behind_it_with_the_same_key() {
 }
 
 #[test]
-fn records_behind_a_waiting_one_of_their_key_take_no_room_from_others() {
+fn records_behind_a_waiting_one_of_their_key_take_no_space_from_others() {
     let limits = ShareLimits { by_key: true, pause: Pause { first_ms: 500, factor: 1, max_ms: 500 }, ..LIMITS };
     let mut flight = InFlight::begin(0);
     for (offset, due_ms, rank) in [(0, 200, 7), (1, 100, 7), (2, 100, 7), (3, 100, 7), (4, 150, 8), (5, 150, 8)] {

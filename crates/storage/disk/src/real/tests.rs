@@ -7,7 +7,7 @@ fn parts<'a>(of: &[&'a [u8]]) -> Vec<IoSlice<'a>> {
 }
 
 #[test]
-fn a_write_goes_on_where_a_short_one_stopped() {
+fn a_write_resumes_where_a_short_one_stopped() {
     let all = [b"abc".as_slice(), b"", b"defgh", b"i"];
     for most in 1..=9 {
         let mut file = Vec::new();

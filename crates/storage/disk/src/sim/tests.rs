@@ -205,7 +205,7 @@ fn after_a_failed_sync_the_pages_are_gone_though_reads_show_them() {
 }
 
 #[test]
-fn a_full_disk_takes_what_fits_and_has_room_again_after_a_removal() {
+fn a_full_disk_takes_what_fits_and_has_space_again_after_a_removal() {
     let disk = SimDisk::new(1);
     disk.set_capacity(Some(3 * 4096));
     let a = disk.open(path("a"), Open::Create).unwrap();

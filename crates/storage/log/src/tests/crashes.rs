@@ -199,7 +199,7 @@ fn an_append_that_failed_can_be_tried_again() {
 }
 
 #[test]
-fn a_full_disk_rejects_appends_until_there_is_room() {
+fn a_full_disk_rejects_appends_until_there_is_space() {
     let disk = new_disk(1);
     let log = new_log(&disk, LogSettings { index_interval_bytes: 100, ..LogSettings::default() });
     let mut kept = fill(&log, 10, 1000);
@@ -365,7 +365,7 @@ fn a_clean_log_has_nothing_to_sync() {
 }
 
 #[test]
-fn appends_go_on_while_a_checkpoint_syncs() {
+fn appends_continue_while_a_checkpoint_syncs() {
     let disk = new_disk(1);
     let log = new_log(&disk, small());
     let before = fill(&log, 10, 100);

@@ -23,7 +23,7 @@ fn small_batches_are_written_together_and_read_before() {
 }
 
 #[test]
-fn a_read_goes_on_from_the_files_to_memory() {
+fn a_read_continues_from_the_files_to_memory() {
     let disk = new_disk(1);
     let log = new_log(&disk, LogSettings::default());
     let mut batches = fill(&log, 10, 100);
@@ -39,7 +39,7 @@ fn a_read_goes_on_from_the_files_to_memory() {
 }
 
 #[test]
-fn large_batches_are_written_at_once_and_their_index_entries_together() {
+fn large_batches_are_written_immediately_and_their_index_entries_together() {
     let disk = new_disk(1);
     let log = new_log(&disk, LogSettings::default());
     let batches = fill(&log, 100, 40_000);

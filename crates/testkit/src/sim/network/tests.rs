@@ -68,7 +68,7 @@ async fn bytes_get_through_both_ways() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cut_in_one_direction_holds_up_what_goes_that_way_until_it_is_repaired() {
+async fn a_cut_in_one_direction_blocks_what_goes_that_way_until_it_is_repaired() {
     let links = network();
     let (one, mut two) = (Machine::start(&links, 1), Machine::start(&links, 2));
     let (mut mine, mut theirs) = one.connect(&mut two).await;

@@ -44,7 +44,7 @@ fn members_that_forget_their_votes_and_what_they_confirmed_lose_what_was_acknowl
 }
 
 #[test]
-fn members_that_go_on_with_what_a_power_cut_left_of_their_memory_lose_what_was_acknowledged() {
+fn members_that_continue_with_what_a_power_cut_left_of_their_memory_lose_what_was_acknowledged() {
     // With `hides_power_cuts`, such a member takes the power cut for a restart of the broker alone. So it does not know
     // that it has lost entries that it had confirmed, and that the others rely on.
     let faults = Some(vec![Fault::PowerCutWithoutNewest]);
@@ -61,7 +61,7 @@ fn a_replica_that_stores_something_else_than_the_others_is_noticed() {
 }
 
 #[test]
-fn an_answer_from_before_what_others_were_told_is_noticed() {
+fn a_response_from_before_what_others_were_told_is_noticed() {
     // The response is like that of a leader whose lease has ended, but that still answers.
     let stale = |header: &RequestHeader, body: Bytes| {
         if !is_chosen(header, ApiKey::ListOffsets) {

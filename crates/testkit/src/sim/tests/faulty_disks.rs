@@ -198,7 +198,7 @@ fn a_journal_that_is_never_synced_cannot_be_started_from_and_nothing_is_left_to_
 }
 
 #[test]
-fn an_answer_before_the_sync_loses_what_was_acknowledged() {
+fn a_response_before_the_sync_loses_what_was_acknowledged() {
     assert_found(&with_disks(faulty_disks(Defect::SyncedLater("journal/")), &[POWER_CUT]), &LOSS);
 }
 

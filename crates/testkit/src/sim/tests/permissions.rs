@@ -12,7 +12,7 @@ use crate::sim::promises::Rule;
 use crate::sim::tampering::Interception;
 
 #[test]
-fn a_right_that_is_revoked_only_in_words_is_noticed() {
+fn a_permission_that_is_revoked_only_in_words_is_noticed() {
     let revokes_nothing = |header: &RequestHeader, body: Bytes| {
         if header.api != ApiKey::DeleteAcls {
             return Interception::Pass;

@@ -147,7 +147,7 @@ pub(super) async fn coordinator(context: &Context) -> String {
 /// A new leader takes over the list of in-sync replicas, as in Kafka. So with all brokers up, no client gets an error
 /// about missing replicas.
 #[test]
-fn writes_that_all_replicas_must_have_are_taken_by_each_new_leader_at_once() {
+fn writes_that_all_replicas_must_have_are_taken_by_each_new_leader_immediately() {
     in_simulated_time(SEED, async {
         let context = three_brokers().await;
         let configs = vec![("min.insync.replicas".to_owned(), "3".to_owned())];

@@ -133,7 +133,7 @@ fn an_id_is_given_to_one_newcomer_and_never_again() {
 }
 
 #[test]
-fn a_broker_is_away_since_it_was_first_fenced() {
+fn a_broker_is_offline_since_it_was_first_fenced() {
     let mut trial = Trial::with_brokers(2);
     let away_since = |trial: &Trial| trial.image().broker(BrokerId(2)).unwrap().away_since_ms;
     fence(&mut trial, 2, None);

@@ -54,7 +54,7 @@ fn a_partition_lives_where_it_was_until_it_has_arrived() {
 }
 
 #[test]
-fn a_move_goes_on_if_it_is_asked_for_again_and_is_another_if_it_goes_elsewhere() {
+fn a_move_continues_if_it_is_asked_for_again_and_is_another_if_it_goes_elsewhere() {
     let mut trial = trial();
     go(&mut trial, 0, 1, Some(3)).unwrap();
     let first = under_way(&trial, 0);

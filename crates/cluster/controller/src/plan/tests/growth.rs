@@ -149,7 +149,7 @@ fn things_are_not_evened_at_the_cost_of_racks() {
 }
 
 #[test]
-fn nothing_moves_while_a_broker_is_away_for_a_moment() {
+fn nothing_moves_while_a_broker_is_offline_for_a_moment() {
     let mut world = World::new(3);
     world.create_topic("orders", 40, 1);
     world.run();

@@ -24,7 +24,7 @@ fn a_broker_is_fenced_after_a_session_of_silence_and_taken_back_when_it_speaks()
 }
 
 #[test]
-fn a_broker_whose_process_is_dead_is_fenced_at_once() {
+fn a_broker_whose_process_is_dead_is_fenced_immediately() {
     let mut world = World::new(3);
     world.seen(3).gone = true;
     assert_eq!(fences(&world), [(3, true, Some(1_000_000))]);
@@ -38,7 +38,7 @@ fn nothing_is_decided_about_brokers_of_which_nothing_is_known() {
 }
 
 #[test]
-fn a_wiped_broker_stays_out_until_it_has_registered_anew() {
+fn a_wiped_broker_stays_out_until_it_has_registered_again() {
     let mut world = World::new(3);
     *world.seen(2) =
         Seen { silent: Duration::ZERO, steady: Duration::ZERO, gone: false, directory: Some(directory(99)) };
@@ -55,7 +55,7 @@ fn a_wiped_broker_stays_out_until_it_has_registered_anew() {
 }
 
 #[test]
-fn a_founder_that_never_came_is_away_and_one_that_is_there_registers_by_itself() {
+fn a_founder_that_never_came_is_offline_and_one_that_is_there_registers_automatically() {
     let mut world = World::new(1);
     let founders = vec![Registration::new(BrokerId(2), directory(2))];
     let broker = Registration::new(BrokerId(1), directory(1));
@@ -70,7 +70,7 @@ fn a_founder_that_never_came_is_away_and_one_that_is_there_registers_by_itself()
 }
 
 #[test]
-fn a_broker_that_stays_away_is_replaced_after_a_while_and_no_sooner() {
+fn a_broker_that_stays_offline_is_replaced_after_a_while_and_no_sooner() {
     let mut world = World::new(4);
     world.create_topic("orders", 24, 3);
     world.run();

@@ -49,7 +49,7 @@ fn a_shard_that_was_made_for_a_move_goes_when_it_has_been_empty_for_a_while() {
 }
 
 #[test]
-fn shards_that_would_be_made_anew_stay_until_no_partition_has_so_many_replicas() {
+fn shards_that_would_be_recreated_stay_until_no_partition_has_so_many_replicas() {
     let mut world = World::new(3);
     world.create_topic("alone", 1, 1);
     world.create_topic("triple", 1, 3);

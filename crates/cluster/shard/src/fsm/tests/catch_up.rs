@@ -169,7 +169,7 @@ fn a_wiped_disk_gets_everything() {
 }
 
 #[test]
-fn a_fetch_that_was_cut_short_goes_on_where_it_was() {
+fn a_fetch_that_was_cut_short_resumes_where_it_was() {
     let (mut leader, _) = behind();
     let mut follower = empty();
     let offer = leader.machine.offer().unwrap();

@@ -210,7 +210,7 @@ fn a_copy_of_a_move_that_was_called_off_at_its_very_end_makes_way_for_the_next()
 }
 
 #[test]
-fn a_copy_that_retention_overtook_goes_on_where_the_records_begin() {
+fn a_copy_that_retention_overtook_resumes_where_the_records_begin() {
     let mut from = source(4);
     let mut to = Bench::new();
     expect(&mut to, MOVE, 0);

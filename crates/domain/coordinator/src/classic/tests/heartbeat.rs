@@ -144,7 +144,7 @@ fn heartbeats_keep_a_session_alive_in_a_rebalance_too() {
 }
 
 #[test]
-fn a_silent_member_does_not_hold_up_a_rebalance_longer_than_its_session() {
+fn a_silent_member_does_not_block_a_rebalance_longer_than_its_session() {
     check(
         "
         a joins rebalance=60000

@@ -42,7 +42,7 @@ fn a_new_dynamic_member_is_told_its_id_first() {
 }
 
 #[test]
-fn an_id_that_was_handed_out_expires_with_its_session() {
+fn an_id_that_was_issued_expires_with_its_session() {
     check(
         "
         a joins v4 session=6000
@@ -57,7 +57,7 @@ fn an_id_that_was_handed_out_expires_with_its_session() {
 }
 
 #[test]
-fn an_id_that_was_handed_out_is_for_dynamic_members_only() {
+fn an_id_that_was_issued_is_for_dynamic_members_only() {
     check(
         "
         a joins v4
@@ -229,7 +229,7 @@ fn a_full_group_takes_nobody_in() {
 }
 
 #[test]
-fn ids_handed_out_do_not_fill_a_group() {
+fn issued_ids_do_not_fill_a_group() {
     check_with(
         Config { max_size: 1, ..Config::default() },
         "
@@ -373,7 +373,7 @@ fn a_new_member_that_waits_too_long_is_out() {
 }
 
 #[test]
-fn ids_are_not_handed_out_without_end() {
+fn ids_are_not_issued_without_end() {
     let mut scene = Scene::new(script::config());
     for _ in 0..super::super::config::MAX_PENDING_MEMBERS {
         assert_eq!(scene.ask_for_an_id(), ErrorCode::MemberIdRequired);

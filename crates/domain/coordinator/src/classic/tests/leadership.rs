@@ -123,7 +123,7 @@ fn a_stable_group_lives_on_under_the_next_coordinator() {
 }
 
 #[test]
-fn sessions_start_anew_under_the_next_coordinator() {
+fn sessions_start_again_under_the_next_coordinator() {
     check(
         "
         a joins

@@ -88,7 +88,7 @@ fn strangers_cannot_leave() {
 }
 
 #[test]
-fn an_id_that_was_handed_out_can_be_given_back() {
+fn an_id_that_was_issued_can_be_released() {
     check(
         "
         a joins
@@ -109,7 +109,7 @@ fn an_id_that_was_handed_out_can_be_given_back() {
 }
 
 #[test]
-fn a_rebalance_goes_on_when_the_last_it_waits_for_leaves() {
+fn a_rebalance_continues_when_the_last_it_waits_for_leaves() {
     check(
         "
         a joins

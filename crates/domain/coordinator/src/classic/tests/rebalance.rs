@@ -183,7 +183,7 @@ fn a_member_that_joins_while_the_leader_assigns_starts_a_new_rebalance() {
 }
 
 #[test]
-fn a_rebalance_waits_for_ids_that_were_handed_out() {
+fn a_rebalance_waits_for_ids_that_were_issued() {
     check(
         "
         a joins
@@ -203,7 +203,7 @@ fn a_rebalance_waits_for_ids_that_were_handed_out() {
 }
 
 #[test]
-fn a_rebalance_goes_on_when_an_id_that_was_handed_out_expires() {
+fn a_rebalance_continues_when_an_id_that_was_issued_expires() {
     check(
         "
         a joins

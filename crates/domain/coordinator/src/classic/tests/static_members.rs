@@ -74,7 +74,7 @@ fn a_static_leader_that_comes_back_may_be_told_to_skip_assigning() {
 }
 
 #[test]
-fn the_answer_to_a_static_member_waits_for_its_new_id_to_be_durable() {
+fn the_response_to_a_static_member_waits_for_its_new_id_to_be_durable() {
     check_stable(
         "
         writes wait
@@ -146,7 +146,7 @@ fn a_static_member_gets_a_new_id_each_time() {
 }
 
 #[test]
-fn of_two_that_come_back_at_once_the_first_is_fenced() {
+fn of_two_that_come_back_concurrently_the_first_is_fenced() {
     check_stable(
         "
         writes wait
@@ -398,7 +398,7 @@ fn a_rebalance_that_begins_before_the_new_id_is_durable_answers_in_its_place() {
 }
 
 #[test]
-fn the_session_of_a_static_member_that_came_back_counts_anew() {
+fn the_session_of_a_static_member_that_came_back_counts_again() {
     check_stable(
         "
         @15000
@@ -417,7 +417,7 @@ fn the_session_of_a_static_member_that_came_back_counts_anew() {
 }
 
 #[test]
-fn a_new_id_that_is_long_in_the_writing_does_not_outlive_its_session_for_ever() {
+fn a_new_id_that_is_long_in_the_writing_does_not_outlive_its_session_indefinitely() {
     check_stable(
         "
         writes wait

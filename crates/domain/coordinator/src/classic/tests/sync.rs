@@ -27,7 +27,7 @@ fn followers_wait_for_the_leader() {
 }
 
 #[test]
-fn a_follower_that_comes_after_the_leader_is_answered_at_once() {
+fn a_follower_that_comes_after_the_leader_is_answered_immediately() {
     check(
         "
         a joins
@@ -65,7 +65,7 @@ fn members_without_an_assignment_get_nothing_and_unknown_members_are_ignored() {
 }
 
 #[test]
-fn the_assignment_is_handed_out_when_it_is_durable() {
+fn the_assignment_is_delivered_when_it_is_durable() {
     check(
         "
         a joins
@@ -90,7 +90,7 @@ fn the_assignment_is_handed_out_when_it_is_durable() {
 }
 
 #[test]
-fn an_assignment_that_cannot_be_written_starts_the_rebalance_anew() {
+fn an_assignment_that_cannot_be_written_restarts_the_rebalance() {
     check(
         "
         a joins
@@ -138,7 +138,7 @@ fn errors_of_the_append_are_translated_as_kafka_does() {
 }
 
 #[test]
-fn an_assignment_that_is_overtaken_by_a_rebalance_is_not_handed_out() {
+fn an_assignment_that_is_overtaken_by_a_rebalance_is_not_delivered() {
     check(
         "
         a joins

@@ -149,7 +149,7 @@ fn a_heartbeat_that_changes_nothing_needs_no_turn_of_the_coordinator() {
 }
 
 #[test]
-fn a_topic_that_grows_is_assigned_anew() {
+fn a_topic_that_grows_is_reassigned() {
     let mut scene = Scene::new(ConsumerConfig::default());
     scene.beat(join("a", &["t"]));
     scene.topics.put("t", 6);

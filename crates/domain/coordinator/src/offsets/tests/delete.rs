@@ -40,7 +40,7 @@ fn an_empty_group_is_deleted_with_its_offsets() {
 }
 
 #[test]
-fn a_deleted_group_begins_anew() {
+fn a_deleted_group_begins_again() {
     check(
         "
         a joins
@@ -58,7 +58,7 @@ fn a_deleted_group_begins_anew() {
 }
 
 #[test]
-fn ids_that_a_deleted_group_handed_out_are_void() {
+fn ids_that_a_deleted_group_issued_are_void() {
     check(
         "
         a joins v4

@@ -72,7 +72,7 @@ fn offsets_of_a_group_expire_when_it_was_empty_for_long() {
 }
 
 #[test]
-fn an_empty_group_without_offsets_is_removed_at_once() {
+fn an_empty_group_without_offsets_is_removed_immediately() {
     check_minute(
         "
         a joins

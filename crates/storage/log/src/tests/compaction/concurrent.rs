@@ -147,7 +147,7 @@ fn files_of_earlier_passes_are_not_overwritten_while_they_are_there() {
 }
 
 #[test]
-fn appends_go_on_during_a_pass() {
+fn appends_continue_during_a_pass() {
     let log = log_of(&new_disk(1), TEXTS);
     let mut pass = log.compact(order(0));
     until_replaced(&mut pass);

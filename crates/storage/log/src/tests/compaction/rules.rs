@@ -62,7 +62,7 @@ fn tombstones_that_are_gone_ask_for_no_other_pass() {
 }
 
 #[test]
-fn a_tombstone_that_is_replaced_goes_at_once() {
+fn a_tombstone_that_is_replaced_goes_immediately() {
     let log = log_of(&new_disk(1), &["a", "a=1"]);
     compact(&log, 0);
     assert_eq!(lines(&log), ["1 a=1", "2 end=0"]);
