@@ -11,8 +11,8 @@ pub const DEFAULT_PORT: u16 = 9092;
 
 /// A host and a port. The cluster image stores this type, so its fields must not change.
 ///
-/// [`str::parse`] reads an address to connect to. [`HostPort::parse`] reads the address of a listener, whose host may be
-/// empty and whose port may be 0.
+/// [`str::parse`] reads an address to connect to. [`HostPort::parse`] reads the address of a listener, whose host may
+/// be empty and whose port may be 0.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct HostPort {
     /// A name, or an IP address without brackets. For a listener, empty means every interface.

@@ -279,3 +279,17 @@ fn take_text(body: &mut &[u8]) -> Option<String> {
     *body = rest;
     String::from_utf8(text.to_vec()).ok()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn undiallable_addresses_are_rejected() {
+        let address = |host: &str, port| HostPort { host: host.to_owned(), port };
+        assert!(is_dialable(&address("fe80::1%eth0", 9190)));
+        for (host, port) in [("", 1), ("a", 0), ("a b", 1), ("a/b", 1), ("ä", 1), (&"a".repeat(256), 1)] {
+            assert!(!is_dialable(&address(host, port)), "{host}:{port}");
+        }
+    }
+}

@@ -1,5 +1,5 @@
-//! `StepContext`, the context of one step of the state machine: everything that the step may use or change, apart from the
-//! group. A step handles one event of one group: a request, the result of a write, or a timer.
+//! The context of one step of the state machine: everything that the step may use or change, apart from the group. A
+//! step handles one event of one group: a request, the result of a write, or a timer.
 
 use std::sync::Arc;
 

@@ -10,9 +10,9 @@
 //! change, every acquired record is available again. `tests.rs` checks every order of events in a small model.
 //!
 //! A *deferred* record (delayed, or retried after a backoff) is marked as archived in the window, and is tracked and
-//! delivered from outside the window (`deferred`). Acquired records are *set aside* in the same way when they keep a full
-//! window from advancing. So an unfinished record takes one of the group's slots (`share.partition.max.record.locks`),
-//! however old it is.
+//! delivered from outside the window (`deferred`). Acquired records are *set aside* in the same way when they keep a
+//! full window from advancing. So an unfinished record takes one of the group's slots
+//! (`share.partition.max.record.locks`), however old it is.
 //!
 //! Usually members acquire batches in log order ([`InFlight::acquire`]). If the group delivers by key, by priority or
 //! with delays, the caller first reads ahead and reports the [`Traits`] of each record ([`InFlight::learn`]). Then

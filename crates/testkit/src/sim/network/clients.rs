@@ -41,8 +41,8 @@ pub(crate) fn connect(number: u64, mut rng: Rng, power: SimDisk, trace: Arc<Trac
     ClientConnection { client, broker, cut: carry.abort_handle() }
 }
 
-/// Puts an interceptor between a client's connection and the broker, and returns the broker's new end. The interceptor sees each
-/// request, and may change it or answer it.
+/// Puts an interceptor between a client's connection and the broker, and returns the broker's new end. The interceptor
+/// sees each request, and may change it or answer it.
 pub(crate) fn intercepted(outer: DuplexStream, interceptor: Interceptor) -> DuplexStream {
     let (inner, broker) = duplex(WINDOW_BYTES);
     let (mut from_client, mut to_client) = split(outer);
