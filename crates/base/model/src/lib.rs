@@ -1,7 +1,7 @@
 //! Types that every other crate shares: ids, names, error codes, and the seams. A seam is a trait that abstracts the
 //! environment (clock, threads, randomness), so that a simulation can replace it.
 //!
-//! The crate has no logic of its own. Only the implementations of the seams do I/O or hold state.
+//! Only the implementations of the seams do I/O or hold state.
 //!
 //! ```
 //! use model::{ErrorCode, TopicName};
@@ -13,9 +13,11 @@
 //! | module | job |
 //! |---|---|
 //! | `ids`, `topic`, `epoch` | ids, topic names and leader epochs |
+//! | `host_port` | network addresses |
 //! | `error_code` | Kafka's error codes |
+//! | [`varint`] | variable-length integers |
 //! | [`limits`] | limits that several crates share |
-//! | `seams` | clock, randomness and threads as traits |
+//! | `seams`, `network` | clock, randomness, threads and connections as traits |
 //! | `process` | several simulated processes in one thread |
 //! | `lateness` | the delay of a broker's own timers on a busy machine |
 //! | `lock` | locks that can't fail |
@@ -24,20 +26,25 @@
 mod epoch;
 mod error_code;
 mod histogram;
+mod host_port;
 mod ids;
 mod lateness;
 pub mod limits;
 mod lock;
+mod network;
 mod process;
 mod seams;
 mod topic;
+pub mod varint;
 
 pub use epoch::leader_epoch;
 pub use error_code::ErrorCode;
 pub use histogram::{BUCKETS, Histogram, Times, bucket_limit};
+pub use host_port::{DEFAULT_PORT, HostPort, InvalidAddress};
 pub use ids::{BrokerId, PartitionId, RaftGroupId, TopicId};
 pub use lateness::TimerDelay;
 pub use lock::{Mutex, RwLock};
+pub use network::{Dialer, Stream};
 pub use process::{Process, Task, spawn, spawn_in, spawn_on};
 pub use seams::{BoxFuture, Clock, Executor, Inline, Random, SystemClock, SystemRandom, Threads};
 pub use topic::{InvalidTopicName, MAX_TOPIC_NAME_LENGTH, TopicName};

@@ -2,15 +2,17 @@
 //! seed, under simulation.
 //!
 //! Timers are tokio's (`tokio::time`): under simulation, the runtime's clock is paused and advances automatically.
-//! Files have their own seam, the crate `disk`.
+//! The seam for connections is [`Dialer`](crate::Dialer), and that for files is the crate `disk`.
 
 use std::fmt;
 use std::future::Future;
 use std::pin::Pin;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use tokio::sync::oneshot;
+
 /// A future that can move to another thread.
-pub type BoxFuture = Pin<Box<dyn Future<Output = ()> + Send + 'static>>;
+pub type BoxFuture<T = ()> = Pin<Box<dyn Future<Output = T> + Send + 'static>>;
 
 /// The wall clock.
 pub trait Clock: Send + Sync + 'static {
@@ -66,6 +68,16 @@ pub trait Executor: Send + Sync + 'static {
 
     /// Runs a short job that may block, such as a read from disk, outside of the async threads.
     fn blocking(&self, job: Box<dyn FnOnce() + Send + 'static>);
+}
+
+impl dyn Executor {
+    /// Runs a job as [`blocking`](Executor::blocking) does, and waits for its result. Returns `None` if the job has
+    /// panicked, or was dropped because the runtime stops. The job continues if the caller stops waiting.
+    pub async fn run_blocking<T: Send + 'static>(&self, job: impl FnOnce() -> T + Send + 'static) -> Option<T> {
+        let (done, result) = oneshot::channel();
+        self.blocking(Box::new(move || drop(done.send(job()))));
+        result.await.ok()
+    }
 }
 
 /// Real threads.

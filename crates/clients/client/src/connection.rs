@@ -9,6 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use model::limits::MAX_FRAME_BYTES;
+use model::{HostPort, Stream};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, split};
 use tokio::net::{TcpStream, lookup_host};
 use tokio::sync::{Notify, mpsc, oneshot};
@@ -20,7 +21,7 @@ use wire::{Frame, FrameReader, Malformed, StrBytes};
 
 use crate::tls::objection;
 use crate::versions::Served;
-use crate::{Address, ClientError, NoConnection, Options, Stream};
+use crate::{ClientError, NoConnection, Options};
 
 /// The limit for requests in flight on one connection. The HTTP requests of one user share a connection, and only the
 /// writes that are in flight together can share an fsync.
@@ -38,7 +39,7 @@ const FROZEN_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// A connection. Clones share it, and it closes when the last clone is dropped.
 #[derive(Clone, Debug)]
 pub(crate) struct Connection {
-    address: Address,
+    address: HostPort,
     options: Arc<Options>,
     served: Arc<Served>,
     requests: mpsc::Sender<Outgoing>,
@@ -84,18 +85,17 @@ pub(crate) enum NotOpened {
 
 impl Connection {
     /// Connects, asks for the served API versions, and logs in.
-    pub(crate) async fn open(address: &Address, options: &Arc<Options>) -> Result<Self, NotOpened> {
-        let connection = Connection::open_without_login(address, options).await?;
+    pub(crate) async fn open(address: &HostPort, options: &Arc<Options>) -> Result<Self, NotOpened> {
+        // Opening is rare, and TLS makes its future large. The box keeps it out of the future of every request.
+        let connection = Box::pin(Connection::open_without_login(address, options)).await?;
         if let Some(login) = &options.login {
-            // The future is boxed, because a request may open another connection to see if the broker is frozen.
-            let done: BoxFuture<'_, _> = Box::pin(connection.log_in(login));
-            done.await.map_err(NotOpened::Wrong)?;
+            connection.log_in(login).await.map_err(NotOpened::Wrong)?;
         }
         Ok(connection)
     }
 
     /// Connects, and asks for the served API versions.
-    async fn open_without_login(address: &Address, options: &Arc<Options>) -> Result<Self, NotOpened> {
+    async fn open_without_login(address: &HostPort, options: &Arc<Options>) -> Result<Self, NotOpened> {
         let limit = options.connect_timeout.min(options.timeout);
         let stream = open_stream(address, options, limit).await?;
         let (requests, outgoing) = mpsc::channel(MAX_IN_FLIGHT);
@@ -170,7 +170,8 @@ impl Connection {
     }
 
     /// Returns true if the broker closed the connection at the first request because it requires a login. Probes this
-    /// on another connection, because Kafka gives no reason when it closes one.
+    /// on another connection, because Kafka gives no reason when it closes one. The future is boxed because it is
+    /// recursive: the probe is a request too.
     fn lacks_login(&self) -> BoxFuture<'_, bool> {
         Box::pin(async {
             if self.options.login.is_some() || self.has_responded.load(Ordering::Relaxed) {
@@ -188,7 +189,7 @@ impl Connection {
     }
 
     /// Sends a frame and waits for the response, until the timeout or until the broker seems frozen. The future is
-    /// boxed to avoid monomorphizing this code for every request type.
+    /// boxed because it is recursive: the check for a frozen broker opens a connection, which sends requests.
     fn exchange_within(
         &self,
         api: &'static str,
@@ -310,12 +311,12 @@ impl Connection {
 }
 
 /// Connects, with TLS if the options have it.
-async fn open_stream(address: &Address, options: &Options, limit: Duration) -> Result<Box<dyn Stream>, NotOpened> {
+async fn open_stream(address: &HostPort, options: &Options, limit: Duration) -> Result<Box<dyn Stream>, NotOpened> {
     let waited_ms = limit.as_millis();
     let silent = |_| NotOpened::Unreachable(NoConnection::Silent { waited_ms });
     if let Some(network) = &options.network {
         let stream = timeout(limit, network.dial(address)).await.map_err(silent)?;
-        return stream.ok_or(NotOpened::Unreachable(NoConnection::Rejected));
+        return stream.map_err(|_| NotOpened::Unreachable(NoConnection::Rejected));
     }
     let stream = timeout(limit, connect(address)).await.map_err(silent)?.map_err(NotOpened::Unreachable)?;
     let Some(tls) = &options.tls else { return Ok(Box::new(stream)) };
@@ -324,7 +325,7 @@ async fn open_stream(address: &Address, options: &Options, limit: Duration) -> R
     Ok(Box::new(timeout(limit, tls.connect(address, stream)).await.map_err(silent)??))
 }
 
-async fn connect(address: &Address) -> Result<TcpStream, NoConnection> {
+async fn connect(address: &HostPort) -> Result<TcpStream, NoConnection> {
     let found = lookup_host((address.host.as_str(), address.port)).await;
     let unknown = || NoConnection::UnknownName(address.host.clone());
     let mut err = unknown();

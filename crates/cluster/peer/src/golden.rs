@@ -2,15 +2,15 @@
 //! during an upgrade. See `docs/architecture/peer-protocol.md`.
 
 use bytes::Bytes;
-use model::BrokerId;
+use model::{BrokerId, HostPort};
 use proptest::prelude::*;
 use uuid::Uuid;
 
 use crate::frame::{FrameType, Goodbye, HEAD_BYTES, Head};
 use crate::handshake::greeting::{
-    HandshakeAnswer, Introduction, Opening, Purpose, Reason, Rejection, Windows, put_identity, take_identity,
+    HandshakeResponse, Introduction, Opening, Purpose, Reason, Rejection, Windows, put_identity, take_identity,
 };
-use crate::{Address, Identity, Secret, Urgency};
+use crate::{Identity, Secret, Urgency};
 
 fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
@@ -25,7 +25,7 @@ fn identity() -> Identity {
         broker: BrokerId(3),
         directory: Uuid::from_u128(0x0011_2233_4455_6677_8899_aabb_ccdd_eeff),
         incarnation: 0x0102_0304_0506_0708,
-        address: Address { host: "b3".to_owned(), port: 9190 },
+        address: HostPort { host: "b3".to_owned(), port: 9190 },
         cluster: Some("abc".to_owned()),
     }
 }
@@ -65,9 +65,9 @@ fn an_introduction() {
 
 #[test]
 fn an_answer() {
-    let welcome = HandshakeAnswer::Welcome { windows: WINDOWS, identity: identity() };
+    let welcome = HandshakeResponse::Welcome { windows: WINDOWS, identity: identity() };
     assert_eq!(hex(&welcome.encode()), format!("000000200000000002{IDENTITY}"));
-    let rejection = |reason, words: &str| HandshakeAnswer::Rejection(Rejection { reason, words: words.to_owned() });
+    let rejection = |reason, words: &str| HandshakeResponse::Rejection(Rejection { reason, words: words.to_owned() });
     assert_eq!(hex(&rejection(Reason::Misplaced, "no").encode()), "016e6f");
     for answer in [
         welcome,
@@ -76,9 +76,9 @@ fn an_answer() {
         rejection(Reason::Duplicate, "ü"),
         rejection(Reason::Later, "busy"),
     ] {
-        assert_eq!(HandshakeAnswer::decode(&answer.encode()), Some(answer));
+        assert_eq!(HandshakeResponse::decode(&answer.encode()), Some(answer));
     }
-    assert_eq!(HandshakeAnswer::decode(b"\x09?"), Some(rejection(Reason::Later, "?")), "a reason of a later version");
+    assert_eq!(HandshakeResponse::decode(b"\x09?"), Some(rejection(Reason::Later, "?")), "a reason of a later version");
     assert_eq!(rejection(Reason::Later, &"ü".repeat(1000)).encode().len(), 401);
 }
 
@@ -118,7 +118,7 @@ proptest! {
             if let Some(introduction) = Introduction::decode(&body, 2) {
                 prop_assert!(introduction.encode(2).len() <= 512);
             }
-            if let Some(answer) = HandshakeAnswer::decode(&body) {
+            if let Some(answer) = HandshakeResponse::decode(&body) {
                 prop_assert!(answer.encode().len() <= 512);
             }
         }
@@ -129,7 +129,7 @@ proptest! {
         broker in 0..i32::MAX, directory: u128, incarnation: u64, port in 1..u16::MAX,
         host in "[a-z0-9.-]{1,255}", cluster in proptest::option::of("[!-~]{1,64}"),
     ) {
-        let (directory, address) = (Uuid::from_u128(directory), Address { host, port });
+        let (directory, address) = (Uuid::from_u128(directory), HostPort { host, port });
         let identity = Identity { broker: BrokerId(broker), directory, incarnation, address, cluster };
         let mut body = Vec::new();
         put_identity(&mut body, &identity);

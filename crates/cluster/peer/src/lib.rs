@@ -55,11 +55,10 @@
 //! | `handshake`, `secret` | proving the cluster's secret, and introductions |
 //! | `frame`, `message`, `call` | the protocol after the handshake (`docs/architecture/peer-protocol.md`); calls |
 //! | `service` | the trait that answers calls |
-//! | `identity`, `address`, `state` | a broker's process, its address, and the state of the connection with it |
+//! | `identity`, `state` | a broker's process, and the state of the connection with it |
 //! | `stream`, `tls` | TCP, and TLS on top of it |
 //! | `options`, `error` | limits; errors |
 
-mod address;
 mod call;
 mod connection;
 mod error;
@@ -78,17 +77,17 @@ mod state;
 mod stream;
 mod tls;
 
-pub use address::{Address, InvalidAddress};
 pub use call::Call;
 pub use connection::MAX_SILENCE;
 pub use error::CallError;
 pub use identity::Identity;
 pub use link::CALL_TIMEOUT;
 pub use message::{MAX_MESSAGE_BYTES, MAX_URGENT_BYTES, Message, Urgency};
+pub use model::{BoxFuture, Dialer, Stream};
 pub use options::Options;
 pub use peers::Peers;
 pub use secret::{MIN_SECRET_BYTES, Secret, SecretError};
 pub use service::{MAX_GOSSIP_BYTES, Service};
 pub use state::{LinkFault, PeerState};
-pub use stream::{BoxFuture, Dialer, Stream, TcpDialer};
+pub use stream::TcpDialer;
 pub use tls::{Credentials, PemFile, ReadCredentials, Renewed, TlsDialer, TlsError};

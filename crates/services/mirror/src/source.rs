@@ -1,15 +1,11 @@
 //! The client of a mirror's source, with error messages for the mirror's operator.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
-use client::{
-    Address, Catalog, Client, ClientError, Dial, Login, OffsetAt, Options, Stream, Tls, Topic, TopicPartition,
-};
-use futures::future::BoxFuture;
+use client::{Catalog, Client, ClientError, Login, OffsetAt, Options, Tls, Topic, TopicPartition};
 use mirror_api::{CLIENT_ID, Definition, MirroredTopic, SourceLogin, SourceTls};
-use model::{ErrorCode, TopicId};
+use model::{ErrorCode, HostPort, TopicId};
 use node::Node;
 
 /// The time for which an operation is retried. The tasks of a mirror retry later anyway, and report the error meanwhile.
@@ -28,10 +24,10 @@ impl SourceClient {
             client_id: CLIENT_ID.to_owned(),
             login: mirror.source.login.as_ref().map(login),
             tls: mirror.source.tls.as_ref().map(tls).transpose()?,
-            network: node.env.source_dialer.clone().map(|dialer| Arc::new(SimulatedNetwork(dialer)) as _),
+            network: node.env.source_dialer.clone(),
             ..Options::default()
         };
-        let bootstrap = Address::parse_list(&mirror.source.bootstrap).map_err(|err| err.to_string())?;
+        let bootstrap = HostPort::parse_list(&mirror.source.bootstrap).map_err(|err| err.to_string())?;
         let client = Client::new(bootstrap, options).with_retry_timeout(RETRY_TIME);
         Ok(SourceClient { client, cluster_id: mirror.cluster_id.clone() })
     }
@@ -86,7 +82,7 @@ pub(crate) fn explain(error: ClientError) -> String {
     match error {
         ClientError::GaveUp { last, .. } => explain(*last),
         ClientError::Unreachable { addresses, reason } => {
-            let addresses = addresses.iter().map(Address::to_string).collect::<Vec<_>>().join(" or ");
+            let addresses = addresses.iter().map(HostPort::to_string).collect::<Vec<_>>().join(" or ");
             format!("cannot reach the source at {addresses}: {reason}; check the address, the firewall, and {CONFIG}")
         }
         ClientError::Misadvertised { broker, advertised, reason, .. } => format!(
@@ -147,14 +143,4 @@ fn tls(SourceTls { ca, checks_names, identity }: &SourceTls) -> Result<Tls, Stri
         None => Tls::trusting(ca.as_bytes(), *checks_names),
     };
     tls.ok_or_else(|| "the certificates for the source can't be used; check its truststore and keystore".to_owned())
-}
-
-#[derive(Debug)]
-struct SimulatedNetwork(Arc<dyn peer::Dialer>);
-
-impl Dial for SimulatedNetwork {
-    fn dial(&self, to: &Address) -> BoxFuture<'static, Option<Box<dyn Stream>>> {
-        let stream = self.0.dial(&peer::Address { host: to.host.clone(), port: to.port });
-        Box::pin(async { stream.await.ok().map(|stream| Box::new(stream) as _) })
-    }
 }

@@ -8,9 +8,9 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Address, Client, ClientError, Dial, OffsetAt, Options, Stream};
+use client::{Client, ClientError, OffsetAt, Options};
 use mirror_api::{MirrorOptions, Request, Response, Source};
-use peer::{BoxFuture, Dialer};
+use model::{BoxFuture, Dialer, HostPort, Stream};
 use record::{BatchBuilder, BatchView, Marker};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
@@ -24,7 +24,7 @@ use super::scenario::Scenario;
 use super::tampering::Tampering;
 use super::topics::{Topic, Topics};
 use super::world::Phase;
-use super::{chores, heal};
+use super::{admin_tasks, heal};
 
 const NAME: &str = "old";
 
@@ -71,7 +71,7 @@ impl MirrorWorkload {
         });
         let (context, copies) = (&workload.context, copies.collect::<Vec<_>>());
         if scenario.moves && !copies.is_empty() {
-            workload.tasks.spawn(chores::move_partitions(context.clone(), copies));
+            workload.tasks.spawn(admin_tasks::move_partitions(context.clone(), copies));
         }
         workload.forced = (!rng.one_in(3)).then(|| "topic-0".to_owned());
         let force_at = Instant::now() + rng.millis(0..of_source.fault_time.as_millis() as u64);
@@ -254,14 +254,8 @@ impl std::fmt::Debug for Clients {
     }
 }
 
-impl Dial for Clients {
-    fn dial(&self, to: &Address) -> BoxFuture<Option<Box<dyn Stream>>> {
-        Box::pin(std::future::ready(self.connect(&to.host).map(|stream| Box::new(stream) as _)))
-    }
-}
-
 impl Dialer for Clients {
-    fn dial(&self, to: &peer::Address) -> BoxFuture<io::Result<Box<dyn peer::Stream>>> {
+    fn dial(&self, to: &HostPort) -> BoxFuture<io::Result<Box<dyn Stream>>> {
         let stream = self.connect(&to.host).map(|stream| Box::new(stream) as _);
         Box::pin(std::future::ready(stream.ok_or_else(|| io::ErrorKind::ConnectionRefused.into())))
     }

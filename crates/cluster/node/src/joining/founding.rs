@@ -20,7 +20,7 @@ use std::time::Duration;
 use config::{BrokerConfig, ClusterConfig, HostPort};
 use futures::future::BoxFuture;
 use model::{BrokerId, Random};
-use peer::{Address, Identity, Message, Peers};
+use peer::{Identity, Message, Peers};
 use tokio::time::{Instant, sleep};
 
 use crate::calls::kinds;
@@ -43,26 +43,26 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 /// Looks up the cluster ports of all other brokers, including those that `cluster.nodes` does not list.
 pub type OtherBrokers = Box<dyn Fn() -> BoxFuture<'static, Result<Vec<HostPort>, String>> + Send + Sync>;
 
-/// Exponential backoff: each pause is twice as long as the previous one, up to `longest`.
-pub(crate) struct Pauses {
+/// Exponential backoff: each pause is twice as long as the previous one, up to `max`.
+pub(crate) struct Backoff {
     next: Duration,
-    longest: Duration,
+    max: Duration,
 }
 
-impl Pauses {
-    fn up_to(longest: Duration) -> Self {
-        Pauses { next: FIRST_BACKOFF, longest }
+impl Backoff {
+    fn up_to(max: Duration) -> Self {
+        Backoff { next: FIRST_BACKOFF, max }
     }
 
     /// Returns the backoff for a joining broker.
     pub(crate) fn joining() -> Self {
-        Pauses::up_to(JOINING_MAX_BACKOFF)
+        Backoff::up_to(JOINING_MAX_BACKOFF)
     }
 
     /// Sleeps for the current pause, and doubles the next.
     pub(crate) async fn wait(&mut self) {
         sleep(self.next).await;
-        self.next = (self.next * 2).min(self.longest);
+        self.next = (self.next * 2).min(self.max);
     }
 }
 
@@ -78,15 +78,15 @@ pub(crate) async fn discover_or_bootstrap(
 ) -> ClusterToEnter {
     let mut others: BTreeMap<BrokerId, Identity> = BTreeMap::new();
     let other_founders = config.nodes.iter().filter(|(id, _)| **id != me.broker);
-    let addresses: Vec<(Option<BrokerId>, Address)> = if config.nodes.is_empty() {
-        config.join.iter().map(|place| (None, address(place))).collect()
+    let addresses: Vec<(Option<BrokerId>, HostPort)> = if config.nodes.is_empty() {
+        config.join.iter().map(|place| (None, place.clone())).collect()
     } else {
-        other_founders.map(|(id, place)| (Some(*id), address(place))).collect()
+        other_founders.map(|(id, place)| (Some(*id), place.clone())).collect()
     };
-    let (mut pauses, message) = if config.nodes.is_empty() {
-        (Pauses::joining(), "this broker is waiting for a response from the cluster that it joins")
+    let (mut backoff, message) = if config.nodes.is_empty() {
+        (Backoff::joining(), "this broker is waiting for a response from the cluster that it joins")
     } else {
-        (Pauses::up_to(FOUNDERS_MAX_BACKOFF), "this broker is waiting for the other initial members of the cluster")
+        (Backoff::up_to(FOUNDERS_MAX_BACKOFF), "this broker is waiting for the other initial members of the cluster")
     };
     let mut warn_at = Instant::now() + FIRST_WARNING_AFTER;
     loop {
@@ -120,7 +120,7 @@ pub(crate) async fn discover_or_bootstrap(
                 if missing.is_empty() { "the bootstrapping broker".to_owned() } else { missing.join("; ") };
             tracing::warn!(waiting_for, "{message}");
         }
-        pauses.wait().await;
+        backoff.wait().await;
     }
 }
 
@@ -132,7 +132,7 @@ async fn cluster_of_unlisted(
 ) -> Result<Option<ClusterToEnter>, String> {
     let mut missing = Vec::new();
     for unlisted in look_up().await?.iter().filter(|it| !config.nodes.values().any(|listed| listed == *it)) {
-        match peers.ask(&address(unlisted), kinds::IDENTITY, Message::default()).await {
+        match peers.ask(unlisted, kinds::IDENTITY, Message::default()).await {
             Ok((Identity { cluster: Some(id), .. }, _)) => return Ok(Some(ClusterToEnter::existing(id))),
             Ok(_) => {}
             Err(err) => missing.push(format!("{unlisted}: {err}")),
@@ -153,14 +153,9 @@ fn check_id(id: Option<BrokerId>, found: Identity) -> Result<Identity, String> {
 }
 
 /// Returns the initial members: the brokers in `cluster.nodes`. The list must be the same on each of them.
-pub(crate) fn founders(config: &BrokerConfig) -> BTreeMap<BrokerId, Address> {
+pub(crate) fn founders(config: &BrokerConfig) -> BTreeMap<BrokerId, HostPort> {
     let nodes = config.cluster_config().into_iter().flat_map(|cluster| &cluster.nodes);
-    nodes.map(|(id, place)| (*id, address(place))).collect()
-}
-
-/// Converts a configured address for the crate `peer`.
-pub(crate) fn address(place: &HostPort) -> Address {
-    Address { host: place.host.clone(), port: place.port }
+    nodes.map(|(id, place)| (*id, place.clone())).collect()
 }
 
 #[cfg(test)]
@@ -169,10 +164,10 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn joining_brokers_ask_often_at_first_and_then_once_a_second() {
-        let (begun, mut pauses) = (Instant::now(), Pauses::joining());
+        let (begun, mut backoff) = (Instant::now(), Backoff::joining());
         let mut waited = Vec::new();
         for _ in 0..7 {
-            pauses.wait().await;
+            backoff.wait().await;
             waited.push(begun.elapsed().as_millis());
         }
         assert_eq!(waited, [50, 150, 350, 750, 1550, 2550, 3550]);

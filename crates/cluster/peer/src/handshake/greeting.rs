@@ -3,11 +3,11 @@
 //! `docs/architecture/peer-protocol.md`. Later versions must understand these messages: `golden.rs` holds the expected
 //! bytes.
 
-use model::BrokerId;
+use model::{BrokerId, HostPort};
 use uuid::Uuid;
 
 use crate::secret::PROOF_BYTES;
-use crate::{Address, Identity, Secret};
+use crate::{Identity, Secret};
 
 /// The first bytes of the first two messages.
 const MAGIC: &[u8; 8] = b"TIDEPEER";
@@ -124,7 +124,7 @@ pub(crate) struct Introduction {
 
 /// The fourth message: the dialled broker introduces itself, or rejects the connection.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) enum HandshakeAnswer {
+pub(crate) enum HandshakeResponse {
     Welcome { windows: Windows, identity: Identity },
     Rejection(Rejection),
 }
@@ -185,16 +185,16 @@ impl Introduction {
     }
 }
 
-impl HandshakeAnswer {
+impl HandshakeResponse {
     pub(crate) fn encode(&self) -> Vec<u8> {
         match self {
-            HandshakeAnswer::Welcome { windows, identity } => {
+            HandshakeResponse::Welcome { windows, identity } => {
                 let mut body = vec![0];
                 put_windows(&mut body, *windows);
                 put_identity(&mut body, identity);
                 body
             }
-            HandshakeAnswer::Rejection(Rejection { reason, words }) => {
+            HandshakeResponse::Rejection(Rejection { reason, words }) => {
                 let mut body = vec![*reason as u8];
                 body.extend(words[..words.floor_char_boundary(MAX_WORDS_BYTES)].bytes());
                 body
@@ -206,14 +206,14 @@ impl HandshakeAnswer {
         let reason = match take(&mut body)? {
             [0] => {
                 let windows = take_windows(&mut body)?;
-                return Some(HandshakeAnswer::Welcome { windows, identity: take_identity(&mut body)? });
+                return Some(HandshakeResponse::Welcome { windows, identity: take_identity(&mut body)? });
             }
             [1] => Reason::Misplaced,
             [2] => Reason::Myself,
             [3] => Reason::Duplicate,
             _ => Reason::Later,
         };
-        Some(HandshakeAnswer::Rejection(Rejection { reason, words: String::from_utf8_lossy(body).into_owned() }))
+        Some(HandshakeResponse::Rejection(Rejection { reason, words: String::from_utf8_lossy(body).into_owned() }))
     }
 }
 
@@ -247,7 +247,7 @@ pub(crate) fn take_identity(body: &mut &[u8]) -> Option<Identity> {
     let directory = Uuid::from_bytes(take(body)?);
     let incarnation = u64::from_le_bytes(take(body)?);
     let port = u16::from_le_bytes(take(body)?);
-    let address = Address { host: take_text(body)?, port };
+    let address = HostPort { host: take_text(body)?, port };
     let cluster = Some(take_text(body)?).filter(|cluster| !cluster.is_empty());
     let identity = Identity { broker, directory, incarnation, address, cluster };
     is_legal(&identity).then_some(identity)
@@ -257,8 +257,14 @@ pub(crate) fn take_identity(body: &mut &[u8]) -> Option<Identity> {
 pub(crate) fn is_legal(identity: &Identity) -> bool {
     let cluster = identity.cluster.as_ref();
     identity.broker.0 >= 0
-        && identity.address.is_legal()
+        && is_dialable(&identity.address)
         && cluster.is_none_or(|id| id.len() <= MAX_CLUSTER_BYTES && id.chars().all(|c| c.is_ascii_graphic()))
+}
+
+fn is_dialable(address: &HostPort) -> bool {
+    /// The longest host name of the Domain Name System (RFC 1035).
+    const MAX_HOST_BYTES: usize = 255;
+    (1..=MAX_HOST_BYTES).contains(&address.host.len()) && address.has_ascii_host() && address.port != 0
 }
 
 fn take<const N: usize>(body: &mut &[u8]) -> Option<[u8; N]> {
@@ -272,4 +278,18 @@ fn take_text(body: &mut &[u8]) -> Option<String> {
     let (text, rest) = body.split_at_checked(usize::from(length))?;
     *body = rest;
     String::from_utf8(text.to_vec()).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn undiallable_addresses_are_rejected() {
+        let address = |host: &str, port| HostPort { host: host.to_owned(), port };
+        assert!(is_dialable(&address("fe80::1%eth0", 9190)));
+        for (host, port) in [("", 1), ("a", 0), ("a b", 1), ("a/b", 1), ("ä", 1), (&"a".repeat(256), 1)] {
+            assert!(!is_dialable(&address(host, port)), "{host}:{port}");
+        }
+    }
 }

@@ -3,17 +3,17 @@
 //! | module | job |
 //! |---|---|
 //! | `table` | which brokers are known and connected, and which of two connections stays |
-//! | `keeper` | opens connections |
+//! | `connector` | opens connections |
 //! | `acceptor` | accepts connections |
 //! | `relay` | connections through other brokers |
 //! | `history` | the recent faults of a connection |
-//! | `judge` | decides if two brokers belong together |
+//! | `identity_check` | decides if two brokers belong together |
 //! | `logged_faults` | logs each fault only once |
 
 mod acceptor;
+mod connector;
 mod history;
-mod judge;
-mod keeper;
+mod identity_check;
 mod logged_faults;
 mod relay;
 mod table;
@@ -25,7 +25,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use model::{BrokerId, Mutex, Random};
+use model::{BrokerId, HostPort, Mutex, Random};
 use tokio::net::TcpListener;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -36,11 +36,9 @@ use crate::connection::{Connection, End};
 use crate::frame::Goodbye;
 use crate::handshake::greeting::{Introduction, Purpose, Rejection, Windows, is_legal};
 use crate::link::{CALL_TIMEOUT, Link, URGENT_SHARE};
-use crate::{
-    Address, CallError, Dialer, Identity, LinkFault, Message, Options, PeerState, Secret, Service, Stream, Urgency,
-};
+use crate::{CallError, Dialer, Identity, LinkFault, Message, Options, PeerState, Secret, Service, Stream, Urgency};
 use acceptor::Acceptor;
-use keeper::{connect, keep};
+use connector::{connect, keep};
 use relay::RelayLimit;
 use table::Table;
 
@@ -104,7 +102,7 @@ impl Peers {
     ///
     /// A broker that has the secret may connect even if it is not listed. It can call and be called like the others,
     /// since the cluster image that lists it may not have arrived yet.
-    pub fn set_addresses(&self, brokers: BTreeMap<BrokerId, Address>) {
+    pub fn set_addresses(&self, brokers: BTreeMap<BrokerId, HostPort>) {
         let mut table = self.0.table.lock();
         let without_keeper = table.set_addresses(brokers);
         self.0.publish(&table);
@@ -150,7 +148,7 @@ impl Peers {
     /// [`CallError::Unreachable`] if nothing answers, and [`CallError::Myself`] if the address is this broker's own.
     /// [`CallError::Rejected`], with an explanation for the operator, if the other broker belongs to another cluster or
     /// rejects this broker.
-    pub async fn ask(&self, at: &Address, kind: u8, message: Message) -> Result<(Identity, Bytes), CallError> {
+    pub async fn ask(&self, at: &HostPort, kind: u8, message: Message) -> Result<(Identity, Bytes), CallError> {
         let inner = &self.0;
         let asked = async {
             let (stream, registration) = connect(inner, at, Purpose::Ask, None).await?;
@@ -316,14 +314,14 @@ impl fmt::Debug for Peers {
     }
 }
 
-impl From<keeper::DialError> for CallError {
-    fn from(reason: keeper::DialError) -> Self {
+impl From<connector::DialError> for CallError {
+    fn from(reason: connector::DialError) -> Self {
         match reason {
             myself if myself.is_myself() => CallError::Myself,
-            keeper::DialError::Unreachable(..) | keeper::DialError::TooSlow(..) => {
+            connector::DialError::Unreachable(..) | connector::DialError::TooSlow(..) => {
                 CallError::Unreachable(reason.to_string())
             }
-            keeper::DialError::Handshake(..) => CallError::Rejected(reason.to_string()),
+            connector::DialError::Handshake(..) => CallError::Rejected(reason.to_string()),
         }
     }
 }

@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::Clock;
+use model::{Clock, HostPort};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{Resumption, WebPkiServerVerifier};
 use rustls::crypto::ring;
@@ -18,23 +18,22 @@ use rustls::{
 };
 
 use super::{Credentials, PemFile, TlsError};
-use crate::Address;
 
 /// The TLS configurations for both ends of a connection.
 #[derive(Clone)]
 pub(super) struct Ends {
     pub(super) client: Arc<ClientConfig>,
     pub(super) server: Arc<ServerConfig>,
-    own: Own,
+    own: CertificateChain,
     verifier: Arc<WebPkiServerVerifier>,
     time: Time,
 }
 
 /// This broker's certificate, followed by the intermediate ones up to a trusted CA.
 #[derive(Clone)]
-struct Own(Arc<[CertificateDer<'static>]>);
+struct CertificateChain(Arc<[CertificateDer<'static>]>);
 
-impl Own {
+impl CertificateChain {
     fn parts(&self) -> (&CertificateDer<'static>, &[CertificateDer<'static>]) {
         self.0.split_first().expect("a file without a certificate is refused")
     }
@@ -55,7 +54,7 @@ impl Ends {
         let clients = clients.build().map_err(|reason| bad_roots(&reason))?;
         let servers = WebPkiServerVerifier::builder_with_provider(roots, provider.clone());
         let verifier = servers.build().map_err(|reason| bad_roots(&reason))?;
-        let (time, own) = (Time(clock.clone()), Own(chain.clone().into()));
+        let (time, own) = (Time(clock.clone()), CertificateChain(chain.clone().into()));
         check(of, &own, &time, &*clients, &verifier)?;
 
         let unusable = |reason| match reason {
@@ -76,7 +75,7 @@ impl Ends {
     }
 
     /// Checks that this broker's certificate names the host at which others reach it.
-    pub(super) fn check_name(&self, of: &Credentials, at: &Address) -> Result<(), TlsError> {
+    pub(super) fn check_name(&self, of: &Credentials, at: &HostPort) -> Result<(), TlsError> {
         let other = || TlsError::OtherName { chain: of.chain.name.clone(), host: at.host.clone() };
         let name = ServerName::try_from(at.host.as_str()).map_err(|_| other())?;
         let (own, between) = self.own.parts();
@@ -100,7 +99,7 @@ fn authorities(of: &PemFile) -> Result<RootCertStore, TlsError> {
 /// Checks this broker's own certificate as other brokers will.
 fn check(
     of: &Credentials,
-    own: &Own,
+    own: &CertificateChain,
     time: &Time,
     clients: &dyn ClientCertVerifier,
     servers: &WebPkiServerVerifier,

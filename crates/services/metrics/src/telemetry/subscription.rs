@@ -20,6 +20,7 @@ const ALL: &str = "*";
 pub struct Subscription {
     /// The subscription's id. It changes whenever the metrics or the interval change.
     pub id: i32,
+    /// The time between two pushes.
     pub interval_ms: i32,
     /// The prefixes of the metrics' names, or only `*` for all. Empty for none.
     pub metrics: Vec<String>,
