@@ -5,7 +5,7 @@
 //! |---|---|
 //! | `amqp` | AMQP's queues, exchanges, bindings, connections and consumers |
 //! | `health` | the state of a cluster, and its problems with their fixes |
-//! | `json` | records as JSON |
+//! | `json` | reading and writing records as JSON |
 //! | `plain` | values of settings with units |
 //! | `progress` | a group's committed offsets, lag and partition assignment |
 //! | `queue` | creating and deleting queues, and handling their dead letters |
@@ -29,7 +29,7 @@ mod user;
 
 pub use amqp::{AmqpQueue, Listing, import_definitions};
 pub use health::{ClusterState, Problem, UnderReplicated};
-pub use json::RecordJson;
+pub use json::{InputRecord, JsonFields, JsonObject, JsonValues, RecordJson};
 pub use plain::plain_value;
 pub use progress::{PartitionProgress, group_positions, group_progress};
 pub use queue::{

@@ -1,6 +1,5 @@
 //! Records over HTTP, for applications without a Kafka client: a shell script, a webhook, a browser.
 
-mod line;
 mod read;
 mod stream;
 mod v2;

@@ -16,7 +16,7 @@ use super::write::{Batches, RecordPosition, content_type, send, topic_to_write};
 use crate::shared::confluent;
 use crate::shared::context::RequestContext;
 use crate::shared::failure::Failure;
-use crate::shared::json::Object;
+use admin::JsonObject;
 
 /// The content types of requests: keys and values as JSON, or as bytes in base64.
 const JSON: &str = "application/vnd.kafka.json.v2+json";
@@ -28,7 +28,7 @@ const ANSWER: &str = "application/vnd.kafka.v2+json";
 #[derive(Deserialize)]
 struct ProduceRequest<'a> {
     #[serde(borrow)]
-    records: Vec<Object<Record<'a>>>,
+    records: Vec<JsonObject<Record<'a>>>,
 }
 
 /// Unknown fields are rejected, because a misspelled `value` would write a tombstone.
@@ -91,11 +91,11 @@ async fn write(
     };
     let content = context.site.bodies.read(request, content, MAX_BODY_BYTES).await?;
     let text = content.text();
-    let Object::<ProduceRequest<'_>>(wanted) =
+    let JsonObject::<ProduceRequest<'_>>(wanted) =
         serde_json::from_slice(&text).map_err(|err| Failure::Invalid(format!("the request is invalid: {err}")))?;
     let topic = topic_to_write(context, name).await?;
     let mut batches = Batches::new(context, &topic, request, None)?;
-    for Object(record) in wanted.records {
+    for JsonObject(record) in wanted.records {
         let (key, value) = (bytes(record.key, is_binary)?, bytes(record.value, is_binary)?);
         batches.push(record.partition, None, key.as_deref(), value.as_deref(), &[])?;
     }

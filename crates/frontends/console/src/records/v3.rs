@@ -18,7 +18,7 @@ use super::MAX_BODY_BYTES;
 use super::write::{Batches, send, topic_to_write};
 use crate::shared::context::{HttpResult, RequestContext};
 use crate::shared::failure::Failure;
-use crate::shared::json::Object;
+use admin::JsonObject;
 
 /// One record of a request. The body is a sequence of any number of these JSON objects.
 #[derive(Deserialize)]
@@ -96,9 +96,9 @@ pub(crate) async fn write_v3(
     let topic = topic_to_write(&context, &name).await?;
     let mut batches = Batches::new(&context, &topic, &request, None)?;
     let mut details = Vec::new();
-    for record in serde_json::Deserializer::from_slice(&content.text()).into_iter::<Object<Record<'_>>>() {
+    for record in serde_json::Deserializer::from_slice(&content.text()).into_iter::<JsonObject<Record<'_>>>() {
         let invalid = |err: String| Failure::Invalid(format!("record {} is invalid: {err}", details.len() + 1));
-        let Object(record) = record.map_err(|err| invalid(explain(&err)))?;
+        let JsonObject(record) = record.map_err(|err| invalid(explain(&err)))?;
         let (key, value) = (bytes(&record.key).map_err(invalid)?, bytes(&record.value).map_err(invalid)?);
         let (headers, time) = (record.header_values().map_err(invalid)?, record.time().map_err(invalid)?);
         let headers: Vec<Header<'_>> =

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use admin::{InputRecord, JsonValues};
 use axum::Json;
 use axum::body::Body;
 use axum::extract::{Path, Query};
@@ -22,7 +23,6 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::MAX_BODY_BYTES;
-use super::line::Line;
 use crate::shared::bodies::is_gzip;
 use crate::shared::context::{HttpResult, RequestContext};
 use crate::shared::failure::Failure;
@@ -158,13 +158,10 @@ pub(crate) async fn write(
         let lines = text.split(|byte| *byte == b'\n');
         for (number, line) in (1..).zip(lines).filter(|(_, line)| !line.trim_ascii().is_empty()) {
             let invalid = |reason: String| Failure::Invalid(format!("line {number} {reason}"));
-            let line = Line::parse(line).map_err(invalid)?;
-            let (own_key, value, own_headers) =
-                (line.key().map_err(invalid)?, line.value().map_err(invalid)?, line.headers().map_err(invalid)?);
-            let own_headers = own_headers.iter().map(|(key, value)| Header { key, value: value.as_deref() });
-            let headers: Vec<Header<'_>> = own_headers.chain(kept.iter().copied()).collect();
-            let partition = line.partition.or(wanted.partition);
-            batches.push(partition, line.timestamp, own_key.as_deref().or(key), value.as_deref(), &headers)?;
+            let record = InputRecord::from_json(line, JsonValues::Any).map_err(invalid)?;
+            let partition = record.partition.or(wanted.partition);
+            let key = record.key.as_deref().or(key);
+            batches.push(partition, record.timestamp, key, record.value.as_deref(), &record.headers_with(&kept))?;
         }
     } else {
         batches.push(wanted.partition, None, key, Some(&content), &kept)?;

@@ -5,7 +5,6 @@ pub(crate) mod bodies;
 pub(crate) mod confluent;
 pub(crate) mod context;
 pub(crate) mod failure;
-pub(crate) mod json;
 pub(crate) mod logins;
 pub(crate) mod queues;
 pub(crate) mod recent;

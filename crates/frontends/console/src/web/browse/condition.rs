@@ -5,7 +5,7 @@ use std::cmp::Ordering::{self, Equal, Greater, Less};
 use schemas::{Json, Number};
 use serde_json::value::RawValue;
 
-use crate::shared::json::Fields;
+use admin::JsonFields;
 
 /// The operators, each with the comparison results that satisfy it. `None` stands for values of different types.
 const OPERATORS: [(&str, &[Option<Ordering>]); 7] = [
@@ -62,7 +62,8 @@ impl Condition {
         let Some((name, rest)) = path.split_first() else {
             return Json::parse(json).is_ok_and(|value| self.satisfied_by.contains(&compare(&value, &self.constant)));
         };
-        serde_json::from_str(json).is_ok_and(|Fields(all)| all.iter().any(|(key, it)| key == name && enter(it, rest)))
+        serde_json::from_str(json)
+            .is_ok_and(|JsonFields(all)| all.iter().any(|(key, it)| key == name && enter(it, rest)))
     }
 }
 

@@ -6,8 +6,8 @@ use maud::{Markup, html};
 use serde::ser::{Serialize, SerializeMap, Serializer};
 use serde_json::value::RawValue;
 
-use crate::shared::json::Fields;
 use crate::web::format::size;
+use admin::JsonFields;
 
 /// The maximum number of bytes in a hex dump.
 const MAX_HEX_BYTES: usize = 4 * 1024;
@@ -115,7 +115,7 @@ impl Serialize for Content {
 fn tree(name: Option<&str>, value: &RawValue, depth: usize) -> Markup {
     let label = html! { @if let Some(name) = name { "\"" span.name { (name) } "\": " } };
     if depth > 0
-        && let Ok(Fields(fields)) = serde_json::from_str(value.get())
+        && let Ok(JsonFields(fields)) = serde_json::from_str(value.get())
         && !fields.is_empty()
     {
         return html! {

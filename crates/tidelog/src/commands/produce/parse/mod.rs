@@ -2,11 +2,11 @@
 
 mod encoder;
 mod format;
-mod json;
 mod lines;
 
 use std::borrow::Cow;
 
+use admin::{InputRecord, JsonValues};
 use client::{Producer, Record};
 use futures::future::BoxFuture;
 use memchr::memmem::Finder;
@@ -16,7 +16,6 @@ use crate::commands::Failure;
 pub(crate) use encoder::Encoder;
 use format::Format;
 pub(crate) use format::InputFormat;
-use json::JsonRecord;
 pub(crate) use lines::{Lines, MAX_LINE_BYTES};
 
 /// Parses lines in the format that the command-line arguments specify.
@@ -32,17 +31,6 @@ pub(crate) struct Parser<'a> {
 }
 
 type Bytes<'l> = Cow<'l, [u8]>;
-
-/// A record parsed from a line.
-#[derive(Default)]
-struct Parsed<'l> {
-    partition: Option<i32>,
-    timestamp: Option<i64>,
-    key: Option<Bytes<'l>>,
-    value: Option<Bytes<'l>>,
-    /// The headers parsed from this line.
-    headers: Vec<(Bytes<'l>, Option<Bytes<'l>>)>,
-}
 
 impl<'a> Parser<'a> {
     /// Creates a parser whose records go to `partition`. If that is `None`, the producer chooses the partition.
@@ -72,7 +60,7 @@ impl<'a> Parser<'a> {
             while let Some(line) = if is_end { lines.last() } else { lines.next(&mut chunk) } {
                 let parsed = self.parse(line.bytes).map_err(|err| format!("{prefix}line {} {err}", line.number))?;
                 if let Some(parsed) = parsed {
-                    producer.send(parsed.record(&self.headers(&parsed))).await?;
+                    producer.send(to_record(&parsed, &parsed.headers_with(&self.headers))).await?;
                 }
             }
             match lines.too_long() {
@@ -85,13 +73,13 @@ impl<'a> Parser<'a> {
     /// Sends the content of the file `name` as one record.
     pub(crate) async fn send_whole(&self, name: &str, content: &[u8], producer: &mut Producer) -> Result<(), Failure> {
         let parsed = self.whole(content).map_err(|err| format!("{name} {err}"))?;
-        let sent = producer.send(parsed.record(&self.headers(&parsed))).await;
+        let sent = producer.send(to_record(&parsed, &parsed.headers_with(&self.headers))).await;
         Ok(sent.map_err(|err| format!("{name}: {err}"))?)
     }
 
     /// Parses a line. Empty lines are skipped, unless lines are plain values. Error messages are worded to follow a
     /// prefix such as "line 7".
-    fn parse<'l>(&'l self, line: &'l [u8]) -> Result<Option<Parsed<'l>>, String> {
+    fn parse<'l>(&'l self, line: &'l [u8]) -> Result<Option<InputRecord<'l>>, String> {
         // Windows programs put a byte order mark before JSON. In plain text, it is part of the value.
         let is_json = matches!(self.input_format.input, Format::Json) || self.encoder.is_some();
         let line = line.strip_prefix("\u{feff}".as_bytes()).filter(|_| is_json).unwrap_or(line);
@@ -106,30 +94,25 @@ impl<'a> Parser<'a> {
     }
 
     /// Builds a record from unparsed bytes.
-    fn whole<'l>(&'l self, value: &'l [u8]) -> Result<Parsed<'l>, String> {
-        let whole =
-            Parsed { partition: self.partition, key: self.key(), value: Some(value.into()), ..Parsed::default() };
+    fn whole<'l>(&'l self, value: &'l [u8]) -> Result<InputRecord<'l>, String> {
+        let whole = InputRecord {
+            partition: self.partition,
+            key: self.key(),
+            value: Some(value.into()),
+            ..InputRecord::default()
+        };
         self.encoded(whole)
     }
 
     /// Encodes the value, if it has a schema.
-    fn encoded<'l>(&self, parsed: Parsed<'l>) -> Result<Parsed<'l>, String> {
+    fn encoded<'l>(&self, parsed: InputRecord<'l>) -> Result<InputRecord<'l>, String> {
         match (&self.encoder, &parsed.value) {
-            (Some(encoder), Some(value)) => Ok(Parsed { value: Some(encoder.encode(value)?.into()), ..parsed }),
+            (Some(encoder), Some(value)) => Ok(InputRecord { value: Some(encoder.encode(value)?.into()), ..parsed }),
             _ => Ok(parsed),
         }
     }
 
-    /// Returns the headers parsed from the line, followed by those that are added to every record.
-    fn headers<'l>(&'l self, parsed: &'l Parsed<'_>) -> Cow<'l, [Header<'l>]> {
-        if parsed.headers.is_empty() {
-            return Cow::Borrowed(&self.headers);
-        }
-        let own = parsed.headers.iter().map(|(key, value)| Header { key, value: value.as_deref() });
-        Cow::Owned(own.chain(self.headers.iter().copied()).collect())
-    }
-
-    fn text<'l>(&'l self, line: &'l [u8]) -> Result<Parsed<'l>, String> {
+    fn text<'l>(&'l self, line: &'l [u8]) -> Result<InputRecord<'l>, String> {
         let (headers, rest) = match &self.headers_separator {
             None => (Vec::new(), line),
             Some(separator) => {
@@ -144,7 +127,13 @@ impl<'a> Parser<'a> {
                 (self.or_null(key), value)
             }
         };
-        Ok(Parsed { partition: self.partition, key, value: self.or_null(value), headers, ..Parsed::default() })
+        Ok(InputRecord {
+            partition: self.partition,
+            key,
+            value: self.or_null(value),
+            headers,
+            ..InputRecord::default()
+        })
     }
 
     /// Parses headers in the format of `tidelog consume --print-headers`.
@@ -157,20 +146,12 @@ impl<'a> Parser<'a> {
         headers.collect()
     }
 
-    fn json<'l>(&'l self, line: &'l [u8]) -> Result<Parsed<'l>, String> {
-        // serde would also accept an array, and assign its items to the fields.
-        if line.trim_ascii_start().starts_with(b"[") {
-            return Err(
-                "is not a record: it is an array, and must be an object such as {\"value\": \"...\"}".to_owned()
-            );
-        }
-        let record: JsonRecord<'l> = serde_json::from_slice(line).map_err(|err| format!("is not a record: {err}"))?;
-        Ok(Parsed {
+    fn json<'l>(&'l self, line: &'l [u8]) -> Result<InputRecord<'l>, String> {
+        let record = InputRecord::from_json(line, JsonValues::TextOrBase64)?;
+        Ok(InputRecord {
             partition: if self.input_format.keep_partitions { record.partition } else { self.partition },
-            timestamp: record.timestamp,
-            key: record.key.map(|key| key.0).or_else(|| self.key()),
-            value: record.value.map(|value| value.0),
-            headers: record.headers.into_iter().map(|one| (one.key.0, one.value.map(|value| value.0))).collect(),
+            key: record.key.or_else(|| self.key()),
+            ..record
         })
     }
 
@@ -184,12 +165,10 @@ impl<'a> Parser<'a> {
     }
 }
 
-impl Parsed<'_> {
-    /// Returns the record with these headers.
-    fn record<'l>(&'l self, headers: &'l [Header<'l>]) -> Record<'l> {
-        let Parsed { partition, timestamp, key, value, .. } = self;
-        Record { partition: *partition, timestamp: *timestamp, key: key.as_deref(), value: value.as_deref(), headers }
-    }
+/// Returns the parsed record with these headers.
+fn to_record<'l>(parsed: &'l InputRecord<'_>, headers: &'l [Header<'l>]) -> Record<'l> {
+    let InputRecord { partition, timestamp, key, value, .. } = parsed;
+    Record { partition: *partition, timestamp: *timestamp, key: key.as_deref(), value: value.as_deref(), headers }
 }
 
 fn split<'l>(line: &'l [u8], separator: &Finder<'_>) -> Option<(&'l [u8], &'l [u8])> {
@@ -221,8 +200,8 @@ mod tests {
     fn parsed(input_format: &InputFormat, line: &str) -> Result<String, String> {
         let parser = Parser::new(input_format, Some(1), None);
         let Some(parsed) = parser.parse(line.as_bytes())? else { return Ok("nothing".to_owned()) };
-        let headers = parser.headers(&parsed);
-        let Record { partition, timestamp, key, value, headers } = parsed.record(&headers);
+        let headers = parsed.headers_with(&parser.headers);
+        let Record { partition, timestamp, key, value, headers } = to_record(&parsed, &headers);
         let text = |bytes: Option<&[u8]>| bytes.map_or("-".to_owned(), |bytes| bytes.escape_ascii().to_string());
         let headers: Vec<String> =
             headers.iter().map(|header| format!("{}={}", text(Some(header.key)), text(header.value))).collect();

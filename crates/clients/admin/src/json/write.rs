@@ -1,4 +1,4 @@
-//! Records as JSON, as `tidelog consume` prints them and `tidelog produce` reads them.
+//! Writes a record as JSON.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
