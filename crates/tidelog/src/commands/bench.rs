@@ -7,10 +7,12 @@ use clap::{Args, Subcommand};
 use record::Compression;
 
 mod consume;
-mod load;
+mod latencies;
 mod produce;
 mod report;
+mod schedule;
 mod topic;
+mod writer;
 
 use crate::commands::connect::Connect;
 use crate::commands::output::Output;

@@ -2,9 +2,7 @@
 
 use std::error::Error;
 use std::fmt;
-use std::future::Future;
 use std::path::{Path, PathBuf};
-use std::pin::Pin;
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -83,8 +81,12 @@ impl Connect {
     where
         F: Future<Output = Result<(), Failure>>,
     {
-        let (client, place) = self.client()?;
-        finish(Box::pin(work(client, place)))
+        let (client, settings) = self.client()?;
+        let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
+        let result = runtime.block_on(work(client, settings));
+        // A pending read of standard input must not delay the exit.
+        runtime.shutdown_background();
+        result.map_err(|err| err as Box<dyn Error>)
     }
 
     /// Creates a client. The order of precedence is arguments, properties file, environment, defaults.
@@ -170,13 +172,4 @@ impl ClientProperties {
         }
         Ok(found)
     }
-}
-
-/// Runs the future to completion. It is boxed so that the runtime code is compiled once, not for each command.
-fn finish(work: Pin<Box<dyn Future<Output = Result<(), Failure>> + '_>>) -> Result<(), Box<dyn Error>> {
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
-    let done = runtime.block_on(work);
-    // A pending read of standard input must not delay the exit.
-    runtime.shutdown_background();
-    done.map_err(|err| err as Box<dyn Error>)
 }

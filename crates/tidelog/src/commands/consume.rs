@@ -7,7 +7,6 @@ use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::commands::consume::print::{Halt, Printer};
 use clap::Args;
 use client::{Client, ClientError, Fetched, OffsetAt, ReaderOptions, Readers, Topic, TopicPartition};
 use tokio::sync::watch;
@@ -16,6 +15,7 @@ use tokio::time::timeout;
 
 mod format;
 mod member;
+mod pattern;
 mod print;
 mod queue;
 mod share;
@@ -27,6 +27,7 @@ use crate::commands::output::print_if_terminal;
 use crate::commands::stop::{Stop, output_closed};
 use admin::{TypedTime, parse_duration};
 use format::Format;
+use print::{Halt, Printer};
 use start::Start;
 
 /// The timeout for a member to print its last records and to leave its group.

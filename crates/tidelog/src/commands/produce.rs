@@ -6,7 +6,6 @@
 use std::error::Error;
 use std::io::{self, IsTerminal};
 
-use crate::commands::produce::parse::{Encoder, InputFormat, Lines, Parser};
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
 use client::{Acks, Client, Producer, ProducerOptions, Topic};
@@ -14,15 +13,22 @@ use model::{Random, SystemRandom};
 use record::Compression;
 use tokio::io::AsyncBufReadExt;
 
+mod encoder;
+mod format;
 mod input;
-mod parse;
+mod lines;
+mod parser;
 mod progress;
 
 use crate::commands::Failure;
 use crate::commands::connect::Connect;
 use crate::commands::output::{Details, Output, count, print_if_terminal};
 use crate::commands::stop::Stop;
+use encoder::Encoder;
+use format::InputFormat;
 use input::Input;
+use lines::Lines;
+use parser::Parser;
 use progress::Progress;
 
 /// Arguments of `tidelog produce`.

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-use crate::commands::bench::load::{Read, fill, read_to};
-use client::{Client, OffsetAt, Producer, ProducerOptions, Reader, ReaderOptions};
+use client::{Client, ClientError, Fetched, OffsetAt, Producer, ProducerOptions, Reader, ReaderOptions, Record};
 use tokio::task::JoinSet;
 
 use super::Consume;
+use super::latencies::Latencies;
 use super::report::Report;
 use super::topic::{BenchTopic, payload};
 use crate::commands::Failure;
@@ -66,8 +66,13 @@ impl Consume {
 
     async fn fill(&self, client: &Client, topic: &BenchTopic) -> Result<(), Failure> {
         let options = ProducerOptions { compression: self.common.compression, ..ProducerOptions::default() };
-        let producer = Producer::start(client.clone(), topic.topic.clone(), options).await?;
-        Ok(fill(producer, self.records, payload(self.common.record_bytes)).await?)
+        let mut producer = Producer::start(client.clone(), topic.topic.clone(), options).await?;
+        let value = payload(self.common.record_bytes);
+        for _ in 0..self.records {
+            producer.send(Record { value: Some(&value), ..Record::default() }).await?;
+        }
+        producer.flush().await?;
+        Ok(())
     }
 
     /// Divides the partitions among the connections. Returns the start and end offsets for each connection.
@@ -88,3 +93,35 @@ impl Consume {
 
 /// Offsets by partition.
 type Offsets = BTreeMap<i32, i64>;
+
+/// Statistics about the records that were read.
+#[derive(Default)]
+struct Read {
+    records: u64,
+    /// The total size of their values.
+    bytes: u64,
+    /// The latency of each response.
+    latencies: Latencies,
+}
+
+/// Reads each partition up to its end offset in `ends`.
+async fn read_to(mut reader: Reader, ends: Offsets) -> Result<Read, ClientError> {
+    let mut read = Read::default();
+    while reader.positions().iter().any(|(partition, position)| position < &ends[partition]) {
+        let requested_at = Instant::now();
+        let fetched = reader.next().await?;
+        read.latencies.record(requested_at.elapsed());
+        fetched.iter().try_for_each(|fetched| read.count(fetched))?;
+    }
+    Ok(read)
+}
+
+impl Read {
+    fn count(&mut self, fetched: &Fetched) -> Result<(), ClientError> {
+        fetched.for_each(|record| {
+            self.records += 1;
+            self.bytes += record.value.map_or(0, <[u8]>::len) as u64;
+            Ok(())
+        })
+    }
+}

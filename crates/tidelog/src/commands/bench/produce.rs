@@ -4,13 +4,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::commands::bench::load::{Latencies, Schedule, Writer};
 use client::{Client, ProducerOptions};
 use tokio::task::JoinSet;
 
 use super::Produce;
+use super::latencies::Latencies;
 use super::report::Report;
+use super::schedule::Schedule;
 use super::topic::{BenchTopic, payload};
+use super::writer::Writer;
 use crate::commands::Failure;
 use crate::commands::stop::Stop;
 

@@ -3,8 +3,7 @@
 use std::io;
 use std::time::Duration;
 
-use crate::commands::bench::load::Latencies;
-
+use super::latencies::Latencies;
 use crate::commands::output::{Details, Output, Table};
 
 /// The results of a run.

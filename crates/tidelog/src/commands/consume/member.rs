@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::commands::consume::print::{Halt, Printer};
 use client::{Client, Member, MemberOptions, Readers, Topic, TopicPartition};
 use tokio::sync::watch;
 
+use super::print::{Halt, Printer};
 use super::{Consume, Offsets, by_partition, print};
 use crate::commands::output::print_if_terminal;
 

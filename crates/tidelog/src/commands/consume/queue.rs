@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::commands::consume::print::Halt;
 use admin::source_topic;
 use client::{Client, ClientError, OffsetAt, Topic};
 
+use super::print::Halt;
 use super::{Consume, Offsets};
 use crate::commands::Failure;
 

@@ -1,9 +1,9 @@
 //! Printing records as a member of a share group.
 
-use crate::commands::consume::print::Halt;
 use client::{Client, ShareMember};
 use tokio::sync::watch;
 
+use super::print::Halt;
 use super::{Consume, Offsets, print};
 use crate::commands::output::print_if_terminal;
 

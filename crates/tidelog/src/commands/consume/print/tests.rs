@@ -3,6 +3,7 @@
 use record::{BatchBuilder, BatchView, Header, Records};
 
 use super::*;
+use crate::commands::consume::pattern::Pattern;
 
 /// Prints three records. The first has all parts, the second only a value. The third has a binary key and a null value.
 fn printed(style: Style<'_>) -> String {

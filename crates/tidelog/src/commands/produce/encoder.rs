@@ -7,14 +7,14 @@ use schemas::{Json, Schema, Selector, Shown, payload};
 use crate::commands::Failure;
 
 /// A schema and its id, which is prefixed to each encoded value.
-pub(crate) struct Encoder {
+pub(super) struct Encoder {
     id: i32,
     schema: Schema,
 }
 
 impl Encoder {
     /// Finds the latest schema of a subject.
-    pub(crate) async fn find(client: &Client, subject: &str) -> Result<Self, Failure> {
+    pub(super) async fn find(client: &Client, subject: &str) -> Result<Self, Failure> {
         let registry = Schemas::default().now(client).await?;
         let version = registry.version(subject, Selector::Latest, Shown::Live);
         let version = version.map_err(|err| format!("{err} Add it with `tidelog schema register {subject} FILE`"))?;

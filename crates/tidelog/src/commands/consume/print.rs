@@ -1,8 +1,5 @@
 //! Printing records.
 
-mod headers;
-mod pattern;
-mod style;
 #[cfg(test)]
 mod tests;
 
@@ -13,17 +10,16 @@ use admin::{Decoder, Encoded, RecordJson, Schemas, print_moment};
 use client::{Client, ClientError, Fetched, TopicPartition};
 use record::RecordView;
 
+use super::format::{Parts, Style};
+use super::pattern::{NULL, write_headers};
 use crate::commands::Failure;
-use headers::{NULL, write_headers};
-pub(crate) use pattern::Pattern;
-pub(crate) use style::{Parts, Style};
 
 /// The size of the output buffer. It is large enough to make the cost of system calls small.
 const BUFFER_BYTES: usize = 256 * 1024;
 
 /// The reason why printing ended.
 #[derive(Debug)]
-pub(crate) enum Halt {
+pub(super) enum Halt {
     /// All requested records are printed.
     Done,
     /// Standard output cannot be written.
@@ -53,7 +49,7 @@ impl From<io::Error> for Halt {
 }
 
 /// Prints records.
-pub(crate) struct Printer<'a> {
+pub(super) struct Printer<'a> {
     out: BufWriter<Box<dyn Write + Send + 'a>>,
     style: Style<'a>,
     /// The number of records left to print. `None` means no limit.
@@ -66,13 +62,13 @@ pub(crate) struct Printer<'a> {
 
 impl<'a> Printer<'a> {
     /// Creates a printer that prints at most `count` records.
-    pub(crate) fn new(out: Box<dyn Write + Send + 'a>, style: Style<'a>, count: Option<u64>) -> Self {
+    pub(super) fn new(out: Box<dyn Write + Send + 'a>, style: Style<'a>, count: Option<u64>) -> Self {
         let out = BufWriter::with_capacity(BUFFER_BYTES, out);
         Printer { out, style, left: count, printed: BTreeMap::new(), decoder: None }
     }
 
     /// Enables decoding: keys and values that were serialized with a schema from this cluster are printed as JSON.
-    pub(crate) fn with_schemas_of(self, client: &Client) -> Self {
+    pub(super) fn with_schemas_of(self, client: &Client) -> Self {
         Printer { decoder: Some(Decoder::new(client.clone(), Schemas::default())), ..self }
     }
 
@@ -81,7 +77,7 @@ impl<'a> Printer<'a> {
     /// # Errors
     /// Fails if the schemas can't be fetched, for example for lack of permission. All records are then printed
     /// undecoded.
-    pub(crate) async fn prepare(&mut self, fetched: &[Fetched]) -> Result<(), ClientError> {
+    pub(super) async fn prepare(&mut self, fetched: &[Fetched]) -> Result<(), ClientError> {
         let Some(decoder) = &mut self.decoder else { return Ok(()) };
         let prepared = decoder.prepare(fetched).await;
         prepared.inspect_err(|_| self.decoder = None)
@@ -89,7 +85,7 @@ impl<'a> Printer<'a> {
 
     /// Prints the fetched records, up to the end offsets if there are any. Flushes the output even if a record causes
     /// an error.
-    pub(crate) fn print(&mut self, fetched: &[Fetched], ends: &BTreeMap<TopicPartition, i64>) -> Result<(), Halt> {
+    pub(super) fn print(&mut self, fetched: &[Fetched], ends: &BTreeMap<TopicPartition, i64>) -> Result<(), Halt> {
         let printed = fetched.iter().try_for_each(|fetched| self.print_one(fetched, ends));
         self.out.flush()?;
         printed
@@ -118,18 +114,18 @@ impl<'a> Printer<'a> {
     }
 
     /// Returns true if the requested number of records is printed. It is always false without `--count`.
-    pub(crate) fn is_done(&self) -> bool {
+    pub(super) fn is_done(&self) -> bool {
         self.left == Some(0)
     }
 
     /// Returns the offset after the last printed record of each partition.
-    pub(crate) fn printed(&self) -> &BTreeMap<TopicPartition, i64> {
+    pub(super) fn printed(&self) -> &BTreeMap<TopicPartition, i64> {
         &self.printed
     }
 
     /// Clears the printed offsets. A group member calls this when it is assigned different partitions or acquires
     /// different records, so that it does not commit or acknowledge stale offsets.
-    pub(crate) fn clear_printed(&mut self) {
+    pub(super) fn clear_printed(&mut self) {
         self.printed.clear();
     }
 

@@ -5,7 +5,7 @@ use clap::{Args, ValueEnum};
 
 /// The arguments for the format of the input.
 #[derive(Args)]
-pub(crate) struct InputFormat {
+pub(super) struct InputFormat {
     /// text: each line is a record; json: each line is an object, as `tidelog consume --output json` prints it
     #[arg(long, short, value_enum, default_value_t = Format::Text, value_name = "FORMAT", hide_possible_values = true)]
     pub(super) input: Format,

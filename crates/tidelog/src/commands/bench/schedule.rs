@@ -4,20 +4,20 @@ use std::time::{Duration, Instant};
 
 /// The timing of a benchmark run: its start, the end of its warm-up, its end, and the send interval.
 #[derive(Clone, Copy)]
-pub(crate) struct Schedule {
+pub(super) struct Schedule {
     /// The scheduled time of the first record.
-    pub(crate) begin: Instant,
+    pub(super) begin: Instant,
     /// The end of the warm-up. Records that are scheduled earlier are not measured.
-    pub(crate) measure_from: Instant,
+    pub(super) measure_from: Instant,
     /// The end of the run. No records are sent after it.
-    pub(crate) end: Instant,
+    pub(super) end: Instant,
     /// The time between two records of a connection. `None` if there is no rate limit.
-    pub(crate) interval: Option<Duration>,
+    pub(super) interval: Option<Duration>,
 }
 
 impl Schedule {
     /// Returns this schedule, delayed by the fraction `place / of` of the interval, to stagger the connections.
-    pub(crate) fn shifted(self, place: u32, of: u32) -> Self {
+    pub(super) fn shifted(self, place: u32, of: u32) -> Self {
         let shift = self.interval.map_or(Duration::ZERO, |interval| interval * place / of);
         Schedule { begin: self.begin + shift, ..self }
     }

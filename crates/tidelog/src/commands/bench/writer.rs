@@ -7,18 +7,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use client::{Client, ClientError, Producer, ProducerOptions, Record, Topic};
-use futures::future::BoxFuture;
 use model::Mutex;
 use tokio::runtime::Handle;
 
-use super::{Latencies, Schedule};
+use super::latencies::Latencies;
+use super::schedule::Schedule;
 
 /// The number of consecutive records sent to one partition before moving on to the next. A producer fills its batches
 /// the same way.
 const RECORDS_PER_TURN: u64 = 64;
 
 /// A benchmark connection that produces records.
-pub(crate) struct Writer {
+pub(super) struct Writer {
     producer: Producer,
     measurements: Arc<Mutex<Measurements>>,
     order: PartitionOrder,
@@ -27,15 +27,15 @@ pub(crate) struct Writer {
 
 /// The results of one connection, excluding the warm-up.
 #[derive(Default)]
-pub(crate) struct Written {
+pub(super) struct Written {
     /// The number of acknowledged records.
-    pub(crate) records: u64,
+    pub(super) records: u64,
     /// The number of records that were scheduled but not sent.
-    pub(crate) missed: u64,
+    pub(super) missed: u64,
     /// The time from the end of the warm-up to the last acknowledgement.
-    pub(crate) took: Duration,
+    pub(super) took: Duration,
     /// The time from each record's scheduled time to its acknowledgement.
-    pub(crate) latencies: Latencies,
+    pub(super) latencies: Latencies,
 }
 
 /// The measurements of one connection so far.
@@ -65,7 +65,7 @@ impl PartitionOrder {
 
 impl Writer {
     /// Starts the connection with index `place`. All its records will have this value.
-    pub(crate) async fn start(
+    pub(super) async fn start(
         client: Client,
         topic: Topic,
         mut options: ProducerOptions,
@@ -81,7 +81,7 @@ impl Writer {
 
     /// Sends records until the schedule ends, and waits for all acknowledgements. This blocks: call it in
     /// `spawn_blocking`.
-    pub(crate) fn write(mut self, schedule: Schedule, stopped: &AtomicBool) -> Result<Written, ClientError> {
+    pub(super) fn write(mut self, schedule: Schedule, stopped: &AtomicBool) -> Result<Written, ClientError> {
         self.measurements.lock().measure_from = schedule.measure_from;
         let missed = Handle::current().block_on(self.send_all(schedule, stopped))?;
         Ok(Written { missed, ..mem::take(&mut self.measurements.lock().written) })
@@ -129,20 +129,6 @@ impl Measurements {
             }
         }
     }
-}
-
-/// Produces `records` records with this value, without measuring anything.
-pub(crate) fn fill(
-    mut producer: Producer,
-    records: u64,
-    value: Vec<u8>,
-) -> BoxFuture<'static, Result<(), ClientError>> {
-    Box::pin(async move {
-        for _ in 0..records {
-            producer.send(Record { value: Some(&value), ..Record::default() }).await?;
-        }
-        producer.flush().await.map(drop)
-    })
 }
 
 #[cfg(test)]

@@ -4,11 +4,12 @@ use std::io::{self, Write};
 
 use record::RecordView;
 
-use super::headers::write_headers;
+/// The text for a missing key or value, as in Kafka's console consumer.
+pub(super) const NULL: &[u8] = b"null";
 
 /// A parsed format string.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Pattern(Vec<Piece>);
+pub(super) struct Pattern(Vec<Piece>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Piece {
@@ -33,7 +34,7 @@ enum Part {
 
 impl Pattern {
     /// Parses a format string.
-    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+    pub(super) fn parse(text: &str) -> Result<Self, String> {
         let (mut pieces, mut plain, mut chars) = (Vec::new(), Vec::new(), text.chars());
         while let Some(next) = chars.next() {
             match next {
@@ -84,6 +85,17 @@ impl Pattern {
         }
         Ok(())
     }
+}
+
+/// Prints headers as `key=value,key=value`.
+pub(super) fn write_headers(out: &mut impl Write, record: &RecordView<'_>) -> io::Result<()> {
+    for (place, header) in record.headers.iter().enumerate() {
+        out.write_all(if place == 0 { b"" } else { b"," })?;
+        out.write_all(header.key)?;
+        out.write_all(b"=")?;
+        out.write_all(header.value.unwrap_or(NULL))?;
+    }
+    Ok(())
 }
 
 fn part(letter: char) -> Option<Part> {

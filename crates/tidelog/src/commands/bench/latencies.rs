@@ -8,7 +8,7 @@ use hdrhistogram::Histogram;
 const MAX_LATENCY_US: u64 = 10 * 60 * 1_000_000;
 
 /// Latencies in µs, with three significant digits.
-pub(crate) struct Latencies(Histogram<u64>);
+pub(super) struct Latencies(Histogram<u64>);
 
 impl Default for Latencies {
     fn default() -> Self {
@@ -22,13 +22,13 @@ impl Latencies {
     }
 
     /// Adds the latencies of another connection.
-    pub(crate) fn add(&mut self, other: &Latencies) {
+    pub(super) fn add(&mut self, other: &Latencies) {
         // The histograms have the same bounds.
         self.0.add(&other.0).expect("histograms of the same bounds");
     }
 
     /// Returns the latency in milliseconds at a quantile from 0 to 1.
-    pub(crate) fn ms_at(&self, quantile: f64) -> f64 {
+    pub(super) fn ms_at(&self, quantile: f64) -> f64 {
         self.0.value_at_quantile(quantile) as f64 / 1000.0
     }
 }

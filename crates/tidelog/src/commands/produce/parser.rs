@@ -1,25 +1,19 @@
 //! Parsing lines, and sending them as records.
 
-mod encoder;
-mod format;
-mod lines;
-
 use std::borrow::Cow;
 
 use admin::{InputRecord, JsonValues};
 use client::{Producer, Record};
-use futures::future::BoxFuture;
 use memchr::memmem::Finder;
 use record::Header;
 
+use super::encoder::Encoder;
+use super::format::{Format, InputFormat};
+use super::lines::{Lines, MAX_LINE_BYTES};
 use crate::commands::Failure;
-pub(crate) use encoder::Encoder;
-use format::Format;
-pub(crate) use format::InputFormat;
-pub(crate) use lines::{Lines, MAX_LINE_BYTES};
 
 /// Parses lines in the format that the command-line arguments specify.
-pub(crate) struct Parser<'a> {
+pub(super) struct Parser<'a> {
     input_format: &'a InputFormat,
     key_separator: Option<Finder<'a>>,
     headers_separator: Option<Finder<'a>>,
@@ -34,7 +28,7 @@ type Bytes<'l> = Cow<'l, [u8]>;
 
 impl<'a> Parser<'a> {
     /// Creates a parser whose records go to `partition`. If that is `None`, the producer chooses the partition.
-    pub(crate) fn new(input_format: &'a InputFormat, partition: Option<i32>, encoder: Option<Encoder>) -> Self {
+    pub(super) fn new(input_format: &'a InputFormat, partition: Option<i32>, encoder: Option<Encoder>) -> Self {
         let header = |(key, value): &'a (String, String)| Header { key: key.as_bytes(), value: Some(value.as_bytes()) };
         Parser {
             key_separator: input_format.key_separator.as_ref().map(Finder::new),
@@ -48,30 +42,28 @@ impl<'a> Parser<'a> {
 
     /// Sends the lines that end in `chunk`. An empty chunk marks the end of the input. Error messages about a line
     /// start with `prefix`.
-    pub(crate) fn send_lines<'s>(
-        &'s self,
-        prefix: &'s str,
-        lines: &'s mut Lines,
-        mut chunk: &'s [u8],
-        producer: &'s mut Producer,
-    ) -> BoxFuture<'s, Result<(), Failure>> {
+    pub(super) async fn send_lines(
+        &self,
+        prefix: &str,
+        lines: &mut Lines,
+        mut chunk: &[u8],
+        producer: &mut Producer,
+    ) -> Result<(), Failure> {
         let is_end = chunk.is_empty();
-        Box::pin(async move {
-            while let Some(line) = if is_end { lines.last() } else { lines.next(&mut chunk) } {
-                let parsed = self.parse(line.bytes).map_err(|err| format!("{prefix}line {} {err}", line.number))?;
-                if let Some(parsed) = parsed {
-                    producer.send(to_record(&parsed, &parsed.headers_with(&self.headers))).await?;
-                }
+        while let Some(line) = if is_end { lines.last() } else { lines.next(&mut chunk) } {
+            let parsed = self.parse(line.bytes).map_err(|err| format!("{prefix}line {} {err}", line.number))?;
+            if let Some(parsed) = parsed {
+                producer.send(to_record(&parsed, &parsed.headers_with(&self.headers))).await?;
             }
-            match lines.too_long() {
-                Some(number) => Err(format!("{prefix}line {number} is longer than {MAX_LINE_BYTES} bytes").into()),
-                None => Ok(()),
-            }
-        })
+        }
+        match lines.too_long() {
+            Some(number) => Err(format!("{prefix}line {number} is longer than {MAX_LINE_BYTES} bytes").into()),
+            None => Ok(()),
+        }
     }
 
     /// Sends the content of the file `name` as one record.
-    pub(crate) async fn send_whole(&self, name: &str, content: &[u8], producer: &mut Producer) -> Result<(), Failure> {
+    pub(super) async fn send_whole(&self, name: &str, content: &[u8], producer: &mut Producer) -> Result<(), Failure> {
         let parsed = self.whole(content).map_err(|err| format!("{name} {err}"))?;
         let sent = producer.send(to_record(&parsed, &parsed.headers_with(&self.headers))).await;
         Ok(sent.map_err(|err| format!("{name}: {err}"))?)

@@ -1,7 +1,7 @@
 //! Splitting the input into lines.
 
 /// The length limit of a line. Brokers reject records this long unless `max.message.bytes` is raised.
-pub(crate) const MAX_LINE_BYTES: usize = 32 * 1024 * 1024;
+pub(super) const MAX_LINE_BYTES: usize = 32 * 1024 * 1024;
 
 /// A line, without its line terminator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -13,7 +13,7 @@ pub(super) struct Line<'a> {
 
 /// Splits chunks into lines. The terminator, `\n` or `\r\n`, is stripped. The last line may be unterminated.
 #[derive(Default)]
-pub(crate) struct Lines {
+pub(super) struct Lines {
     /// The beginning of a line whose end is in a later chunk.
     partial: Vec<u8>,
     /// True if `partial` was completed and returned. The next call clears it, because the caller borrows it until then.
