@@ -212,9 +212,6 @@ impl Consume {
         topic: &Topic,
         partitions: &[i32],
     ) -> Result<(BTreeMap<i32, i64>, Offsets), Halt> {
-        if self.queues.contains(&topic.name) {
-            return queue::start_and_end(client, topic, partitions).await;
-        }
         let end = if self.read_committed { OffsetAt::LastStable } else { OffsetAt::End };
         let ends = client.list_offsets(topic, partitions, end).await?;
         let positions = self.start.positions(client, topic, partitions, &ends).await?;

@@ -6,7 +6,7 @@ use client::{Client, Member, MemberOptions, Readers, Topic, TopicPartition};
 use tokio::sync::watch;
 
 use super::print::{Halt, Printer};
-use super::{Consume, Offsets, by_partition, print};
+use super::{Consume, Offsets, by_partition, print, queue};
 use crate::commands::output::print_if_terminal;
 
 /// The reason why this member stopped reading its assigned partitions.
@@ -15,6 +15,15 @@ enum AssignmentEnd {
     Rebalance,
     /// All requested records are printed, or the command must end.
     Done,
+}
+
+/// The offsets at which this member starts and stops in its assigned partitions.
+#[derive(Default)]
+struct Assignment {
+    topics: Vec<(Topic, BTreeMap<i32, i64>)>,
+    ends: Offsets,
+    /// The start offsets to commit. A queue needs none.
+    first_commit: Offsets,
 }
 
 impl Consume {
@@ -53,12 +62,10 @@ impl Consume {
             };
             print_if_terminal(&format!("this member of group {group} reads {}", in_words(&assigned)));
             printer.clear_printed();
-            let (topics, ends) = self.positions(client, group, &assigned).await?;
+            let Assignment { topics, ends, first_commit } = self.positions(client, group, &assigned).await?;
             // Commit the start offsets before any record arrives. Otherwise the next run might start at a later log end
-            // and skip records. A queue needs no start offset.
-            let logs = topics.iter().filter(|(topic, _)| !self.queues.contains(&topic.name));
-            let begin = logs.flat_map(|(topic, positions)| by_partition(topic, positions)).collect();
-            if !member.commit(&begin).await? {
+            // and skip records.
+            if !member.commit(&first_commit).await? {
                 continue; // the group has removed this member, which joins again
             }
             if let AssignmentEnd::Done =
@@ -72,25 +79,26 @@ impl Consume {
 
     /// Returns the positions in the assigned partitions, and the end offsets. A position is the group's committed
     /// offset, or the requested start.
-    async fn positions(
-        &self,
-        client: &Client,
-        group: &str,
-        assigned: &[TopicPartition],
-    ) -> Result<(Vec<(Topic, BTreeMap<i32, i64>)>, Offsets), Halt> {
+    async fn positions(&self, client: &Client, group: &str, assigned: &[TopicPartition]) -> Result<Assignment, Halt> {
         let committed = client.committed(group).await?;
-        let (mut topics, mut ends) = (Vec::new(), Offsets::new());
+        let mut assignment = Assignment::default();
         for (name, partitions) in by_topic(assigned) {
             let topic = client.topic(name).await?;
-            let (mut positions, topic_ends) = self.start_and_end(client, &topic, &partitions).await?;
-            // A queue delivers its unfinished records from any position before them.
-            for (partition, position) in positions.iter_mut().filter(|_| !self.queues.contains(&topic.name)) {
-                *position = committed.get(&(name.to_owned(), *partition)).copied().unwrap_or(*position);
-            }
-            ends.extend(topic_ends);
-            topics.push((topic, positions));
+            let (positions, ends) = if self.queues.contains(&topic.name) {
+                // A queue delivers its unfinished records from any position before them.
+                queue::start_and_end(client, &topic, &partitions).await?
+            } else {
+                let (mut positions, ends) = self.start_and_end(client, &topic, &partitions).await?;
+                for (partition, position) in &mut positions {
+                    *position = committed.get(&(name.to_owned(), *partition)).copied().unwrap_or(*position);
+                }
+                assignment.first_commit.extend(by_partition(&topic, &positions));
+                (positions, ends)
+            };
+            assignment.ends.extend(ends);
+            assignment.topics.push((topic, positions));
         }
-        Ok((topics, ends))
+        Ok(assignment)
     }
 
     /// Prints records until the next rebalance, and commits the printed ones.
