@@ -70,10 +70,11 @@ pub(super) async fn check(
     topics.retain(|topic| unread.contains(&topic.name));
     let starts = client.known_offsets(&topics, OffsetAt::Start).await;
     let expiring = expiring(client, &topics, &ends, &mut found.unchecked).await?;
-    omit_markers(context, &mut behind, &ends, &expiring).await;
+    let mut records = NextRecords::default();
+    omit_markers(context, &mut records, &mut behind, &ends, &expiring).await;
     // Losses that can still be prevented come first.
     found.warnings.extend(behind.iter().filter_map(|it| about_to_lose(it, &starts, &expiring)));
-    find_stuck(context, stalls, &behind, &ends, found).await;
+    find_stuck(context, &mut records, stalls, &behind, &ends, found).await;
     found.warnings.extend(behind.iter().filter_map(|it| has_lost(it, &starts)));
     for (group, offsets) in &committed {
         let invalid = offsets.iter().find_map(|(at, offset)| beyond_end(group, at, *offset, *ends.get(at)?));
@@ -87,11 +88,11 @@ pub(super) async fn check(
 /// Omits the partitions in which the only unread offset is a transaction marker that is about to expire.
 async fn omit_markers(
     context: &RequestContext,
+    records: &mut NextRecords,
     behind: &mut [GroupLag<'_>],
     ends: &BTreeMap<TopicPartition, i64>,
     expiring: &BTreeMap<TopicPartition, (i64, i64)>,
 ) {
-    let mut records = NextRecords::default();
     for it in behind {
         for (at, offset) in std::mem::take(&mut it.offsets) {
             let is_candidate = ends[&at] == offset + 1 && expiring.get(&at).is_some_and(|(before, _)| offset < *before);
@@ -105,6 +106,7 @@ async fn omit_markers(
 /// Adds a warning for the stuck partition with the highest lag of each group.
 async fn find_stuck(
     context: &RequestContext,
+    records: &mut NextRecords,
     stalls: &Stalls,
     behind: &[GroupLag<'_>],
     ends: &BTreeMap<TopicPartition, i64>,
@@ -120,7 +122,7 @@ async fn find_stuck(
     // A lag of 1 is usually a transaction marker.
     let has_more = suspects.get(MAX_SUSPECTS).is_some_and(|(_, at, stall)| ends[at] - stall.offset > 1);
     let mut skipped = has_more.then(|| format!("more than {MAX_SUSPECTS} have lag and no recent commit"));
-    let (mut records, mut reported) = (NextRecords::default(), BTreeSet::new());
+    let mut reported = BTreeSet::new();
     for (group, at, stall) in suspects.into_iter().take(MAX_SUSPECTS) {
         let check = async {
             if !reported.contains(group)
@@ -145,9 +147,9 @@ async fn find_stuck(
             Err(failure) => skipped = Some(failure.message()),
         }
     }
-    found
-        .unchecked
-        .extend(skipped.map(|reason| format!("not all partitions were checked for stuck consumers: {reason}")));
+    if let Some(reason) = skipped {
+        found.unchecked.push(format!("not all partitions were checked for stuck consumers: {reason}"));
+    }
 }
 
 /// Returns, for each partition, the offset below which retention will soon delete all records, and how soon in
