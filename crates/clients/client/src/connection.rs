@@ -453,13 +453,10 @@ fn not_kafka(reason: Malformed) -> Broken {
     }
 }
 
-/// Returns the operating system's message without its error number.
+/// Describes an error of a connection.
 fn in_words(error: &io::Error) -> String {
     match error.kind() {
         io::ErrorKind::ConnectionReset | io::ErrorKind::BrokenPipe => "the broker closed it".to_owned(),
-        _ => {
-            let text = error.to_string();
-            text.split(" (os error").next().unwrap_or(&text).to_lowercase()
-        }
+        _ => crate::os_error_message(error),
     }
 }

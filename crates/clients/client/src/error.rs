@@ -292,6 +292,12 @@ fn advice(code: ErrorCode) -> Option<&'static str> {
     })
 }
 
+/// Returns the operating system's message in lower case, without its error number.
+pub fn os_error_message(error: &std::io::Error) -> String {
+    let text = error.to_string();
+    text.split(" (os error").next().unwrap_or(&text).to_lowercase()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

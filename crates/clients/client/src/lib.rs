@@ -96,7 +96,7 @@ pub use address::{Address, DEFAULT_PORT, InvalidAddress};
 pub use broker_status::{BackupStatus, ClientConnection, Connections, StorageStatus};
 pub use client::Client;
 pub use cluster::{Cluster, ClusterBroker, FinalizedFeature};
-pub use error::{ClientError, NoConnection};
+pub use error::{ClientError, NoConnection, os_error_message};
 pub use features::FeatureUpgrade;
 pub use groups::{Committed, Group, GroupListing, GroupMember, TopicPartition};
 pub use log_dirs::LogDir;

@@ -2,6 +2,7 @@
 
 use std::io;
 
+use client::os_error_message;
 use text_file::{Encoding, InvalidText, Utf16Decoder};
 use tokio::fs::File;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};
@@ -41,7 +42,7 @@ pub(super) async fn open_all(files: &[String]) -> Result<Vec<Input>, Failure> {
                 let is_text = err.kind() == io::ErrorKind::NotFound && !name.contains('/');
                 let hint =
                     if is_text { "; to send a string, pipe it in: echo hello | tidelog produce TOPIC" } else { "" };
-                format!("cannot read {name}: {}{hint}", in_words(&err))
+                format!("cannot read {name}: {}{hint}", os_error_message(&err))
             })?,
         });
     }
@@ -78,7 +79,8 @@ impl Input {
     /// Fails for UTF-32, and for UTF-16 without a mark, which may also be binary data.
     pub(super) async fn detect_encoding(&mut self) -> Result<(), Failure> {
         let name = &self.name;
-        let start = self.bytes.fill_buf().await.map_err(|err| format!("cannot read {name}: {}", in_words(&err)))?;
+        let start =
+            self.bytes.fill_buf().await.map_err(|err| format!("cannot read {name}: {}", os_error_message(&err)))?;
         let (encoding, mark_bytes) = Encoding::detect(start);
         match encoding {
             Encoding::Utf8 => {}
@@ -98,7 +100,7 @@ impl Input {
         let name = self.name;
         let mut all = Vec::new();
         let read = self.bytes.take(MAX_WHOLE_BYTES + 1).read_to_end(&mut all).await;
-        read.map_err(|err| format!("cannot read {name}: {}", in_words(&err)))?;
+        read.map_err(|err| format!("cannot read {name}: {}", os_error_message(&err)))?;
         if all.len() as u64 > MAX_WHOLE_BYTES {
             return Err(
                 format!("{name} is longer than {MAX_WHOLE_BYTES} bytes, this command's limit for a record").into()
@@ -106,10 +108,4 @@ impl Input {
         }
         Ok(all)
     }
-}
-
-/// Returns the operating system's message without its error number.
-fn in_words(error: &io::Error) -> String {
-    let text = error.to_string();
-    text.split(" (os error").next().unwrap_or(&text).to_lowercase()
 }
