@@ -2,40 +2,69 @@
 //! buffers message `MetricsData`.
 //!
 //! Clients push gauges and sums. Other kinds of metrics are skipped.
+//!
+//! Repeated fields are read one entry at a time, by [`entries`]. An empty entry has two bytes, so a decoded list could
+//! take dozens of times the size of the push.
 
-use std::fmt;
+use std::{fmt, iter};
 
-/// The field numbers in OpenTelemetry's protocol. The name of each begins with the message that has the field.
+use prost::encoding::{DecodeContext, WireType, decode_key, skip_field};
+use prost::{DecodeError, Message, Oneof, decode_length_delimiter};
+
+/// The numbers of the fields that lead to the data points and their attributes. The name of each begins with the
+/// message that has the field.
 const METRICS_DATA_RESOURCES: u32 = 1;
 const RESOURCE_SCOPES: u32 = 2;
 const SCOPE_METRICS: u32 = 2;
-const METRIC_NAME: u32 = 1;
 const METRIC_GAUGE: u32 = 5;
 const METRIC_SUM: u32 = 7;
 const GAUGE_OR_SUM_POINTS: u32 = 1;
-const POINT_DOUBLE: u32 = 4;
-const POINT_INT: u32 = 6;
 const POINT_ATTRIBUTES: u32 = 7;
-const ATTRIBUTE_KEY: u32 = 1;
-const ATTRIBUTE_VALUE: u32 = 2;
-const ANY_VALUE_STRING: u32 = 1;
-const ANY_VALUE_INT: u32 = 3;
+
+#[derive(Message)]
+struct Metric {
+    #[prost(string, tag = 1)]
+    name: String,
+}
+
+#[derive(Message)]
+struct NumberDataPoint {
+    #[prost(oneof = "PointValue", tags = "4, 6")]
+    value: Option<PointValue>,
+}
+
+#[derive(Clone, Copy, Oneof)]
+enum PointValue {
+    #[prost(double, tag = 4)]
+    Double(f64),
+    #[prost(sfixed64, tag = 6)]
+    Int(i64),
+}
+
+#[derive(Message)]
+struct KeyValue {
+    #[prost(string, optional, tag = 1)]
+    key: Option<String>,
+    #[prost(message, optional, tag = 2)]
+    value: Option<AnyValue>,
+}
+
+#[derive(Message)]
+struct AnyValue {
+    /// Declared as bytes, so that a string with invalid UTF-8 is still shown.
+    #[prost(bytes = "vec", tag = 1)]
+    string_value: Vec<u8>,
+    #[prost(int64, optional, tag = 3)]
+    int_value: Option<i64>,
+}
 
 /// A data point: one value that a client measured.
-#[derive(Clone, Copy, PartialEq, Debug)]
 pub(super) struct Point<'a> {
     /// The metric's name, such as `org.apache.kafka.producer.record.send.rate`.
     name: &'a str,
     value: PointValue,
-    /// The fields of the data point, which include its attributes.
-    fields: Fields<'a>,
-}
-
-/// The value of a data point.
-#[derive(Clone, Copy, PartialEq, Debug)]
-enum PointValue {
-    Double(f64),
-    Int(i64),
+    /// The encoded data point, which includes its attributes.
+    message: &'a [u8],
 }
 
 /// The bytes are not a protocol buffers message, or not `MetricsData`.
@@ -44,10 +73,10 @@ enum PointValue {
 pub(super) struct Malformed;
 
 /// Calls `visit` for each data point of a `MetricsData`.
-pub(super) fn visit<'a>(metrics: &'a [u8], mut visit: impl FnMut(Point<'a>)) -> Result<(), Malformed> {
-    for resource in Fields(metrics).messages(METRICS_DATA_RESOURCES) {
-        for scope in resource?.messages(RESOURCE_SCOPES) {
-            for metric in scope?.messages(SCOPE_METRICS) {
+pub(super) fn visit(metrics: &[u8], mut visit: impl FnMut(Point<'_>)) -> Result<(), Malformed> {
+    for resource in entries(metrics, METRICS_DATA_RESOURCES) {
+        for scope in entries(resource?, RESOURCE_SCOPES) {
+            for metric in entries(scope?, SCOPE_METRICS) {
                 visit_metric(metric?, &mut visit)?;
             }
         }
@@ -55,22 +84,38 @@ pub(super) fn visit<'a>(metrics: &'a [u8], mut visit: impl FnMut(Point<'a>)) -> 
     Ok(())
 }
 
-fn visit_metric<'a>(metric: Fields<'a>, visit: &mut impl FnMut(Point<'a>)) -> Result<(), Malformed> {
-    let name = metric.text(METRIC_NAME)?.unwrap_or_default();
-    for data in metric.messages(METRIC_GAUGE).chain(metric.messages(METRIC_SUM)) {
-        for fields in data?.messages(GAUGE_OR_SUM_POINTS) {
-            let fields = fields?;
-            for field in fields {
-                let value = match field? {
-                    (POINT_DOUBLE, Value::Fixed64(bits)) => PointValue::Double(f64::from_bits(bits)),
-                    (POINT_INT, Value::Fixed64(bits)) => PointValue::Int(bits.cast_signed()),
-                    _ => continue,
-                };
-                visit(Point { name, value, fields });
+fn visit_metric(metric: &[u8], visit: &mut impl FnMut(Point<'_>)) -> Result<(), Malformed> {
+    let Metric { name } = Metric::decode(metric).map_err(|_| Malformed)?;
+    for data in entries(metric, METRIC_GAUGE).chain(entries(metric, METRIC_SUM)) {
+        for message in entries(data?, GAUGE_OR_SUM_POINTS) {
+            let message = message?;
+            if let Some(value) = NumberDataPoint::decode(message).map_err(|_| Malformed)?.value {
+                visit(Point { name: &name, value, message });
             }
         }
     }
     Ok(())
+}
+
+/// Returns the encoded messages in all fields with this number. The iterator ends after an error.
+fn entries(mut message: &[u8], number: u32) -> impl Iterator<Item = Result<&[u8], Malformed>> {
+    iter::from_fn(move || {
+        let entry = next_entry(&mut message, number).map_err(|_| Malformed);
+        entry.inspect_err(|_| message = &[]).transpose()
+    })
+}
+
+fn next_entry<'a>(message: &mut &'a [u8], number: u32) -> Result<Option<&'a [u8]>, DecodeError> {
+    while !message.is_empty() {
+        let (tag, wire_type) = decode_key(message)?;
+        let mut field = *message;
+        skip_field(wire_type, tag, message, DecodeContext::default())?; // checks the length
+        if tag == number && wire_type == WireType::LengthDelimited {
+            let length = decode_length_delimiter(&mut field)?;
+            return Ok(Some(&field[..length]));
+        }
+    }
+    Ok(None)
 }
 
 impl<'a> Point<'a> {
@@ -79,14 +124,17 @@ impl<'a> Point<'a> {
         self.name
     }
 
-    /// Returns the attributes as text, without malformed ones.
+    /// Returns the attributes as text, without malformed ones. Values other than strings and integers are empty.
     pub(super) fn attributes(&self) -> Vec<(String, String)> {
-        let attribute = |attribute: Result<Fields<'_>, Malformed>| {
-            let attribute = attribute.ok()?;
-            let value = AnyValue(attribute.messages(ATTRIBUTE_VALUE).next()?.ok()?);
-            Some((attribute.text(ATTRIBUTE_KEY).ok()??.to_owned(), value.to_string()))
+        let attribute = |message: Result<&[u8], Malformed>| {
+            let KeyValue { key, value } = KeyValue::decode(message.ok()?).ok()?;
+            let text = match value? {
+                AnyValue { int_value: Some(number), .. } => number.to_string(),
+                AnyValue { string_value, .. } => String::from_utf8_lossy(&string_value).escape_debug().to_string(),
+            };
+            Some((key?, text))
         };
-        self.fields.messages(POINT_ATTRIBUTES).filter_map(attribute).collect()
+        entries(self.message, POINT_ATTRIBUTES).filter_map(attribute).collect()
     }
 
     /// Returns the value.
@@ -114,105 +162,6 @@ impl fmt::Display for Point<'_> {
             PointValue::Double(value) => write!(f, "={value}"),
             PointValue::Int(value) => write!(f, "={value}"),
         }
-    }
-}
-
-/// The value of an attribute. Strings and integers are shown. Any other value is shown as an empty text.
-struct AnyValue<'a>(Fields<'a>);
-
-impl fmt::Display for AnyValue<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for field in self.0 {
-            match field {
-                Ok((ANY_VALUE_STRING, Value::Bytes(text))) => {
-                    write!(f, "{}", String::from_utf8_lossy(text).escape_debug())?
-                }
-                Ok((ANY_VALUE_INT, Value::Varint(number))) => write!(f, "{}", number.cast_signed())?,
-                _ => {}
-            }
-        }
-        Ok(())
-    }
-}
-
-/// The fields of a protocol buffers message, in their order.
-#[derive(Clone, Copy, PartialEq, Debug)]
-struct Fields<'a>(&'a [u8]);
-
-/// The value of a field, by its wire type.
-#[derive(Clone, Copy)]
-enum Value<'a> {
-    Varint(u64),
-    Fixed32,
-    Fixed64(u64),
-    Bytes(&'a [u8]),
-}
-
-impl<'a> Fields<'a> {
-    /// Returns the messages in all fields with this number.
-    fn messages(self, number: u32) -> impl Iterator<Item = Result<Fields<'a>, Malformed>> {
-        self.filter_map(move |field| match field {
-            Ok((field_number, Value::Bytes(bytes))) if field_number == number => Some(Ok(Fields(bytes))),
-            Ok(_) => None,
-            Err(malformed) => Some(Err(malformed)),
-        })
-    }
-
-    /// Returns the text in the first field with this number.
-    fn text(self, number: u32) -> Result<Option<&'a str>, Malformed> {
-        let bytes = self.messages(number).next().transpose()?;
-        bytes.map(|Fields(bytes)| std::str::from_utf8(bytes).map_err(|_| Malformed)).transpose()
-    }
-
-    fn varint(&mut self) -> Option<u64> {
-        let mut value = 0;
-        // Each byte has 7 bits of the value, so 64 bits take at most 10 bytes.
-        for place in 0..10 {
-            let (byte, rest) = self.0.split_first()?;
-            self.0 = rest;
-            value |= u64::from(byte & 0x7f) << (7 * place);
-            if *byte < 0x80 {
-                return Some(value);
-            }
-        }
-        None
-    }
-
-    fn take_bytes(&mut self, length: u64) -> Option<&'a [u8]> {
-        let (taken, rest) = self.0.split_at_checked(usize::try_from(length).ok()?)?;
-        self.0 = rest;
-        Some(taken)
-    }
-
-    fn next_field(&mut self) -> Option<(u32, Value<'a>)> {
-        let key = self.varint()?; // the field's number, and the wire type in the lowest three bits
-        let value = match key & 7 {
-            0 => Value::Varint(self.varint()?),
-            1 => Value::Fixed64(u64::from_le_bytes(self.take_bytes(8)?.try_into().ok()?)),
-            2 => {
-                let length = self.varint()?;
-                Value::Bytes(self.take_bytes(length)?)
-            }
-            5 => self.take_bytes(4).map(|_| Value::Fixed32)?,
-            _ => return None,
-        };
-        Some((u32::try_from(key >> 3).ok()?, value))
-    }
-}
-
-/// Iterates over the fields. The iterator ends after an error.
-impl<'a> Iterator for Fields<'a> {
-    type Item = Result<(u32, Value<'a>), Malformed>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        if self.0.is_empty() {
-            return None;
-        }
-        let field = self.next_field();
-        if field.is_none() {
-            self.0 = &[];
-        }
-        Some(field.ok_or(Malformed))
     }
 }
 

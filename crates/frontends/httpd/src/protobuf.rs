@@ -1,17 +1,19 @@
 //! Prometheus's protobuf exposition format: length-delimited `io.prometheus.client.MetricFamily` messages. Only this
 //! format supports native histograms, whose buckets Prometheus stores as a single series.
 //!
-//! The field numbers are those of Prometheus's `metrics.proto`. The comment beside each number is the field's name there.
+//! The messages are those of Prometheus's `metrics.proto`. Its fields are optional, and a reader can tell a missing
+//! field from a zero. They are declared as `required` here, so that zeros are written too.
 
 use broker::metrics::Snapshot;
 use model::{BUCKETS, Times, bucket_limit};
+use prost::Message;
 
 use crate::samples::{Kind, Label, Labels, Samples};
 use crate::series::Series;
 
 /// The native histogram schema (resolution) in which each bucket's upper bound is twice the previous one, as in our
 /// histograms.
-const SCHEMA_OF_DOUBLES: i64 = 0;
+const SCHEMA_OF_DOUBLES: i32 = 0;
 
 /// Writes a metric, or nothing if it has no value.
 pub(crate) fn write(out: &mut Vec<u8>, series: &Series, snapshot: &Snapshot) {
@@ -20,21 +22,18 @@ pub(crate) fn write(out: &mut Vec<u8>, series: &Series, snapshot: &Snapshot) {
     if metrics.out.is_empty() {
         return;
     }
-    let mut head = Vec::new();
-    bytes_field(&mut head, 1, series.name.as_bytes()); // name
-    bytes_field(&mut head, 2, series.help.as_bytes()); // help
-    let kind = match series.kind {
+    let metric_type = match series.kind {
         Kind::Counter => 0,
         Kind::Gauge => 1,
         Kind::Histogram => 4,
     };
-    varint_field(&mut head, 3, kind); // type
-    varint(out, (head.len() + metrics.out.len()) as u64);
-    out.append(&mut head);
+    let header = FamilyHeader { name: series.name.to_owned(), help: series.help.to_owned(), metric_type };
+    prost::encode_length_delimiter(header.encoded_len() + metrics.out.len(), out).expect("a vector grows");
+    header.encode(out).expect("a vector grows");
     out.append(&mut metrics.out);
 }
 
-/// The encoded entries of a metric family's repeated `metric` field.
+/// The entries of a metric family. Each is encoded immediately, because a family may have one for every partition.
 struct Metrics {
     out: Vec<u8>,
     kind: Kind,
@@ -42,92 +41,135 @@ struct Metrics {
 
 impl Samples for Metrics {
     fn add(&mut self, labels: &Labels<'_>, value: f64) {
-        let mut content = Vec::new();
-        double_field(&mut content, 1, value); // value
-        let field = if self.kind == Kind::Counter { 3 } else { 2 }; // counter, gauge
-        self.metric(labels, field, &content);
+        let value = Some(Value { value });
+        if self.kind == Kind::Counter {
+            self.push(labels, Metric { counter: value, ..Metric::default() });
+        } else {
+            self.push(labels, Metric { gauge: value, ..Metric::default() });
+        }
     }
 
     fn times(&mut self, labels: &Labels<'_>, times: &Times) {
-        let mut content = Vec::new();
-        varint_field(&mut content, 1, times.count()); // sample_count
-        double_field(&mut content, 2, times.sum_ns as f64 / 1e9); // sample_sum
-        // The classic buckets, as in the text formats, for servers that store both classic and native histograms.
-        let mut below = 0;
-        for (place, count) in times.buckets.iter().enumerate() {
-            below += count;
-            let mut bucket = Vec::new();
-            varint_field(&mut bucket, 1, below); // cumulative_count
-            double_field(&mut bucket, 2, bucket_limit(place)); // upper_bound
-            bytes_field(&mut content, 3, &bucket); // bucket
-        }
-        // The native buckets. Our first bucket has no lower bound, so it becomes the zero bucket.
-        varint_field(&mut content, 5, zigzag(SCHEMA_OF_DOUBLES)); // schema
-        double_field(&mut content, 6, bucket_limit(0)); // zero_threshold
-        varint_field(&mut content, 7, times.buckets[0]); // zero_count
-        // The other buckets form one span. A native bucket with the upper bound 2^n has the index n.
-        let mut span = Vec::new();
-        varint_field(&mut span, 1, zigzag(bucket_limit(1).log2() as i64)); // offset
-        varint_field(&mut span, 2, BUCKETS as u64 - 1); // length
-        bytes_field(&mut content, 12, &span); // positive_span
-        // Each count is encoded as a delta from the previous one.
-        let (mut deltas, mut before) = (Vec::new(), 0);
-        for count in times.buckets[1..].iter().map(|count| i64::try_from(*count).unwrap_or(i64::MAX)) {
-            varint(&mut deltas, zigzag(count - before));
-            before = count;
-        }
-        bytes_field(&mut content, 13, &deltas); // positive_delta
-        self.metric(labels, 7, &content); // histogram
+        self.push(labels, Metric { histogram: Some(histogram(times)), ..Metric::default() });
     }
 }
 
 impl Metrics {
-    /// Writes a metric with its labels. `field` is the protobuf field number for this metric type.
-    fn metric(&mut self, labels: &Labels<'_>, field: u64, content: &[u8]) {
-        let mut metric = Vec::new();
+    fn push(&mut self, labels: &Labels<'_>, mut metric: Metric) {
         for (name, label) in labels {
-            let mut pair = Vec::new();
-            bytes_field(&mut pair, 1, name.as_bytes()); // name
-            match label {
-                // value
-                Label::Text(value) => bytes_field(&mut pair, 2, value.as_bytes()),
-                Label::Number(value) => bytes_field(&mut pair, 2, value.to_string().as_bytes()),
-            }
-            bytes_field(&mut metric, 1, &pair); // label
+            let value = match label {
+                Label::Text(text) => (*text).to_owned(),
+                Label::Number(number) => number.to_string(),
+            };
+            metric.label.push(LabelPair { name: (*name).to_owned(), value });
         }
-        bytes_field(&mut metric, field, content);
-        bytes_field(&mut self.out, 4, &metric); // metric
+        FamilyEntry { metric }.encode(&mut self.out).expect("a vector grows");
     }
 }
 
-fn varint(out: &mut Vec<u8>, mut value: u64) {
-    while value >= 0x80 {
-        out.push(value as u8 | 0x80);
-        value >>= 7;
+fn histogram(times: &Times) -> Histogram {
+    let mut cumulative_count = 0;
+    let classic = times.buckets.iter().enumerate().map(|(index, count)| {
+        cumulative_count += count;
+        Bucket { cumulative_count, upper_bound: bucket_limit(index) }
+    });
+    let mut previous = 0;
+    let counts = times.buckets[1..].iter().map(|count| i64::try_from(*count).unwrap_or(i64::MAX));
+    Histogram {
+        sample_count: times.count(),
+        sample_sum: times.sum_ns as f64 / 1e9,
+        bucket: classic.collect(),
+        schema: SCHEMA_OF_DOUBLES,
+        // Our first bucket has no lower bound, so it becomes the zero bucket.
+        zero_threshold: bucket_limit(0),
+        zero_count: times.buckets[0],
+        // The other buckets form one span. A native bucket with the upper bound 2^n has the index n.
+        positive_span: BucketSpan { offset: bucket_limit(1).log2() as i32, length: BUCKETS as u32 - 1 },
+        positive_delta: counts.map(|count| count - std::mem::replace(&mut previous, count)).collect(),
     }
-    out.push(value as u8);
 }
 
-fn zigzag(value: i64) -> u64 {
-    ((value << 1) ^ (value >> 63)).cast_unsigned()
+/// The first fields of a `MetricFamily`. The [`FamilyEntry`]s that follow belong to the same message.
+#[derive(Message)]
+struct FamilyHeader {
+    #[prost(string, required, tag = 1)]
+    name: String,
+    #[prost(string, required, tag = 2)]
+    help: String,
+    #[prost(int32, required, tag = 3)]
+    metric_type: i32,
 }
 
-// A field starts with its number and its wire type: 0 for varint, 1 for 64-bit, 2 for length-delimited.
-
-fn varint_field(out: &mut Vec<u8>, field: u64, value: u64) {
-    varint(out, field << 3);
-    varint(out, value);
+/// One entry of the repeated field `metric` of a `MetricFamily`.
+#[derive(Message)]
+struct FamilyEntry {
+    #[prost(message, required, tag = 4)]
+    metric: Metric,
 }
 
-fn double_field(out: &mut Vec<u8>, field: u64, value: f64) {
-    varint(out, field << 3 | 1);
-    out.extend_from_slice(&value.to_le_bytes());
+#[derive(Message)]
+struct Metric {
+    #[prost(message, repeated, tag = 1)]
+    label: Vec<LabelPair>,
+    #[prost(message, optional, tag = 2)]
+    gauge: Option<Value>,
+    #[prost(message, optional, tag = 3)]
+    counter: Option<Value>,
+    #[prost(message, optional, tag = 7)]
+    histogram: Option<Histogram>,
 }
 
-fn bytes_field(out: &mut Vec<u8>, field: u64, value: &[u8]) {
-    varint(out, field << 3 | 2);
-    varint(out, value.len() as u64);
-    out.extend_from_slice(value);
+#[derive(Message)]
+struct LabelPair {
+    #[prost(string, required, tag = 1)]
+    name: String,
+    #[prost(string, required, tag = 2)]
+    value: String,
+}
+
+/// A `Gauge` or a `Counter`.
+#[derive(Message)]
+struct Value {
+    #[prost(double, required, tag = 1)]
+    value: f64,
+}
+
+#[derive(Message)]
+struct Histogram {
+    #[prost(uint64, required, tag = 1)]
+    sample_count: u64,
+    #[prost(double, required, tag = 2)]
+    sample_sum: f64,
+    /// The classic buckets, as in the text formats, for servers that store both classic and native histograms.
+    #[prost(message, repeated, tag = 3)]
+    bucket: Vec<Bucket>,
+    #[prost(sint32, required, tag = 5)]
+    schema: i32,
+    #[prost(double, required, tag = 6)]
+    zero_threshold: f64,
+    #[prost(uint64, required, tag = 7)]
+    zero_count: u64,
+    #[prost(message, required, tag = 12)]
+    positive_span: BucketSpan,
+    /// The count of each native bucket, as the difference from the previous one.
+    #[prost(sint64, repeated, tag = 13)]
+    positive_delta: Vec<i64>,
+}
+
+#[derive(Message)]
+struct Bucket {
+    #[prost(uint64, required, tag = 1)]
+    cumulative_count: u64,
+    #[prost(double, required, tag = 2)]
+    upper_bound: f64,
+}
+
+#[derive(Message)]
+struct BucketSpan {
+    #[prost(sint32, required, tag = 1)]
+    offset: i32,
+    #[prost(uint32, required, tag = 2)]
+    length: u32,
 }
 
 #[cfg(test)]
