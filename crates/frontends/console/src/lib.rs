@@ -1,7 +1,7 @@
-//! Three HTTP products for any Kafka cluster: a web console, a schema registry, and an API for records.
+//! A web console for any Kafka cluster. Its router also mounts [`schema_registry`] and [`http_records`].
 //!
 //! This crate is only a Kafka client. Each request goes to the cluster through [`client::Client`], as the authenticated
-//! user, so the cluster's ACLs, quotas and audit log apply.
+//! user, so the cluster's ACLs, quotas and audit log apply. It opens no port: the caller serves the router.
 //!
 //! ```no_run
 //! # async fn run() -> std::io::Result<()> {
@@ -15,21 +15,15 @@
 //! | module | job |
 //! |---|---|
 //! | `web` | the web console |
-//! | `registry` | the schema registry's API |
-//! | `records` | producing and consuming records over HTTP |
 //! | `management` | passes RabbitMQ's management API on to the brokers |
-//! | `shared` | authentication, limits and errors for all of these; it imports none of them |
-//! | `router`, `guard` | the table of all URLs; the middleware that all requests pass through |
+//! | `router` | the URLs of the pages, and the mounted APIs |
+//! | `middleware` | checks each request, and renders errors |
 
-mod guard;
 mod management;
-mod records;
-mod registry;
+mod middleware;
 mod router;
-mod shared;
 mod web;
 
+pub use http_common::{Access, ClusterCa, MetadataVersion};
 pub use router::{Console, HostingBroker};
-pub use shared::access::{Access, ClusterCa};
-pub use shared::site::MetadataVersion;
 pub use web::broker_history::{BrokerHistory, BrokerSample, GroupLag, INTERVAL};

@@ -6,9 +6,7 @@ use axum::http::header::CONTENT_TYPE;
 use axum::response::IntoResponse;
 use bytes::Bytes;
 use client::{ManagementRequest, ManagementResponse, NO_AMQP};
-
-use crate::shared::context::{HttpResult, RequestContext};
-use crate::shared::failure::Failure;
+use http_common::{Failure, HttpResult, RequestContext};
 
 const PREFIX: &str = "/api/";
 
@@ -25,7 +23,7 @@ pub(crate) async fn forward(context: RequestContext, request: Request) -> HttpRe
     let body = context.site.bodies.read(&parts.headers, body, MAX_BODY_BYTES).await?;
     let request = ManagementRequest {
         method: if parts.method.is_safe() { "GET" } else { parts.method.as_str() }.to_owned(),
-        target: context.address.strip_prefix(PREFIX).unwrap_or_default().to_owned(),
+        target: context.url.strip_prefix(PREFIX).unwrap_or_default().to_owned(),
         body: Bytes::copy_from_slice(&body.text()),
     };
     let no_amqp = || Failure::Missing(NO_AMQP.to_owned());

@@ -1,14 +1,18 @@
-//! The table of all URLs.
+//! The URLs of the pages, and the router that mounts the APIs beside them.
 
-use crate::guard::guard;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
+use axum::middleware::from_fn_with_state;
+use axum::response::IntoResponse;
+use axum::routing::{any, get, post};
+use axum::{Extension, Router};
+use client::Client;
+use http_common::{Access, Bodies, Failure, MetadataVersion, ReadRetryTimeout, Site};
+
 use crate::management;
-use crate::records as records_api;
-use crate::registry;
-use crate::shared::access::Access;
-use crate::shared::bodies::Bodies;
-use crate::shared::context::ReadRetryTimeout;
-use crate::shared::failure::Failure;
-use crate::shared::site::{MetadataVersion, Site};
+use crate::middleware::guard;
 use crate::web::History;
 use crate::web::broker_history::BrokerHistory;
 use crate::web::layout::{SCRIPT, STYLES};
@@ -17,14 +21,6 @@ use crate::web::pages::{
     move_offsets, new_user, overview, queue, queues, record, records, send, settings, subject, subjects, topic, topics,
     transactions, users,
 };
-use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
-use axum::middleware::from_fn_with_state;
-use axum::response::IntoResponse;
-use axum::routing::{any, get, post};
-use axum::{Extension, Router};
-use client::Client;
-use std::sync::Arc;
-use std::time::Duration;
 
 /// The time for which a page retries a lookup. After that, it shows what is available.
 const PAGE_RETRY_TIMEOUT: Duration = Duration::from_secs(3);
@@ -50,17 +46,13 @@ impl Console {
     /// Creates the console of a cluster. `client` is used for all users who are not logged in.
     pub fn new(client: Client, access: Access, broker: Option<HostingBroker>) -> Self {
         let bodies = broker.as_ref().map_or_else(Bodies::default, |it| Bodies::new(it.body_bytes));
-        let (past, metadata_version) = broker.map(|it| (it.history, it.metadata_version)).unzip();
-        let history = Arc::new(History::new(past));
+        let (broker_history, metadata_version) = broker.map(|it| (it.history, it.metadata_version)).unzip();
+        let history = Arc::new(History::new(broker_history));
         Console { site: Arc::new(Site::new(client, access, metadata_version, bodies)), history }
     }
 
-    /// Returns the table of all URLs.
+    /// Returns the router of all URLs.
     pub fn router(&self) -> Router {
-        let registry = registry::PATH_PREFIXES.iter().fold(Router::new(), |router, place| {
-            let paths = ["", "/", "/{*rest}"].map(|rest| format!("/{place}{rest}"));
-            paths.iter().fold(router, |router, path| router.route(path, any(registry::answer)))
-        });
         let pages = Router::new()
             .route("/", get(overview::show))
             .route("/login", get(login::form).post(login::log_in))
@@ -116,16 +108,9 @@ impl Console {
             .route("/assets/console.js", get(|| asset("text/javascript; charset=utf-8", SCRIPT)))
             .route("/assets/icon.svg", get(|| asset("image/svg+xml", include_str!("web/assets/icon.svg"))))
             .route_layer((Extension(self.history.clone()), Extension(ReadRetryTimeout(PAGE_RETRY_TIMEOUT))));
-        self.with_write_routes(pages.merge(registry).route("/topics/{topic}/records", get(records_api::read)))
-    }
-
-    /// Adds the URLs that write records, and the layers that all requests pass through.
-    fn with_write_routes(&self, pages: Router<Arc<Site>>) -> Router {
         pages
-            .route("/topics/{topic}", post(records_api::write_v2))
-            .route("/topics/{topic}/records", post(records_api::write))
-            .route("/v3/clusters/{cluster}/topics/{topic}/records", post(records_api::write_v3))
-            .route("/kafka/v3/clusters/{cluster}/topics/{topic}/records", post(records_api::write_v3))
+            .merge(schema_registry::routes())
+            .merge(http_records::routes())
             .fallback(|| async { Failure::Missing("there is no page at this URL".to_owned()) })
             .method_not_allowed_fallback(|| async { Failure::WrongMethod })
             .layer(from_fn_with_state(self.site.clone(), guard))

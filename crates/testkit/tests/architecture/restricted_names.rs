@@ -142,9 +142,9 @@ fn apply_uses_no_clock_and_no_randomness() {
             // Nonces of logins, salts of new passwords, the passwords themselves, and sessions.
             "crates/clients/client/",
             "crates/clients/admin/src/user/",
-            "crates/frontends/console/src/shared/sessions.rs",
+            "crates/frontends/http-common/src/sessions.rs",
             // The partition of a record without a key.
-            "crates/frontends/console/src/records/",
+            "crates/frontends/http-records/",
             // Member ids and topic ids are chosen before they are proposed.
             "crates/domain/coordinator/src/classic/",
             "crates/domain/coordinator/src/consumer/",

@@ -3,11 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use http_common::Failure;
 use model::{Mutex, spawn};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
-
-use crate::shared::failure::Failure;
 
 /// The last response, and the time at which it was made.
 pub(crate) struct ResponseCache<T>(Arc<State<T>>);

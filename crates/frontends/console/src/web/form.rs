@@ -1,19 +1,19 @@
 //! Submitted forms, and their protection against cross-site requests.
 
-use crate::shared::context::RequestContext;
-use crate::shared::failure::Failure;
-use crate::shared::site::Site;
-use crate::web::layout::sentence;
+use std::sync::Arc;
+
 use admin::{Target, parse_target_in};
 use axum::extract::{FromRequest, FromRequestParts, Request};
 use axum::http::header::ORIGIN;
+use http_common::{Failure, RequestContext, Site};
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use maud::{Markup, html};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use std::sync::Arc;
+
+use crate::web::layout::sentence;
 
 /// The maximum size of a form. A record to send may have 10 MiB, and percent-encoding makes it longer.
 const MAX_FORM_BYTES: usize = 48 * 1024 * 1024;

@@ -3,11 +3,9 @@
 use std::sync::LazyLock;
 
 use client::murmur2;
+use http_common::{Failure, RequestContext, Session};
 use maud::{DOCTYPE, Markup, html};
 
-use crate::shared::context::RequestContext;
-use crate::shared::failure::Failure;
-use crate::shared::sessions::Session;
 use crate::web::urls::with_relative_links;
 
 pub(crate) const STYLES: &str = include_str!("assets/console.css");
@@ -40,7 +38,7 @@ const NAVIGATION: [(&str, &str); 12] = [
 /// Returns a whole page.
 pub(crate) fn render(context: &RequestContext, title: &str, content: &Markup) -> String {
     let login = context.user.as_deref().map(|user| (user, context.token.as_str()));
-    page(&context.address, title, &html! { (navigation(&context.address, login)) main #main { (content) } })
+    page(&context.url, title, &html! { (navigation(&context.url, login)) main #main { (content) } })
 }
 
 /// Returns the navigation of the page at `url`. `login` is the user's name and CSRF token.

@@ -1,19 +1,30 @@
 //! The responses of pages: HTML for a browser, or the same data as JSON for a script.
 
-use crate::shared::context::{HttpResult, RequestContext};
-use crate::shared::failure::Failure;
-use crate::web::layout::render;
 use axum::Json;
 use axum::http::StatusCode;
 use axum::http::header::LOCATION;
 use axum::response::{Html, IntoResponse};
+use http_common::{Failure, HttpResult, RequestContext};
 use maud::Markup;
 use serde::Serialize;
 use serde_json::json;
 
-impl RequestContext {
+use crate::web::layout::render;
+
+/// The ways in which a page responds to a request.
+pub(crate) trait Respond {
     /// Answers with JSON, or with a page that `view` makes.
-    pub(crate) fn show<T: Serialize>(&self, title: &str, data: &T, view: impl FnOnce(&T) -> Markup) -> HttpResult {
+    fn show<T: Serialize>(&self, title: &str, data: &T, view: impl FnOnce(&T) -> Markup) -> HttpResult;
+
+    /// Responds to a failed GET form. If one of its fields is wrong, a browser gets the form again, from `view`.
+    fn show_invalid(&self, title: &str, failure: Failure, view: &dyn Fn(&Failure) -> Markup) -> HttpResult;
+
+    /// Responds to a successful change: redirects a browser to `next`, or returns that URL as JSON.
+    fn done(&self, next: &str) -> HttpResult;
+}
+
+impl Respond for RequestContext {
+    fn show<T: Serialize>(&self, title: &str, data: &T, view: impl FnOnce(&T) -> Markup) -> HttpResult {
         Ok(if self.wants_json() {
             Json(data).into_response()
         } else {
@@ -21,16 +32,14 @@ impl RequestContext {
         })
     }
 
-    /// Responds to a failed GET form. If one of its fields is wrong, a browser gets the form again, from `view`.
-    pub(crate) fn show_invalid(&self, title: &str, failure: Failure, view: &dyn Fn(&Failure) -> Markup) -> HttpResult {
+    fn show_invalid(&self, title: &str, failure: Failure, view: &dyn Fn(&Failure) -> Markup) -> HttpResult {
         if !self.is_browser || failure.field().is_none() {
             return Err(failure);
         }
         Ok((failure.status(), Html(render(self, title, &view(&failure)))).into_response())
     }
 
-    /// Responds to a successful change: redirects a browser to `next`, or returns that URL as JSON.
-    pub(crate) fn done(&self, next: &str) -> HttpResult {
+    fn done(&self, next: &str) -> HttpResult {
         Ok(if self.wants_json() {
             Json(json!({ "done": true, "see": next })).into_response()
         } else {

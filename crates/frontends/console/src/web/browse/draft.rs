@@ -4,13 +4,13 @@
 //! a decoded value may give other bytes. So each field that the user has not edited is taken from the original record.
 
 use admin::Encoded;
+use http_common::Failure;
 use schemas::{Json, Registry, Selector, Shown, payload};
 use serde::Deserialize;
 
 use super::content::{Content, hex, parse_hex};
 use super::reader::TopicReader;
 use super::row::{Part, Row, RowHeader};
-use crate::shared::failure::Failure;
 
 /// The formats of a key or a value. The format of a registered schema is `schema:VERSION:SUBJECT`.
 pub(crate) const TEXT: &str = "text";

@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use http_common::Failure;
 use memchr::{memchr, memchr2_iter, memmem};
 use schemas::Json;
 
@@ -9,7 +10,6 @@ use super::condition::Condition;
 use super::content::{parse_hex, readable};
 use super::query::RecordQuery;
 use super::row::{Decoded, Part};
-use crate::shared::failure::Failure;
 
 /// The search terms and conditions that a record must all match. An empty term matches everything.
 #[derive(Default)]

@@ -4,13 +4,12 @@ use std::collections::BTreeMap;
 
 use admin::{Target, check_offset};
 use client::OffsetAt;
+use http_common::{Failure, RequestContext};
 use serde::Deserialize;
 
 use super::filter::Filter;
 use super::reader::TopicReader;
 use super::scan::RemainingRanges;
-use crate::shared::context::RequestContext;
-use crate::shared::failure::Failure;
 use crate::web::form::{optional, position};
 
 /// A time range ends at the first record after it, but late records may follow. They are searched without being asked

@@ -5,12 +5,10 @@ use std::time::Duration;
 
 use admin::{Decoder, Encoded, SchemaUse};
 use client::{Client, ClientError, Fetched, OffsetAt, Outcome, Topic};
+use http_common::{Failure, RequestContext, reject_queue};
 use tokio::time::{Instant, sleep};
 
 use super::row::{Decoded, Row};
-use crate::shared::context::RequestContext;
-use crate::shared::failure::Failure;
-use crate::shared::queues::reject_queue;
 use crate::web::format::id_list;
 
 /// The time for which a page waits for missing leaders, such as those of a new topic, and the backoff meanwhile.

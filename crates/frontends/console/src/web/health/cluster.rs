@@ -2,9 +2,9 @@
 
 use admin::{ClusterState, Problem};
 use client::{Client, ClientError, OffsetAt};
+use http_common::Failure;
 
 use super::Warning;
-use crate::shared::failure::Failure;
 use crate::web::format::count;
 
 /// The cluster's state and its problems.

@@ -3,12 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use client::{Client, ClientError, GroupListing, OffsetAt, Topic, TopicPartition};
+use http_common::{Failure, RequestContext};
 
 use super::lag::{beyond_end, lost_records};
 use super::stuck::{NextRecords, Verdict, is_assigned};
 use super::{Attention, MAX_LISTED, RETENTION_SETTINGS, SOON, Stalls, Warning, retention_ms};
-use crate::shared::context::RequestContext;
-use crate::shared::failure::Failure;
 use crate::web::format::{count, now_ms, number, span};
 use crate::web::pages::groups::Row;
 

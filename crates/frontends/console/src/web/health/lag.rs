@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use admin::PartitionProgress;
 use client::{Client, Group, OffsetAt, Topic, TopicPartition, Transaction};
+use http_common::RequestContext;
 
 use super::Warning;
 use super::stuck::{NextRecord, NextRecords, Verdict, is_assigned};
-use crate::shared::context::RequestContext;
 use crate::web::History;
 use crate::web::format::{now_ms, number, rate, span};
 use crate::web::lag_history::Speed;

@@ -12,10 +12,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use client::{Client, GroupListing, Transaction};
 use futures::future::join_all;
+use http_common::RequestContext;
 use maud::{Markup, html};
 use serde::Serialize;
 
-use crate::shared::context::RequestContext;
 use crate::web::format::{now_ms, span};
 use crate::web::layout::sentence;
 use crate::web::pages::groups::{Row, is_share};

@@ -4,12 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client::{Group, Outcome, TopicPartition};
+use http_common::{Failure, RequestContext, queue_source};
 
 use super::Warning;
 use super::stalls::Stall;
-use crate::shared::context::RequestContext;
-use crate::shared::failure::Failure;
-use crate::shared::queues::queue_source;
 use crate::web::browse::reader::TopicReader;
 use crate::web::format::{now_ms, span};
 use crate::web::urls::{part, record_url};

@@ -1,14 +1,14 @@
 //! Adding and removing ACLs.
 
 use admin::{filter_of, rule_of};
+use http_common::{Failure, HttpResult, RequestContext};
 use maud::{Markup, html};
 use security::{Acl, Operation, Pattern, Permission, ResourceType};
 use serde::Deserialize;
 
-use crate::shared::context::{HttpResult, RequestContext};
-use crate::shared::failure::Failure;
 use crate::web::form::Change;
 use crate::web::layout::token;
+use crate::web::respond::Respond;
 
 /// The resource name of the cluster in ACLs. Kafka defines the name, so it can't change.
 const CLUSTER: &str = "kafka-cluster";

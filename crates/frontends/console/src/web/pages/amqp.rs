@@ -2,14 +2,14 @@
 
 use admin::Listing;
 use axum::extract::{Path, Query};
+use http_common::{Failure, HttpResult, RequestContext};
 use maud::{Markup, html};
 use serde_json::{Value, json};
 
 use super::amqp_queue::url;
-use crate::shared::context::{HttpResult, RequestContext};
-use crate::shared::failure::Failure;
 use crate::web::format::{Listed, dash, live, number};
 use crate::web::layout::{scope, sentence};
+use crate::web::respond::Respond;
 
 const LISTINGS: [Listing; 5] =
     [Listing::QUEUES, Listing::EXCHANGES, Listing::BINDINGS, Listing::CONNECTIONS, Listing::CONSUMERS];

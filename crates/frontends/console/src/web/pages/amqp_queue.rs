@@ -2,17 +2,17 @@
 
 use admin::{AmqpQueue, Listing};
 use axum::extract::Path;
+use http_common::{Failure, HttpResult, RequestContext};
 use maud::html;
 use serde::Deserialize;
 use serde_json::json;
 
 use super::amqp::{cell, table};
 use super::topic::{Confirmed, confirm};
-use crate::shared::context::{HttpResult, RequestContext};
-use crate::shared::failure::Failure;
 use crate::web::form::{Change, position, position_input};
 use crate::web::format::{live, or_dash, rate};
 use crate::web::layout::{notice, token};
+use crate::web::respond::Respond;
 use crate::web::urls::{Name, part};
 
 /// The virtual host and the name of a queue.

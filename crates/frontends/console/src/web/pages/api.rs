@@ -2,10 +2,11 @@
 
 use axum::Json;
 use axum::response::IntoResponse;
+use http_common::{HttpResult, RequestContext};
 use maud::html;
 use serde_json::{Map, Value, json};
 
-use crate::shared::context::{HttpResult, RequestContext};
+use crate::web::respond::Respond;
 
 /// An endpoint that returns JSON.
 struct Address {

@@ -6,12 +6,13 @@ use std::collections::BTreeMap;
 use axum::extract::Query;
 use client::ClientConnection;
 use futures::future::join_all;
+use http_common::{HttpResult, RequestContext};
 use maud::{Markup, html};
 use serde::Serialize;
 
-use crate::shared::context::{HttpResult, RequestContext};
 use crate::web::format::{Listed, count, live, number, size, span};
 use crate::web::layout::notice;
+use crate::web::respond::Respond;
 
 #[derive(Serialize)]
 struct Clients {

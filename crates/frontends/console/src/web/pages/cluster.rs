@@ -3,16 +3,17 @@
 
 use admin::ClusterState;
 use client::{ClusterBroker, Quorum};
+use http_common::{HttpResult, RequestContext};
 use maud::{Markup, html};
 use model::BrokerId;
 use serde::{Deserialize, Serialize};
 
 use super::storage::{self, Storage};
-use crate::shared::context::{HttpResult, RequestContext};
 use crate::web::form::Change;
 use crate::web::format::{id_list, live, number, or_dash};
 use crate::web::health::cluster::ClusterHealth;
 use crate::web::layout::{notice, sentence, token};
+use crate::web::respond::Respond;
 
 /// The maximum number of under-replicated partitions that the page lists.
 const PARTITIONS: usize = 50;

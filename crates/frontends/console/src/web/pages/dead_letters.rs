@@ -7,12 +7,11 @@ use admin::{
     redrive_one,
 };
 use axum::extract::Path;
+use http_common::{Failure, HttpResult, RequestContext};
 use maud::{Markup, html};
 use serde::{Deserialize, Serialize};
 
 use super::topic::{Confirmed, confirm};
-use crate::shared::context::{HttpResult, RequestContext};
-use crate::shared::failure::Failure;
 use crate::web::browse::content::Content;
 use crate::web::browse::reader::TopicReader;
 use crate::web::browse::row::Part;
@@ -20,6 +19,7 @@ use crate::web::form::Change;
 use crate::web::format::{count, moment, number, or_dash};
 use crate::web::health::queues::dead_letter_count;
 use crate::web::layout::{notice, token};
+use crate::web::respond::Respond;
 use crate::web::urls::{Name, part, record_url};
 
 /// The maximum number of dead letters on the page.

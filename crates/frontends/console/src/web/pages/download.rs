@@ -9,10 +9,9 @@ use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::IntoResponse;
 use client::{Client, ClientError, Fetched, OffsetAt, Outcome};
 use futures::{StreamExt, stream};
+use http_common::{Failure, HttpResult, RequestContext};
 use serde::Serialize;
 
-use crate::shared::context::{HttpResult, RequestContext};
-use crate::shared::failure::Failure;
 use crate::web::browse::filter::Filter;
 use crate::web::browse::query::{RecordQuery, Selection};
 use crate::web::browse::reader::TopicReader;

@@ -8,12 +8,12 @@ use axum::Extension;
 use axum::extract::Path;
 use client::{OffsetAt, Topic, TopicPartition};
 use futures::future::join_all;
+use http_common::{HttpResult, RequestContext};
 use maud::{Markup, html};
 use serde::Serialize;
 
 use super::groups::state;
 use super::topic::{Confirmed, confirm};
-use crate::shared::context::{HttpResult, RequestContext};
 use crate::web::History;
 use crate::web::form::Change;
 use crate::web::format::{count, live, now_ms, number, or_dash, span};
@@ -21,6 +21,7 @@ use crate::web::health::Warning;
 use crate::web::health::lag::{Unread, beyond_end, causes, lost, transactions_ahead};
 use crate::web::layout::notice;
 use crate::web::plot::line_plot;
+use crate::web::respond::Respond;
 use crate::web::urls::{Name, part, record_url};
 
 /// The plot uses the broker's history once it has more than this many samples (one per minute). Until then, it uses the

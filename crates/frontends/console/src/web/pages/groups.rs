@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use axum::extract::Query;
 use client::{GroupListing, OffsetAt, Topic, TopicPartition};
+use http_common::{Failure, HttpResult, RequestContext};
 use maud::{Markup, html};
 use serde::Serialize;
 
-use crate::shared::context::{HttpResult, RequestContext};
-use crate::shared::failure::Failure;
 use crate::web::format::{Listed, count, live, number, or_dash};
 use crate::web::health::cluster::missing_coordinators;
 use crate::web::layout::{notice, scope};
+use crate::web::respond::Respond;
 use crate::web::urls::part;
 
 #[derive(Serialize)]

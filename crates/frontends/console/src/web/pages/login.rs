@@ -7,14 +7,13 @@ use axum::http::header::{LOCATION, SET_COOKIE};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{Html, IntoResponse, Response};
 use client::ClientError;
+use http_common::{
+    Credentials, Failure, HttpResult, RequestContext, SessionKey, Site, cookie_name, is_wrong_password, secret,
+    session_key,
+};
 use maud::html;
 use serde::Deserialize;
 
-use crate::shared::context::{HttpResult, RequestContext, cookie_name, session_key};
-use crate::shared::failure::Failure;
-use crate::shared::logins::{Credentials, is_wrong_password};
-use crate::shared::sessions::{SessionKey, secret};
-use crate::shared::site::Site;
 use crate::web::form::{Change, NoFields};
 use crate::web::layout::{bare, sentence, token};
 
@@ -90,7 +89,7 @@ fn page(context: &RequestContext, then: &str, user: &str, failed: Option<&Client
         }
     };
     let status = if failed.is_some() { StatusCode::UNAUTHORIZED } else { StatusCode::OK };
-    (status, Html(bare(&context.address, "Log in", &content))).into_response()
+    (status, Html(bare(&context.url, "Log in", &content))).into_response()
 }
 
 #[cfg(test)]

@@ -1,13 +1,14 @@
 //! The mirrors of a cluster, with their lag and their problems.
 
 use admin::print_size;
+use http_common::{HttpResult, RequestContext};
 use maud::{Markup, html};
 use mirror_api::{Status, TopicStatus};
 use serde::Serialize;
 
-use crate::shared::context::{HttpResult, RequestContext};
 use crate::web::format::{live, number, or_dash, span};
 use crate::web::layout::notice;
+use crate::web::respond::Respond;
 use crate::web::urls::part;
 
 /// The maximum number of topics that are listed for a mirror.

@@ -3,15 +3,14 @@
 use admin::{Reset, Target, move_group, reset_offsets};
 use axum::extract::{Path, Query};
 use client::{OffsetAt, TopicPartition};
+use http_common::{Failure, HttpResult, RequestContext, queue_source};
 use maud::{Markup, html};
 use serde::{Deserialize, Serialize};
 
-use crate::shared::context::{HttpResult, RequestContext};
-use crate::shared::failure::Failure;
-use crate::shared::queues::queue_source;
 use crate::web::form::{Change, field_error, optional, position, position_input};
 use crate::web::format::{count, moment, number, or_dash};
 use crate::web::layout::{notice, token};
+use crate::web::respond::Respond;
 use crate::web::urls::{Name, part};
 
 /// The partitions and the target position of an offset reset.

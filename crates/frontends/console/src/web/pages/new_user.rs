@@ -4,14 +4,13 @@ use admin::{ClientKind, ClientSettings, NewUser, random_password};
 use axum::http::HeaderMap;
 use axum::http::header::{CONTENT_TYPE, ORIGIN};
 use axum::response::IntoResponse;
+use http_common::{Failure, HttpResult, RequestContext, host, host_name, is_this_machine};
 use maud::{Markup, html};
 use serde::{Deserialize, Serialize};
 
-use crate::shared::access::{host, host_name, is_this_machine};
-use crate::shared::context::{HttpResult, RequestContext};
-use crate::shared::failure::Failure;
 use crate::web::form::Change;
 use crate::web::layout::{copy_button, notice, token};
+use crate::web::respond::Respond;
 
 /// The name under which the CA certificate is downloaded.
 const CA_FILE: &str = "tidelog-ca.pem";

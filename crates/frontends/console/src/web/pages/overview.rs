@@ -6,14 +6,13 @@ use std::time::Duration;
 use admin::ClusterState;
 use axum::Extension;
 use client::{Client, LogDir, OffsetAt, Topic};
+use http_common::{Failure, HttpResult, RequestContext};
 use maud::{Markup, html};
 use serde::Serialize;
 use tokio::time::timeout;
 
 use super::groups;
 use super::topics::written_since;
-use crate::shared::context::{HttpResult, RequestContext};
-use crate::shared::failure::Failure;
 use crate::web::History;
 use crate::web::broker_history::BrokerSample;
 use crate::web::cache::ResponseCache;
@@ -22,6 +21,7 @@ use crate::web::health::cluster::ClusterHealth;
 use crate::web::health::{Attention, Warning};
 use crate::web::layout::{copy_button, notice, scope};
 use crate::web::plot::{Written, line_plot};
+use crate::web::respond::Respond;
 use crate::web::urls::part;
 
 /// A user's cached overview is refreshed when it is older than `FRESH`, and no longer shown when older than `MAX_AGE`.

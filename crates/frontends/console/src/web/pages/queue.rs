@@ -3,17 +3,18 @@
 use admin::{ATTEMPTS, delete_queue, workers};
 use axum::extract::Path;
 use client::{Resource, SharePartition};
+use http_common::{HttpResult, RequestContext};
 use maud::{Markup, html};
 use serde::Serialize;
 
 use super::dead_letters::{self, DeadLetters};
 use super::queues::{self, Records};
 use super::topic::{Confirmed, confirm};
-use crate::shared::context::{HttpResult, RequestContext};
 use crate::web::form::Change;
 use crate::web::format::{count, live, now_ms, number, or_dash, span};
 use crate::web::health::queues::problem;
 use crate::web::layout::{notice, sentence};
+use crate::web::respond::Respond;
 use crate::web::urls::{Name, part, record_url};
 
 /// The maximum number of entries of records in flight on the page.

@@ -8,18 +8,18 @@ use axum::Extension;
 use axum::extract::Query;
 use client::{Client, OffsetAt, ShareFigures, SharePartition};
 use futures::future::join_all;
+use http_common::{Failure, HttpResult, RequestContext};
 use maud::{Markup, html};
 use serde::{Deserialize, Serialize};
 
 use super::groups::is_share;
-use crate::shared::context::{HttpResult, RequestContext};
-use crate::shared::failure::Failure;
 use crate::web::History;
 use crate::web::form::{Change, optional};
 use crate::web::format::{Listed, count, live, number, or_dash, rate};
 use crate::web::health::cluster::missing_coordinators;
 use crate::web::health::queues::dead_letter_count;
 use crate::web::layout::{notice, scope, token};
+use crate::web::respond::Respond;
 use crate::web::urls::part;
 
 #[derive(Serialize)]

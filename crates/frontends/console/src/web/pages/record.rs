@@ -6,11 +6,10 @@ use std::time::Duration;
 use axum::extract::Path;
 use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::IntoResponse;
+use http_common::{Failure, HttpResult, RequestContext};
 use maud::{Markup, html};
 
 use super::topic::heading;
-use crate::shared::context::{HttpResult, RequestContext};
-use crate::shared::failure::Failure;
 use crate::web::browse::content::{Content, hex};
 use crate::web::browse::filter::Filter;
 use crate::web::browse::reader::TopicReader;
@@ -18,6 +17,7 @@ use crate::web::browse::row::{Part, Row, format_label, outcome_name};
 use crate::web::browse::scan::{RemainingRanges, Scan};
 use crate::web::format::moment;
 use crate::web::layout::{notice, sentence};
+use crate::web::respond::Respond;
 use crate::web::urls::{part, record_url};
 
 /// The maximum number of bytes of a key or a value on a page. There is a link to the rest.

@@ -4,14 +4,12 @@ use std::time::Duration;
 
 use axum::extract::{Path, Query};
 use client::{Outcome, Topic};
+use http_common::{Failure, HttpResult, RequestContext, queue_source};
 use maud::{Markup, html};
 use serde::Serialize;
 
 use super::topic::{heading, tabs};
 use super::topics;
-use crate::shared::context::{HttpResult, RequestContext};
-use crate::shared::failure::Failure;
-use crate::shared::queues::queue_source;
 use crate::web::browse::query::{RecordQuery, Selection};
 use crate::web::browse::reader::TopicReader;
 use crate::web::browse::row::{Part, Row};
@@ -19,6 +17,7 @@ use crate::web::browse::scan::Scan;
 use crate::web::form::{field_error, position_input};
 use crate::web::format::{ROWS, live, moment, number};
 use crate::web::layout::notice;
+use crate::web::respond::Respond;
 use crate::web::urls::{part, record_url};
 
 /// The maximum number of bytes of a key or a value in a list, and in the same list as JSON.

@@ -5,19 +5,19 @@ use std::sync::Arc;
 use admin::{queue_of_dead_letter, take_dead_letter};
 use axum::extract::{Path, Query};
 use client::{Producer, ProducerOptions, Record, Topic};
+use http_common::{Failure, HttpResult, RequestContext};
 use maud::{Markup, html};
 use model::ErrorCode;
 use schemas::{Registry, Selector, Shown, Version};
 use serde::Deserialize;
 
 use super::topic::heading;
-use crate::shared::context::{HttpResult, RequestContext};
-use crate::shared::failure::Failure;
 use crate::web::browse::draft::{Draft, HEX, ORIGINAL_SCHEMA, Original, SCHEMA_PREFIX, TEXT};
 use crate::web::browse::reader::TopicReader;
 use crate::web::browse::row::{Part, Row, RowHeader, format_label};
 use crate::web::form::{Change, optional};
 use crate::web::layout::{notice, token};
+use crate::web::respond::Respond;
 use crate::web::urls::{part, record_url};
 
 /// The maximum number of versions, and of other subjects, that the form offers.

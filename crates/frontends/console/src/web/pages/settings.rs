@@ -3,15 +3,16 @@
 use admin::plain_value;
 use axum::extract::{Path, Query};
 use client::{Resource, Setting, SettingChange, SettingSource};
+use http_common::{Failure, HttpResult, RequestContext};
 use maud::{Markup, html};
 use model::BrokerId;
 use serde::{Deserialize, Serialize};
 
 use super::topic::{heading, tabs};
-use crate::shared::context::{HttpResult, RequestContext};
 use crate::web::form::Change;
 use crate::web::format::{Listed, readable_setting};
 use crate::web::layout::token;
+use crate::web::respond::Respond;
 use crate::web::urls::part;
 
 #[derive(Serialize)]
@@ -74,11 +75,7 @@ pub(crate) async fn of_broker(
     })
 }
 
-async fn rows(
-    context: &RequestContext,
-    resource: &Resource,
-    listed: &Listed,
-) -> Result<Vec<Row>, crate::shared::failure::Failure> {
+async fn rows(context: &RequestContext, resource: &Resource, listed: &Listed) -> Result<Vec<Row>, Failure> {
     let row = |it: Setting| Row {
         origin: it.source.name(),
         is_default: it.source == SettingSource::Default,

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use admin::SchemaError;
 use axum::extract::{Path, Query};
+use http_common::{HttpResult, RequestContext};
 use maud::{Markup, html};
 use schemas::{Format, Json, Reference, Registry, Selector, Shown, Version};
 use serde::{Deserialize, Serialize};
@@ -12,10 +13,10 @@ use similar::{ChangeTag, group_diff_ops};
 use tokio::time::Instant;
 
 use super::subjects::{Rule, compatibility_form};
-use crate::shared::context::{HttpResult, RequestContext};
 use crate::web::browse::row::format_label;
 use crate::web::form::Change;
 use crate::web::layout::{copy_button, notice};
+use crate::web::respond::Respond;
 use crate::web::urls::{Name, part};
 
 /// The time after which a diff is no longer minimized.

@@ -1,16 +1,16 @@
 //! The list of the schema registry's subjects, and the form for a compatibility rule.
 
 use axum::extract::Query;
+use http_common::{Failure, HttpResult, RequestContext};
 use maud::{Markup, html};
 use schemas::{Change as SchemaChange, Json, Level, Registry, Shown};
 use serde::{Deserialize, Serialize};
 
-use crate::shared::context::{HttpResult, RequestContext};
-use crate::shared::failure::Failure;
 use crate::web::browse::row::format_label;
 use crate::web::form::Change;
 use crate::web::format::{Listed, count};
 use crate::web::layout::token;
+use crate::web::respond::Respond;
 use crate::web::urls::part;
 
 #[derive(Serialize)]

@@ -6,15 +6,15 @@ use std::collections::BTreeMap;
 use admin::sources_of_queues;
 use axum::extract::Path;
 use client::{GroupListing, OffsetAt, Topic};
+use http_common::{Failure, HttpResult, RequestContext};
 use maud::{Markup, html};
 use serde::{Deserialize, Serialize};
 
-use crate::shared::context::{HttpResult, RequestContext};
-use crate::shared::failure::Failure;
 use crate::web::form::Change;
 use crate::web::format::{count, id_list, live, now_ms, number, or_dash};
 use crate::web::layout::{scope, token};
 use crate::web::plot::Written;
+use crate::web::respond::Respond;
 use crate::web::urls::part;
 
 /// The time span of one bar of the plot. All bars together cover the last three hours.

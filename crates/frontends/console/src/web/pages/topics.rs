@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 use admin::sources_of_queues;
 use axum::extract::Query;
 use client::{Client, NewTopic, OffsetAt, Topic, TopicPartition};
+use http_common::{HttpResult, RequestContext};
 use maud::{Markup, html};
 use serde::{Deserialize, Serialize};
 
-use crate::shared::context::{HttpResult, RequestContext};
 use crate::web::form::{Change, optional};
 use crate::web::format::{Listed, count, live, now_ms, number, or_dash, rate, size};
 use crate::web::layout::{scope, token};
+use crate::web::respond::Respond;
 use crate::web::urls::part;
 
 #[derive(Serialize)]

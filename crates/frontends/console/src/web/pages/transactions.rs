@@ -1,15 +1,15 @@
 //! The list of open transactions, and aborting one manually.
 
 use client::Transaction;
+use http_common::{Failure, HttpResult, RequestContext};
 use maud::{Markup, html};
 use serde::{Deserialize, Serialize};
 
-use crate::shared::context::{HttpResult, RequestContext};
-use crate::shared::failure::Failure;
 use crate::web::form::Change;
 use crate::web::format::{live, now_ms, or_dash, span};
 use crate::web::health::cluster::missing_coordinators;
 use crate::web::layout::{notice, scope, token};
+use crate::web::respond::Respond;
 use crate::web::urls::part;
 
 /// The maximum number of partitions that are named for each transaction.

@@ -3,6 +3,7 @@
 use admin::{find_user, remove_user};
 use axum::extract::{Path, Query};
 use client::{Client, ClientError};
+use http_common::{Failure, HttpResult, RequestContext};
 use maud::{Markup, html};
 use model::ErrorCode;
 use security::{Acl, AclFilter, Pattern};
@@ -10,10 +11,9 @@ use serde::Serialize;
 
 use super::access::{add_form, remove_form};
 use super::topic::{Confirmed, confirm};
-use crate::shared::context::{HttpResult, RequestContext};
-use crate::shared::failure::Failure;
 use crate::web::form::Change;
 use crate::web::format::{Listed, count};
+use crate::web::respond::Respond;
 use crate::web::urls::{Name, escape, part};
 
 #[derive(Serialize)]

@@ -13,63 +13,65 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use client::Client;
 
-use crate::shared::access::host;
-use crate::shared::failure::Failure;
-use crate::shared::logins::Credentials;
-use crate::shared::sessions::{Session, SessionKey, UserState};
-use crate::shared::site::Site;
+use crate::access::host;
+use crate::failure::Failure;
+use crate::logins::Credentials;
+use crate::sessions::{Session, SessionKey, UserState};
+use crate::site::Site;
 
 /// The response to a request.
-pub(crate) type HttpResult = Result<Response, Failure>;
+pub type HttpResult = Result<Response, Failure>;
 
 /// A request extension that limits how long a GET request retries transient errors of the cluster.
 #[derive(Clone, Copy)]
-pub(crate) struct ReadRetryTimeout(pub(crate) Duration);
+pub struct ReadRetryTimeout(pub Duration);
 
 /// A request of a user.
 #[derive(Clone)]
-pub(crate) struct RequestContext {
-    pub(crate) site: Arc<Site>,
+pub struct RequestContext {
+    /// The state that all requests share.
+    pub site: Arc<Site>,
     /// The Kafka client that acts as the requesting user.
-    pub(crate) client: Client,
+    pub client: Client,
     /// The name of the user who is logged in.
-    pub(crate) user: Option<String>,
+    pub user: Option<String>,
     /// The CSRF token that a browser's form must include.
-    pub(crate) token: String,
-    pub(crate) user_state: Arc<UserState>,
+    pub token: String,
+    /// The values that handlers cache for this user.
+    pub user_state: Arc<UserState>,
     /// The path and query string of the request.
-    pub(crate) address: String,
+    pub url: String,
     wants_json: bool,
     /// True if the client asks for HTML explicitly, as browsers do.
-    pub(crate) is_browser: bool,
+    pub is_browser: bool,
 }
 
 impl RequestContext {
     /// Returns true if the client wants JSON instead of an HTML page.
-    pub(crate) fn wants_json(&self) -> bool {
+    pub fn wants_json(&self) -> bool {
         self.wants_json
     }
 }
 
 /// Returns true if the `Accept` header asks for JSON and not for HTML.
-pub(crate) fn wants_json(headers: &HeaderMap) -> bool {
+pub fn wants_json(headers: &HeaderMap) -> bool {
     accepts(headers, "application/json") && !accepts(headers, "text/html")
 }
 
 /// Returns true if the `Accept` header lists a media type.
-pub(crate) fn accepts(headers: &HeaderMap, media_type: &str) -> bool {
+pub fn accepts(headers: &HeaderMap, media_type: &str) -> bool {
     headers.get(ACCEPT).and_then(|accept| accept.to_str().ok()).is_some_and(|accept| accept.contains(media_type))
 }
 
 /// Returns the name of the session cookie. The name includes the port, because browsers share cookies between all ports
 /// of a host, and other brokers may run on the same host.
-pub(crate) fn cookie_name(headers: &HeaderMap) -> String {
+pub fn cookie_name(headers: &HeaderMap) -> String {
     let port = host(headers).rsplit_once(':').map_or("", |(_, port)| port);
     format!("tidelog_{}", port.chars().filter(char::is_ascii_digit).collect::<String>())
 }
 
 /// Returns the key of the user's session.
-pub(crate) fn session_key(headers: &HeaderMap) -> Option<SessionKey> {
+pub fn session_key(headers: &HeaderMap) -> Option<SessionKey> {
     let name = cookie_name(headers);
     let cookies = headers.get_all(COOKIE).iter().filter_map(|cookie| cookie.to_str().ok());
     let mut pairs = cookies.flat_map(|cookies| cookies.split("; ")).filter_map(|cookie| cookie.split_once('='));
@@ -101,7 +103,7 @@ pub(crate) async fn authenticate(site: &Site, headers: &HeaderMap) -> Result<Opt
 impl FromRequestParts<Arc<Site>> for RequestContext {
     type Rejection = Infallible;
 
-    /// Takes the session that `guard` has found.
+    /// Takes the session that [`admit`](crate::admit) has found.
     async fn from_request_parts(parts: &mut Parts, site: &Arc<Site>) -> Result<Self, Infallible> {
         let (client, user, token, user_state) = match parts.extensions.get::<Arc<Session>>() {
             Some(it) => (it.client.clone(), Some(it.credentials.user.clone()), it.token.clone(), it.user_state.clone()),
@@ -117,7 +119,7 @@ impl FromRequestParts<Arc<Site>> for RequestContext {
             user,
             token,
             user_state,
-            address: parts.uri.path_and_query().map_or("/", |address| address.as_str()).to_owned(),
+            url: parts.uri.path_and_query().map_or("/", |url| url.as_str()).to_owned(),
             wants_json: wants_json(&parts.headers),
             is_browser: accepts(&parts.headers, "text/html"),
         })

@@ -11,7 +11,7 @@ use model::{ErrorCode, Mutex, spawn};
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
 
-use crate::shared::failure::Failure;
+use crate::failure::Failure;
 
 /// The mechanisms to try, the best first.
 const MECHANISMS: [&str; 3] = ["SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN"];
@@ -28,9 +28,11 @@ const BACKOFF_AFTER_FAILURE: Duration = Duration::from_secs(1);
 
 /// A user name and a password.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Credentials {
-    pub(crate) user: String,
-    pub(crate) password: String,
+pub struct Credentials {
+    /// The user name.
+    pub user: String,
+    /// The password.
+    pub password: String,
 }
 
 /// The result of a login, which all requests with the same credentials share.
@@ -86,7 +88,7 @@ impl Logins {
 }
 
 /// Returns true if a login failed because of a wrong user name or password.
-pub(crate) fn is_wrong_password(reason: &ClientError) -> bool {
+pub fn is_wrong_password(reason: &ClientError) -> bool {
     matches!(reason, ClientError::Invalid(_)) || reason.code() == Some(ErrorCode::SaslAuthenticationFailed)
 }
 

@@ -4,24 +4,27 @@ use std::sync::Arc;
 
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
+use http_common::confluent::MEDIA_TYPE;
+use http_common::{Recent, RequestContext};
 use schemas::{Format, Json, Registry, Rejection, Selector, Shown, TOPIC, Version, subject};
 
-use super::answers::{ContextId, SchemaAnswer, Use, VersionAnswer};
-use super::{KIND, RegistryQuery, Result, json, nothing, unsupported};
-use crate::shared::context::RequestContext;
-use crate::shared::recent::Recent;
+use crate::query::RegistryQuery;
+use crate::responses::{ContextId, SchemaResponse, Use, VersionResponse};
+use crate::{Result, json, not_found, unsupported};
 
 /// The versions to show, by the fields `deleted` and `deletedOnly`.
-pub(super) fn shown(query: &RegistryQuery) -> Shown {
-    match (query.is_set("deletedOnly"), query.is_set("deleted")) {
-        (true, _) => Shown::Deleted,
-        (_, true) => Shown::All,
-        _ => Shown::Live,
+pub(crate) fn shown(query: &RegistryQuery) -> Shown {
+    if query.is_set("deletedOnly") {
+        Shown::Deleted
+    } else if query.is_set("deleted") {
+        Shown::All
+    } else {
+        Shown::Live
     }
 }
 
 fn id(text: &str) -> std::result::Result<i32, Rejection> {
-    text.parse().map_err(|_| nothing())
+    text.parse().map_err(|_| not_found())
 }
 
 /// Returns the text of a version in the form that the client wants, such as `serialized` for Protobuf.
@@ -33,7 +36,7 @@ fn text(registry: &Registry, version: &Version, query: &RegistryQuery) -> std::r
 }
 
 fn plain(text: String) -> Response {
-    ([(CONTENT_TYPE, KIND)], text).into_response()
+    ([(CONTENT_TYPE, MEDIA_TYPE)], text).into_response()
 }
 
 /// Records that a user has just read the topic of the schemas, and so has permission to.
@@ -42,14 +45,16 @@ struct MayRead;
 
 /// Returns the current registry, or the one in memory if that has the schema whose id is asked for.
 async fn registry_for(request: &RequestContext, query: &RegistryQuery, path: &[&str]) -> Result<Arc<Registry>> {
-    let (recent, version) = (request.user_state.get::<Recent<MayRead>>(), request.site.metadata_version());
+    let recent = request.user_state.get::<Recent<MayRead>>();
+    let version = request.site.metadata_version();
     if let ["schemas", "ids", number] | ["schemas", "ids", number, "schema"] = path
         && !query.is_set("fetchMaxId")
         && recent.get(TOPIC, version).is_some()
-        && let (registry, wanted) = (request.site.schemas.cached(), query.subject(query.field("subject")))
-        && let Some(found) = registry.by_id(id(number)?, &wanted)
+        && let registry = request.site.schemas.cached()
+        && let requested = query.subject(query.field("subject"))
+        && let Some(found) = registry.by_id(id(number)?, &requested)
         // If the subject does not use the id, a newer version in another context may.
-        && (found.subject == wanted || subject::split(&wanted).1.is_empty())
+        && (found.subject == requested || subject::split(&requested).1.is_empty())
     {
         return Ok(registry);
     }
@@ -61,7 +66,7 @@ async fn registry_for(request: &RequestContext, query: &RegistryQuery, path: &[&
     Ok(registry)
 }
 
-pub(super) async fn answer(request: &RequestContext, query: &RegistryQuery) -> Result<Response> {
+pub(crate) async fn handle(request: &RequestContext, query: &RegistryQuery) -> Result<Response> {
     let path: Vec<&str> = query.path.iter().map(String::as_str).collect();
     if let Some(option) = ["ruleType", "findTags"].into_iter().find(|option| !query.field(option).is_empty()) {
         return Err(unsupported(option).into());
@@ -73,8 +78,8 @@ pub(super) async fn answer(request: &RequestContext, query: &RegistryQuery) -> R
         found.ok_or_else(|| Rejection::no_schema(Some(number)))
     };
     let version = |name: &str, number: &str| {
-        let wanted = Selector::parse(number)?;
-        registry.in_any_context(&query.subject(name), |subject| registry.version(subject, wanted, shown(query)))
+        let requested = Selector::parse(number)?;
+        registry.in_any_context(&query.subject(name), |subject| registry.version(subject, requested, shown(query)))
     };
     Ok(match path[..] {
         ["subjects"] => {
@@ -87,7 +92,7 @@ pub(super) async fn answer(request: &RequestContext, query: &RegistryQuery) -> R
         ["subjects", name, "metadata"] => {
             let properties: Vec<_> = query.all("key").zip(query.all("value")).collect();
             let version = registry.latest_with(&query.subject(name), &properties, shown(query))?;
-            json(&VersionAnswer::new(version, text(registry, version, query)?))
+            json(&VersionResponse::new(version, text(registry, version, query)?))
         }
         ["subjects", name, "versions"] if query.is_set("deletedAsNegative") => {
             let versions = registry.versions(&query.subject(name), Shown::All)?.into_iter();
@@ -99,7 +104,7 @@ pub(super) async fn answer(request: &RequestContext, query: &RegistryQuery) -> R
         }
         ["subjects", name, "versions", number] => {
             let version = version(name, number)?;
-            json(&VersionAnswer::new(version, text(registry, version, query)?))
+            json(&VersionResponse::new(version, text(registry, version, query)?))
         }
         ["subjects", name, "versions", number, "schema"] => {
             let version = version(name, number)?;
@@ -123,14 +128,14 @@ pub(super) async fn answer(request: &RequestContext, query: &RegistryQuery) -> R
                 );
             }
             let found: Vec<_> = query.page(found);
-            json(&found.into_iter().map(|it| VersionAnswer::new(it, it.schema.clone())).collect::<Vec<_>>())
+            json(&found.into_iter().map(|it| VersionResponse::new(it, it.schema.clone())).collect::<Vec<_>>())
         }
         ["schemas", "types"] => json(&Format::ALL),
         ["schemas", "ids", number] => {
             let version = by_id(number)?;
             let context = subject::split(&version.subject).0;
             let max_id = query.is_set("fetchMaxId").then(|| registry.highest_id(context));
-            json(&SchemaAnswer::new(version, text(registry, version, query)?, max_id))
+            json(&SchemaResponse::new(version, text(registry, version, query)?, max_id))
         }
         ["schemas", "ids", number, "schema"] => {
             let version = by_id(number)?;
@@ -148,7 +153,7 @@ pub(super) async fn answer(request: &RequestContext, query: &RegistryQuery) -> R
         }
         ["schemas", "guids", guid] => {
             let version = registry.by_guid(guid).ok_or_else(|| Rejection::no_schema(Some(guid)))?;
-            json(&SchemaAnswer::new(version, text(registry, version, query)?, None))
+            json(&SchemaResponse::new(version, text(registry, version, query)?, None))
         }
         ["schemas", "guids", guid, "ids"] => {
             let ids = registry.ids_of(guid).into_iter().map(|(context, id)| ContextId { context, id: *id });
@@ -166,15 +171,14 @@ pub(super) async fn answer(request: &RequestContext, query: &RegistryQuery) -> R
             ("version".into(), env!("CARGO_PKG_VERSION").into()),
             ("commitId".into(), "".into()),
         ])),
-        _ => return Err(nothing().into()),
+        _ => return Err(not_found().into()),
     })
 }
 
 /// Returns the requested `subjectPrefix`, qualified with its context.
 fn prefix(query: &RegistryQuery) -> String {
     match query.field("subjectPrefix") {
-        prefix if prefix.starts_with(":*:") => prefix.to_owned(),
-        prefix if prefix.starts_with(":.") => prefix.to_owned(),
+        prefix if prefix.starts_with(":*:") || prefix.starts_with(":.") => prefix.to_owned(),
         prefix => format!(":{}:{prefix}", query.context),
     }
 }
@@ -185,7 +189,7 @@ fn last(registry: &Registry, name: &str, query: &RegistryQuery) -> i32 {
 }
 
 /// Returns the scope of a setting: a subject, a context (`:.eu:`), or an empty name for the global scope.
-pub(super) fn scope(query: &RegistryQuery, name: &str) -> String {
+pub(crate) fn scope(query: &RegistryQuery, name: &str) -> String {
     match (name, query.context.as_str()) {
         ("", subject::DEFAULT_CONTEXT) => String::new(),
         ("", context) => format!(":{context}:"),
@@ -194,6 +198,6 @@ pub(super) fn scope(query: &RegistryQuery, name: &str) -> String {
     }
 }
 
-pub(super) fn mode(name: &str) -> Json {
+pub(crate) fn mode(name: &str) -> Json {
     Json::Object(vec![("mode".into(), name.into())])
 }

@@ -2,23 +2,22 @@
 
 use std::borrow::Cow;
 
+use admin::JsonObject;
 use axum::body::Body;
 use axum::extract::Path;
 use axum::http::header::{CONTENT_TYPE, HeaderMap};
 use axum::response::IntoResponse;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use http_common::{Failure, HttpResult, RequestContext};
 use jiff::Timestamp;
 use model::{Clock, SystemClock};
 use record::Header;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-use super::MAX_BODY_BYTES;
-use super::write::{Batches, send, topic_to_write};
-use crate::shared::context::{HttpResult, RequestContext};
-use crate::shared::failure::Failure;
-use admin::JsonObject;
+use crate::MAX_BODY_BYTES;
+use crate::write::{Batches, send, topic_to_write};
 
 /// One record of a request. The body is a sequence of any number of these JSON objects.
 #[derive(Deserialize)]
@@ -80,11 +79,6 @@ struct Size {
     size: usize,
 }
 
-/// Returns true for a path of the v3 API, whose errors use the REST proxy's format.
-pub(crate) fn is_v3(path: &str) -> bool {
-    path.starts_with("/v3/") || path.starts_with("/kafka/v3/")
-}
-
 /// Writes the records of a request. The cluster's id is not checked, as in the proxy.
 pub(crate) async fn write_v3(
     context: RequestContext,
@@ -99,8 +93,10 @@ pub(crate) async fn write_v3(
     for record in serde_json::Deserializer::from_slice(&content.text()).into_iter::<JsonObject<Record<'_>>>() {
         let invalid = |err: String| Failure::Invalid(format!("record {} is invalid: {err}", details.len() + 1));
         let JsonObject(record) = record.map_err(|err| invalid(explain(&err)))?;
-        let (key, value) = (bytes(&record.key).map_err(invalid)?, bytes(&record.value).map_err(invalid)?);
-        let (headers, time) = (record.header_values().map_err(invalid)?, record.time().map_err(invalid)?);
+        let key = bytes(&record.key).map_err(invalid)?;
+        let value = bytes(&record.value).map_err(invalid)?;
+        let headers = record.header_values().map_err(invalid)?;
+        let time = record.time().map_err(invalid)?;
         let headers: Vec<Header<'_>> =
             headers.iter().map(|(name, value)| Header { key: name.as_bytes(), value: value.as_deref() }).collect();
         batches.push(record.partition_id, Some(time.as_millisecond()), key.as_deref(), value.as_deref(), &headers)?;
@@ -109,25 +105,24 @@ pub(crate) async fn write_v3(
         };
         details.push((time, size(&record.key, key), size(&record.value, value)));
     }
-    let mut answer = String::new();
-    for (place, (time, key, value)) in send(&context, batches).await?.into_iter().zip(details) {
+    let mut response = String::new();
+    for (position, (time, key, value)) in send(&context, batches).await?.into_iter().zip(details) {
         let report = Report {
             error_code: 200,
             cluster_id: &cluster,
             topic_name: &name,
-            partition_id: place.partition,
-            offset: place.offset,
+            partition_id: position.partition,
+            offset: position.offset,
             timestamp: format!("{time:.3}"),
             key,
             value,
         };
-        answer += &serde_json::to_string(&report).unwrap_or_default();
-        answer += "\r\n";
+        response += &serde_json::to_string(&report).unwrap_or_default();
+        response += "\r\n";
     }
-    Ok(([(CONTENT_TYPE, "application/json")], answer).into_response())
+    Ok(([(CONTENT_TYPE, "application/json")], response).into_response())
 }
 
-/// The names of headers with their bytes.
 fn explain(reason: &serde_json::Error) -> String {
     let reason = reason.to_string();
     if ["unknown field `schema", "unknown field `subject"].iter().any(|start| reason.starts_with(start)) {
@@ -137,6 +132,7 @@ fn explain(reason: &serde_json::Error) -> String {
     }
 }
 
+/// The names of headers with their bytes.
 type HeaderValues<'a> = Vec<(&'a str, Option<Vec<u8>>)>;
 
 impl Record<'_> {

@@ -14,7 +14,7 @@ use futures::StreamExt;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout_at};
 
-use crate::shared::failure::Failure;
+use crate::failure::Failure;
 
 /// The default memory budget for all request bodies together. A body reserves memory as its bytes arrive.
 const BUDGET_BYTES: usize = 128 * 1024 * 1024;
@@ -26,7 +26,7 @@ const UNIT_BYTES: usize = 32 * 1024;
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The memory for bodies.
-pub(crate) struct Bodies {
+pub struct Bodies {
     units: Arc<Semaphore>,
     /// Lets one body at a time exceed the budget. Otherwise partly received bodies could all wait for each other.
     overdraft: Arc<Semaphore>,
@@ -40,7 +40,7 @@ impl Default for Bodies {
 
 /// A request body, decompressed, with its reservation in the memory budget.
 #[derive(Default)]
-pub(crate) struct Content {
+pub struct Content {
     bytes: Vec<u8>,
     units: Vec<OwnedSemaphorePermit>,
     overdraft: Option<OwnedSemaphorePermit>,
@@ -48,7 +48,7 @@ pub(crate) struct Content {
 
 impl Content {
     /// Returns the body of a text format in UTF-8, without a byte order mark.
-    pub(crate) fn text(&self) -> Cow<'_, [u8]> {
+    pub fn text(&self) -> Cow<'_, [u8]> {
         text_file::to_utf8(&self.bytes)
     }
 }
@@ -62,7 +62,7 @@ impl Deref for Content {
 }
 
 /// Returns true if a request's body is compressed with gzip. Fails for other content encodings.
-pub(crate) fn is_gzip(request: &HeaderMap) -> Result<bool, Failure> {
+pub fn is_gzip(request: &HeaderMap) -> Result<bool, Failure> {
     let names = request.get_all(CONTENT_ENCODING).iter().map(|name| name.to_str().unwrap_or("?").to_lowercase());
     match names.collect::<Vec<_>>().join(", ").as_str() {
         // Some clients wrongly send the charset in this header.
@@ -75,18 +75,20 @@ pub(crate) fn is_gzip(request: &HeaderMap) -> Result<bool, Failure> {
 }
 
 impl Bodies {
-    pub(crate) fn new(budget_bytes: usize) -> Self {
+    /// Creates a budget for all request bodies together.
+    pub fn new(budget_bytes: usize) -> Self {
         Bodies { units: Arc::new(Semaphore::new(budget_bytes / UNIT_BYTES)), overdraft: Arc::new(Semaphore::new(1)) }
     }
 
     /// Reads a body that has at most `max_bytes`, both as sent and decompressed.
-    pub(crate) async fn read(&self, request: &HeaderMap, body: Body, max_bytes: usize) -> Result<Content, Failure> {
+    pub async fn read(&self, request: &HeaderMap, body: Body, max_bytes: usize) -> Result<Content, Failure> {
         let is_gzip = is_gzip(request)?;
         if body.size_hint().lower() > max_bytes as u64 {
             return Err(Failure::TooLarge(max_bytes));
         }
         let deadline = Instant::now() + TIMEOUT;
-        let (mut chunks, mut content) = (body.into_data_stream(), Content::default());
+        let mut chunks = body.into_data_stream();
+        let mut content = Content::default();
         while let Some(chunk) = timeout_at(deadline, chunks.next()).await.map_err(|_| Failure::Timeout(TIMEOUT))? {
             let chunk = chunk.map_err(|err| Failure::Invalid(format!("the request's body is incomplete: {err}")))?;
             self.append(&mut content, &chunk, max_bytes, deadline).await?;
@@ -96,7 +98,8 @@ impl Bodies {
         }
         // The overdraft moves to the body that grows now, which would otherwise wait for itself.
         let mut plain = Content { overdraft: content.overdraft.take(), ..Content::default() };
-        let (mut decoder, mut buffer) = (Box::new(MultiGzDecoder::new(&*content)), vec![0; UNIT_BYTES]);
+        let mut decoder = Box::new(MultiGzDecoder::new(&*content));
+        let mut buffer = vec![0; UNIT_BYTES];
         loop {
             match decoder.read(&mut buffer) {
                 Ok(0) => return Ok(plain),

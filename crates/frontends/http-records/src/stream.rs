@@ -22,7 +22,7 @@ const REFRESH_INTERVAL: Duration = Duration::from_secs(15);
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The end of a stream.
-pub(super) enum End {
+pub(crate) enum End {
     /// The offset up to which each unfinished partition is read.
     At(BTreeMap<i32, i64>),
     Never,
@@ -40,7 +40,7 @@ struct Pending {
 }
 
 /// The body of a response with records.
-pub(super) struct RecordStream {
+pub(crate) struct RecordStream {
     client: Client,
     reader: Reader,
     topic_id: TopicId,
@@ -49,14 +49,14 @@ pub(super) struct RecordStream {
     next: BTreeMap<i32, i64>,
     pending: VecDeque<Pending>,
     /// The number of records that may still be added to `pending`.
-    left: u64,
+    remaining: u64,
     is_events: bool,
     /// The time of the last refresh. `None` before the first part of the body.
     refreshed: Option<Instant>,
 }
 
 impl RecordStream {
-    pub(super) fn new(
+    pub(crate) fn new(
         client: Client,
         topic: Topic,
         next: BTreeMap<i32, i64>,
@@ -64,7 +64,8 @@ impl RecordStream {
         limit: Option<u64>,
         is_events: bool,
     ) -> Self {
-        let (topic_id, reader) = (topic.id, reader(&client, topic, &next));
+        let topic_id = topic.id;
+        let reader = reader(&client, topic, &next);
         RecordStream {
             client,
             reader,
@@ -72,15 +73,16 @@ impl RecordStream {
             end,
             next,
             pending: VecDeque::new(),
-            left: limit.unwrap_or(u64::MAX),
+            remaining: limit.unwrap_or(u64::MAX),
             is_events,
             refreshed: None,
         }
     }
 
     /// Returns the next part of the body. Returns `None` only if the body is complete.
-    pub(super) async fn next(&mut self) -> Result<Option<Bytes>, ClientError> {
-        let (mut text, mut progressed) = (Vec::new(), Instant::now());
+    pub(crate) async fn next(&mut self) -> Result<Option<Bytes>, ClientError> {
+        let mut text = Vec::new();
+        let mut progressed = Instant::now();
         if self.refreshed.is_none() {
             self.refreshed = Some(progressed);
             self.write_position(&mut text);
@@ -122,7 +124,7 @@ impl RecordStream {
 
     /// Stops reading the partitions that have reached their end. Returns true if nothing is left to send.
     fn is_complete(&mut self) -> bool {
-        let End::At(ends) = &mut self.end else { return self.left == 0 };
+        let End::At(ends) = &mut self.end else { return self.remaining == 0 };
         ends.retain(|partition, end| {
             let is_unfinished = self.reader.positions().get(partition).is_some_and(|next| next < end);
             if !is_unfinished {
@@ -130,7 +132,7 @@ impl RecordStream {
             }
             is_unfinished
         });
-        self.left == 0 || ends.is_empty()
+        self.remaining == 0 || ends.is_empty()
     }
 
     async fn add_new_partitions(&mut self) -> Result<(), ClientError> {
@@ -153,15 +155,15 @@ impl RecordStream {
             End::Never | End::NeverWithNewPartitions => i64::MAX,
         };
         fetched.for_each(|record| {
-            if record.offset < end && self.left > 0 {
-                self.left -= 1;
+            if record.offset < end && self.remaining > 0 {
+                self.remaining -= 1;
                 let json = serde_json::to_vec(&RecordJson { topic: fetched.topic(), partition, record: &record });
                 let json = json.map_err(|err| ClientError::Invalid(err.to_string()))?;
                 self.pending.push_back(Pending { partition, next: record.offset + 1, json });
             }
             Ok::<(), ClientError>(())
         })?;
-        if self.left > 0 {
+        if self.remaining > 0 {
             self.pending.push_back(Pending { partition, next: fetched.next_offset().min(end), json: Vec::new() });
         }
         Ok(())

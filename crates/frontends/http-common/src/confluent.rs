@@ -1,6 +1,5 @@
 //! Errors in the format that clients of Confluent's schema registry and REST proxy expect.
 
-use crate::shared::failure::Failure;
 use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
@@ -8,11 +7,13 @@ use client::ClientError;
 use model::ErrorCode;
 use schemas::Json;
 
+use crate::failure::Failure;
+
 /// The content type of all responses.
-pub(crate) const KIND: &str = "application/vnd.schemaregistry.v1+json";
+pub const MEDIA_TYPE: &str = "application/vnd.schemaregistry.v1+json";
 
 /// Converts a failure that did not come from the registry's own rules, such as a cluster error, to Confluent's format.
-pub(crate) fn failed(failure: &Failure) -> Response {
+pub fn failed(failure: &Failure) -> Response {
     let status = failure.status().as_u16();
     let code = match failure {
         Failure::Cluster(ClientError::Rejected { code: ErrorCode::TopicAuthorizationFailed, .. }) => 40301,
@@ -22,8 +23,9 @@ pub(crate) fn failed(failure: &Failure) -> Response {
     error(status, code, &failure.message())
 }
 
-pub(crate) fn error(status: u16, code: u32, message: &str) -> Response {
+/// Returns an error response with this HTTP status, and this code of Confluent's.
+pub fn error(status: u16, code: u32, message: &str) -> Response {
     let status = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     let body = Json::Object(vec![("error_code".into(), i64::from(code).into()), ("message".into(), message.into())]);
-    (status, [(CONTENT_TYPE, KIND)], body.to_string()).into_response()
+    (status, [(CONTENT_TYPE, MEDIA_TYPE)], body.to_string()).into_response()
 }

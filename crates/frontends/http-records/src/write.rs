@@ -17,16 +17,13 @@ use axum::http::header::{
 use axum::response::IntoResponse;
 use client::{ClientError, Topic, partition_for_key};
 use futures::future::join_all;
+use http_common::{Failure, HttpResult, Recent, RequestContext, is_gzip};
 use model::{Clock, ErrorCode, Random, SystemClock, SystemRandom};
 use record::{BatchBuilder, Header};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use super::MAX_BODY_BYTES;
-use crate::shared::bodies::is_gzip;
-use crate::shared::context::{HttpResult, RequestContext};
-use crate::shared::failure::Failure;
-use crate::shared::recent::Recent;
+use crate::MAX_BODY_BYTES;
 
 /// The lowest producer id that is derived from an idempotency key. Brokers allocate their producer ids from 0 upwards.
 const FIRST_PRODUCER: u64 = 1 << 62;
@@ -57,14 +54,14 @@ pub(crate) struct WriteParams {
 
 /// The partition and offset of a written record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub(super) struct RecordPosition {
-    pub(super) partition: i32,
-    pub(super) offset: i64,
+pub(crate) struct RecordPosition {
+    pub(crate) partition: i32,
+    pub(crate) offset: i64,
 }
 
 /// The positions of the written records, in the order of the request.
 #[derive(Serialize)]
-struct Places {
+struct WriteResponse {
     records: Vec<RecordPosition>,
 }
 
@@ -75,7 +72,7 @@ struct Part {
 }
 
 /// The records of a request, by partition.
-pub(super) struct Batches<'a> {
+pub(crate) struct Batches<'a> {
     topic: &'a Topic,
     producer: Option<i64>,
     /// The partition for records without a key.
@@ -87,7 +84,7 @@ pub(super) struct Batches<'a> {
 
 impl<'a> Batches<'a> {
     /// Begins to gather the records of a request.
-    pub(super) fn new(
+    pub(crate) fn new(
         context: &RequestContext,
         topic: &'a Topic,
         request: &HeaderMap,
@@ -106,7 +103,7 @@ impl<'a> Batches<'a> {
         })
     }
 
-    pub(super) fn push(
+    pub(crate) fn push(
         &mut self,
         partition: Option<i32>,
         timestamp: Option<i64>,
@@ -136,21 +133,22 @@ impl<'a> Batches<'a> {
 pub(crate) async fn write(
     context: RequestContext,
     Path(name): Path<String>,
-    Query(wanted): Query<WriteParams>,
+    Query(params): Query<WriteParams>,
     request: HeaderMap,
     content: Body,
 ) -> HttpResult {
     // `Query` replaces the bytes of a parameter that are not UTF-8.
     let replacements = |key: &str| key.matches(char::REPLACEMENT_CHARACTER).count();
-    if wanted.key.as_deref().map_or(0, replacements) > context.address.to_uppercase().matches("%EF%BF%BD").count() {
+    if params.key.as_deref().map_or(0, replacements) > context.url.to_uppercase().matches("%EF%BF%BD").count() {
         return Err(Failure::Invalid(
             "the parameter key is not UTF-8; send a binary key as base64 in a JSON line".to_owned(),
         ));
     }
     let content = context.site.bodies.read(&request, content, MAX_BODY_BYTES).await?;
     let topic = topic_to_write(&context, &name).await?;
-    let mut batches = Batches::new(&context, &topic, &request, wanted.once.as_deref())?;
-    let (key, kept) = (wanted.key.as_deref().map(str::as_bytes), kept_headers(&request, &wanted.headers));
+    let mut batches = Batches::new(&context, &topic, &request, params.once.as_deref())?;
+    let key = params.key.as_deref().map(str::as_bytes);
+    let copied = copied_headers(&request, &params.headers);
     let kind = content_type(&request);
     let is_lines = JSON_LINES_TYPES.iter().any(|it| kind.starts_with(it));
     if is_lines {
@@ -159,28 +157,29 @@ pub(crate) async fn write(
         for (number, line) in (1..).zip(lines).filter(|(_, line)| !line.trim_ascii().is_empty()) {
             let invalid = |reason: String| Failure::Invalid(format!("line {number} {reason}"));
             let record = InputRecord::from_json(line, JsonValues::Any).map_err(invalid)?;
-            let partition = record.partition.or(wanted.partition);
+            let partition = record.partition.or(params.partition);
             let key = record.key.as_deref().or(key);
-            batches.push(partition, record.timestamp, key, record.value.as_deref(), &record.headers_with(&kept))?;
+            batches.push(partition, record.timestamp, key, record.value.as_deref(), &record.headers_with(&copied))?;
         }
     } else {
-        batches.push(wanted.partition, None, key, Some(&content), &kept)?;
+        batches.push(params.partition, None, key, Some(&content), &copied)?;
     }
-    let places = send(&context, batches).await?;
-    Ok(match places[..] {
-        [place] if !is_lines => Json(place).into_response(),
-        _ => Json(Places { records: places }).into_response(),
+    let positions = send(&context, batches).await?;
+    Ok(match positions[..] {
+        [position] if !is_lines => Json(position).into_response(),
+        _ => Json(WriteResponse { records: positions }).into_response(),
     })
 }
 
 /// Returns a request's `Content-Type` in lower case.
-pub(super) fn content_type(request: &HeaderMap) -> String {
+pub(crate) fn content_type(request: &HeaderMap) -> String {
     request.get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default().to_ascii_lowercase()
 }
 
 /// Describes a topic, which the broker may create.
-pub(super) async fn topic_to_write(context: &RequestContext, name: &str) -> Result<Arc<Topic>, ClientError> {
-    let (recent, version) = (context.user_state.get::<Recent<Arc<Topic>>>(), context.site.metadata_version());
+pub(crate) async fn topic_to_write(context: &RequestContext, name: &str) -> Result<Arc<Topic>, ClientError> {
+    let recent = context.user_state.get::<Recent<Arc<Topic>>>();
+    let version = context.site.metadata_version();
     if let Some(topic) = recent.get(name, version) {
         return Ok(topic);
     }
@@ -190,33 +189,33 @@ pub(super) async fn topic_to_write(context: &RequestContext, name: &str) -> Resu
 }
 
 /// Writes the batches, and returns the partition and offset of each record.
-pub(super) async fn send(context: &RequestContext, batches: Batches<'_>) -> Result<Vec<RecordPosition>, Failure> {
+pub(crate) async fn send(context: &RequestContext, batches: Batches<'_>) -> Result<Vec<RecordPosition>, Failure> {
     let Batches { topic, producer, parts, count, .. } = batches;
     let written = parts.into_iter().map(|(partition, Part { batch, numbers })| async move {
         let batch = batch.build().map_err(|reason| ClientError::Invalid(reason.to_string()))?;
         let first = context.client.append(topic, partition, batch).await?;
         Ok::<_, ClientError>((partition, first, numbers))
     });
-    let mut places = vec![RecordPosition { partition: -1, offset: -1 }; count];
+    let mut positions = vec![RecordPosition { partition: -1, offset: -1 }; count];
     let mut failed = None;
     for written in join_all(written).await {
         match written {
             Ok((partition, first, numbers)) => {
                 for (offset, number) in (first..).zip(numbers) {
-                    places[number] = RecordPosition { partition, offset };
+                    positions[number] = RecordPosition { partition, offset };
                 }
             }
             Err(reason) => failed = Some(reason),
         }
     }
-    let Some(reason) = failed else { return Ok(places) };
+    let Some(reason) = failed else { return Ok(positions) };
     if producer.is_some() && reason.code() == Some(ErrorCode::OutOfOrderSequenceNumber) {
         return Err(Failure::Conflict(
             "this Idempotency-Key was already used with other records; choose a new one".to_owned(),
         ));
     }
     let missing: Vec<usize> =
-        (1..).zip(&places).filter(|(_, place)| place.offset < 0).map(|(number, _)| number).collect();
+        (1..).zip(&positions).filter(|(_, position)| position.offset < 0).map(|(number, _)| number).collect();
     if missing.len() == count {
         return Err(reason.into());
     }
@@ -224,7 +223,8 @@ pub(super) async fn send(context: &RequestContext, batches: Batches<'_>) -> Resu
         Some(_) => "repeat the request with the same Idempotency-Key, or send only these records with a new one",
         None => "send only these records again",
     };
-    let (written, missing) = (count - missing.len(), ranges(&missing));
+    let written = count - missing.len();
+    let missing = ranges(&missing);
     let what = format!("{written} of {count} records were written; {advice}: {missing}");
     Err(Failure::Partly { reason: Box::new(reason), what })
 }
@@ -267,13 +267,13 @@ fn first_eight(bytes: &[u8]) -> [u8; 8] {
 
 /// Returns the HTTP headers that become record headers. Authorization headers and cookies are never included, and
 /// neither are the encoding and the length of a body that was decompressed.
-fn kept_headers<'a>(request: &'a HeaderMap, wanted: &str) -> Vec<Header<'a>> {
-    let names: Vec<String> = wanted.split(',').map(|name| name.trim().to_lowercase()).collect();
-    let is_kept = |name: &str| names.iter().any(|wanted| wanted == name || wanted == "all");
+fn copied_headers<'a>(request: &'a HeaderMap, list: &str) -> Vec<Header<'a>> {
+    let names: Vec<String> = list.split(',').map(|name| name.trim().to_lowercase()).collect();
+    let is_listed = |name: &str| names.iter().any(|listed| listed == name || listed == "all");
     let mut omitted = vec![AUTHORIZATION, COOKIE, PROXY_AUTHORIZATION];
     if is_gzip(request).unwrap_or(false) {
         omitted.extend([CONTENT_ENCODING, CONTENT_LENGTH]);
     }
-    let headers = request.iter().filter(|(name, _)| !omitted.contains(name) && is_kept(name.as_str()));
+    let headers = request.iter().filter(|(name, _)| !omitted.contains(name) && is_listed(name.as_str()));
     headers.map(|(name, value)| Header { key: name.as_str().as_bytes(), value: Some(value.as_bytes()) }).collect()
 }

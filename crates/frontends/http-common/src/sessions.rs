@@ -12,8 +12,8 @@ use model::{Mutex, Random, SystemRandom};
 use sha2::{Digest, Sha256};
 use tokio::time::Instant;
 
-use crate::shared::failure::Failure;
-use crate::shared::logins::{Credentials, Logins, is_wrong_password};
+use crate::failure::Failure;
+use crate::logins::{Credentials, Logins, is_wrong_password};
 
 /// The maximum number of sessions. At the limit, a new login evicts the least recently used session.
 const MAX_SESSIONS: usize = 1_000;
@@ -29,27 +29,29 @@ const VERIFIED_FOR: Duration = Duration::from_secs(60);
 
 /// Values that handlers keep for one user, by type. Other users have other permissions, so they never see them.
 #[derive(Default)]
-pub(crate) struct UserState(Mutex<Extensions>);
+pub struct UserState(Mutex<Extensions>);
 
 impl UserState {
-    pub(crate) fn get<T: Default + Send + Sync + 'static>(&self) -> Arc<T> {
+    /// Returns the user's value of this type, which starts as the default.
+    pub fn get<T: Default + Send + Sync + 'static>(&self) -> Arc<T> {
         self.0.lock().get_or_insert_default::<Arc<T>>().clone()
     }
 }
 
 /// A user who is logged in.
-pub(crate) struct Session {
+pub struct Session {
     /// The Kafka client that is authenticated as this user.
     pub(crate) client: Client,
-    pub(crate) credentials: Credentials,
+    /// The user's name and password.
+    pub credentials: Credentials,
     /// The CSRF token. Each form must include it, so that a foreign page can't make changes.
-    pub(crate) token: String,
+    pub token: String,
     pub(crate) user_state: Arc<UserState>,
 }
 
 /// The key of a session. The kinds are distinct, so that no cookie can find the session of a password.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum SessionKey {
+pub enum SessionKey {
     /// The secret in a browser's cookie.
     Cookie(String),
     /// A salted digest of HTTP Basic credentials, which can be compared without leaking them through timing.
@@ -65,7 +67,7 @@ struct Entry {
 }
 
 /// All sessions. In each function, `version` is the current version of the cluster's metadata, if it is known.
-pub(crate) struct Sessions {
+pub struct Sessions {
     all: Mutex<BTreeMap<SessionKey, Entry>>,
     logins: Arc<Logins>,
     /// The repeated logins of existing sessions. They are separate, so that wrong passwords can't delay them.
@@ -75,7 +77,8 @@ pub(crate) struct Sessions {
 
 impl Sessions {
     pub(crate) fn new(cluster: Client) -> Self {
-        let (logins, renewals) = (Logins::new(cluster.clone()), Logins::new(cluster));
+        let logins = Logins::new(cluster.clone());
+        let renewals = Logins::new(cluster);
         Sessions { all: Mutex::default(), logins, renewals, salt: secret() }
     }
 
@@ -117,7 +120,7 @@ impl Sessions {
     }
 
     /// Logs in at the cluster, and stores the new session.
-    pub(crate) async fn log_in(
+    pub async fn log_in(
         &self,
         key: SessionKey,
         credentials: Credentials,
@@ -136,12 +139,13 @@ impl Sessions {
         Ok(session)
     }
 
-    pub(crate) fn end(&self, key: &SessionKey) {
+    /// Ends a session.
+    pub fn end(&self, key: &SessionKey) {
         self.all.lock().remove(key);
     }
 }
 
 /// Returns 244 random bits as text.
-pub(crate) fn secret() -> String {
+pub fn secret() -> String {
     URL_SAFE_NO_PAD.encode([SystemRandom.bytes(), SystemRandom.bytes()].concat())
 }

@@ -11,7 +11,7 @@ use model::ErrorCode;
 
 /// The reason why a request failed.
 #[derive(Clone, Debug)]
-pub(crate) enum Failure {
+pub enum Failure {
     /// The cluster is unreachable, or rejected the request.
     Cluster(ClientError),
     /// The cluster requires authentication.
@@ -48,7 +48,8 @@ pub(crate) enum Failure {
 }
 
 impl Failure {
-    pub(crate) fn status(&self) -> StatusCode {
+    /// Returns the HTTP status code.
+    pub fn status(&self) -> StatusCode {
         match self {
             Failure::NoLogin => StatusCode::UNAUTHORIZED,
             Failure::Missing(_)
@@ -84,7 +85,7 @@ impl Failure {
     }
 
     /// Returns the name of the form field that has caused the failure.
-    pub(crate) fn field(&self) -> Option<&'static str> {
+    pub fn field(&self) -> Option<&'static str> {
         match self {
             Failure::Field(name, _) => Some(name),
             Failure::Cluster(ClientError::UnknownTopic { .. }) => Some("topic"),
@@ -100,7 +101,8 @@ impl Failure {
         }
     }
 
-    pub(crate) fn message(&self) -> String {
+    /// Returns the message for the user.
+    pub fn message(&self) -> String {
         match self {
             Failure::Cluster(reason) => reason.to_string(),
             Failure::NoLogin => "this cluster requires authentication".to_owned(),
@@ -141,7 +143,7 @@ impl From<SchemaError> for Failure {
     }
 }
 
-/// The response has no body yet. `guard::guard` writes it, in the form that the request accepts.
+/// The response has no body yet. The router's middleware writes it, in the format that the request accepts.
 impl IntoResponse for Failure {
     fn into_response(self) -> Response {
         let mut response = self.status().into_response();

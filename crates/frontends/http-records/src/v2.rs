@@ -2,28 +2,26 @@
 
 use std::borrow::Cow;
 
+use admin::JsonObject;
 use axum::body::Body;
 use axum::extract::Path;
 use axum::http::header::{CONTENT_TYPE, HeaderMap};
 use axum::response::{IntoResponse, Response};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use http_common::{Failure, RequestContext, confluent};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-use super::MAX_BODY_BYTES;
-use super::write::{Batches, RecordPosition, content_type, send, topic_to_write};
-use crate::shared::confluent;
-use crate::shared::context::RequestContext;
-use crate::shared::failure::Failure;
-use admin::JsonObject;
+use crate::MAX_BODY_BYTES;
+use crate::write::{Batches, RecordPosition, content_type, send, topic_to_write};
 
 /// The content types of requests: keys and values as JSON, or as bytes in base64.
 const JSON: &str = "application/vnd.kafka.json.v2+json";
 const BINARY: &str = "application/vnd.kafka.binary.v2+json";
 
 /// The content type of responses.
-const ANSWER: &str = "application/vnd.kafka.v2+json";
+const RESPONSE_TYPE: &str = "application/vnd.kafka.v2+json";
 
 #[derive(Deserialize)]
 struct ProduceRequest<'a> {
@@ -53,7 +51,7 @@ struct Written {
 #[derive(Serialize)]
 struct WrittenRecord {
     #[serde(flatten)]
-    place: RecordPosition,
+    position: RecordPosition,
     error_code: Option<i32>,
     error: Option<String>,
 }
@@ -65,10 +63,11 @@ pub(crate) async fn write_v2(
     content: Body,
 ) -> Response {
     match write(&context, &name, &request, content).await {
-        Ok(places) => {
-            let offsets = places.into_iter().map(|place| WrittenRecord { place, error_code: None, error: None });
+        Ok(positions) => {
+            let offsets =
+                positions.into_iter().map(|position| WrittenRecord { position, error_code: None, error: None });
             let written = Written { offsets: offsets.collect(), key_schema_id: None, value_schema_id: None };
-            ([(CONTENT_TYPE, ANSWER)], serde_json::to_string(&written).unwrap_or_default()).into_response()
+            ([(CONTENT_TYPE, RESPONSE_TYPE)], serde_json::to_string(&written).unwrap_or_default()).into_response()
         }
         Err(err) => confluent::failed(&err),
     }
@@ -91,12 +90,13 @@ async fn write(
     };
     let content = context.site.bodies.read(request, content, MAX_BODY_BYTES).await?;
     let text = content.text();
-    let JsonObject::<ProduceRequest<'_>>(wanted) =
+    let JsonObject::<ProduceRequest<'_>>(body) =
         serde_json::from_slice(&text).map_err(|err| Failure::Invalid(format!("the request is invalid: {err}")))?;
     let topic = topic_to_write(context, name).await?;
     let mut batches = Batches::new(context, &topic, request, None)?;
-    for JsonObject(record) in wanted.records {
-        let (key, value) = (bytes(record.key, is_binary)?, bytes(record.value, is_binary)?);
+    for JsonObject(record) in body.records {
+        let key = bytes(record.key, is_binary)?;
+        let value = bytes(record.value, is_binary)?;
         batches.push(record.partition, None, key.as_deref(), value.as_deref(), &[])?;
     }
     send(context, batches).await

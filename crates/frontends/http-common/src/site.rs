@@ -6,9 +6,9 @@ use admin::Schemas;
 use client::{Client, ClientError};
 use tokio::sync::Semaphore;
 
-use super::access::Access;
-use super::bodies::Bodies;
-use super::sessions::{Sessions, UserState, secret};
+use crate::access::Access;
+use crate::bodies::Bodies;
+use crate::sessions::{Sessions, UserState, secret};
 
 /// The maximum number of concurrent responses that stream records. Each may buffer about 1 MiB for a slow client.
 const MAX_STREAMS: usize = 512;
@@ -20,20 +20,23 @@ pub type MetadataVersion = Box<dyn Fn() -> u64 + Send + Sync>;
 const MAX_SCHEMA_THREADS: usize = 16;
 
 /// The state that all requests share.
-pub(crate) struct Site {
+pub struct Site {
     /// The Kafka client for users who are not logged in.
     pub(crate) client: Client,
-    pub(crate) access: Access,
-    pub(crate) sessions: Sessions,
+    /// The way in which users reach the port.
+    pub access: Access,
+    /// The users who are logged in.
+    pub sessions: Sessions,
     /// The CSRF token for users who are not logged in.
     pub(crate) token: String,
     /// The schemas of the cluster.
-    pub(crate) schemas: Schemas,
+    pub schemas: Schemas,
     /// One permit for each thread that parses and compares schemas.
-    pub(crate) schema_threads: Arc<Semaphore>,
-    pub(crate) bodies: Bodies,
+    pub schema_threads: Arc<Semaphore>,
+    /// The memory budget for request bodies.
+    pub bodies: Bodies,
     /// One permit for each response that streams records.
-    pub(crate) streams: Arc<Semaphore>,
+    pub streams: Arc<Semaphore>,
     /// The state of all users who are not logged in.
     pub(crate) user_state: Arc<UserState>,
     /// True if the cluster requires authentication. Unset until the cluster has responded.
@@ -42,12 +45,8 @@ pub(crate) struct Site {
 }
 
 impl Site {
-    pub(crate) fn new(
-        client: Client,
-        access: Access,
-        metadata_version: Option<MetadataVersion>,
-        bodies: Bodies,
-    ) -> Self {
+    /// Creates the state. `client` is used for all users who are not logged in.
+    pub fn new(client: Client, access: Access, metadata_version: Option<MetadataVersion>, bodies: Bodies) -> Self {
         Site {
             sessions: Sessions::new(client.clone()),
             client,
@@ -64,7 +63,7 @@ impl Site {
     }
 
     /// Returns the version of the cluster's metadata. It is known only if the console runs in a broker.
-    pub(crate) fn metadata_version(&self) -> Option<u64> {
+    pub fn metadata_version(&self) -> Option<u64> {
         self.metadata_version.as_ref().map(|version| version())
     }
 

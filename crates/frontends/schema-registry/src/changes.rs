@@ -2,12 +2,13 @@
 
 use axum::http::{Method, StatusCode};
 use axum::response::{IntoResponse, Response};
+use http_common::RequestContext;
 use schemas::{Format, Json, NewSchema, Registry, Rejection, Selector, subject};
 
-use super::answers::{Comparison, RegisteredAnswer, VersionAnswer};
-use super::reads::{mode, scope, shown};
-use super::{RegistryQuery, Result, json, nothing, unsupported};
-use crate::shared::context::RequestContext;
+use crate::query::RegistryQuery;
+use crate::reads::{mode, scope, shown};
+use crate::responses::{Comparison, RegisterResponse, VersionResponse};
+use crate::{Result, json, not_found, unsupported};
 
 /// Reads the schema in a request.
 fn new_schema(content: &Json) -> std::result::Result<NewSchema, Rejection> {
@@ -47,7 +48,7 @@ fn new_schema(content: &Json) -> std::result::Result<NewSchema, Rejection> {
     })
 }
 
-pub(super) async fn answer(
+pub(crate) async fn handle(
     request: &RequestContext,
     query: &RegistryQuery,
     method: &Method,
@@ -63,13 +64,13 @@ pub(super) async fn answer(
             let new = new_schema(content)?;
             let find = |subject: &str| registry.find(subject, &new, normalize, shown(query));
             let version = registry.in_any_context(&query.subject(name), find)?;
-            json(&VersionAnswer::new(version, version.schema.clone()))
+            json(&VersionResponse::new(version, version.schema.clone()))
         }
         ("POST", ["subjects", name, "versions"]) => {
-            let (subject, new) =
-                (query.subject(name), NewSchema { force: query.is_set("force"), ..new_schema(content)? });
+            let subject = query.subject(name);
+            let new = NewSchema { force: query.is_set("force"), ..new_schema(content)? };
             let registered = schemas.change(client, |registry| registry.register(&subject, &new, normalize)).await?;
-            json(&RegisteredAnswer::new(&registered.stored))
+            json(&RegisterResponse::new(&registered.stored))
         }
         ("POST", ["compatibility", "subjects", name, "versions", rest @ ..]) if rest.len() <= 1 => {
             let against = rest.first().map(|number| Selector::parse(number)).transpose()?;
@@ -83,8 +84,9 @@ pub(super) async fn answer(
             json(&schemas.change(client, |registry| registry.delete_subject(&subject, permanent)).await?)
         }
         ("DELETE", ["subjects", name, "versions", number]) => {
-            let (subject, wanted) = (query.subject(name), Selector::parse(number)?);
-            json(&schemas.change(client, |registry| registry.delete_version(&subject, wanted, permanent)).await?)
+            let subject = query.subject(name);
+            let requested = Selector::parse(number)?;
+            json(&schemas.change(client, |registry| registry.delete_version(&subject, requested, permanent)).await?)
         }
         ("PUT", ["config", rest @ ..]) if rest.len() <= 1 => {
             let scope = scope(query, rest.first().copied().unwrap_or_default());
@@ -102,10 +104,10 @@ pub(super) async fn answer(
                 }
                 return Ok(json(content));
             }
-            let wanted = content.get("mode").and_then(Json::as_str).unwrap_or_default();
+            let requested = content.get("mode").and_then(Json::as_str).unwrap_or_default();
             let force = query.is_set("force");
-            schemas.change(client, |registry| registry.change_mode(&scope, wanted, force)).await?;
-            json(&mode(wanted))
+            schemas.change(client, |registry| registry.change_mode(&scope, requested, force)).await?;
+            json(&mode(requested))
         }
         ("DELETE", ["mode", rest @ ..]) if rest.len() <= 1 => {
             let scope = scope(query, rest.first().copied().unwrap_or_default());
@@ -117,6 +119,6 @@ pub(super) async fn answer(
             schemas.change(client, |registry| registry.delete_context(&context)).await?;
             StatusCode::NO_CONTENT.into_response()
         }
-        _ => return Err(nothing().into()),
+        _ => return Err(not_found().into()),
     })
 }

@@ -10,13 +10,11 @@ use axum::http::header::{ACCEPT, CONTENT_TYPE};
 use axum::response::IntoResponse;
 use client::{Client, ClientError, OffsetAt, Topic};
 use futures::stream;
+use http_common::{Failure, HttpResult, RequestContext, reject_queue};
 use jiff::civil::Time;
 use serde::Deserialize;
 
-use super::stream::{End, RecordStream};
-use crate::shared::context::{HttpResult, RequestContext};
-use crate::shared::failure::Failure;
-use crate::shared::queues::reject_queue;
+use crate::stream::{End, RecordStream};
 
 /// An offset for each partition.
 type Offsets = BTreeMap<i32, i64>;
@@ -38,12 +36,12 @@ pub(crate) struct ReadParams {
 pub(crate) async fn read(
     context: RequestContext,
     Path(name): Path<String>,
-    Query(wanted): Query<ReadParams>,
+    Query(params): Query<ReadParams>,
     request: HeaderMap,
 ) -> HttpResult {
     let header = |name: &str| request.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let is_events = header(ACCEPT.as_str()).contains("text/event-stream");
-    let follows = match wanted.follow.as_str() {
+    let follows = match params.follow.as_str() {
         "" => is_events,
         "true" | "1" => true,
         "false" | "0" => false,
@@ -55,7 +53,7 @@ pub(crate) async fn read(
     let client = &context.client;
     let topic = client.topic(&name).await?;
     reject_queue(client, &name).await?;
-    let partitions = topic.choose(&wanted.partition.into_iter().collect::<Vec<_>>())?;
+    let partitions = topic.choose(&params.partition.into_iter().collect::<Vec<_>>())?;
     let ends = client.list_offsets(&topic, &partitions, OffsetAt::End).await?;
     // Without permission to read, this fetch fails while the status can still be an error.
     client.fetch_now(&topic, &ends.clone().into_iter().take(1).collect()).await?;
@@ -64,16 +62,16 @@ pub(crate) async fn read(
     let positions = match parse_event_id(header("last-event-id")) {
         Some(offsets) => with_start_offsets(client, &topic, &partitions, offsets).await?,
         None => {
-            let from = Some(header("last-event-id")).filter(|id| !id.is_empty()).unwrap_or(&wanted.from);
+            let from = Some(header("last-event-id")).filter(|id| !id.is_empty()).unwrap_or(&params.from);
             positions(client, &topic, ends, from).await?
         }
     };
-    let end = match (follows, wanted.partition) {
+    let end = match (follows, params.partition) {
         (true, Some(_)) => End::Never,
         (true, None) => End::NeverWithNewPartitions,
         (false, _) => End::At(client.list_offsets(&topic, &partitions, OffsetAt::LastStable).await?),
     };
-    let stream = RecordStream::new(client.clone(), topic, positions, end, wanted.limit, is_events);
+    let stream = RecordStream::new(client.clone(), topic, positions, end, params.limit, is_events);
     // An error aborts the response, so that the client does not take it for complete.
     let lines = stream::try_unfold((stream, permit), |(mut stream, permit)| async move {
         Ok::<_, ClientError>(stream.next().await?.map(|text| (text, (stream, permit))))
@@ -140,12 +138,14 @@ async fn positions(client: &Client, topic: &Topic, mut ends: Offsets, from: &str
     match target {
         Target::Offset(offset) => {
             check_offset(offset, ends.values().copied()).map_err(Failure::Invalid)?;
-            ends.values_mut().for_each(|end| *end = offset.min(*end));
+            for end in ends.values_mut() {
+                *end = offset.min(*end);
+            }
         }
         // The records of open transactions are new records when they are committed.
         Target::Lookup(OffsetAt::End) => return Ok(at(OffsetAt::LastStable).await?),
         // If a partition has no record at or after the requested time, start at its end.
-        Target::Lookup(place) => ends.extend(at(place).await?),
+        Target::Lookup(lookup) => ends.extend(at(lookup).await?),
     }
     Ok(ends)
 }

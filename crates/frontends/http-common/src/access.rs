@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use axum::http::HeaderMap;
 use axum::http::header::{FORWARDED, HOST, HeaderName, ORIGIN};
 
-use crate::shared::failure::Failure;
+use crate::failure::Failure;
 
 /// How users reach the console over the network.
 #[derive(Clone, Debug, Default)]
@@ -37,7 +37,7 @@ pub struct ClusterCa {
 impl Access {
     /// Fails if a request's password could be eavesdropped on: it neither uses TLS, nor stays on this machine. The check
     /// trusts the request's headers, because it only protects the sender's own password.
-    pub(crate) fn check_private(&self, request: &HeaderMap) -> Result<(), Failure> {
+    pub fn check_private(&self, request: &HeaderMap) -> Result<(), Failure> {
         let is_local = !self.is_public || is_this_machine(host_name(host(request)));
         if is_local || self.is_https(request) || self.allows_plaintext_login {
             return Ok(());
@@ -50,7 +50,7 @@ impl Access {
     }
 
     /// Returns true if the client used HTTPS, either to this port or to a proxy in front of it.
-    pub(crate) fn is_https(&self, request: &HeaderMap) -> bool {
+    pub fn is_https(&self, request: &HeaderMap) -> bool {
         let says = |name: HeaderName, text: &str| {
             let value = request.get(name).and_then(|value| value.to_str().ok());
             value.is_some_and(|value| value.to_lowercase().contains(text))
@@ -77,12 +77,12 @@ impl Access {
 }
 
 /// Returns a request's `Host` header.
-pub(crate) fn host(request: &HeaderMap) -> &str {
+pub fn host(request: &HeaderMap) -> &str {
     request.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default()
 }
 
 /// Returns the host without the port.
-pub(crate) fn host_name(host: &str) -> &str {
+pub fn host_name(host: &str) -> &str {
     match host.rsplit_once(':') {
         Some((name, port)) if port.chars().all(|digit| digit.is_ascii_digit()) => name,
         _ => host,
@@ -90,12 +90,12 @@ pub(crate) fn host_name(host: &str) -> &str {
 }
 
 /// Returns true for localhost names and IP addresses. A foreign page can't use these for DNS rebinding.
-pub(crate) fn is_local_or_address(name: &str) -> bool {
+fn is_local_or_address(name: &str) -> bool {
     is_this_machine(name) || address(name).is_some()
 }
 
 /// Returns true for localhost names and loopback addresses, which mean that the browser runs on this machine.
-pub(crate) fn is_this_machine(name: &str) -> bool {
+pub fn is_this_machine(name: &str) -> bool {
     name == "localhost" || name.ends_with(".localhost") || address(name).is_some_and(|address| address.is_loopback())
 }
 

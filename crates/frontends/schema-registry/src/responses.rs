@@ -6,7 +6,7 @@ use serde::Serialize;
 /// A version of a subject.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct VersionAnswer<'a> {
+pub(crate) struct VersionResponse<'a> {
     subject: &'a str,
     version: i32,
     id: i32,
@@ -27,7 +27,7 @@ pub(super) struct VersionAnswer<'a> {
 /// A schema by its id.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct SchemaAnswer<'a> {
+pub(crate) struct SchemaResponse<'a> {
     subject: &'a str,
     version: i32,
     guid: &'a str,
@@ -46,7 +46,7 @@ pub(super) struct SchemaAnswer<'a> {
 
 /// A schema that was registered.
 #[derive(Serialize)]
-pub(super) struct RegisteredAnswer<'a> {
+pub(crate) struct RegisterResponse<'a> {
     id: i32,
     version: i32,
     guid: &'a str,
@@ -71,24 +71,24 @@ struct Contract<'a> {
 
 /// A subject version that uses a schema id.
 #[derive(Serialize)]
-pub(super) struct Use<'a> {
-    pub(super) subject: &'a str,
-    pub(super) version: i32,
+pub(crate) struct Use<'a> {
+    pub(crate) subject: &'a str,
+    pub(crate) version: i32,
 }
 
 /// The id of a schema in a context.
 #[derive(Serialize)]
-pub(super) struct ContextId<'a> {
-    pub(super) context: &'a str,
-    pub(super) id: i32,
+pub(crate) struct ContextId<'a> {
+    pub(crate) context: &'a str,
+    pub(crate) id: i32,
 }
 
 /// The result of a compatibility check.
 #[derive(Serialize)]
-pub(super) struct Comparison {
-    pub(super) is_compatible: bool,
+pub(crate) struct Comparison {
+    pub(crate) is_compatible: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) messages: Option<Vec<String>>,
+    pub(crate) messages: Option<Vec<String>>,
 }
 
 /// Returns the value of `schemaType`. It is omitted for Avro, because old clients know only Avro and do not expect the
@@ -97,10 +97,10 @@ fn named(format: Format) -> Option<Format> {
     Some(format).filter(|format| *format != Format::Avro)
 }
 
-impl<'a> VersionAnswer<'a> {
+impl<'a> VersionResponse<'a> {
     /// Describes a version with its text in the form that the client wants.
-    pub(super) fn new(version: &'a Version, schema: String) -> Self {
-        VersionAnswer {
+    pub(crate) fn new(version: &'a Version, schema: String) -> Self {
+        VersionResponse {
             subject: &version.subject,
             version: version.version,
             id: version.id,
@@ -115,10 +115,10 @@ impl<'a> VersionAnswer<'a> {
     }
 }
 
-impl<'a> SchemaAnswer<'a> {
+impl<'a> SchemaResponse<'a> {
     /// Describes the schema of a version with its text in the form that the client wants.
-    pub(super) fn new(version: &'a Version, schema: String, max_id: Option<i32>) -> Self {
-        SchemaAnswer {
+    pub(crate) fn new(version: &'a Version, schema: String, max_id: Option<i32>) -> Self {
+        SchemaResponse {
             subject: &version.subject,
             version: version.version,
             guid: &version.guid,
@@ -132,8 +132,8 @@ impl<'a> SchemaAnswer<'a> {
     }
 }
 
-impl<'a> RegisteredAnswer<'a> {
-    pub(super) fn new(version: &'a Version) -> Self {
+impl<'a> RegisterResponse<'a> {
+    pub(crate) fn new(version: &'a Version) -> Self {
         let contract = (version.metadata.is_some() || version.rule_set.is_some()).then(|| Contract {
             schema_type: version.format,
             references: &version.references,
@@ -141,6 +141,6 @@ impl<'a> RegisteredAnswer<'a> {
             rule_set: version.rule_set.as_ref(),
             schema: &version.schema,
         });
-        RegisteredAnswer { id: version.id, version: version.version, guid: &version.guid, contract }
+        RegisterResponse { id: version.id, version: version.version, guid: &version.guid, contract }
     }
 }
