@@ -51,7 +51,7 @@ fn sign(
     mut params: CertificateParams,
     purpose: ExtendedKeyUsagePurpose,
 ) -> Result<(String, String), Box<dyn Error>> {
-    let ((authority, authority_key), key) = (certificate_and_key()?, KeyPair::generate()?);
+    let ((ca, ca_key), key) = (certificate_and_key()?, KeyPair::generate()?);
     params.distinguished_name.push(DnType::CommonName, name);
     // The certificate is backdated by a year, so that clients whose clocks are behind accept it.
     let today = jiff::Zoned::now().date();
@@ -59,7 +59,7 @@ fn sign(
     (params.not_before, params.not_after) = (date_time_ymd(year - 1, month, 1), date_time_ymd(year + YEARS, month, 1));
     params.extended_key_usages = vec![purpose];
     params.use_authority_key_identifier_extension = true;
-    let signed = params.signed_by(&key, &Issuer::from_ca_cert_pem(&authority, authority_key)?)?;
+    let signed = params.signed_by(&key, &Issuer::from_ca_cert_pem(&ca, ca_key)?)?;
     Ok((signed.pem(), key.serialize_pem()))
 }
 
@@ -82,13 +82,13 @@ fn certificate_and_key() -> Result<(String, KeyPair), Box<dyn Error>> {
     let stored_key = text::read(&key).map_err(unusable_key)?;
     let stored_key = security::key_to_pkcs8(&stored_key).unwrap_or(stored_key);
     let stored_key = KeyPair::from_pem(&stored_key).map_err(|reason| failed(&key, &reason))?;
-    let signed = authority_params()?.self_signed(&stored_key)?.pem();
+    let signed = ca_params()?.self_signed(&stored_key)?.pem();
     user_file::create_once(&certificate, 0o644, || signed).map_err(|reason| failed(&certificate, &reason))?;
     Ok((text::read(&certificate).map_err(|reason| failed(&certificate, &reason))?, stored_key))
 }
 
 /// Returns the parameters of a new CA's certificate.
-fn authority_params() -> Result<CertificateParams, rcgen::Error> {
+fn ca_params() -> Result<CertificateParams, rcgen::Error> {
     let mut params = CertificateParams::new(Vec::new())?;
     params.distinguished_name.push(DnType::CommonName, "Tidelog authority");
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));

@@ -31,7 +31,7 @@ fn of_user() -> Result<PathBuf, Box<dyn Error>> {
     let path = user_file::path("cluster.secret");
     let path =
         path.ok_or_else(|| format!("HOME is not set, so there is no directory for the cluster's secret; {HINT}"))?;
-    let made = user_file::create_once(&path, 0o600, || random() + "\n");
-    made.map_err(|err| format!("cannot create {}: {err}; {HINT}", path.display()))?;
+    let created = user_file::create_once(&path, 0o600, || random() + "\n");
+    created.map_err(|err| format!("cannot create {}: {err}; {HINT}", path.display()))?;
     Ok(path)
 }

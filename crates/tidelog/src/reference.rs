@@ -6,7 +6,7 @@ use std::path::Path;
 use clap::{Command, CommandFactory};
 
 /// The introduction of the page.
-const HEAD: &str = "# The command line
+const INTRODUCTION: &str = "# The command line
 
 `tidelog` alone (or `tidelog serve`) is the broker. Every other command is a client, and connects to `localhost:9092`
 unless `--bootstrap` or the environment specifies another broker. This page is generated from the binary's own help, and a test
@@ -50,7 +50,7 @@ fn page() -> String {
     // Wrap the help at the same width as the rest of the page.
     let mut cli = crate::Cli::command().term_width(110).disable_help_subcommand(true);
     cli.build();
-    let mut page = HEAD.to_owned();
+    let mut page = INTRODUCTION.to_owned();
     print_command(&mut cli, "tidelog", &mut page);
     page
 }

@@ -39,7 +39,7 @@ impl Restore {
     /// Fills an empty data directory, if a restore is requested.
     pub(crate) async fn run(&self, config: &BrokerConfig) -> Result<(), Box<dyn Error>> {
         let Some(url) = self.url() else { return Ok(()) };
-        let (env, begun, dir) = (Env::real(), Instant::now(), config.data_dir());
+        let (env, started, dir) = (Env::real(), Instant::now(), config.data_dir());
         let parse = |time| parse_moment(time, env.clock.now_ms(), &TimeZone::system());
         let until_ms = self.until.as_deref().map(parse).transpose()?;
         let options = RestoreOptions { until_ms, is_drill: self.drill, accept_loss: self.accept_loss };
@@ -62,7 +62,7 @@ impl Restore {
             }
             Restored::Done { time_ms, losses } => {
                 losses.iter().for_each(|loss| eprintln!("tidelog: accepted the loss: {loss}"));
-                let (time, seconds) = (print_moment(time_ms), begun.elapsed().as_secs_f64());
+                let (time, seconds) = (print_moment(time_ms), started.elapsed().as_secs_f64());
                 eprintln!("tidelog: restored from {url} as of {time}: {mebibytes} MiB in {seconds:.1} s");
             }
         }

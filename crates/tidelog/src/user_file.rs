@@ -39,7 +39,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_is_made_once_and_is_for_its_user_alone() {
+    fn a_file_is_created_once_and_is_private_to_its_user() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("a/b.secret");
         create_once(&path, 0o600, || "first".to_owned()).unwrap();

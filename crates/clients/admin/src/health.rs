@@ -132,7 +132,7 @@ impl ClusterState {
         found.extend(self.lost());
         found.extend(self.leaderless_partitions());
         found.extend(self.leaderless_shards());
-        found.extend(self.cluster.away.iter().map(|broker| self.away_problem(broker)));
+        found.extend(self.cluster.away.iter().map(|broker| self.offline_problem(broker)));
         found.extend(self.reported(false));
         found.extend(self.behind());
         found.extend(self.few_controllers());
@@ -223,7 +223,7 @@ impl ClusterState {
         })
     }
 
-    fn away_problem(&self, broker: &ClusterBroker) -> Problem {
+    fn offline_problem(&self, broker: &ClusterBroker) -> Problem {
         let ClusterBroker { id, address, .. } = broker;
         let hint = match (self.drained.contains(id), self.count_groups(*id) > 0) {
             (_, false) => {
@@ -378,7 +378,7 @@ mod tests {
     }
 
     #[test]
-    fn a_broker_that_is_away_is_one_problem_whatever_it_carries() {
+    fn an_offline_broker_is_one_problem_whatever_it_hosts() {
         let mut state = healthy();
         state.cluster.away.push(state.cluster.brokers.pop().unwrap());
         state.topics[0].partitions.iter_mut().for_each(|partition| partition.in_sync = ids(&[1, 2]));
@@ -392,7 +392,7 @@ mod tests {
     }
 
     #[test]
-    fn a_shard_that_nobody_leads_is_told_once_though_clients_know_of_an_old_leader() {
+    fn a_leaderless_shard_is_reported_once_though_clients_know_of_an_old_leader() {
         let mut state = healthy();
         state.shards[0].leader = None;
         assert_eq!(whats(&state), ["2 partitions have no leader, and can't be written or read"]);
@@ -404,7 +404,7 @@ mod tests {
     }
 
     #[test]
-    fn lost_partitions_are_named_with_the_command_that_gives_them_up() {
+    fn lost_partitions_are_listed_with_the_command_that_accepts_the_loss() {
         let mut state = healthy();
         (state.shards[0].leader, state.shards[0].lost_partitions) = (None, Some(vec!["orders-1".to_owned()]));
         state.topics[0].partitions[1].leader = None;
@@ -417,7 +417,7 @@ mod tests {
     }
 
     #[test]
-    fn a_broker_tells_its_own_problems_and_notices_are_none() {
+    fn a_broker_reports_its_own_problems_and_notices_are_not_problems() {
         let mut state = healthy();
         let reported = |broker, what: &str, is_notice| BrokerProblem {
             broker,
@@ -442,14 +442,14 @@ mod tests {
     }
 
     #[test]
-    fn one_that_is_there_and_behind_is_told_from_one_that_is_away() {
+    fn a_lagging_broker_is_distinguished_from_an_offline_one() {
         let mut state = healthy();
         state.topics[0].partitions[0].in_sync = ids(&[1, 2]);
         assert_eq!(whats(&state), ["broker 3 is behind on 1 partition"]);
     }
 
     #[test]
-    fn what_cannot_be_reached_comes_first() {
+    fn unavailability_is_reported_first() {
         let mut state = healthy();
         state.controller = None;
         state.cluster.away = state.cluster.brokers.split_off(1);
@@ -470,7 +470,7 @@ mod tests {
     }
 
     #[test]
-    fn a_drain_that_cannot_end_and_a_controller_that_has_not_grown_are_told() {
+    fn a_stuck_drain_and_a_controller_that_has_not_grown_are_reported() {
         let mut state = healthy();
         state.drained = ids(&[3]);
         assert_eq!(

@@ -108,7 +108,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_that_anybody_can_give_this_machine_is_not_its_own() {
+    fn a_host_name_that_allows_dns_rebinding_is_not_local() {
         for name in ["localhost", "127.0.0.1", "[::1]", "10.0.0.7", "tidelog.localhost"] {
             assert!(is_local_or_address(name), "{name}");
         }

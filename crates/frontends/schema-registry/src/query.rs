@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn the_address_may_have_a_context() {
+    fn the_url_may_have_a_context() {
         let query = query("/contexts/.eu/subjects/a?deleted=true");
         assert_eq!((query.path.len(), query.subject("a").as_str()), (2, ":.eu:a"));
         assert_eq!(query.subject(":.us:a"), ":.us:a");

@@ -127,7 +127,7 @@ impl Change {
         let rules = self.rules()?;
         client.add_acls(&rules).await?;
         let mut report = self.output.step_report();
-        report.step(&format!("added {}", rules_in_words(rules.len())), json!({ "added": rules.len() }))?;
+        report.step(&format!("added {}", count_rules(rules.len())), json!({ "added": rules.len() }))?;
         report.end(Ok(()))
     }
 
@@ -137,7 +137,7 @@ impl Change {
             removed += client.remove_acls(&filter_of(rule)).await?;
         }
         let mut report = self.output.step_report();
-        report.step(&format!("removed {}", rules_in_words(removed)), json!({ "removed": removed }))?;
+        report.step(&format!("removed {}", count_rules(removed)), json!({ "removed": removed }))?;
         report.end(Ok(()))
     }
 }
@@ -166,6 +166,6 @@ fn operation(text: &str) -> Result<Operation, String> {
 }
 
 /// Formats a number of ACLs, such as `3 rules`.
-pub(super) fn rules_in_words(number: usize) -> String {
+pub(super) fn count_rules(number: usize) -> String {
     count(i64::try_from(number).unwrap_or(i64::MAX), "rule")
 }

@@ -57,7 +57,7 @@ pub(crate) struct ConnectionSettings {
     /// Addresses of brokers, separated by commas.
     pub(crate) bootstrap: String,
     /// The file with the CA of the brokers' certificates. `None` without TLS, and for public CAs.
-    pub(crate) authority: Option<PathBuf>,
+    pub(crate) ca_file: Option<PathBuf>,
     /// True if the file of settings has `isolation.level=read_committed`.
     pub(crate) reads_committed: bool,
 }
@@ -96,7 +96,7 @@ impl Connect {
             Some(given) => given,
             None => bootstrap_of_environment()?,
         };
-        let LoginAndTls { login, tls, authority } = self.login.login_and_tls(file.login)?;
+        let LoginAndTls { login, tls, ca_file } = self.login.login_and_tls(file.login)?;
         let defaults = Options::default();
         let options = Options {
             timeout: self.timeout.or(file.timeout).unwrap_or(defaults.timeout),
@@ -108,7 +108,7 @@ impl Connect {
         let bootstrap = addresses.to_string();
         Ok((
             Client::new(addresses.0, options),
-            ConnectionSettings { bootstrap, authority, reads_committed: file.reads_committed },
+            ConnectionSettings { bootstrap, ca_file, reads_committed: file.reads_committed },
         ))
     }
 }

@@ -38,7 +38,7 @@ pub(crate) struct Console {
 
 impl Console {
     pub(crate) fn run(self) -> Result<(), Box<dyn Error>> {
-        self.connect.run_at(|client, settings| self.serve(client, ClusterCa { pem: None, path: settings.authority }))
+        self.connect.run_at(|client, settings| self.serve(client, ClusterCa { pem: None, path: settings.ca_file }))
     }
 
     async fn serve(&self, client: Client, ca: ClusterCa) -> Result<(), Failure> {

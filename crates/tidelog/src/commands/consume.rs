@@ -103,8 +103,8 @@ impl Consume {
         if connect.has_timeout() && self.wait.is_none() && !self.is_bounded() {
             print_if_terminal("--timeout is for retries only; use --wait to exit when no record arrives for that long");
         }
-        connect.run_at(|client, place| {
-            self.read_committed |= place.reads_committed;
+        connect.run_at(|client, settings| {
+            self.read_committed |= settings.reads_committed;
             async move {
                 if self.group.is_some() {
                     self.find_queues(&client).await?;
@@ -143,7 +143,7 @@ impl Consume {
         let printed = match (&self.group, &self.share) {
             (Some(group), _) => self.print_as_member(client, group, stopping).await,
             (None, Some(group)) => self.print_shared(client, group, stopping).await,
-            (None, None) => self.print_alone(client).await,
+            (None, None) => self.print_standalone(client).await,
         };
         match printed {
             Ok(()) | Err(Halt::Done) => Ok(()),
@@ -155,7 +155,7 @@ impl Consume {
         }
     }
 
-    async fn print_alone(&self, client: Client) -> Result<(), Halt> {
+    async fn print_standalone(&self, client: Client) -> Result<(), Halt> {
         let mut topics = Vec::new();
         let mut ends = Offsets::new();
         for name in &self.topics {
@@ -216,8 +216,8 @@ impl Consume {
         let ends = client.list_offsets(topic, partitions, end).await?;
         let positions = self.start.positions(client, topic, partitions, &ends).await?;
         let mut until = ends;
-        if let Some(moment) = self.until {
-            let found = moment.offsets(client, topic, partitions).await?;
+        if let Some(time) = self.until {
+            let found = time.offsets(client, topic, partitions).await?;
             for (partition, end) in &mut until {
                 // The record may be in an open transaction, and so beyond the last stable offset.
                 *end = found.get(partition).map_or(*end, |record| (*end).min(*record));

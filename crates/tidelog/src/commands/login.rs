@@ -24,7 +24,7 @@ const MECHANISMS: [&str; 3] = ["SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN"];
 const DEFAULT_MECHANISM: &str = "SCRAM-SHA-512";
 
 /// The places where systems keep the certificates of public CAs.
-const PUBLIC_AUTHORITIES: [&str; 4] = [
+const PUBLIC_CA_FILES: [&str; 4] = [
     "/etc/ssl/certs/ca-certificates.crt",
     "/etc/pki/tls/certs/ca-bundle.crt",
     "/etc/ssl/ca-bundle.pem",
@@ -140,7 +140,7 @@ pub(crate) struct LoginAndTls {
     pub(crate) tls: Option<Tls>,
     /// The file with the CA of the brokers' certificates. `None` without TLS, and for public CAs. Clients on other
     /// machines need a copy.
-    pub(crate) authority: Option<PathBuf>,
+    pub(crate) ca_file: Option<PathBuf>,
 }
 
 /// Returns the value of an environment variable, unless it is empty.
@@ -165,11 +165,11 @@ impl LoginArgs {
             None => login.is_some() || ca != file.ca || certificate != file.certificate,
         };
         if !wants_tls && !self.tls {
-            return Ok(LoginAndTls { login, tls: None, authority: None });
+            return Ok(LoginAndTls { login, tls: None, ca_file: None });
         }
         let tls = Some(tls_settings(ca.as_deref(), certificate.as_deref(), &file)?);
-        let authority = ca.or_else(|| ca::certificate_path().filter(|_| file.ca_text.is_none()));
-        Ok(LoginAndTls { login, tls, authority })
+        let ca_file = ca.or_else(|| ca::certificate_path().filter(|_| file.ca_text.is_none()));
+        Ok(LoginAndTls { login, tls, ca_file })
     }
 
     fn login(&self, file: &LoginProperties) -> Result<Option<Login>, String> {
@@ -211,7 +211,7 @@ impl LoginArgs {
 
 /// Returns this user's local CA certificate and the public CA certificates, in PEM format.
 pub(crate) fn known_authorities() -> Result<Vec<u8>, String> {
-    let public = PUBLIC_AUTHORITIES.iter().map(PathBuf::from).find(|path| path.exists());
+    let public = PUBLIC_CA_FILES.iter().map(PathBuf::from).find(|path| path.exists());
     let all = ca::certificate_path().into_iter().chain(public);
     Ok(all.map(|path| read(&path).map(|file| pem_lines(&file))).collect::<Result<Vec<_>, _>>()?.join(&b'\n'))
 }

@@ -168,7 +168,7 @@ impl Table {
 
     fn render(&self, for_people: bool) -> String {
         let columns = if for_people { self.columns_in_text } else { self.columns_in_pipe };
-        let rows = || self.rows.iter().map(|row| row.iter().take(columns).map(in_words).collect::<Vec<String>>());
+        let rows = || self.rows.iter().map(|row| row.iter().take(columns).map(to_text).collect::<Vec<String>>());
         if !for_people {
             return rows().map(|row| row.join("\t") + "\n").collect();
         }
@@ -224,9 +224,9 @@ impl Details {
         let width = self.0.iter().map(|field| label(field.name).len()).max().unwrap_or(0);
         let line = |Field { name, value, .. }: &Field| {
             if for_people {
-                format!("{:width$}  {}", label(name), in_words(value)).trim_end().to_owned() + "\n"
+                format!("{:width$}  {}", label(name), to_text(value)).trim_end().to_owned() + "\n"
             } else {
-                format!("{name}\t{}\n", in_words(value))
+                format!("{name}\t{}\n", to_text(value))
             }
         };
         self.0.iter().map(line).collect()
@@ -235,15 +235,15 @@ impl Details {
 
 /// Renders a value as text. Control characters are replaced: a name may come from anyone, and could otherwise control
 /// the terminal.
-fn in_words(value: &Value) -> String {
+fn to_text(value: &Value) -> String {
     let text = match value {
         Value::Null => "-".to_owned(),
         Value::Bool(yes) => if *yes { "yes" } else { "no" }.to_owned(),
         Value::Number(number) => number.to_string(),
         Value::String(text) => text.clone(),
-        Value::Array(list) => list.iter().map(in_words).collect::<Vec<_>>().join(","),
+        Value::Array(list) => list.iter().map(to_text).collect::<Vec<_>>().join(","),
         Value::Object(map) => {
-            map.iter().map(|(key, value)| format!("{key}={}", in_words(value))).collect::<Vec<_>>().join(" ")
+            map.iter().map(|(key, value)| format!("{key}={}", to_text(value))).collect::<Vec<_>>().join(" ")
         }
     };
     text.replace(char::is_control, "\u{fffd}")
@@ -363,7 +363,7 @@ mod tests {
     }
 
     #[test]
-    fn people_get_columns_with_headings() {
+    fn a_terminal_gets_columns_with_headings() {
         let lines = ["TOPIC          IN SYNC", "a-longer-name  1,2", "b              -", ""];
         assert_eq!(table().render(true), lines.join("\n"));
     }
@@ -374,7 +374,7 @@ mod tests {
     }
 
     #[test]
-    fn programs_get_all_columns_in_their_order() {
+    fn json_has_all_columns_in_their_order() {
         let rows =
             r#"[{"topic":"a-longer-name","in_sync":[1,2],"about":"x"},{"topic":"b","in_sync":null,"about":null}]"#;
         assert_eq!(serde_json::to_string(&Rows(&table())).unwrap(), rows);
@@ -383,13 +383,13 @@ mod tests {
     }
 
     #[test]
-    fn facts_are_aligned_for_people_only() {
+    fn details_are_aligned_only_on_a_terminal() {
         assert_eq!(details().render(true), "id           abc\ntopics       2\nis internal  no\n");
         assert_eq!(details().render(false), "id\tabc\ntopics\t2\nis internal\tno\n");
     }
 
     #[test]
     fn a_name_cannot_play_with_the_terminal() {
-        assert_eq!(in_words(&"red\u{1b}[31m\talert\n".into()), "red\u{fffd}[31m\u{fffd}alert\u{fffd}");
+        assert_eq!(to_text(&"red\u{1b}[31m\talert\n".into()), "red\u{fffd}[31m\u{fffd}alert\u{fffd}");
     }
 }

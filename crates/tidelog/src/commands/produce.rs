@@ -137,9 +137,9 @@ impl Produce {
     async fn topic(&self, client: &Client) -> Result<Topic, Failure> {
         let topic = match client.topic(&self.topic).await {
             Err(client::ClientError::UnknownTopic { .. }) => {
-                let made = client.topic_or_create(&self.topic).await?;
+                let created = client.topic_or_create(&self.topic).await?;
                 print_if_terminal(&format!("created the topic {}, which did not exist", self.topic));
-                made
+                created
             }
             found => found?,
         };

@@ -203,8 +203,8 @@ impl Show {
         let version = match (self.id, &self.subject) {
             (Some(id), _) => registry.by_id(id, "").ok_or_else(|| format!("no schema has the id {id}"))?,
             (None, subject) => {
-                let wanted = self.version.map_or(Selector::Latest, Selector::Number);
-                registry.version(subject.as_deref().unwrap_or_default(), wanted, Shown::Live)?
+                let requested = self.version.map_or(Selector::Latest, Selector::Number);
+                registry.version(subject.as_deref().unwrap_or_default(), requested, Shown::Live)?
             }
         };
         if !self.output.is_json() {
@@ -249,8 +249,8 @@ impl Delete {
         let schemas = Schemas::default();
         let versions = match self.version {
             Some(version) => {
-                let wanted = Selector::Number(version);
-                vec![schemas.change(&client, |registry| registry.delete_version(subject, wanted, permanent)).await?]
+                let requested = Selector::Number(version);
+                vec![schemas.change(&client, |registry| registry.delete_version(subject, requested, permanent)).await?]
             }
             None => schemas.change(&client, |registry| registry.delete_subject(subject, permanent)).await?,
         };
@@ -268,7 +268,7 @@ fn parse_format(text: &str) -> Result<Format, String> {
 }
 
 fn parse_reference(text: &str) -> Result<Reference, String> {
-    let parts = text.split_once('=').and_then(|(name, place)| Some((name, place.rsplit_once(':')?)));
+    let parts = text.split_once('=').and_then(|(name, target)| Some((name, target.rsplit_once(':')?)));
     let reference = parts.and_then(|(name, (subject, version))| {
         Some(Reference { name: name.to_owned(), subject: subject.to_owned(), version: version.parse().ok()? })
     });

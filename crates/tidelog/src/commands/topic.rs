@@ -155,7 +155,7 @@ impl Create {
             settings: self.settings.clone(),
         };
         match client.create_topic(&new).await {
-            Ok(made) => Ok(Some(made)),
+            Ok(created) => Ok(Some(created)),
             Err(err) if self.if_not_exists && err.code() == Some(ErrorCode::TopicAlreadyExists) => Ok(None),
             Err(err) => Err(err.into()),
         }

@@ -12,7 +12,7 @@ use client::{Client, User as ClusterUser};
 use serde_json::json;
 
 use super::Failure;
-use super::acl::{rules_in_words, table};
+use super::acl::{count_rules, table};
 use super::confirm::Confirm;
 use super::connect::{Connect, ConnectionSettings};
 use super::output::{Details, Output, Table, print_text};
@@ -177,10 +177,10 @@ pub(crate) struct Remove {
 impl User {
     pub(crate) fn run(self) -> Result<(), Box<dyn Error>> {
         match self {
-            User::Add(add) => add.connect.run_at(|client, place| add.add(client, place)),
+            User::Add(add) => add.connect.run_at(|client, connection| add.add(client, connection)),
             User::List(list) => list.connect.run(|client| list.print(client)),
             User::Show(show) => show.connect.run(|client| show.print(client)),
-            User::Certificate(certificate) => certificate.make(),
+            User::Certificate(certificate) => certificate.create(),
             User::Passwd(passwd) => passwd.connect.run(|client| passwd.change(client)),
             User::Remove(remove) => remove.connect.run(|client| remove.remove(client)),
         }
@@ -188,7 +188,7 @@ impl User {
 }
 
 impl Add {
-    async fn add(&self, client: Client, place: ConnectionSettings) -> Result<(), Failure> {
+    async fn add(&self, client: Client, connection: ConnectionSettings) -> Result<(), Failure> {
         let mut new = NewUser {
             name: self.name.clone(),
             produce: self.produce.clone(),
@@ -207,7 +207,7 @@ impl Add {
         let password = self.password.get()?;
         new.create(&client, &password).await?;
         let has_tls = client.options().tls.is_some();
-        let settings = new.settings(password, place.bootstrap, place.authority, has_tls);
+        let settings = new.settings(password, connection.bootstrap, connection.ca_file, has_tls);
         match self.kind {
             Some(kind) => Ok(print_text(&settings.of(kind.into()))?),
             None if self.output.is_json() => {
@@ -266,7 +266,7 @@ impl Passwd {
 }
 
 impl Certificate {
-    fn make(&self) -> Result<(), Box<dyn Error>> {
+    fn create(&self) -> Result<(), Box<dyn Error>> {
         let path = self.out.clone().unwrap_or_else(|| format!("{}.pem", self.name.replace('/', "-")).into());
         let (certificate, key) = ca::issue_for_client(&self.name)?;
         let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&path);
@@ -292,7 +292,7 @@ impl Remove {
             match removed.await {
                 Ok(rules) => {
                     let line = match rules {
-                        Some(rules) => format!("removed {name} and {}", rules_in_words(rules)),
+                        Some(rules) => format!("removed {name} and {}", count_rules(rules)),
                         None => format!("removed {name}; ACLs are off in this cluster, so none were removed"),
                     };
                     report.step(&line, json!({ "user": name, "removed": true, "rules": rules.unwrap_or(0) }))?;

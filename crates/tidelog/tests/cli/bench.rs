@@ -15,7 +15,7 @@ fn latencies(report: &Value) -> Vec<f64> {
 }
 
 #[test]
-fn a_rate_is_kept_or_what_is_missed_is_said() {
+fn a_rate_is_sustained_or_missed_records_are_reported() {
     let broker = start_broker();
     let at = &broker.address();
     let arguments = ["--rate", "200", "--duration", "1s", "--warm-up", "100ms", "--connections", "2"];
@@ -32,7 +32,7 @@ fn a_rate_is_kept_or_what_is_missed_is_said() {
 }
 
 #[test]
-fn as_fast_as_it_goes_into_a_topic_that_is_kept() {
+fn an_unlimited_run_writes_to_an_existing_topic_and_keeps_it() {
     let broker = start_broker();
     let at = &broker.address();
     run(at, &["topic", "create", "t", "--partitions", "3"]);
@@ -66,7 +66,7 @@ fn reading_is_measured_on_records_of_its_own() {
 }
 
 #[test]
-fn a_run_that_is_stopped_says_what_it_has_seen_and_removes_its_topic() {
+fn a_stopped_run_reports_its_results_and_removes_its_topic() {
     let broker = start_broker();
     let at = &broker.address();
     let mut bench = spawn(at, &["bench", "produce", "--duration", "1h", "--warm-up", "0s", "-o", "json"]);

@@ -172,7 +172,7 @@ fn a_removed_broker_gets_the_current_acls_before_it_serves_again() {
 }
 
 #[test]
-fn a_broker_that_is_away_is_told_with_what_to_do() {
+fn an_offline_broker_is_reported_with_a_hint() {
     let launch = Broker::launch().binary(Path::new(TIDELOG)).set("broker.session.timeout.ms", 500);
     let mut cluster = Cluster::start_as(&vec![launch; 3]).unwrap();
     let at = &cluster.brokers()[0].address();
@@ -197,7 +197,7 @@ fn a_broker_that_is_away_is_told_with_what_to_do() {
 }
 
 #[test]
-fn a_broker_that_has_lost_the_others_tells_what_is_missing() {
+fn a_broker_that_has_lost_the_others_reports_what_is_missing() {
     let launch = Broker::launch().binary(Path::new(TIDELOG)).set("broker.session.timeout.ms", 500);
     let mut cluster = Cluster::start_as(&vec![launch; 3]).unwrap();
     let at = &cluster.brokers()[0].address();
@@ -225,7 +225,7 @@ fn a_broker_that_has_lost_the_others_tells_what_is_missing() {
 }
 
 #[test]
-fn shards_that_nothing_is_in_any_more_go_from_all_brokers_and_from_one_that_was_away_when_it_is_back() {
+fn empty_shards_are_removed_from_all_brokers_and_from_an_offline_one_when_it_returns() {
     let launch = Broker::launch().binary(Path::new(TIDELOG)).set("shards.per.broker", 1);
     let mut cluster = Cluster::start_as(&vec![launch; 3]).unwrap();
     let at = &cluster.brokers()[0].address();

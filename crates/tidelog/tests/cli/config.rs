@@ -6,7 +6,7 @@ use crate::support::{command, fail, finish, json, run, start_broker};
 use testkit::process::Child;
 
 #[test]
-fn settings_are_shown_changed_and_taken_back() {
+fn settings_are_shown_changed_and_reset() {
     let broker = start_broker();
     let at = &broker.address();
     run(at, &["topic", "create", "orders", "--set", "retention.ms=1000"]);
@@ -53,7 +53,7 @@ fn brokers_loggers_and_subscriptions_have_settings_too() {
 }
 
 #[test]
-fn what_has_no_such_setting_is_said_with_the_nearest() {
+fn an_unknown_setting_is_reported_with_the_nearest_name() {
     let broker = start_broker();
     let at = &broker.address();
     run(at, &["topic", "create", "orders"]);

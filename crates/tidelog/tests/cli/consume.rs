@@ -142,7 +142,7 @@ fn all_partitions_or_some_of_them_are_read() {
 }
 
 #[test]
-fn it_goes_on_after_a_restart_of_the_broker() {
+fn it_resumes_after_a_restart_of_the_broker() {
     let mut broker = ten_records();
     let mut follower = spawn(&broker.address(), &["consume", "t", "--last", "1"]);
     follower.wait_for_lines("9", 1, LIMIT).unwrap();

@@ -9,7 +9,7 @@ use testkit::process::{Broker, Child};
 use crate::support::{LIMIT, TIDELOG, command, fail, failure, finish, nobody, produce, run, start_broker};
 
 #[test]
-fn nobody_listening_is_said_by_every_command() {
+fn every_command_reports_an_unreachable_broker() {
     let at = &nobody();
     let said = format!("cannot reach {at}: connection refused; is the broker running? start one with `tidelog`");
     for command in [
@@ -83,7 +83,7 @@ fn a_misadvertised_address_is_explained() {
 }
 
 #[test]
-fn an_unknown_topic_is_answered_with_the_nearest_name() {
+fn an_unknown_topic_is_reported_with_the_nearest_name() {
     let broker = start_broker();
     let at = &broker.address();
     run(at, &["topic", "create", "greetings"]);
@@ -95,7 +95,7 @@ fn an_unknown_topic_is_answered_with_the_nearest_name() {
 }
 
 #[test]
-fn a_setting_may_have_a_unit_and_a_slip_in_its_name_is_answered_with_the_right_one() {
+fn a_setting_may_have_a_unit_and_a_typo_in_its_name_gets_a_suggestion() {
     let broker = start_broker();
     let at = &broker.address();
     let said = fail(at, &["topic", "create", "t", "--set", "retntion.ms=7d"]);

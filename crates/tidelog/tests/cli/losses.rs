@@ -23,7 +23,7 @@ fn wipe(broker: &mut Broker) {
 }
 
 #[test]
-fn topics_are_made_and_written_after_a_broker_has_lost_its_disk_with_empty_shards() {
+fn topics_are_created_and_written_after_a_broker_has_lost_its_disk_with_empty_shards() {
     let mut cluster = start();
     let at = &cluster.brokers()[0].address();
     run(at, &["topic", "create", "gone", "--partitions", "3", "--replication-factor", "1"]);
@@ -38,7 +38,7 @@ fn topics_are_made_and_written_after_a_broker_has_lost_its_disk_with_empty_shard
 }
 
 #[test]
-fn partitions_without_any_replica_are_named_and_begin_anew_when_an_operator_accepts_the_loss() {
+fn partitions_without_any_replica_are_listed_and_recreated_when_an_operator_accepts_the_loss() {
     let mut cluster = start();
     let at = &cluster.brokers()[0].address();
     run(at, &["topic", "create", "alone", "--partitions", "3", "--replication-factor", "1"]);

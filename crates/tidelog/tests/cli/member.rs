@@ -14,7 +14,7 @@ fn eager_broker() -> Broker {
 }
 
 #[test]
-fn a_group_goes_on_where_it_has_got_to() {
+fn a_group_resumes_at_its_committed_offsets() {
     let broker = eager_broker();
     let at = &broker.address();
     let lines: String = (0..10).map(|place| format!("{place}\n")).collect();
@@ -37,7 +37,7 @@ fn a_group_goes_on_where_it_has_got_to() {
 }
 
 #[test]
-fn a_group_is_not_moved_while_somebody_reads() {
+fn a_group_is_not_moved_while_it_has_members() {
     let broker = eager_broker();
     let at = &broker.address();
     write(at, "t", "one\n");

@@ -45,7 +45,7 @@ fn one_key_and_one_partition_for_all_can_be_given() {
 }
 
 #[test]
-fn each_typed_line_is_a_record_at_once() {
+fn each_typed_line_is_sent_immediately() {
     let broker = start_broker();
     let at = &broker.address();
     run(at, &["topic", "create", "t"]);
@@ -91,7 +91,7 @@ fn text_is_read_alike_from_every_editor() {
 }
 
 #[test]
-fn a_topic_is_made_if_the_broker_allows() {
+fn a_topic_is_created_if_the_broker_allows() {
     let strict = Broker::launch().binary(TIDELOG.as_ref()).set("auto.create.topics.enable", false).start().unwrap();
     let rejected = failure(produce(&strict.address(), &["t"], "a\n"));
     assert_eq!(rejected, "there is no topic 't'; create it with `tidelog topic create t`");
@@ -188,7 +188,7 @@ fn files_are_read_by_lines_or_whole() {
 }
 
 #[test]
-fn who_has_to_have_a_record_is_chosen() {
+fn acks_can_be_chosen() {
     let broker = start_broker();
     let at = &broker.address();
     for acks in ["all", "1", "0"] {

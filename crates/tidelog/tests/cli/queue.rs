@@ -31,7 +31,7 @@ pub(crate) fn take(at: &str, queue: &str, lane: i32) -> String {
 }
 
 #[test]
-fn a_queue_hands_out_each_record_and_takes_back_the_dead_ones() {
+fn a_queue_delivers_each_record_and_redrives_dead_letters() {
     let broker = start_broker();
     let at = &broker.address();
     run(at, &["topic", "create", "orders"]);
@@ -92,7 +92,7 @@ fn a_queue_hands_out_each_record_and_takes_back_the_dead_ones() {
 }
 
 #[test]
-fn a_queue_that_is_made_again_has_nothing_of_the_old_one() {
+fn a_recreated_queue_has_nothing_of_the_old_one() {
     let broker = start_broker();
     let at = &broker.address();
     run(at, &["topic", "create", "orders"]);
@@ -132,7 +132,7 @@ fn a_queue_counts_what_its_topic_has_before_a_worker_comes() {
 }
 
 #[test]
-fn a_queue_that_is_purged_hands_out_only_what_comes_later() {
+fn a_purged_queue_delivers_only_later_records() {
     let broker = start_broker();
     let at = &broker.address();
     run(at, &["topic", "create", "orders"]);
@@ -153,7 +153,7 @@ fn a_queue_that_is_purged_hands_out_only_what_comes_later() {
 }
 
 #[test]
-fn a_queue_that_cannot_be_is_rejected_with_the_hint() {
+fn an_invalid_queue_is_rejected_with_a_hint() {
     let broker = start_broker();
     let at = &broker.address();
     run(at, &["topic", "create", "orders"]);
@@ -182,7 +182,7 @@ fn a_queue_that_cannot_be_is_rejected_with_the_hint() {
 }
 
 #[test]
-fn redrive_goes_on_behind_a_dead_letter_whose_record_is_gone() {
+fn redrive_continues_after_a_dead_letter_whose_record_is_gone() {
     let broker = start_broker();
     let at = &broker.address();
     run(at, &["topic", "create", "orders"]);

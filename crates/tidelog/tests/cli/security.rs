@@ -53,7 +53,7 @@ impl Secure {
 }
 
 #[test]
-fn a_new_user_can_do_what_it_was_made_for_and_nothing_else() {
+fn a_new_user_can_do_what_it_was_created_for_and_nothing_else() {
     let secure = Secure::start();
     secure.admin(&["topic", "create", "orders", "other"]);
     let rights = ["--produce", "orders", "--consume", "orders", "--group", "shop", "--for", "shell"];
@@ -119,7 +119,7 @@ fn a_user_that_cannot_be_created_leaves_nothing() {
 }
 
 #[test]
-fn who_does_not_log_in_is_told_to() {
+fn an_unauthenticated_client_is_told_to_log_in() {
     let secure = Secure::start();
     let mut without = secure.command("", "", &["topic", "list", "--tls"]);
     let rejected = failure(Child::spawn(without.env_remove("TIDELOG_USER")).unwrap().finish(LIMIT).unwrap());
@@ -138,7 +138,7 @@ fn who_does_not_log_in_is_told_to() {
 }
 
 #[test]
-fn a_client_without_tls_gets_no_answer_that_it_could_misread() {
+fn a_client_without_tls_gets_no_response_that_it_could_misread() {
     let secure = Secure::start();
     let mut stream = TcpStream::connect(secure.broker.address()).unwrap();
     stream.set_read_timeout(Some(LIMIT)).unwrap();
@@ -281,7 +281,7 @@ fn a_file_of_a_kafka_client_can_allow_a_certificate_for_another_host() {
 }
 
 #[test]
-fn a_connection_that_is_lost_in_the_tls_handshake_is_not_the_authoritys_fault() {
+fn a_connection_that_is_lost_in_the_tls_handshake_is_not_blamed_on_the_ca() {
     let home = tempfile::tempdir().unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let at = listener.local_addr().unwrap().to_string();

@@ -21,7 +21,7 @@ fn at_terminal(address: &str, line: &str, typed: &str) -> (Option<i32>, String) 
 }
 
 #[test]
-fn people_get_headings_and_are_asked_before_something_is_gone_for_good() {
+fn a_terminal_gets_headings_and_a_prompt_before_a_deletion() {
     let broker = start_broker();
     let at = &broker.address();
     write(at, "orders", "one\ntwo\n");

@@ -5,7 +5,7 @@ use serde_json::json;
 use crate::support::{fail, finish, json, produce, run, start_broker, write};
 
 #[test]
-fn topics_are_made_listed_described_and_deleted() {
+fn topics_are_created_listed_described_and_deleted() {
     let broker = start_broker();
     let at = &broker.address();
     let made = run(at, &["topic", "create", "orders", "--partitions", "3", "--set", "retention.ms=86400000"]);
@@ -41,7 +41,7 @@ fn several_topics_are_described_and_changed_at_once() {
 }
 
 #[test]
-fn what_cannot_be_made_or_found_is_said_with_the_hint() {
+fn a_failed_creation_or_lookup_is_reported_with_a_hint() {
     let broker = start_broker();
     let at = &broker.address();
     run(at, &["topic", "create", "orders"]);
@@ -81,7 +81,7 @@ fn the_cluster_is_described() {
 }
 
 #[test]
-fn programs_get_one_document() {
+fn json_output_is_one_document() {
     let broker = start_broker();
     let at = &broker.address();
     let made = json(at, &["topic", "create", "orders", "-p", "2", "--set", "retention.ms=1000"]);

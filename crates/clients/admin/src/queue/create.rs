@@ -49,15 +49,15 @@ pub async fn create_queue(client: &Client, new: &NewQueue, may_exist: bool) -> R
     if client.topic(name).await.is_ok() {
         return exists(client, new, may_exist).await;
     }
-    if new.dead_letters.as_ref().is_some_and(|letters| [name, topic].contains(&letters)) {
+    if new.dead_letters.as_ref().is_some_and(|dead_letters| [name, topic].contains(&dead_letters)) {
         let err = "dead letters need a separate topic: choose another name for --dead-letters";
         return Err(ClientError::Invalid(err.to_owned()));
     }
     // The queue's own topics get as many replicas as the topic with the records.
     let replicas = client.topic(topic).await?.partitions.first().map_or(0, |first| first.replicas.len());
     let replication_factor = i16::try_from(replicas).ok().filter(|replicas| *replicas > 0);
-    if let Some(letters) = &new.dead_letters {
-        prepare_dead_letter_topic(client, letters, replication_factor).await?;
+    if let Some(dead_letters) = &new.dead_letters {
+        prepare_dead_letter_topic(client, dead_letters, replication_factor).await?;
     }
     change_settings(client, new).await?;
     if client.topic(name).await.is_ok() {
@@ -77,7 +77,7 @@ pub async fn create_queue(client: &Client, new: &NewQueue, may_exist: bool) -> R
     };
     match client.create_topic(&queue).await {
         Err(err) if err.code() == Some(ErrorCode::TopicAlreadyExists) => exists(client, new, may_exist).await,
-        made => made.map(|_| true),
+        created => created.map(|_| true),
     }
 }
 
@@ -110,7 +110,7 @@ async fn prepare_dead_letter_topic(
             let change = SettingChange { name: ALLOWS_DEAD_LETTERS.to_owned(), value: Some("true".to_owned()) };
             client.change_settings(&Resource::Topic(topic.to_owned()), &[change], false).await
         }
-        made => made.map(drop),
+        created => created.map(drop),
     }
 }
 

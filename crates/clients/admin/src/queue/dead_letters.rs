@@ -70,9 +70,9 @@ impl PendingDeadLetters {
         });
         let done = distances.into_iter().flat_map(|(from, all)| all.into_iter().map(move |it| from.saturating_add(it)));
         let done = done.filter(|offset| range.contains(offset)).collect();
-        let mut left = PendingDeadLetters { range, done };
-        left.move_start();
-        left
+        let mut pending = PendingDeadLetters { range, done };
+        pending.move_start();
+        pending
     }
 
     /// Marks the dead letter at an offset as redriven.
@@ -129,12 +129,12 @@ pub async fn dead_letters_left(
     let committed = client.committed_with_metadata(&redrive_group(queue)).await?;
     let starts = offsets_at(client, topic, OffsetAt::Start).await?;
     let ends = offsets_at(client, topic, OffsetAt::End).await?;
-    let left = starts.into_iter().map(|(partition, start)| {
+    let pending = starts.into_iter().map(|(partition, start)| {
         let end = ends.get(&partition).copied().unwrap_or(start);
-        let left = PendingDeadLetters::of(start, end, committed.get(&partition));
-        (partition, left)
+        let pending = PendingDeadLetters::of(start, end, committed.get(&partition));
+        (partition, pending)
     });
-    Ok(left.collect())
+    Ok(pending.collect())
 }
 
 /// Returns the number of pending dead letters. The count includes those of other queues with the same dead-letter
@@ -157,9 +157,9 @@ pub async fn drop_dead_letters(client: &Client, queue: &str) -> Result<(), Clien
 }
 
 /// Returns an error if the offset metadata has no space to list another dead letter that is redriven out of order.
-pub(super) fn check_space(left: &PendingDeadLetters) -> Result<(), ClientError> {
+pub(super) fn check_space(pending: &PendingDeadLetters) -> Result<(), ClientError> {
     // One more number has at most 20 digits.
-    if left.to_commit().metadata.len() + 20 > MAX_NOTE {
+    if pending.to_commit().metadata.len() + 20 > MAX_NOTE {
         Err(ClientError::Invalid(
             "too many dead letters after the oldest one were redriven: redrive the oldest ones, or all of them"
                 .to_owned(),
@@ -176,13 +176,13 @@ pub(super) fn check_space(left: &PendingDeadLetters) -> Result<(), ClientError> 
 pub async fn take_dead_letter(client: &Client, queue: &str, partition: i32, offset: i64) -> Result<(), ClientError> {
     let topic = topic_of(client, queue).await?;
     let at = (topic.clone(), partition);
-    let mut left = dead_letters_left(client, queue, &topic).await?.remove(&at).unwrap_or_default();
-    if !left.has(offset) {
+    let mut pending = dead_letters_left(client, queue, &topic).await?.remove(&at).unwrap_or_default();
+    if !pending.has(offset) {
         return Ok(());
     }
-    check_space(&left)?;
-    left.take(offset);
-    let committed = left.to_commit();
+    check_space(&pending)?;
+    pending.take(offset);
+    let committed = pending.to_commit();
     let before = committed.offset;
     client.commit_with_metadata(&redrive_group(queue), &BTreeMap::from([(at, committed)])).await?;
     delete_done(client, queue, &topic, partition, before).await
@@ -202,18 +202,18 @@ pub(super) async fn delete_done(
     let start = client.list_offsets(&described, &[partition], OffsetAt::Start).await?;
     let mut next = start.get(&partition).copied().unwrap_or(before);
     while next < before {
-        let (mut read, mut first_kept) = (before, None);
+        let (mut read, mut first_retained) = (before, None);
         for fetched in client.fetch_now(&described, &BTreeMap::from([(partition, next)])).await? {
             read = fetched.next_offset().min(before);
             fetched.for_each(|record| {
                 let letter = parse_dead_letter(queue, &record);
                 if letter.is_none_or(|letter| letter.key.is_none() && letter.value.is_none()) {
-                    first_kept.get_or_insert(record.offset);
+                    first_retained.get_or_insert(record.offset);
                 }
                 Ok::<(), ClientError>(())
             })?;
         }
-        let end = first_kept.map_or(read, |offset| read.min(offset));
+        let end = first_retained.map_or(read, |offset| read.min(offset));
         if end > next {
             match client.delete_records(&described, &BTreeMap::from([(partition, end)])).await {
                 Err(err) if err.code() == Some(ErrorCode::TopicAuthorizationFailed) => return Ok(()),
@@ -258,28 +258,28 @@ pub fn parse_dead_letter(queue: &str, record: &RecordView<'_>) -> Option<DeadLet
 mod tests {
     use super::*;
 
-    fn left(offset: i64, metadata: &str) -> PendingDeadLetters {
+    fn pending(offset: i64, metadata: &str) -> PendingDeadLetters {
         PendingDeadLetters::of(0, 10, Some(&Committed { offset, metadata: metadata.to_owned() }))
     }
 
     #[test]
-    fn letters_that_are_done_out_of_turn_are_remembered_until_the_older_ones_are() {
-        let mut now = left(2, "");
+    fn dead_letters_done_out_of_order_are_remembered_until_the_older_ones_are_done() {
+        let mut now = pending(2, "");
         assert_eq!(now.count(), 8);
         for (offset, committed) in [(4, (2, "2")), (7, (2, "2 5")), (2, (3, "1 4")), (3, (5, "2"))] {
             now.take(offset);
             let to_commit = now.to_commit();
             assert_eq!((to_commit.offset, to_commit.metadata.as_str()), committed);
-            assert_eq!(left(to_commit.offset, &to_commit.metadata), now, "it is read as it was written");
+            assert_eq!(pending(to_commit.offset, &to_commit.metadata), now, "it is read as it was written");
         }
         assert_eq!((now.count(), now.has(6), now.has(7)), (4, true, false));
-        assert_eq!(left(2, "of another program").count(), 8);
-        assert_eq!(left(2, "99 -5 0").range, 3..10);
+        assert_eq!(pending(2, "of another program").count(), 8);
+        assert_eq!(pending(2, "99 -5 0").range, 3..10);
     }
 
     #[test]
     fn a_partial_redrive_remembers_later_dead_letters_that_are_already_done() {
-        assert_eq!(left(2, "1 5").starting_at(3), left(4, "3"));
+        assert_eq!(pending(2, "1 5").starting_at(3), pending(4, "3"));
     }
 
     #[test]

@@ -28,7 +28,7 @@ pub struct Redriven {
     pub skipped: u64,
 }
 
-/// Writes up to `most` dead letters back to their source topics, so that the queue redelivers them. Calls `report` with
+/// Writes up to `limit` dead letters back to their source topics, so that the queue redelivers them. Calls `report` with
 /// the counts so far, and with a message for each dead letter that can't be redriven.
 ///
 /// # Errors
@@ -36,16 +36,16 @@ pub struct Redriven {
 pub async fn redrive(
     client: &Client,
     queue: &str,
-    most: Option<u64>,
+    limit: Option<u64>,
     mut report: impl FnMut(Redriven, Option<String>),
 ) -> Result<Redriven, ClientError> {
     let topic = topic_of(client, queue).await?;
     let mut done = Redriven::default();
     // Only the dead letters that exist now are redriven. Otherwise this might never end, because a record that fails
     // again becomes a new dead letter.
-    for ((_, partition), left) in dead_letters_left(client, queue, &topic).await? {
-        let redrive = Redrive { client, queue, topic: &topic, partition, most };
-        redrive.run(left, &mut done, &mut report).await?;
+    for ((_, partition), pending) in dead_letters_left(client, queue, &topic).await? {
+        let redrive = Redrive { client, queue, topic: &topic, partition, limit };
+        redrive.run(pending, &mut done, &mut report).await?;
     }
     Ok(done)
 }
@@ -56,10 +56,11 @@ pub async fn redrive(
 /// Returns the cluster's error, or an error if the dead letter is no longer pending.
 pub async fn redrive_one(client: &Client, queue: &str, partition: i32, offset: i64) -> Result<bool, ClientError> {
     let topic = topic_of(client, queue).await?;
-    let left = dead_letters_left(client, queue, &topic).await?.remove(&(topic.clone(), partition)).unwrap_or_default();
+    let pending =
+        dead_letters_left(client, queue, &topic).await?.remove(&(topic.clone(), partition)).unwrap_or_default();
     let mut letter = None;
-    if left.has(offset) {
-        check_space(&left)?;
+    if pending.has(offset) {
+        check_space(&pending)?;
         for fetched in client.fetch_now(&client.topic(&topic).await?, &BTreeMap::from([(partition, offset)])).await? {
             fetched.for_each(|record| {
                 if record.offset == offset {
@@ -89,24 +90,24 @@ struct Redrive<'a> {
     queue: &'a str,
     topic: &'a str,
     partition: i32,
-    most: Option<u64>,
+    limit: Option<u64>,
 }
 
 impl Redrive<'_> {
-    /// Redrives the pending dead letters, until the end of `left.range` or until `most` are redriven.
+    /// Redrives the pending dead letters, until the end of `left.range` or until `limit` are redriven.
     async fn run(
         &self,
-        left: PendingDeadLetters,
+        pending: PendingDeadLetters,
         done: &mut Redriven,
         report: &mut impl FnMut(Redriven, Option<String>),
     ) -> Result<(), ClientError> {
-        let Redrive { client, queue, topic, partition, most } = *self;
-        let range = &left.range;
+        let Redrive { client, queue, topic, partition, limit } = *self;
+        let range = &pending.range;
         let positions = BTreeMap::from([(partition, range.start)]);
         let mut reader = Reader::new(client.clone(), client.topic(topic).await?, positions, ReaderOptions::default());
         let mut producers: BTreeMap<String, Producer> = BTreeMap::new();
         let mut next = range.start;
-        while next < range.end && most.is_none_or(|most| done.moved < most) {
+        while next < range.end && limit.is_none_or(|limit| done.moved < limit) {
             let mut letters: Vec<(i64, DeadLetter)> = Vec::new();
             let mut read = next;
             for fetched in reader.next().await? {
@@ -117,11 +118,11 @@ impl Redrive<'_> {
                 })?;
             }
             for (offset, letter) in letters {
-                if offset >= range.end || most.is_some_and(|most| done.moved >= most) {
+                if offset >= range.end || limit.is_some_and(|limit| done.moved >= limit) {
                     read = offset; // the next run continues with this letter
                     break;
                 }
-                if !left.has(offset) {
+                if !pending.has(offset) {
                     continue; // somebody has sent it back alone
                 }
                 let (source, index, at) = letter.source.clone();
@@ -136,13 +137,13 @@ impl Redrive<'_> {
                 }
                 done.moved += 1;
                 if done.moved.is_multiple_of(RECORDS_PER_SAVE) {
-                    self.save(&mut producers, &left.starting_at(offset + 1)).await?;
+                    self.save(&mut producers, &pending.starting_at(offset + 1)).await?;
                     report(*done, None);
                 }
             }
             next = read;
         }
-        let remaining = left.starting_at(next);
+        let remaining = pending.starting_at(next);
         self.save(&mut producers, &remaining).await?;
         delete_done(client, queue, topic, partition, remaining.range.start).await
     }

@@ -28,13 +28,13 @@ pub struct Decoder {
     schemas: Schemas,
     /// The cached schemas of each topic. `None` for an id without a usable schema.
     known: BTreeMap<String, BTreeMap<SchemaUse, Option<Known>>>,
-    looked: Option<Instant>,
+    last_lookup: Option<Instant>,
 }
 
 impl Decoder {
     /// Creates a decoder that reads schemas as the user of `client`.
     pub fn new(client: Client, schemas: Schemas) -> Self {
-        Decoder { client, schemas, known: BTreeMap::new(), looked: None }
+        Decoder { client, schemas, known: BTreeMap::new(), last_lookup: None }
     }
 
     /// Reads the schemas of these records. Call it before [`decode`](Self::decode).
@@ -66,18 +66,18 @@ impl Decoder {
         if known.len() + ids.len() > MAX_SCHEMAS {
             known.retain(|id, _| ids.contains(id));
         }
-        let may_look_again = self.looked.is_none_or(|looked| looked.elapsed() > UNKNOWN_FOR);
+        let may_look_again = self.last_lookup.is_none_or(|last_lookup| last_lookup.elapsed() > UNKNOWN_FOR);
         let is_open = |id: &&SchemaUse| match known.get(id) {
             None => true,
             Some(known) => known.is_none() && may_look_again,
         };
-        let wanted: Vec<SchemaUse> = ids.iter().filter(is_open).copied().collect();
-        if wanted.is_empty() {
+        let missing: Vec<SchemaUse> = ids.iter().filter(is_open).copied().collect();
+        if missing.is_empty() {
             return Ok(());
         }
         let registry = self.schemas.now(&self.client).await?;
-        self.looked = Some(Instant::now());
-        for used in wanted.into_iter().take(MAX_SCHEMAS) {
+        self.last_lookup = Some(Instant::now());
+        for used in missing.into_iter().take(MAX_SCHEMAS) {
             let version = match used.id {
                 SchemaId::Number(number) => registry.by_id(number, &format!("{topic}-{}", used.part)),
                 SchemaId::Guid(guid) => registry.by_guid(&Uuid::from_bytes(guid).to_string()),

@@ -115,7 +115,7 @@ impl Schemas {
         let topic = topic(client).await?;
         check_retention(client).await?;
         for _ in 0..MAX_ATTEMPTS {
-            let begun = Instant::now();
+            let started = Instant::now();
             let end = client.list_offsets(&topic, &[0], OffsetAt::End).await?.get(&0).copied().unwrap_or(0);
             let known = self.read(client, &topic).await?;
             let Change { records, answer } = decide(&known.registry)?;
@@ -130,7 +130,7 @@ impl Schemas {
                 batch.push(SystemClock.now_ms(), Some(key.as_bytes()), value.as_deref().map(str::as_bytes), &[]);
             }
             let batch = batch.build().map_err(|err| ClientError::Invalid(err.to_string()))?;
-            if begun.elapsed() > DECISION_LIMIT {
+            if started.elapsed() > DECISION_LIMIT {
                 continue;
             }
             match client.append(&topic, 0, batch).await {

@@ -13,7 +13,7 @@ mod settings;
 pub use settings::{ClientKind, ClientSettings};
 
 /// The alphabet of generated passwords. It has no characters that look alike.
-const LETTERS: &[u8; 32] = b"0123456789abcdefghjkmnpqrstvwxyz";
+const ALPHABET: &[u8; 32] = b"0123456789abcdefghjkmnpqrstvwxyz";
 
 /// A user to create. A resource name that ends in `*` matches by prefix.
 #[derive(Clone, Debug, Default)]
@@ -166,8 +166,9 @@ fn if_enforced<T>(result: Result<T, ClientError>) -> Result<Option<T>, ClientErr
 /// Returns a new password with 100 random bits, in groups that users can read out.
 pub fn random_password() -> String {
     let random = [SystemRandom.bytes(), SystemRandom.bytes()].concat();
-    let letters: Vec<char> = random.iter().take(20).map(|byte| char::from(LETTERS[usize::from(byte % 32)])).collect();
-    letters.chunks(4).map(|group| group.iter().collect::<String>()).collect::<Vec<_>>().join("-")
+    let characters: Vec<char> =
+        random.iter().take(20).map(|byte| char::from(ALPHABET[usize::from(byte % 32)])).collect();
+    characters.chunks(4).map(|group| group.iter().collect::<String>()).collect::<Vec<_>>().join("-")
 }
 
 /// Returns the filter for all ACLs of a user.
@@ -212,7 +213,7 @@ mod tests {
     fn new_passwords_are_long_plain_and_different() {
         let (one, other) = (random_password(), random_password());
         assert_eq!(one.len(), 24);
-        assert!(one.bytes().all(|byte| byte == b'-' || LETTERS.contains(&byte)));
+        assert!(one.bytes().all(|byte| byte == b'-' || ALPHABET.contains(&byte)));
         assert_ne!(one, other);
     }
 }

@@ -88,8 +88,8 @@ impl BrokerHistory {
 }
 
 fn find<'a>(sample: &'a BrokerSample, group: &str) -> Option<&'a GroupLag> {
-    let place = sample.groups.binary_search_by(|it| (*it.group).cmp(group)).ok()?;
-    sample.groups.get(place)
+    let index = sample.groups.binary_search_by(|it| (*it.group).cmp(group)).ok()?;
+    sample.groups.get(index)
 }
 
 #[cfg(test)]
@@ -98,14 +98,14 @@ mod tests {
 
     #[test]
     fn the_last_hours_take_a_limited_amount_of_memory() {
-        let past = BrokerHistory::default();
+        let history = BrokerHistory::default();
         for at_ms in 0..2 * MAX_SAMPLES as i64 {
             let behind = |number: i64| GroupLag { group: format!("g{number}").into(), records: number };
-            past.note(BrokerSample { at_ms, groups: (1..=600).map(behind).collect(), ..BrokerSample::default() });
+            history.note(BrokerSample { at_ms, groups: (1..=600).map(behind).collect(), ..BrokerSample::default() });
         }
-        assert_eq!(past.lag_of("g600").len(), MAX_SAMPLES);
-        assert_eq!(past.lag_of("g600").last(), Some(&(2 * MAX_SAMPLES as i64 - 1, 600)));
-        assert_eq!(past.lag_of("g100").last().unwrap().1, 0, "the smallest lags are dropped");
-        assert!(past.samples.lock().iter().all(|sample| sample.groups.len() == MAX_GROUPS));
+        assert_eq!(history.lag_of("g600").len(), MAX_SAMPLES);
+        assert_eq!(history.lag_of("g600").last(), Some(&(2 * MAX_SAMPLES as i64 - 1, 600)));
+        assert_eq!(history.lag_of("g100").last().unwrap().1, 0, "the smallest lags are dropped");
+        assert!(history.samples.lock().iter().all(|sample| sample.groups.len() == MAX_GROUPS));
     }
 }

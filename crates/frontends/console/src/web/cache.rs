@@ -24,23 +24,23 @@ impl<T> Default for ResponseCache<T> {
 }
 
 impl<T: Send + Sync + 'static> ResponseCache<T> {
-    /// Returns the cached response if it is younger than `most`, and otherwise waits for a new one. A cached response
-    /// that is older than `fresh` is returned too, but is refreshed in the background. `make` runs to completion even
+    /// Returns the cached response if it is younger than `max_age`, and otherwise waits for a new one. A cached response
+    /// that is older than `fresh` is returned too, but is refreshed in the background. `compute` runs to completion even
     /// if the caller is cancelled.
-    pub(crate) async fn get<F>(&self, fresh: Duration, most: Duration, make: F) -> Result<Arc<T>, Failure>
+    pub(crate) async fn get<F>(&self, fresh: Duration, max_age: Duration, compute: F) -> Result<Arc<T>, Failure>
     where
         F: Future<Output = Result<T, Failure>> + Send + 'static,
     {
         let state = &self.0;
-        if let Some((at, value)) = state.last.lock().clone().filter(|(at, _)| at.elapsed() < most) {
+        if let Some((at, value)) = state.last.lock().clone().filter(|(at, _)| at.elapsed() < max_age) {
             if at.elapsed() >= fresh
                 && let Ok(turn) = state.making.clone().try_lock_owned()
             {
                 let state = state.clone();
                 spawn(async move {
-                    let made = make.await;
+                    let computed = compute.await;
                     // An error clears the cache, so the next request retries and can show the error.
-                    *state.last.lock() = made.ok().map(|value| (Instant::now(), Arc::new(value)));
+                    *state.last.lock() = computed.ok().map(|value| (Instant::now(), Arc::new(value)));
                     drop(turn);
                 });
             }
@@ -50,15 +50,15 @@ impl<T: Send + Sync + 'static> ResponseCache<T> {
         if let Some((_, value)) = state.last.lock().clone().filter(|(at, _)| at.elapsed() < fresh) {
             return Ok(value); // another request has made it meanwhile
         }
-        let (done, made) = oneshot::channel();
+        let (done, computed) = oneshot::channel();
         let state = state.clone();
         spawn(async move {
-            let value = make.await.map(Arc::new);
+            let value = compute.await.map(Arc::new);
             *state.last.lock() = value.clone().ok().map(|value| (Instant::now(), value));
             drop(turn);
             done.send(value).ok(); // the caller may have given up
         });
-        made.await.unwrap_or_else(|_| Err(Failure::Invalid("the page could not be rendered: reload it".to_owned())))
+        computed.await.unwrap_or_else(|_| Err(Failure::Invalid("the page could not be rendered: reload it".to_owned())))
     }
 }
 
@@ -74,16 +74,16 @@ mod tests {
     const MAX_AGE: Duration = Duration::from_secs(10);
 
     #[tokio::test(start_paused = true)]
-    async fn an_old_answer_comes_at_once_and_a_new_one_is_made_meanwhile() {
-        let (kept, made) = (ResponseCache::default(), Arc::new(AtomicUsize::new(0)));
+    async fn a_stale_response_is_returned_immediately_and_refreshed_in_the_background() {
+        let (cache, computed) = (ResponseCache::default(), Arc::new(AtomicUsize::new(0)));
         let get = || {
-            let made = made.clone();
-            kept.get(FRESH, MAX_AGE, async move { Ok(made.fetch_add(1, Relaxed) + 1) })
+            let computed = computed.clone();
+            cache.get(FRESH, MAX_AGE, async move { Ok(computed.fetch_add(1, Relaxed) + 1) })
         };
         assert_eq!((*get().await.unwrap(), *get().await.unwrap()), (1, 1));
         advance(FRESH).await;
         assert_eq!(*get().await.unwrap(), 1, "nobody waits for the new one");
-        while made.load(Relaxed) < 2 {
+        while computed.load(Relaxed) < 2 {
             tokio::task::yield_now().await;
         }
         tokio::task::yield_now().await;
@@ -93,10 +93,10 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_error_is_not_kept() {
-        let kept = ResponseCache::default();
+    async fn an_error_is_not_cached() {
+        let cache = ResponseCache::default();
         let missing = async { Err(Failure::NoLogin) };
-        assert!(kept.get(FRESH, MAX_AGE, missing).await.is_err());
-        assert_eq!(*kept.get(FRESH, MAX_AGE, async { Ok(1) }).await.unwrap(), 1);
+        assert!(cache.get(FRESH, MAX_AGE, missing).await.is_err());
+        assert_eq!(*cache.get(FRESH, MAX_AGE, async { Ok(1) }).await.unwrap(), 1);
     }
 }

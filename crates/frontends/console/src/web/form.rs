@@ -43,9 +43,9 @@ impl<T: DeserializeOwned> FromRequest<Arc<Site>> for Change<T> {
             let err = "this page has expired: go back, reload it, and repeat the change";
             return Err(Failure::Forbidden(err.to_owned()));
         }
-        let wanted = serde_urlencoded::from_bytes(&form)
+        let submitted = serde_urlencoded::from_bytes(&form)
             .map_err(|err| Failure::Invalid(format!("a field is invalid: {err}")))?;
-        Ok(Change(context, wanted))
+        Ok(Change(context, submitted))
     }
 }
 

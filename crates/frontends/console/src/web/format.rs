@@ -17,8 +17,8 @@ pub(crate) fn number(value: impl Into<i64>) -> String {
     if value < 0 {
         text.push('-');
     }
-    for (place, digit) in digits.chars().enumerate() {
-        if place > 0 && (digits.len() - place).is_multiple_of(3) {
+    for (index, digit) in digits.chars().enumerate() {
+        if index > 0 && (digits.len() - index).is_multiple_of(3) {
             text.push(',');
         }
         text.push(digit);
@@ -86,7 +86,7 @@ pub(crate) fn now_ms() -> i64 {
 }
 
 /// Renders a timestamp in UTC. The page's script converts it to the browser's time zone.
-pub(crate) fn moment(ms: i64) -> Markup {
+pub(crate) fn date_time(ms: i64) -> Markup {
     if ms < 0 {
         return dash();
     }

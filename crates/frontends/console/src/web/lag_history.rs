@@ -102,8 +102,8 @@ mod tests {
 
     #[test]
     fn the_speed_is_that_of_the_last_minutes() {
-        let (all, begun) = (Histories::default(), Instant::now());
-        let at = |seconds| begun + Duration::from_secs(seconds);
+        let (all, started) = (Histories::default(), Instant::now());
+        let at = |seconds| started + Duration::from_secs(seconds);
         assert_eq!(all.add_at(at(0), "g", 100, 200), None);
         assert_eq!(all.add_at(at(1), "g", 110, 200), None);
         let speed = all.add_at(at(10), "g", 200, 250).unwrap();
@@ -115,9 +115,9 @@ mod tests {
 
     #[test]
     fn the_number_of_groups_is_bounded() {
-        let (all, begun) = (Histories::default(), Instant::now());
+        let (all, started) = (Histories::default(), Instant::now());
         for number in 0..2 * MAX_GROUPS {
-            all.add_at(begun + Duration::from_millis(number as u64), &number.to_string(), 0, 0);
+            all.add_at(started + Duration::from_millis(number as u64), &number.to_string(), 0, 0);
         }
         let all = all.0.into_inner();
         assert!(all.len() == MAX_GROUPS && all.contains_key("999") && !all.contains_key("0"), "{}", all.len());

@@ -136,9 +136,9 @@ fn page(url: &str, title: &str, content: &Markup) -> String {
 
 /// Returns a message as a sentence: with a capital letter and a full stop.
 pub(crate) fn sentence(message: &str) -> String {
-    let mut letters = message.chars();
-    let first = letters.next().map(|first| first.to_uppercase().collect::<String>()).unwrap_or_default();
-    let rest = letters.as_str();
+    let mut chars = message.chars();
+    let first = chars.next().map(|first| first.to_uppercase().collect::<String>()).unwrap_or_default();
+    let rest = chars.as_str();
     let end = if message.ends_with(['.', '?', '!', '`']) { "" } else { "." };
     format!("{first}{rest}{end}")
 }

@@ -8,7 +8,7 @@ use futures::future::join_all;
 use maud::{Markup, html};
 use serde::Serialize;
 
-use crate::web::format::{count, moment, now_ms, number, span};
+use crate::web::format::{count, date_time, now_ms, number, span};
 
 /// The number of bars.
 const BARS: i64 = 60;
@@ -126,7 +126,7 @@ impl Plot<'_> {
                 div.y-axis { @for label in &self.y_labels { span { (label) } } }
                 div.area role="img" aria-label={ (self.title) ", " (self.summary) } {
                     svg viewBox={ "0 0 " (BARS * BAR) " " (HEIGHT) } preserveAspectRatio="none" { (shapes) }
-                    @for (at, value) in &self.hover { div { span.tip { strong { (value) } (moment(*at)) } } }
+                    @for (at, value) in &self.hover { div { span.tip { strong { (value) } (date_time(*at)) } } }
                 }
                 div.x-axis { @for at in [first, first.midpoint(last), last] { span { (age(at)) } } }
             }

@@ -91,15 +91,15 @@ async fn every_link_leads_to_a_page_and_no_page_changes_anything() {
         if pages.contains_key(&url) || url.starts_with("/topics/__") {
             continue;
         }
-        let (status, page) = site.ask(&format!("GET {url}\naccept: text/html"), "").await;
+        let (status, page) = site.request(&format!("GET {url}\naccept: text/html"), "").await;
         assert_eq!(status, 200, "{url}: {page}");
-        site.ask(&format!("GET {url}\naccept: application/json"), "").await;
+        site.request(&format!("GET {url}\naccept: application/json"), "").await;
         let links = page.split(" href=\"").skip(1).map(|rest| rest.split('"').next().unwrap().replace("&amp;", "&"));
         pending.extend(links.filter(|link| !link.starts_with('#')).map(|link| resolve(&url, &link)));
         pages.insert(url, page);
     }
     for path in ["download", "records", "0/0", "1/0/value", "send?like=0:0"] {
-        let (status, reason) = site.ask(&format!("GET /topics/new/{path}"), "").await;
+        let (status, reason) = site.request(&format!("GET /topics/new/{path}"), "").await;
         assert!(status == 400 && reason.contains("is a queue"), "{path}: {status} {reason}");
     }
     assert_eq!(state(&site.client).await, before);

@@ -21,19 +21,19 @@ fn write_as(credentials: impl AsRef<[u8]>) -> String {
 }
 
 #[tokio::test]
-async fn a_changed_password_and_its_sessions_end_at_once() {
+async fn a_changed_password_and_its_sessions_end_immediately() {
     let site = site(Access::default()).await;
     let login = site.send(0, "POST /login", "user=shop&password=first").await;
     let cookie = login.headers()["set-cookie"].to_str().unwrap().split(';').next().unwrap();
     let by_cookie = format!("POST /topics/t/records\ncookie: {cookie}");
-    assert_eq!(site.ask(&write_as("shop:first"), "a").await.0, 200);
-    assert_eq!(site.ask(&by_cookie, "a").await.0, 200, "other changes of the cluster end no session");
+    assert_eq!(site.request(&write_as("shop:first"), "a").await.0, 200);
+    assert_eq!(site.request(&by_cookie, "a").await.0, 200, "other changes of the cluster end no session");
 
     site.client.set_password("shop", "zwölf").await.unwrap();
-    assert_eq!(site.ask(&write_as("shop:first"), "a").await.0, 401);
-    assert_eq!(site.ask(&by_cookie, "a").await.0, 401);
-    assert_eq!(site.ask(&write_as("shop:zwölf"), "a").await.0, 200);
-    assert_eq!(site.ask(&write_as(b"shop:zw\xf6lf"), "a").await.0, 200, "ISO 8859-1");
+    assert_eq!(site.request(&write_as("shop:first"), "a").await.0, 401);
+    assert_eq!(site.request(&by_cookie, "a").await.0, 401);
+    assert_eq!(site.request(&write_as("shop:zwölf"), "a").await.0, 200);
+    assert_eq!(site.request(&write_as(b"shop:zw\xf6lf"), "a").await.0, 200, "ISO 8859-1");
 }
 
 #[tokio::test]
@@ -51,22 +51,22 @@ async fn every_401_has_a_challenge_and_no_body_is_read_without_a_login() {
 }
 
 #[tokio::test]
-async fn a_program_with_a_stale_password_keeps_nobody_out() {
+async fn a_client_with_a_stale_password_locks_no_user_out() {
     let site = site(Access::default()).await;
     let (stale, right) = (write_as("shop:stale"), write_as("shop:first"));
     let heads = [&stale, &right].into_iter().flat_map(|head| [head; 300]);
-    let statuses = join_all(heads.map(async |head| site.ask(head, "a").await.0)).await;
+    let statuses = join_all(heads.map(async |head| site.request(head, "a").await.0)).await;
     assert_eq!(statuses, [[401; 300], [200; 300]].concat());
 }
 
 #[tokio::test]
 async fn a_session_survives_a_flood_of_wrong_passwords() {
     let site = site(Access::default()).await;
-    assert_eq!(site.ask(&write_as("shop:first"), "a").await.0, 200);
+    assert_eq!(site.request(&write_as("shop:first"), "a").await.0, 200);
     site.client.add_partitions("t", 2).await.unwrap(); // the session's password is verified again
     let heads = (0..300).map(|guess| write_as(format!("shop:{guess}"))).chain([write_as("shop:first")]);
     let mut requests: FuturesUnordered<_> =
-        heads.enumerate().map(async |(number, head)| (number, site.ask(&head, "a").await.0)).collect();
+        heads.enumerate().map(async |(number, head)| (number, site.request(&head, "a").await.0)).collect();
     while let Some((number, status)) = requests.next().await {
         if number == 300 {
             return assert_eq!(status, 200);
@@ -79,30 +79,30 @@ async fn passwords_from_other_machines_need_https() {
     let public = Access { is_public: true, ..Access::default() };
     let remote = format!("{}\nhost: 192.0.2.1:9644", write_as("shop:first"));
     let strict = site(public.clone()).await;
-    let (status, reason) = strict.ask(&remote, "a").await;
+    let (status, reason) = strict.request(&remote, "a").await;
     assert!(status == 403 && reason.contains("http.tls.enable"), "{status} {reason}");
-    assert_eq!(strict.ask(&write_as("shop:first"), "a").await.0, 200, "through localhost");
-    assert_eq!(strict.ask(&format!("{remote}\nx-forwarded-proto: https"), "a").await.0, 200);
+    assert_eq!(strict.request(&write_as("shop:first"), "a").await.0, 200, "through localhost");
+    assert_eq!(strict.request(&format!("{remote}\nx-forwarded-proto: https"), "a").await.0, 200);
     let trusting = site(Access { allows_plaintext_login: true, ..public }).await;
-    assert_eq!(trusting.ask(&remote, "a").await.0, 200);
+    assert_eq!(trusting.request(&remote, "a").await.0, 200);
 }
 
 #[tokio::test]
 async fn a_schema_in_memory_is_not_shown_after_its_deletion_or_without_permission() {
     let site = site(Access::default()).await;
-    let ask = async |request: &str, body: &str| {
-        site.ask(&format!("{request}\nauthorization: Basic {}", STANDARD.encode("shop:first")), body).await.0
+    let request = async |request: &str, body: &str| {
+        site.request(&format!("{request}\nauthorization: Basic {}", STANDARD.encode("shop:first")), body).await.0
     };
     for (subject, id) in [("int", 1), ("long", 2)] {
         assert_eq!(
-            ask(&format!("POST /subjects/{subject}/versions"), &format!(r#"{{"schema":"\"{subject}\""}}"#)).await,
+            request(&format!("POST /subjects/{subject}/versions"), &format!(r#"{{"schema":"\"{subject}\""}}"#)).await,
             200
         );
-        assert_eq!(ask(&format!("GET /schemas/ids/{id}"), "").await, 200);
+        assert_eq!(request(&format!("GET /schemas/ids/{id}"), "").await, 200);
     }
-    ask("DELETE /subjects/int", "").await;
-    ask("DELETE /subjects/int?permanent=true", "").await;
-    assert_eq!(ask("GET /schemas/ids/1", "").await, 404);
+    request("DELETE /subjects/int", "").await;
+    request("DELETE /subjects/int?permanent=true", "").await;
+    assert_eq!(request("GET /schemas/ids/1", "").await, 404);
     let only_for_others = Acl {
         resource: ResourceType::Topic,
         name: "_schemas".to_owned(),
@@ -115,6 +115,6 @@ async fn a_schema_in_memory_is_not_shown_after_its_deletion_or_without_permissio
     let may_describe =
         Acl { principal: "User:shop".to_owned(), operation: Operation::Describe, ..only_for_others.clone() };
     site.client.add_acls(&[only_for_others, may_describe]).await.unwrap();
-    assert_eq!(ask("GET /topics/_schemas/records", "").await, 403);
-    assert_eq!(ask("GET /schemas/ids/2", "").await, 403);
+    assert_eq!(request("GET /topics/_schemas/records", "").await, 403);
+    assert_eq!(request("GET /schemas/ids/2", "").await, 403);
 }

@@ -43,9 +43,12 @@ async fn a_search_and_its_download_match_records_as_they_are_shown() {
         let found = site.json(&format!("/topics/t?{query}")).await;
         let offsets: Vec<_> = found["records"].as_array().unwrap().iter().map(|it| &it["offset"]).collect();
         assert_eq!(json!(offsets), json!(expected), "{query}");
-        assert_eq!(site.ask(&format!("GET /topics/t/download?{query}"), "").await.1.lines().count(), expected.len());
+        assert_eq!(
+            site.request(&format!("GET /topics/t/download?{query}"), "").await.1.lines().count(),
+            expected.len()
+        );
     }
-    assert_eq!(site.ask("GET /topics/t?filter=amount", "").await.0, 400);
+    assert_eq!(site.request("GET /topics/t?filter=amount", "").await.0, 400);
 }
 
 #[tokio::test]
@@ -59,7 +62,7 @@ async fn a_time_range_finds_records_whose_timestamps_are_out_of_order() {
     let range = "from=1970-01-01T10:00Z&until=1970-01-01T11:00Z";
     let found = site.json(&format!("/topics/t?{range}")).await;
     assert_eq!(found["records"].as_array().unwrap().iter().map(|it| &it["offset"]).collect::<Vec<_>>(), [4, 2]);
-    assert_eq!(site.ask(&format!("GET /topics/t/download?{range}"), "").await.1.lines().count(), 2);
+    assert_eq!(site.request(&format!("GET /topics/t/download?{range}"), "").await.1.lines().count(), 2);
 }
 
 #[tokio::test]
@@ -128,7 +131,7 @@ async fn an_offset_beyond_the_end_is_not_reported_as_no_lag() {
     let site = Site::start().await;
     site.create_topic("t", 1).await;
     site.client.commit("g", &[(("t".to_owned(), 0), 5000)].into()).await.unwrap();
-    let (_, page) = site.ask("GET /groups/g", "").await;
+    let (_, page) = site.request("GET /groups/g", "").await;
     assert!(page.contains("beyond the end") && !page.contains("has no lag"), "{page}");
     assert_eq!(site.json("/").await["status"], "warnings");
 }
@@ -142,7 +145,7 @@ async fn a_queue_is_named_before_and_after_its_jobs_are_deleted() {
     let job = BatchBuilder::new().record(almost_a_week_ago, None, Some(b"job"));
     site.client.append(&topic, 0, job.build().unwrap()).await.unwrap();
     for path in ["t/readers", "t/delete", "t/empty", "work/delete"] {
-        assert!(site.ask(&format!("GET /topics/{path}"), "").await.1.contains("/queues/work"), "{path}");
+        assert!(site.request(&format!("GET /topics/{path}"), "").await.1.contains("/queues/work"), "{path}");
     }
     let overview = site.json("/").await;
     assert!(overview["alerts"].to_string().contains("retention may delete its oldest job in 7 h"), "{overview}");
@@ -170,8 +173,8 @@ async fn a_subject_shows_its_changes_and_its_rule_can_be_changed() {
 #[tokio::test]
 async fn the_earlier_urls_of_the_forms_work_until_their_name_is_taken() {
     let site = Site::start().await;
-    assert!(site.ask("GET /topics/new", "").await.1.contains("<h1>New topic"));
-    assert!(site.ask("GET /queues/new", "").await.1.contains("<h1>New queue"));
+    assert!(site.request("GET /topics/new", "").await.1.contains("<h1>New topic"));
+    assert!(site.request("GET /queues/new", "").await.1.contains("<h1>New queue"));
     site.create_topic("new", 1).await;
     assert_eq!(site.json("/topics/new").await["topic"], "new");
 }

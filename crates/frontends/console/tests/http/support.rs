@@ -74,27 +74,28 @@ impl Site {
     }
 
     /// Sends a request, and returns the status and the response.
-    pub(crate) async fn ask_at(&self, console: usize, head: &str, body: &str) -> (u16, String) {
+    pub(crate) async fn request_at(&self, console: usize, head: &str, body: &str) -> (u16, String) {
         let response = self.send(console, head, body.to_owned()).await;
         let status = response.status().as_u16();
         let answer = tokio::time::timeout(LIMIT, to_bytes(response.into_body(), usize::MAX)).await.unwrap().unwrap();
         (status, String::from_utf8(answer.to_vec()).unwrap())
     }
 
-    pub(crate) async fn ask(&self, head: &str, body: &str) -> (u16, String) {
-        self.ask_at(0, head, body).await
+    pub(crate) async fn request(&self, head: &str, body: &str) -> (u16, String) {
+        self.request_at(0, head, body).await
     }
 
     /// Returns a page as JSON.
     pub(crate) async fn json(&self, url: &str) -> Value {
-        let (status, body) = self.ask(&format!("GET {url}\naccept: application/json"), "").await;
+        let (status, body) = self.request(&format!("GET {url}\naccept: application/json"), "").await;
         assert_eq!(status, 200, "{url}: {body}");
         serde_json::from_str(&body).unwrap()
     }
 
     /// Submits a form as a script does.
     pub(crate) async fn submit(&self, url: &str, fields: &[(&str, &str)]) -> (u16, String) {
-        self.ask(&format!("POST {url}\naccept: application/json"), &serde_urlencoded::to_string(fields).unwrap()).await
+        self.request(&format!("POST {url}\naccept: application/json"), &serde_urlencoded::to_string(fields).unwrap())
+            .await
     }
 
     /// Submits a form that must succeed.
@@ -111,7 +112,7 @@ impl Site {
 
     pub(crate) async fn add_schema(&self, subject: &str, format: &str, schema: &str) {
         let body = serde_json::json!({ "schemaType": format, "schema": schema }).to_string();
-        let (status, body) = self.ask(&format!("POST /subjects/{subject}/versions"), &body).await;
+        let (status, body) = self.request(&format!("POST /subjects/{subject}/versions"), &body).await;
         assert_eq!(status, 200, "{body}");
     }
 }

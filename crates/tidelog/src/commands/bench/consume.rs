@@ -82,8 +82,8 @@ impl Consume {
         let ends = client.list_offsets(&topic.topic, &partitions, OffsetAt::End).await?;
         let connections = (self.common.connections as usize).min(partitions.len());
         let mut shares = vec![(Offsets::new(), Offsets::new()); connections];
-        for (place, partition) in partitions.iter().enumerate() {
-            let (share_starts, share_ends) = &mut shares[place % connections];
+        for (index, partition) in partitions.iter().enumerate() {
+            let (share_starts, share_ends) = &mut shares[index % connections];
             share_starts.insert(*partition, starts[partition]);
             share_ends.insert(*partition, ends[partition]);
         }

@@ -25,15 +25,15 @@ impl Produce {
 
     async fn run(&self, client: &Client, topic: &BenchTopic) -> Result<Report, Failure> {
         let mut writers = Vec::new();
-        for place in 0..self.common.connections {
-            writers.push(self.writer(client.another(), topic, place).await?);
+        for index in 0..self.common.connections {
+            writers.push(self.writer(client.another(), topic, index).await?);
         }
         let schedule = self.schedule();
         let stopped = Arc::new(AtomicBool::new(false));
         let mut running = JoinSet::new();
-        for (place, writer) in (0..).zip(writers) {
+        for (index, writer) in (0..).zip(writers) {
             // The connections' first records are staggered across the interval.
-            let schedule = schedule.shifted(place, self.common.connections);
+            let schedule = schedule.shifted(index, self.common.connections);
             let stopped = stopped.clone();
             // Each connection has its own thread, because the runtime's timers are too coarse.
             running.spawn_blocking(move || writer.write(schedule, &stopped));
@@ -76,7 +76,7 @@ impl Produce {
         }
     }
 
-    async fn writer(&self, client: Client, topic: &BenchTopic, place: u32) -> Result<Writer, Failure> {
+    async fn writer(&self, client: Client, topic: &BenchTopic, index: u32) -> Result<Writer, Failure> {
         let options = ProducerOptions {
             acks: self.acks.into(),
             compression: self.common.compression,
@@ -84,7 +84,7 @@ impl Produce {
         };
         // The lookup of the topic also finds the brokers, before the measurement begins.
         let topic = client.topic(&topic.topic.name).await?;
-        Ok(Writer::start(client, topic, options, place, payload(self.common.record_bytes)).await?)
+        Ok(Writer::start(client, topic, options, index, payload(self.common.record_bytes)).await?)
     }
 
     fn schedule(&self) -> Schedule {

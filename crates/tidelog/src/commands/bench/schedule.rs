@@ -17,8 +17,8 @@ pub(super) struct Schedule {
 
 impl Schedule {
     /// Returns this schedule, delayed by the fraction `place / of` of the interval, to stagger the connections.
-    pub(super) fn shifted(self, place: u32, of: u32) -> Self {
-        let shift = self.interval.map_or(Duration::ZERO, |interval| interval * place / of);
+    pub(super) fn shifted(self, index: u32, of: u32) -> Self {
+        let shift = self.interval.map_or(Duration::ZERO, |interval| interval * index / of);
         Schedule { begin: self.begin + shift, ..self }
     }
 
@@ -39,8 +39,8 @@ impl Schedule {
     /// Returns 0 if there is no rate limit, since nothing is scheduled then.
     pub(super) fn missed_from(&self, number: u64) -> u64 {
         let Some(interval) = self.interval else { return 0 };
-        let left = self.end.saturating_duration_since(self.due(number));
-        u64::try_from(left.as_nanos() / interval.as_nanos().max(1)).unwrap_or(u64::MAX)
+        let remaining = self.end.saturating_duration_since(self.due(number));
+        u64::try_from(remaining.as_nanos() / interval.as_nanos().max(1)).unwrap_or(u64::MAX)
     }
 }
 

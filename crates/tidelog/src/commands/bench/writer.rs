@@ -64,18 +64,18 @@ impl PartitionOrder {
 }
 
 impl Writer {
-    /// Starts the connection with index `place`. All its records will have this value.
+    /// Starts the connection with index `index`. All its records will have this value.
     pub(super) async fn start(
         client: Client,
         topic: Topic,
         mut options: ProducerOptions,
-        place: u32,
+        index: u32,
         value: Vec<u8>,
     ) -> Result<Self, ClientError> {
         let measurements = Arc::new(Mutex::new(Measurements::new(Instant::now())));
         let shared = measurements.clone();
         options.on_written = Some(Arc::new(move |partition, records| shared.lock().acknowledge(partition, records)));
-        let order = PartitionOrder { partitions: topic.partitions.len() as u64, first: u64::from(place) };
+        let order = PartitionOrder { partitions: topic.partitions.len() as u64, first: u64::from(index) };
         Ok(Writer { producer: Producer::start(client, topic, options).await?, measurements, order, value })
     }
 

@@ -65,18 +65,21 @@ async fn drain(client: Client, id: BrokerId, waits: bool, output: Output) -> Res
         );
         return Err(err.into());
     }
-    let mut left = state.count_groups(id);
-    while waits && left > 0 {
-        let groups = count(i64::try_from(left).unwrap_or(i64::MAX), "group");
+    let mut remaining = state.count_groups(id);
+    while waits && remaining > 0 {
+        let groups = count(i64::try_from(remaining).unwrap_or(i64::MAX), "group");
         let away = if state.cluster.away.is_empty() { "" } else { "; some brokers are offline" };
         print_if_terminal(&format!("broker {id} is still in {groups}{away}{}", state.ids_away()));
         sleep(POLL_INTERVAL).await;
         state = ClusterState::fetch(&client).await?;
-        left = state.count_groups(id);
+        remaining = state.count_groups(id);
     }
-    let progress = if left == 0 { "drained" } else { "draining" };
+    let progress = if remaining == 0 { "drained" } else { "draining" };
     let mut report = output.step_report();
-    report.step(&format!("broker {id} is {progress}"), json!({ "broker": id.0, "state": progress, "groups": left }))?;
+    report.step(
+        &format!("broker {id} is {progress}"),
+        json!({ "broker": id.0, "state": progress, "groups": remaining }),
+    )?;
     report.end(Ok(()))
 }
 

@@ -137,11 +137,11 @@ impl Start {
     /// order of their ids.
     fn founders(&self, nodes: &[Node]) -> Result<String, Failure> {
         let first = self.cluster_port.or_else(|| self.port.checked_add(100));
-        let places = nodes.iter().map(|node| {
+        let addresses = nodes.iter().map(|node| {
             let port = first.and_then(|first| first.checked_add(node.id - 1));
             port.map(|port| format!("localhost:{port}")).ok_or("--cluster-port is too high for this number of brokers")
         });
-        Ok(places.collect::<Result<Vec<_>, _>>()?.join(","))
+        Ok(addresses.collect::<Result<Vec<_>, _>>()?.join(","))
     }
 
     fn spawn(&self, node: &Node, nodes: &[Node], new_login: Option<&NewLogin>) -> Result<Child, Failure> {
@@ -170,13 +170,13 @@ fn is_free(port: u16) -> bool {
 
 /// Waits until all brokers are ready. Fails if a broker exits or times out.
 async fn ready(nodes: &[Node], processes: &mut [Child]) -> Result<(), Failure> {
-    let begun = Instant::now();
+    let started = Instant::now();
     for (node, process) in nodes.iter().zip(processes) {
         while !node.ready.try_exists()? {
             if let Some(status) = process.try_wait()? {
                 return Err(exit_message(node, status).into());
             }
-            if begun.elapsed() > START_LIMIT {
+            if started.elapsed() > START_LIMIT {
                 let seconds = START_LIMIT.as_secs();
                 return Err(
                     format!("broker {} is not ready after {seconds} s{}", node.id, last_log_line(&node.log)).into()

@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_upgrade_tells_what_each_level_in_between_brings() {
+    fn an_upgrade_lists_the_features_of_each_level_in_between() {
         let upgrade = |from, to| FeatureUpgrade { name: "share.version".to_owned(), from, to };
         assert_eq!(gains(&upgrade(1, 2)), "dead letters, delays and backoff for queues");
         assert!(gains(&upgrade(0, 2)).starts_with("queues and share groups (KIP-932); dead letters"));

@@ -60,7 +60,7 @@ impl Consume {
                 () = stop_requested(stopping) => return Ok(()),
                 assigned = member.join() => assigned?,
             };
-            print_if_terminal(&format!("this member of group {group} reads {}", in_words(&assigned)));
+            print_if_terminal(&format!("this member of group {group} reads {}", describe_assignment(&assigned)));
             printer.clear_printed();
             let Assignment { topics, ends, first_commit } = self.positions(client, group, &assigned).await?;
             // Commit the start offsets before any record arrives. Otherwise the next run might start at a later log end
@@ -144,7 +144,7 @@ fn by_topic(assigned: &[TopicPartition]) -> BTreeMap<&str, Vec<i32>> {
     topics
 }
 
-fn in_words(assigned: &[TopicPartition]) -> String {
+fn describe_assignment(assigned: &[TopicPartition]) -> String {
     let topic = |(topic, partitions): (&str, Vec<i32>)| {
         let partitions: Vec<String> = partitions.iter().map(i32::to_string).collect();
         format!("{topic} {}", partitions.join(","))

@@ -89,8 +89,8 @@ impl Pattern {
 
 /// Prints headers as `key=value,key=value`.
 pub(super) fn write_headers(out: &mut impl Write, record: &RecordView<'_>) -> io::Result<()> {
-    for (place, header) in record.headers.iter().enumerate() {
-        out.write_all(if place == 0 { b"" } else { b"," })?;
+    for (index, header) in record.headers.iter().enumerate() {
+        out.write_all(if index == 0 { b"" } else { b"," })?;
         out.write_all(header.key)?;
         out.write_all(b"=")?;
         out.write_all(header.value.unwrap_or(NULL))?;
@@ -150,12 +150,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_wrong_letter_is_rejected_with_those_there_are() {
-        for (text, said) in
+    fn an_unknown_specifier_is_rejected_with_the_valid_ones() {
+        for (text, expected) in
             [("%q", "no %q"), ("x%", "no % at its end"), ("\\q", "no \\q"), ("\\xzz", "\\xzz is not a byte")]
         {
             let rejected = Pattern::parse(text).unwrap_err();
-            assert!(rejected.contains(said), "{text}: {rejected}");
+            assert!(rejected.contains(expected), "{text}: {rejected}");
         }
     }
 

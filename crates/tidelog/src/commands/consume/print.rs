@@ -53,7 +53,7 @@ pub(super) struct Printer<'a> {
     out: BufWriter<Box<dyn Write + Send + 'a>>,
     style: Style<'a>,
     /// The number of records left to print. `None` means no limit.
-    left: Option<u64>,
+    remaining: Option<u64>,
     /// The offset after the last printed record of each partition.
     printed: BTreeMap<TopicPartition, i64>,
     /// Decodes keys and values with their schemas, if that is enabled.
@@ -64,7 +64,7 @@ impl<'a> Printer<'a> {
     /// Creates a printer that prints at most `count` records.
     pub(super) fn new(out: Box<dyn Write + Send + 'a>, style: Style<'a>, count: Option<u64>) -> Self {
         let out = BufWriter::with_capacity(BUFFER_BYTES, out);
-        Printer { out, style, left: count, printed: BTreeMap::new(), decoder: None }
+        Printer { out, style, remaining: count, printed: BTreeMap::new(), decoder: None }
     }
 
     /// Enables decoding: keys and values that were serialized with a schema from this cluster are printed as JSON.
@@ -115,7 +115,7 @@ impl<'a> Printer<'a> {
 
     /// Returns true if the requested number of records is printed. It is always false without `--count`.
     pub(super) fn is_done(&self) -> bool {
-        self.left == Some(0)
+        self.remaining == Some(0)
     }
 
     /// Returns the offset after the last printed record of each partition.
@@ -148,7 +148,7 @@ impl<'a> Printer<'a> {
             Style::Raw => out.write_all(record.value.unwrap_or_default())?,
             Style::Pattern(pattern) => pattern.write(out, topic, partition, record)?,
         }
-        self.left = self.left.map(|left| left - 1);
+        self.remaining = self.remaining.map(|remaining| remaining - 1);
         Ok(())
     }
 }

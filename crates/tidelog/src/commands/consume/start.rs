@@ -46,8 +46,8 @@ impl Start {
         ends: &BTreeMap<i32, i64>,
     ) -> Result<BTreeMap<i32, i64>, Failure> {
         let mut positions = ends.clone();
-        if let Some(moment) = self.from {
-            let found = moment.offsets(client, topic, partitions).await?;
+        if let Some(time) = self.from {
+            let found = time.offsets(client, topic, partitions).await?;
             positions.extend(found);
             return Ok(positions);
         }

@@ -148,19 +148,19 @@ impl Alter {
 /// Waits until the reversed topics reject writes, and their last transactions have ended. A promotion at the source
 /// would abort a transaction that can still commit here.
 async fn wait_until_read_only(client: &Client, name: &str) -> Result<(), Failure> {
-    let (begun, mut has_told) = (Instant::now(), false);
+    let (started, mut has_reported) = (Instant::now(), false);
     loop {
         let topics = describe(client, name).await?.topics.into_iter().filter(|it| it.state == TopicState::Reversing);
         let mut partitions = topics.flat_map(|topic| topic.partitions);
         if partitions.all(|it| it.progress.is_some_and(|it| !it.is_writable && it.open_transactions == 0)) {
             return Ok(());
         }
-        if begun.elapsed() > DRAIN_TIMEOUT {
+        if started.elapsed() > DRAIN_TIMEOUT {
             return Err(
                 "some partitions have no leader, or open transactions; repeat this command to wait again".into()
             );
         }
-        if begun.elapsed() > Duration::from_secs(2) && !std::mem::replace(&mut has_told, true) {
+        if started.elapsed() > Duration::from_secs(2) && !std::mem::replace(&mut has_reported, true) {
             warn(&["waiting for open transactions to end".to_owned()]);
         }
         sleep(Duration::from_millis(200)).await;

@@ -112,10 +112,10 @@ impl Status {
 
 /// Waits until each partition has reached an end that the source had after this call. Returns false if that stalls.
 async fn wait(client: &Client, name: &str) -> Result<bool, Failure> {
-    let (begun, mut goals) = (Instant::now(), BTreeMap::new());
+    let (started, mut goals) = (Instant::now(), BTreeMap::new());
     let mut stall = Stall::new(client);
     loop {
-        let waited_ms = i64::try_from(begun.elapsed().as_millis()).unwrap_or(i64::MAX);
+        let waited_ms = i64::try_from(started.elapsed().as_millis()).unwrap_or(i64::MAX);
         let (mirror, mut missing) = (describe(client, name).await?, 0_i64);
         for TopicStatus { id, partitions, .. } in mirror.topics.iter().filter(|it| it.state != TopicState::Promoted) {
             for (index, partition) in partitions.iter().enumerate() {

@@ -17,12 +17,12 @@ pub(crate) struct Verify {
 
 impl Verify {
     pub(super) async fn run(&self, client: Client) -> Result<(), Failure> {
-        let Selected { name, topics: wanted, output, .. } = &self.selected;
+        let Selected { name, topics: requested, output, .. } = &self.selected;
         let mut topics = describe(&client, name).await?.topics;
-        if let Some(unknown) = wanted.iter().find(|name| !topics.iter().any(|topic| topic.name == **name)) {
+        if let Some(unknown) = requested.iter().find(|name| !topics.iter().any(|topic| topic.name == **name)) {
             return Err(format!("the mirror has no topic '{unknown}'; see `tidelog mirror status {name}`").into());
         }
-        topics.retain(|topic| wanted.is_empty() || wanted.contains(&topic.name));
+        topics.retain(|topic| requested.is_empty() || requested.contains(&topic.name));
         let (mut table, mut differences) =
             (Table::new("topics", &["topic", "result", "equal", "compacted", "lag"]), Vec::new());
         for topic in &topics {

@@ -229,8 +229,8 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_record_is_said() {
-        for (line, said) in [
+    fn an_invalid_record_is_rejected_with_the_reason() {
+        for (line, expected) in [
             ("x", "is not a record: expected value"),
             (r#"{"vlaue":"x"}"#, "unknown field `vlaue`"),
             (r#"{"value":{"base64":"!"}}"#, "'!' is not valid base64"),
@@ -239,7 +239,7 @@ mod tests {
             (r#"{"headers":[{"value":"x"}]}"#, "missing field `key`"),
         ] {
             let reason = parsed(&input_format(Format::Json), line).unwrap_err();
-            assert!(reason.contains(said), "{line}: {reason}");
+            assert!(reason.contains(expected), "{line}: {reason}");
         }
     }
 }

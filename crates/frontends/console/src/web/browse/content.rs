@@ -72,11 +72,11 @@ impl Content {
     }
 
     pub(crate) fn hex_dump(&self) -> Markup {
-        let letter = |byte: &u8| if byte.is_ascii_graphic() || *byte == b' ' { char::from(*byte) } else { '.' };
+        let printable = |byte: &u8| if byte.is_ascii_graphic() || *byte == b' ' { char::from(*byte) } else { '.' };
         let lines = self.bytes.chunks(HEX_LINE).take(MAX_HEX_BYTES / HEX_LINE).enumerate();
         html! {
             pre.hex tabindex="0" { @for (line, bytes) in lines {
-                (format!("{:06x}  {:<48} {}\n", line * HEX_LINE, hex(bytes), String::from_iter(bytes.iter().map(letter))))
+                (format!("{:06x}  {:<48} {}\n", line * HEX_LINE, hex(bytes), String::from_iter(bytes.iter().map(printable))))
             } }
             @if self.size > MAX_HEX_BYTES { p.none { "Only the first " (MAX_HEX_BYTES / 1024) " KiB are shown." } }
         }
@@ -85,7 +85,7 @@ impl Content {
 
 /// Returns bytes as a string, unless they are binary data.
 pub(super) fn readable(bytes: &[u8]) -> Option<&str> {
-    let is_readable = |letter: char| letter >= ' ' || letter.is_whitespace();
+    let is_readable = |character: char| character >= ' ' || character.is_whitespace();
     std::str::from_utf8(bytes).ok().filter(|text| text.chars().all(is_readable))
 }
 
@@ -182,8 +182,9 @@ mod tests {
     #[test]
     fn json_keeps_its_order_and_its_numbers() {
         let shown = Content::of(br#"{"b": 12345678901234567890123, "a": [1.10, null]}"#, 1000).whole().into_string();
-        let places = ["b", "12345678901234567890123", "a", "1.10", "null"].map(|text| shown.find(&format!(">{text}<")));
-        assert!(places.iter().all(Option::is_some) && places.is_sorted(), "{places:?} in {shown}");
+        let positions =
+            ["b", "12345678901234567890123", "a", "1.10", "null"].map(|text| shown.find(&format!(">{text}<")));
+        assert!(positions.iter().all(Option::is_some) && positions.is_sorted(), "{positions:?} in {shown}");
     }
 
     #[test]
@@ -194,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cut_leaves_letters_whole() {
+    fn truncation_does_not_split_characters() {
         let content = Content::of("aé€😀".as_bytes(), 8);
         assert_eq!((std::str::from_utf8(&content.bytes), content.size), (Ok("aé€"), 10));
         assert_eq!(serde_json::to_string(&content).unwrap(), r#"{"beginning":"aé€","size":10}"#);
@@ -207,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_text_is_shown_as_numbers() {
+    fn binary_content_is_shown_as_hex() {
         let content = Content::of(&[0, 0, 0, 0, 7, 255, 254], 100);
         assert!(content.line().into_string().contains("7 B of binary data"));
         let shown = content.whole().into_string();

@@ -43,8 +43,8 @@ impl RemainingRanges {
 
 impl fmt::Display for RemainingRanges {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (place, (partition, (low, high))) in self.0.iter().filter(|(_, (low, high))| low < high).enumerate() {
-            write!(f, "{}{partition}:{low}-{high}", if place > 0 { "." } else { "" })?;
+        for (position, (partition, (low, high))) in self.0.iter().filter(|(_, (low, high))| low < high).enumerate() {
+            write!(f, "{}{partition}:{low}-{high}", if position > 0 { "." } else { "" })?;
         }
         Ok(())
     }
@@ -86,7 +86,7 @@ struct Partition {
 impl Scan<'_> {
     /// Scans the ranges in `left` until it has enough records, the ranges are exhausted, or the time is up.
     pub(crate) async fn run(&mut self, left: RemainingRanges) -> Result<Found, ClientError> {
-        let (begun, mut has_read) = (Instant::now(), false);
+        let (started, mut has_read) = (Instant::now(), false);
         let (first_step, largest_step) = if self.filter.is_empty() { STEPS } else { SEARCH_STEPS };
         let mut partitions: BTreeMap<i32, Partition> = left
             .0
@@ -98,7 +98,7 @@ impl Scan<'_> {
         let mut corruption = Vec::new();
         loop {
             let shown = self.merge(&partitions);
-            let last = shown.get(self.limit - 1).map(|(index, place)| partitions[index].found[*place].timestamp);
+            let last = shown.get(self.limit - 1).map(|(index, position)| partitions[index].found[*position].timestamp);
             // Once the page is full, read only partitions whose next records could sort before the page's last record.
             let may_have = |partition: &Partition| match (partition.edge, last) {
                 (Some(edge), Some(last)) => {
@@ -113,7 +113,7 @@ impl Scan<'_> {
             let open: Vec<i32> =
                 partitions.iter().filter(|(_, it)| it.low < it.high && may_have(it)).map(|(index, _)| *index).collect();
             // Always read at least one chunk, so that a search makes progress even on a very slow machine.
-            if open.is_empty() || (has_read && begun.elapsed() > self.time) {
+            if open.is_empty() || (has_read && started.elapsed() > self.time) {
                 return Ok(self.result(partitions, &shown, corruption));
             }
             has_read = true;
@@ -204,19 +204,20 @@ impl Scan<'_> {
         let mut heads: BTreeMap<i32, usize> = partitions.keys().map(|index| (*index, 0)).collect();
         let mut merged = Vec::new();
         while merged.len() < self.limit {
-            let head = |(index, place): (&i32, &usize)| Some((partitions[index].found.get(*place)?.timestamp, *index));
+            let head =
+                |(index, position): (&i32, &usize)| Some((partitions[index].found.get(*position)?.timestamp, *index));
             let heads_now = heads.iter().filter_map(head);
             let next = if self.newest_first { heads_now.max() } else { heads_now.min() };
             let Some((_, index)) = next else { break };
-            let place = heads.entry(index).or_default();
-            merged.push((index, *place));
-            *place += 1;
+            let position = heads.entry(index).or_default();
+            merged.push((index, *position));
+            *position += 1;
         }
         merged
     }
 
     fn result(&self, partitions: BTreeMap<i32, Partition>, shown: &[(i32, usize)], corruption: Vec<String>) -> Found {
-        let rows = shown.iter().map(|(index, place)| partitions[index].found[*place].clone()).collect();
+        let rows = shown.iter().map(|(index, position)| partitions[index].found[*position].clone()).collect();
         let left = partitions.iter().map(|(index, partition)| {
             let taken = shown.iter().filter(|(other, _)| other == index).count();
             // A record that was found and doesn't fit is left for the next scan.

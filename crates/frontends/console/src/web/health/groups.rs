@@ -175,12 +175,13 @@ async fn expiring(
     let mut expiring = BTreeMap::new();
     for (retention_ms, topics) in by_retention {
         let soon_ms = retention_ms / SOON;
-        let first_kept = client.known_offsets(&topics, OffsetAt::Timestamp(now_ms() - retention_ms + soon_ms)).await;
+        let first_retained =
+            client.known_offsets(&topics, OffsetAt::Timestamp(now_ms() - retention_ms + soon_ms)).await;
         for topic in &topics {
             for partition in &topic.partitions {
                 let at = (topic.name.clone(), partition.index);
                 // If a partition has no record that is recent enough, all its records expire.
-                if let Some(offset) = first_kept.get(&at).or_else(|| ends.get(&at)) {
+                if let Some(offset) = first_retained.get(&at).or_else(|| ends.get(&at)) {
                     expiring.insert(at, (*offset, soon_ms));
                 }
             }

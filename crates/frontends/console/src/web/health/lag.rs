@@ -158,15 +158,16 @@ pub(crate) fn causes(
     if !causes.is_empty() || !unread.stuck.is_empty() {
         return causes;
     }
-    if let Some((at, most)) = progress.iter().filter_map(|(at, it)| Some((at, it.lag()?))).max_by_key(|(_, lag)| *lag)
+    if let Some((at, max_lag)) =
+        progress.iter().filter_map(|(at, it)| Some((at, it.lag()?))).max_by_key(|(_, lag)| *lag)
         && progress.len() >= 3
-        && most as f64 > lag as f64 * UNEVEN
+        && max_lag as f64 > lag as f64 * UNEVEN
     {
         causes.push(format!(
             "Partition {} of {} has {}% of the lag. It may have a hot key, or its consumer may be slow.",
             at.1,
             at.0,
-            most * 100 / lag
+            max_lag * 100 / lag
         ));
     }
     if let Some(Speed { read, written, span: over }) = speed.filter(|it| it.span >= MIN_RATE_SPAN) {
@@ -184,8 +185,8 @@ pub(crate) fn causes(
             let (written, read) = (rate(written), rate(read));
             causes.push(format!("Producers write {written} records per second, and the group reads {read}. {advice}"));
         } else {
-            let left = span((lag as f64 / (read - written) * 1000.0) as i64);
-            causes.push(format!("At this rate, the group catches up in {left}."));
+            let remaining = span((lag as f64 / (read - written) * 1000.0) as i64);
+            causes.push(format!("At this rate, the group catches up in {remaining}."));
         }
     }
     causes

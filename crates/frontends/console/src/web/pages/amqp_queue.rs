@@ -34,7 +34,7 @@ pub(crate) async fn show(context: RequestContext, path: QueuePath) -> HttpResult
     let (bindings, missing) = (bindings?, consumers.as_ref().err().map(ToString::to_string));
     let mut consumers = consumers.unwrap_or_default();
     consumers.retain(|it| it["queue"] == json!({ "name": queue.name, "vhost": queue.vhost }));
-    let (details, place) = (&queue.details, url(&queue.vhost, &queue.name));
+    let (details, base_url) = (&queue.details, url(&queue.vhost, &queue.name));
     let per_second = |key: &str| or_dash(details["message_stats"][key]["rate"].as_f64(), rate);
     let data = json!({ "queue": details, "bindings": bindings, "consumers": consumers, "missing": missing });
     context.show(&queue.name, &data, |_| html! {
@@ -55,14 +55,14 @@ pub(crate) async fn show(context: RequestContext, path: QueuePath) -> HttpResult
         }))
         @if queue.topic().is_some() {
             h2 { "Replay" }
-            form.fields method="post" action={ (place) "/replay" } {
+            form.fields method="post" action={ (base_url) "/replay" } {
                 (token(&context))
                 label { "Deliver all messages from" (position_input("from", "", None)) }
                 p.none { "Processed messages are delivered again. Ready messages before this position are skipped." }
                 button { "Replay" }
             }
         }
-        p.danger { a href={ (place) "/purge" } { "Purge the queue…" } " " a href={ (place) "/delete" } { "Delete the queue…" } }
+        p.danger { a href={ (base_url) "/purge" } { "Purge the queue…" } " " a href={ (base_url) "/delete" } { "Delete the queue…" } }
     })
 }
 

@@ -121,16 +121,16 @@ pub(crate) async fn openapi() -> impl IntoResponse {
 }
 
 fn document() -> Value {
-    let parameter = |name: &str, place: &str, what: &str| json!({ "name": name, "in": place, "required": place == "path", "description": what, "schema": { "type": "string" } });
+    let parameter = |name: &str, location: &str, what: &str| json!({ "name": name, "in": location, "required": location == "path", "description": what, "schema": { "type": "string" } });
     let operation = |address: &Address| {
         let parts = address.path.split('/').filter_map(|part| part.strip_prefix('{')?.strip_suffix('}'));
         let parts = parts.map(|name| parameter(name, "path", name));
         let fields = address.fields.iter().map(|(name, what)| parameter(name, "query", what));
-        let answer = json!({ "description": address.what, "content": { "application/json": {} } });
+        let response = json!({ "description": address.what, "content": { "application/json": {} } });
         let operation = json!({
             "summary": address.what,
             "parameters": parts.chain(fields).collect::<Vec<_>>(),
-            "responses": { "200": answer },
+            "responses": { "200": response },
         });
         (address.path.to_owned(), json!({ "get": operation }))
     };

@@ -189,7 +189,7 @@ pub(crate) struct Drain {
     drain: Option<String>,
 }
 
-pub(crate) async fn drain(Change(context, wanted): Change<Drain>) -> HttpResult {
-    context.client.drain_broker(BrokerId(wanted.broker), wanted.drain.is_some()).await?;
+pub(crate) async fn drain(Change(context, params): Change<Drain>) -> HttpResult {
+    context.client.drain_broker(BrokerId(params.broker), params.drain.is_some()).await?;
     context.done("/cluster")
 }

@@ -16,14 +16,14 @@ use crate::web::browse::content::Content;
 use crate::web::browse::reader::TopicReader;
 use crate::web::browse::row::Part;
 use crate::web::form::Change;
-use crate::web::format::{count, moment, number, or_dash};
+use crate::web::format::{count, date_time, number, or_dash};
 use crate::web::health::queues::dead_letter_count;
 use crate::web::layout::{notice, token};
 use crate::web::respond::Respond;
 use crate::web::urls::{Name, part, record_url};
 
 /// The maximum number of dead letters on the page.
-const LETTERS: usize = 50;
+const MAX_SHOWN: usize = 50;
 
 /// The maximum number of bytes of a key or a value in the list of dead letters.
 const LINE_BYTES: usize = 300;
@@ -34,11 +34,11 @@ pub(super) struct DeadLetters {
     /// The number of dead letters that have not been redriven or dropped.
     pub(super) count: i64,
     /// The oldest of those dead letters.
-    letters: Vec<Letter>,
+    letters: Vec<DeadLetterRow>,
 }
 
 #[derive(Serialize)]
-struct Letter {
+struct DeadLetterRow {
     partition: i32,
     offset: i64,
     timestamp: i64,
@@ -55,25 +55,26 @@ struct Letter {
 pub(super) async fn read(context: &RequestContext, queue: &str) -> Result<Option<DeadLetters>, Failure> {
     let client = &context.client;
     let Some(topic) = dead_letter_topic(client, queue).await? else { return Ok(None) };
-    let left = dead_letters_left(client, queue, &topic).await?;
-    let ranges = left
+    let pending = dead_letters_left(client, queue, &topic).await?;
+    let ranges = pending
         .iter()
-        .filter(|(_, left)| left.count() > 0)
-        .map(|((_, index), left)| (*index, (left.range.start, left.range.end)));
+        .filter(|(_, pending)| pending.count() > 0)
+        .map(|((_, index), pending)| (*index, (pending.range.start, pending.range.end)));
     let ranges: BTreeMap<i32, (i64, i64)> = ranges.collect();
     let mut letters = Vec::new();
     if !ranges.is_empty() {
         let mut reader = TopicReader::open(context, &topic).await?;
         for fetched in reader.fetch(&ranges).await? {
-            let (partition, max_letters) = (fetched.partition(), letters.len() + LETTERS);
+            let (partition, max_rows) = (fetched.partition(), letters.len() + MAX_SHOWN);
             reader.for_each(&fetched, &mut |it| {
                 let record = &it.record;
                 // The JSON response has the stored bytes.
                 let content = |part, stored| if context.wants_json() { stored } else { it.shown(part) };
                 let content = |part, stored| content(part, stored).map(|bytes| Content::of(bytes, LINE_BYTES));
-                let is_left = left.get(&(topic.clone(), partition)).is_some_and(|left| left.has(record.offset));
-                let letter = parse_dead_letter(queue, record).filter(|_| is_left && letters.len() < max_letters);
-                letters.extend(letter.map(|letter| Letter {
+                let is_pending =
+                    pending.get(&(topic.clone(), partition)).is_some_and(|pending| pending.has(record.offset));
+                let letter = parse_dead_letter(queue, record).filter(|_| is_pending && letters.len() < max_rows);
+                letters.extend(letter.map(|letter| DeadLetterRow {
                     partition,
                     offset: record.offset,
                     timestamp: record.timestamp,
@@ -89,12 +90,12 @@ pub(super) async fn read(context: &RequestContext, queue: &str) -> Result<Option
         }
     }
     letters.sort_by_key(|letter| (letter.timestamp, letter.partition, letter.offset));
-    letters.truncate(LETTERS);
-    let count = left.values().map(PendingDeadLetters::count).sum();
+    letters.truncate(MAX_SHOWN);
+    let count = pending.values().map(PendingDeadLetters::count).sum();
     Ok(Some(DeadLetters { topic, count, letters }))
 }
 
-pub(super) fn view(context: &RequestContext, place: &str, dead: &DeadLetters) -> Markup {
+pub(super) fn view(context: &RequestContext, base_url: &str, dead: &DeadLetters) -> Markup {
     html! {
         h2 { "Dead letters" }
         @if dead.letters.is_empty() {
@@ -102,20 +103,20 @@ pub(super) fn view(context: &RequestContext, place: &str, dead: &DeadLetters) ->
                       reason, and are stored in " a href={ "/topics/" (part(&dead.topic)) } { (dead.topic) } "." }
         } @else {
             div.actions {
-                a.button href={ (place) "/redrive" } { "Redrive all…" }
-                a href={ (place) "/drop" } { "Drop all…" }
+                a.button href={ (base_url) "/redrive" } { "Redrive all…" }
+                a href={ (base_url) "/drop" } { "Drop all…" }
             }
             table.records.letters {
                 thead { tr { th { "Time" } th { "Reason" } th.number { "Attempts" } th { "Record" } th.key { "Key" } th { "Value" } th {} } }
                 tbody { @for it in &dead.letters { tr {
-                    td { (moment(it.timestamp)) }
+                    td { (date_time(it.timestamp)) }
                     td title=(it.reason) { (reason(&it.reason)) }
                     td.number { (or_dash(it.attempts, number)) }
                     td { a href=(record_url(&dead.topic, it.partition, it.offset)) { (it.source_topic) "-" (it.source_partition) " at " (it.source_offset) } }
                     td.text { @if let Some(key) = &it.key { (key.line()) } @else { span.none { "none" } } }
                     td.text { @if let Some(value) = &it.value { (value.line()) } @else { span.none { "none" } } }
                     td {
-                        form.inline method="post" action={ (place) "/redrive" } {
+                        form.inline method="post" action={ (base_url) "/redrive" } {
                             (token(context))
                             input type="hidden" name="letter" value={ (it.partition) ":" (it.offset) };
                             button.quiet { "Redrive" }
@@ -179,13 +180,13 @@ pub(crate) async fn redrive_chosen(
         }
         return context.done(&format!("/queues/{}", part(&name)));
     }
-    let place = chosen
+    let position = chosen
         .letter
         .split_once(':')
         .and_then(|(partition, offset)| Some((partition.parse::<i32>().ok()?, offset.parse::<i64>().ok()?)));
     let unknown =
         || Failure::Invalid(format!("'{}' is not the position of a dead letter: use PARTITION:OFFSET", chosen.letter));
-    let (partition, offset) = place.ok_or_else(unknown)?;
+    let (partition, offset) = position.ok_or_else(unknown)?;
     if !redrive_one(&context.client, &name, partition, offset).await? {
         let reason = "this dead letter has no copy of the original record, which was deleted";
         return Err(Failure::Invalid(reason.to_owned()));

@@ -26,7 +26,7 @@ use crate::web::urls::{Name, part, record_url};
 
 /// The plot uses the broker's history once it has more than this many samples (one per minute). Until then, it uses the
 /// samples taken while the page was open.
-const MIN_PAST: usize = 10;
+const MIN_BROKER_SAMPLES: usize = 10;
 
 #[derive(Serialize)]
 struct Shown {
@@ -50,8 +50,8 @@ struct Shown {
     written_per_second: Option<f64>,
     /// The lag over the last minutes, as pairs of a sample's age in seconds and the lag in records.
     trend: Vec<(i64, i64)>,
-    /// The points of the lag plot, as pairs of a time in ms since 1970 and the lag in records. See `MIN_PAST` for their
-    /// source.
+    /// The points of the lag plot, as pairs of a time in ms since 1970 and the lag in records. See `MIN_BROKER_SAMPLES`
+    /// for their source.
     past: Vec<(i64, i64)>,
     partitions: Vec<Partition>,
 }
@@ -119,7 +119,7 @@ pub(crate) async fn show(
         read_per_second: speed.map(|speed| speed.read),
         written_per_second: speed.map(|speed| speed.written),
         trend: lags.iter().map(|(at, lag)| ((now_ms() - at) / 1000, *lag)).collect(),
-        past: if past.len() > MIN_PAST { past } else { lags },
+        past: if past.len() > MIN_BROKER_SAMPLES { past } else { lags },
         partitions: partitions.collect(),
         warnings: unread.stuck.into_iter().chain(invalid).collect(),
         group: name,
@@ -128,12 +128,12 @@ pub(crate) async fn show(
 }
 
 fn view(it: &Shown) -> Markup {
-    let place = format!("/groups/{}", part(&it.group));
+    let base_url = format!("/groups/{}", part(&it.group));
     let lag = Some(it.lag).filter(|lag| *lag > 0 || it.unavailable + it.uncommitted + it.warnings.len() == 0);
     html! {
         header {
             h1 { (it.group) }
-            a.button href={ (place) "/move" } { "Reset offsets…" }
+            a.button href={ (base_url) "/move" } { "Reset offsets…" }
         }
         (live("group", 5, &html! {
             @if it.unavailable > 0 {
@@ -173,7 +173,7 @@ fn view(it: &Shown) -> Markup {
             }
             p.none { "Coordinated by broker " (it.coordinator) @if !it.assignor.is_empty() { ", partitions assigned by " (it.assignor) } "." }
         }))
-        p.danger { a href={ (place) "/delete" } { "Delete the group…" } }
+        p.danger { a href={ (base_url) "/delete" } { "Delete the group…" } }
     }
 }
 

@@ -119,7 +119,7 @@ fn view(groups: &Groups, listed: &Listed) -> Markup {
 fn topics(names: &[String]) -> Markup {
     const SHOWN: usize = 3;
     html! {
-        @for (place, name) in names.iter().take(SHOWN).enumerate() { @if place > 0 { ", " } (name) }
+        @for (index, name) in names.iter().take(SHOWN).enumerate() { @if index > 0 { ", " } (name) }
         @if names.len() > SHOWN { " and " (names.len() - SHOWN) " more" }
     }
 }

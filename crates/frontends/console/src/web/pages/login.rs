@@ -97,7 +97,7 @@ mod tests {
     use super::own_page;
 
     #[test]
-    fn nobody_is_sent_elsewhere_after_the_login() {
+    fn the_login_is_not_an_open_redirect() {
         assert_eq!(own_page("/topics/a?find=b"), "/topics/a?find=b");
         for elsewhere in ["//evil.example", "/\\evil.example", "https://evil.example", "", "/a\r\nb: c"] {
             assert_eq!(own_page(elsewhere), "/", "{elsewhere}");

@@ -8,7 +8,7 @@ use maud::{Markup, html};
 use serde::{Deserialize, Serialize};
 
 use crate::web::form::{Change, field_error, optional, position, position_input};
-use crate::web::format::{count, moment, number, or_dash};
+use crate::web::format::{count, date_time, number, or_dash};
 use crate::web::layout::{notice, token};
 use crate::web::respond::Respond;
 use crate::web::urls::{Name, part};
@@ -146,7 +146,7 @@ fn view_preview(context: &RequestContext, preview: &Preview, warnings: &[String]
         h2 { "Preview" }
         @for warning in warnings { (notice(warning)) }
         p {
-            @if let Some(ms) = preview.time_ms { "The target is " strong { (moment(ms)) } ". " }
+            @if let Some(ms) = preview.time_ms { "The target is " strong { (date_time(ms)) } ". " }
             @if preview.again > 0 { "The group would read " strong { (count(preview.again, "record")) " again" } ". " }
             @if preview.skipped > 0 { "It would skip " strong { (count(preview.skipped, "record")) } ". " }
             @if preview.partitions.iter().all(|it| it.from == Some(it.to)) { "No committed offset would change." }

@@ -117,7 +117,7 @@ pub(crate) async fn show(context: RequestContext, Extension(history): Extension<
     let max_age = if context.wants_json() { ATTENTION_FRESH } else { ATTENTION_MAX_AGE };
     let attention = cached.attention.get(ATTENTION_FRESH, max_age, check);
     let max_age = if context.wants_json() { FRESH } else { MAX_AGE };
-    let overview = cached.overview.get(FRESH, max_age, make(context.client.clone()));
+    let overview = cached.overview.get(FRESH, max_age, gather(context.client.clone()));
     let (overview, attention) = tokio::join!(overview, async {
         if context.wants_json() {
             attention.await.ok()
@@ -141,7 +141,7 @@ pub(crate) async fn show(context: RequestContext, Extension(history): Extension<
     context.show("Overview", &shown, |shown| view(&context, shown))
 }
 
-async fn make(client: Client) -> Result<Overview, Failure> {
+async fn gather(client: Client) -> Result<Overview, Failure> {
     let ClusterHealth { state, mut problems, notices, unchecked } = ClusterHealth::fetch(&client).await?;
     let is_own = |topic: &&Topic| !topic.is_internal;
     let (topics, partitions) =

@@ -113,7 +113,7 @@ fn locked(partitions: &[SharePartition]) -> Vec<Locked> {
 }
 
 fn view(context: &RequestContext, it: &Queue) -> Markup {
-    let place = format!("/queues/{}", part(&it.queue));
+    let base_url = format!("/queues/{}", part(&it.queue));
     html! {
         header { h1 { (it.queue) } }
         (live("queue", 3, &html! {
@@ -145,9 +145,9 @@ fn view(context: &RequestContext, it: &Queue) -> Markup {
                 } } }
             }
             (in_flight(&it.locked))
-            @if let Some(dead) = &it.dead_letters { (dead_letters::view(context, &place, dead)) }
+            @if let Some(dead) = &it.dead_letters { (dead_letters::view(context, &base_url, dead)) }
         }))
-        p.danger { a href={ (place) "/delete" } { "Delete the queue…" } }
+        p.danger { a href={ (base_url) "/delete" } { "Delete the queue…" } }
     }
 }
 

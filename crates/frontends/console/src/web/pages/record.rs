@@ -15,7 +15,7 @@ use crate::web::browse::filter::Filter;
 use crate::web::browse::reader::TopicReader;
 use crate::web::browse::row::{Part, Row, format_label, outcome_name};
 use crate::web::browse::scan::{RemainingRanges, Scan};
-use crate::web::format::moment;
+use crate::web::format::date_time;
 use crate::web::layout::{notice, sentence};
 use crate::web::respond::Respond;
 use crate::web::urls::{part, record_url};
@@ -77,7 +77,7 @@ fn view(topic: &str, row: &Row) -> Markup {
         dl.facts {
             div { dt { "Partition" } dd { (row.partition) } }
             div { dt { "Offset" } dd { (row.offset) } }
-            div { dt { "Time" } dd { (moment(row.timestamp)) } }
+            div { dt { "Time" } dd { (date_time(row.timestamp)) } }
             @if let Some(outcome) = row.transaction { div { dt { "Transaction" } dd { (outcome_name(outcome)) } } }
         }
         (view_part(row, Part::Key))

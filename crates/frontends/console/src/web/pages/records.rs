@@ -15,7 +15,7 @@ use crate::web::browse::reader::TopicReader;
 use crate::web::browse::row::{Part, Row};
 use crate::web::browse::scan::Scan;
 use crate::web::form::{field_error, position_input};
-use crate::web::format::{ROWS, live, moment, number};
+use crate::web::format::{ROWS, date_time, live, number};
 use crate::web::layout::notice;
 use crate::web::respond::Respond;
 use crate::web::urls::{part, record_url};
@@ -205,7 +205,7 @@ fn view(query: &RecordQuery, found: &Records) -> Markup {
 fn line(topic: &str, row: &Row) -> Markup {
     html! {
         tr {
-            td { (moment(row.timestamp)) }
+            td { (date_time(row.timestamp)) }
             td.number { (row.partition) }
             td.number { a.open href=(record_url(topic, row.partition, row.offset)) { (row.offset) } }
             td.text { (row.line(Part::Key)) }

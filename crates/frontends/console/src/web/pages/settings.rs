@@ -145,25 +145,30 @@ pub(crate) struct SettingsQuery {
     remove: Option<String>,
 }
 
-async fn change_one(context: &RequestContext, resource: &Resource, wanted: SettingsQuery, place: &str) -> HttpResult {
-    let value = plain_value(&wanted.name, &wanted.value);
-    let change = SettingChange { name: wanted.name, value: Some(value).filter(|_| wanted.remove.is_none()) };
+async fn change_one(
+    context: &RequestContext,
+    resource: &Resource,
+    params: SettingsQuery,
+    base_url: &str,
+) -> HttpResult {
+    let value = plain_value(&params.name, &params.value);
+    let change = SettingChange { name: params.name, value: Some(value).filter(|_| params.remove.is_none()) };
     context.client.change_settings(resource, &[change], false).await?;
-    context.done(place)
+    context.done(base_url)
 }
 
 pub(crate) async fn change_topic(
     Path(name): Path<String>,
-    Change(context, wanted): Change<SettingsQuery>,
+    Change(context, params): Change<SettingsQuery>,
 ) -> HttpResult {
-    let place = format!("/topics/{}/settings", part(&name));
-    change_one(&context, &Resource::Topic(name), wanted, &place).await
+    let base_url = format!("/topics/{}/settings", part(&name));
+    change_one(&context, &Resource::Topic(name), params, &base_url).await
 }
 
-pub(crate) async fn change_brokers(Change(context, wanted): Change<SettingsQuery>) -> HttpResult {
-    change_one(&context, &Resource::AllBrokers, wanted, "/settings").await
+pub(crate) async fn change_brokers(Change(context, params): Change<SettingsQuery>) -> HttpResult {
+    change_one(&context, &Resource::AllBrokers, params, "/settings").await
 }
 
-pub(crate) async fn change_broker(Path(id): Path<i32>, Change(context, wanted): Change<SettingsQuery>) -> HttpResult {
-    change_one(&context, &Resource::Broker(BrokerId(id)), wanted, &format!("/settings/{id}")).await
+pub(crate) async fn change_broker(Path(id): Path<i32>, Change(context, params): Change<SettingsQuery>) -> HttpResult {
+    change_one(&context, &Resource::Broker(BrokerId(id)), params, &format!("/settings/{id}")).await
 }

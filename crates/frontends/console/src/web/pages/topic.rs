@@ -40,8 +40,8 @@ pub(super) fn heading(topic: &Topic, action: Markup) -> Markup {
 pub(super) fn tabs(topic: &Topic, here: &str) -> Markup {
     html! {
         nav.tabs aria-label="Topic sections" {
-            @for (place, name) in PARTS {
-                a href={ "/topics/" (part(&topic.name)) (place) } aria-current=[(place == here).then_some("page")] { (name) }
+            @for (suffix, name) in PARTS {
+                a href={ "/topics/" (part(&topic.name)) (suffix) } aria-current=[(suffix == here).then_some("page")] { (name) }
             }
         }
     }

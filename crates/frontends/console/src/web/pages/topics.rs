@@ -166,7 +166,7 @@ pub(crate) async fn form(context: RequestContext) -> HttpResult {
             label { "Replicas" input name="replicas" type="number" min="1" max="100" placeholder="cluster default"; small { "The number of brokers that store each partition" } }
             label { "Retention" select name="retention" {
                 option value="" { "cluster default" }
-                @for (ms, name) in KEPT { option value=(ms) { (name) } }
+                @for (ms, name) in RETENTIONS { option value=(ms) { (name) } }
             } }
             label.check { input type="checkbox" name="compact" value="true"; "Compact: keep only the newest record of each key" }
             button.main { "Create" }
@@ -175,7 +175,7 @@ pub(crate) async fn form(context: RequestContext) -> HttpResult {
 }
 
 /// The choices for the time that records are kept, with their values of `retention.ms`.
-const KEPT: [(&str, &str); 6] = [
+const RETENTIONS: [(&str, &str); 6] = [
     ("3600000", "an hour"),
     ("86400000", "a day"),
     ("604800000", "a week"),

@@ -62,8 +62,8 @@ fn view(context: &RequestContext, all: &[Open], missing: Option<String>) -> Mark
                         td.number { (or_dash(it.age_ms, span)) }
                         td.number { (span(i64::from(it.timeout_ms))) }
                         td {
-                            @for (place, (topic, partition)) in it.partitions.iter().take(PARTITIONS).enumerate() {
-                                @if place > 0 { ", " } a href={ "/topics/" (part(topic)) "?partition=" (partition) } { (topic) "-" (partition) }
+                            @for (index, (topic, partition)) in it.partitions.iter().take(PARTITIONS).enumerate() {
+                                @if index > 0 { ", " } a href={ "/topics/" (part(topic)) "?partition=" (partition) } { (topic) "-" (partition) }
                             }
                             @if it.partitions.len() > PARTITIONS { " and " (it.partitions.len() - PARTITIONS) " more" }
                         }

@@ -63,14 +63,14 @@ pub(crate) async fn show(context: RequestContext, Query(listed): Query<Listed>) 
 /// Returns the ACLs that match a filter, or `None` if the cluster has no authorizer.
 async fn rules(client: &Client, filter: &AclFilter) -> Result<Option<Vec<Rule>>, ClientError> {
     match client.acls(filter).await {
-        Ok(rules) => Ok(Some(rules.into_iter().map(|acl| Rule { rule: words(&acl), acl }).collect())),
+        Ok(rules) => Ok(Some(rules.into_iter().map(|acl| Rule { rule: describe(&acl), acl }).collect())),
         Err(err) if err.code() == Some(ErrorCode::SecurityDisabled) => Ok(None),
         Err(err) => Err(err),
     }
 }
 
 /// Describes an ACL in words, without the principal.
-fn words(rule: &Acl) -> String {
+fn describe(rule: &Acl) -> String {
     let all = if rule.pattern == Pattern::Prefixed { "…" } else { "" };
     let from = if rule.host == "*" { String::new() } else { format!(" from {}", rule.host) };
     format!("{} {} {} {}{all}{from}", rule.permission.name(), rule.operation.name(), rule.resource.name(), rule.name)

@@ -78,7 +78,7 @@ async fn every_record_is_found_once_however_little_time_a_page_has() {
 }
 
 #[test]
-fn what_is_left_survives_an_address() {
+fn remaining_ranges_survive_a_url() {
     let left = RemainingRanges(BTreeMap::from([(0, (5, 100)), (2, (7, 8)), (3, (9, 9))]));
     assert_eq!(left.to_string(), "0:5-100.2:7-8");
     assert_eq!(RemainingRanges::parse("0:5-100.2:7-8").map(|left| left.count()), Some(96));
