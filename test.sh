@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
 # Runs the tests on any Linux with Rust and a C compiler. It needs no root, and installs what it can into target/tools.
 #
-#   ./test.sh                  everything
-#   ./test.sh --fast           the crates' own tests and the simulation; installs nothing
-#   ./test.sh --clients        real clients, crashes and packages, against the release build
-#   ./test.sh --fuzz           generated input for each decoder
+#   ./test.sh                  the crates, the simulation, crashes, kafkajs, Kafka's tools and librdkafka
+#   ./test.sh --extended       all other tests: more clients and crashes, faults, packages, Kubernetes, the manual
+#   ./test.sh --fast           only the crates and the simulation; installs nothing
+#   ./test.sh --clients        only the tests with real processes, the extended ones too
+#   ./test.sh --fuzz           the fuzz targets under libFuzzer; the other runs replay them with seeded input
+#   ./test.sh --install        only installs the tools for all tests
 #   ./test.sh NAME...          only the tests with NAME in their names (also after an option)
 #   ./test.sh --sudo           runs the few tests that need root with sudo (also with other options)
 #
@@ -17,18 +19,26 @@ names=()
 export USE_SUDO=false
 for argument; do
   case $argument in
-    --fast | --clients | --fuzz) parts+=("${argument#--}") ;;
+    --fast) parts+=(crates) ;;
+    --extended) parts+=(extended validation) ;;
+    --clients) parts+=(core extended) ;;
+    --fuzz | --install) parts+=("${argument#--}") ;;
     --sudo) USE_SUDO=true ;;
-    --help | -h) sed -n '2,11s/^# \{0,1\}//p' "$0"; exit 0 ;;
+    --help | -h) sed -n '2,13s/^# \{0,1\}//p' "$0"; exit 0 ;;
     -*) echo "test.sh: unknown option $argument: see ./test.sh --help" >&2; exit 2 ;;
     *) names+=("$argument") ;;
   esac
 done
 if [ ${#parts[@]} = 0 ]; then
-  parts=(fast clients)
-  [ ${#names[@]} != 0 ] || parts+=(fuzz)
+  parts=(crates core)
+  [ ${#names[@]} = 0 ] || parts+=(extended)
 fi
-runs() { [[ " ${parts[*]} " = *" $1 "* ]]; }
+# runs PART...: returns true if one of these parts runs.
+runs() {
+  local part
+  for part; do [[ " ${parts[*]} " != *" $part "* ]] || return 0; done
+  return 1
+}
 
 source tests/scripts/steps.sh
 source tests/scripts/pool.sh
@@ -39,108 +49,114 @@ for program in cargo cc; do
 done
 if $USE_SUDO; then keep_sudo || exit 1; fi
 
+if runs install; then
+  install_core_tools
+  install_extended_tools
+  [ ! -s "$RUN/failed" ]
+  exit
+fi
+
 # librdkafka and libFuzzer are compiled from source.
-if runs clients && ! { has c++ && has make; }; then
+if runs core extended && ! { has c++ && has make; }; then
   not_run compilers "all tests with real clients, crashes and packages"
-  parts=("${parts[@]/clients/}")
+  parts=("${parts[@]/core/}")
+  parts=("${parts[@]/extended/}")
 fi
 if runs fuzz && ! has c++; then
   not_run compilers "all fuzz tests"
   parts=("${parts[@]/fuzz/}")
 fi
 
-echo "The plan, with the minutes that a first run takes on two cores. Later runs skip most of the compiling."
-echo "All of it takes about 15 GB in target/."
-! runs fast || echo "   18  the crates' own tests; the first results come within 3 minutes"
-! runs clients || echo "   20  real clients, crashes and packages; installs 2.5 GB of tools into target/tools"
-! runs fast || echo "    7  the simulation"
-! runs fuzz || echo "    3  fuzzing"
+echo "The plan, with the minutes on two cores. A first run also compiles for about 25 minutes, into 10 GB in target/."
+! runs crates || echo "    8  the crates' own tests and the simulation; the first results come within 3 minutes"
+! runs core || echo "    5  crashes, kafkajs, Kafka's tools and librdkafka; installs Node.js and Java libraries into target/tools"
+! runs extended || echo "   20  the extended tests; installs 2.5 GB of tools into target/tools"
+! runs fuzz || echo "    2  fuzzing"
 
 unset PYTHONDONTWRITEBYTECODE # or each test would compile its Python packages again
 cores=$(nproc)
-# The simulation's tests are in testkit, but are too slow without optimization.
-SIMULATION=sim::tests::
-build_simulation=(--profile simulation -p testkit --lib)
+
+# The tests in tests/ that are not extended, by their programs and modules.
+CORE_TESTS=$'^tests/crashes\t.*\t(catching_up|cluster|moves|queue|under_load)::'
+CORE_TESTS+=$'|^tests/clients\t.*\t(articles|cluster|java|java_admin|java_groups|kafkajs|librdkafka)::'
 
 crate_tests() {
   # The journal needs few dependencies. With --workspace they get the same features as later, and are compiled once.
   step "The journal's tests"
   build_tests --workspace --test journal && pool "$cores" < <(as_programs <"$BUILT")
-  step "The other crates' tests"
+  step "Building the other crates' tests"
   build_tests --workspace --tests || return
-  # The tests of the command line start other programs, which may be missing, so each gets a result of its own.
-  pool "$cores" < <(
-    grep -v -e $'^journal/journal\t' -e $'^tidelog/cli\t' -e $'^testkit/testkit\t' "$BUILT" | as_programs
-    grep $'^testkit/testkit\t' "$BUILT" | as_programs --skip $SIMULATION
-  )
+  step "The other crates' tests"
+  # These two programs have tests that need a result of their own: the command line's start other programs, which may be
+  # missing, and the simulation's are long.
+  pool "$cores" < <(grep -v -e $'^journal/journal\t' -e $'^tidelog/cli\t' -e $'^testkit/testkit\t' "$BUILT" | as_programs)
   pool $((2 * cores)) < <(grep $'^tidelog/cli\t' "$BUILT" | as_tests)
+  step "The simulation"
+  pool "$cores" < <(grep $'^testkit/testkit\t' "$BUILT" | as_tests)
   step "The examples in doc comments"
   count_tests "doc comments" cargo test --locked --quiet --no-fail-fast --workspace --doc -- "${names[@]}"
 }
 
-simulation() {
-  BUILT=$RUN/built-simulation
-  build_tests "${build_simulation[@]}" && pool "$cores" < <(as_tests <"$BUILT" | grep $SIMULATION)
+install_tools() {
+  install_core_tools
+  if runs extended; then install_extended_tools; fi
 }
 
-# system_tests WIDTH PROGRAM...: runs the tests of these programs in tests/.
-system_tests() {
-  pool "$1" < <(for program in "${@:2}"; do grep "^tests/$program"$'\t' "$BUILT"; done | as_tests)
-}
-
-build_system_tests() {
-  step "The release build, and its packages"
-  local kinds=(archive)
-  cargo build --locked --release -p tidelog || { fail "the release build"; return 1; }
-  wait_for install
+build_packages() {
+  local kinds=(archive) image=amd64=target/release/tidelog
   ! has dh || kinds+=(deb)
   ! is_installed python || kinds+=(wheel)
   PROFILE=release deploy/package.sh "${kinds[@]}" || fail "deploy/package.sh"
-  local image=amd64=target/release/tidelog
   ! is_installed shells || image+=,$TOOLS/shells
   deploy/image.sh "$image" || fail "deploy/image.sh"
-  step "The test programs in tests/"
-  build_tests --workspace "${system_programs[@]/#/--test=}"
 }
 
-fuzz() {
-  step "Fuzzing"
-  count_tests "fuzzing" tests/fuzz/run.sh "${names[@]}"
+# in_parts: passes on those jobs of standard input that belong to the parts that run.
+in_parts() {
+  if ! runs extended; then grep -E "$CORE_TESTS"; elif ! runs core; then grep -vE "$CORE_TESTS"; else cat; fi
 }
 
-# Compilers and the simulation only compute, so they get the CPU time that the other steps leave.
-spare_time() {
-  if runs clients && runs fast; then cargo build --locked --quiet --release -p tidelog; fi
-  if runs fast; then simulation; fi
+# run_programs WIDTH PROGRAM...: runs the tests of these programs in tests/.
+run_programs() {
+  pool "$1" < <(for program in "${@:2}"; do grep "^tests/$program"$'\t' "$BUILT"; done | as_tests | in_parts)
 }
 
-mapfile -t system_programs < <(sed -n '/^\[\[test]]$/ { n; s/^name = "\(.*\)"$/\1/p }' tests/Cargo.toml)
-# These count times and sleeps, so nothing else runs beside them.
-quiet_programs=(starts costs)
-mapfile -t pooled_programs < <(printf '%s\n' "${system_programs[@]}" | grep -vxF "${quiet_programs[@]/#/-e}" -e crashes)
+system_tests() {
+  local programs=(crashes clients) pooled
+  if runs extended; then
+    mapfile -t programs < <(sed -n '/^\[\[test]]$/ { n; s/^name = "\(.*\)"$/\1/p }' tests/Cargo.toml)
+  fi
+  # These count times and sleeps, so nothing else runs beside them.
+  local quiet=(starts costs)
+  mapfile -t pooled < <(printf '%s\n' "${programs[@]}" | grep -vxF "${quiet[@]/#/-e}" -e crashes)
 
-cargo fetch --locked --quiet || exit 1
-if runs clients; then in_background install install_tools; fi
-in_background spare at_low_priority spare_time
-
-if runs fast; then crate_tests; fi
-has_system_tests=false
-if runs clients && build_system_tests; then
-  has_system_tests=true
+  step "The release build, and the test programs in tests/"
+  cargo build --locked --release -p tidelog || { fail "the release build"; return; }
+  wait_for install
+  if runs extended; then build_packages; fi
+  build_tests --workspace "${programs[@]/#/--test=}" || return
   # Most of these tests wait for the processes that they start, so more run than there are cores.
   step "Crashes under load"
-  system_tests $((2 * cores)) crashes
-  step "Real clients, faults, packages, and the manual's commands"
-  system_tests $((2 * cores)) "${pooled_programs[@]}"
+  run_programs $((2 * cores)) crashes
+  step "Real clients and processes"
+  run_programs $((2 * cores)) "${pooled[@]}"
+  if runs extended; then
+    step "Startup, and the cost of a request"
+    run_programs 1 "${quiet[@]}"
+  fi
+}
+
+cargo fetch --locked --quiet || exit 1
+if runs core extended; then in_background install install_tools; fi
+if runs crates; then crate_tests; fi
+if runs core extended; then system_tests; fi
+if runs validation; then
+  # The profile `test` turns these checks off for the simulation's sake.
+  step "Raft's tests, with openraft's checks of its own state"
+  build_tests --profile dev -p raft --tests && pool "$cores" < <(as_programs <"$BUILT")
 fi
-# The simulation's last crates leave a core idle, so the fuzz targets are built beside them.
-if runs fuzz; then in_background fuzz at_low_priority tests/fuzz/run.sh 0; fi
-if runs fast; then step "The simulation"; fi
-wait_for spare
-if runs fuzz; then wait_for fuzz; fi
-if $has_system_tests; then
-  step "Startup, and the cost of a request"
-  system_tests 1 "${quiet_programs[@]}"
+if runs fuzz; then
+  step "Fuzzing"
+  count_tests "fuzzing" tests/fuzz/run.sh "${names[@]}"
 fi
-if runs fuzz; then fuzz; fi
 summary

@@ -10,6 +10,7 @@
 #![expect(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
 
 mod failures;
+mod guarantees;
 mod like_rabbitmq;
 mod programs;
 mod quotas;

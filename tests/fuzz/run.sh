@@ -24,16 +24,16 @@ done
 host=$(rustc -vV | sed -n 's/^host: //p')
 RUSTFLAGS="--cfg fuzzing -Cpasses=sancov-module -Cllvm-args=-sanitizer-coverage-level=4
   -Cllvm-args=-sanitizer-coverage-inline-8bit-counters -Cllvm-args=-sanitizer-coverage-pc-table
-  -Cllvm-args=-sanitizer-coverage-trace-compares" cargo build --locked --quiet --profile fuzz --target "$host"
+  -Cllvm-args=-sanitizer-coverage-trace-compares" cargo build --locked --quiet --features libfuzzer --profile fuzz --target "$host"
 [ "$seconds" != 0 ] || exit 0
-programs=$(cargo metadata --locked --no-deps --format-version 1 | sed 's/.*"target_directory":"\([^"]*\)".*/\1/')/$host/fuzz
+program=$(cargo metadata --locked --no-deps --format-version 1 | sed 's/.*"target_directory":"\([^"]*\)".*/\1/')/$host/fuzz/tidelog-fuzz
 
 # fuzz TARGET LIMIT: prints the result in the format of `cargo test`.
 fuzz() {
   local target=$1 grown status=0
   grown=$(mktemp -d)
   mkdir -p "corpus/$target" crashes
-  "$programs/$target" "$grown" "corpus/$target" "$2" -timeout=10 -seed="${SEED:-1}" -rss_limit_mb=1024 -max_len=65536 \
+  FUZZ_TARGET=$target "$program" "$grown" "corpus/$target" "$2" -timeout=10 -seed="${SEED:-1}" -rss_limit_mb=1024 -max_len=65536 \
     -artifact_prefix="crashes/$target-" -print_final_stats=1 >"$grown.log" 2>&1 || status=1
   [ $status = 0 ] || tail -40 "$grown.log"
   local verdict=(ok FAILED)
@@ -41,13 +41,13 @@ fuzz() {
   echo "test result: ${verdict[$status]}. $((1 - status)) passed; $status failed;" \
     "$(sed -n 's/^stat::number_of_executed_units: *//p' "$grown.log") inputs in $SECONDS s," \
     "$(sed -n 's/^stat::new_units_added: *//p' "$grown.log") reached new code"
-  [ "${GROW:-}" != 1 ] || "$programs/$target" -merge=1 "corpus/$target" "$grown" >"$grown.log" 2>&1
+  [ "${GROW:-}" != 1 ] || FUZZ_TARGET=$target "$program" -merge=1 "corpus/$target" "$grown" >"$grown.log" 2>&1
   rm -rf "$grown" "$grown.log"
   return $status
 }
 
 export -f fuzz
-export programs
+export program
 for target; do
   if [ -n "$seconds" ]; then echo "$target -max_total_time=$seconds"; else echo "$target -runs=${RUNS[$target]}"; fi
 done | xargs --max-procs="$(nproc)" --max-args=2 bash -c 'fuzz "$@"' fuzz

@@ -46,13 +46,6 @@ wait_for() {
   unset "background_jobs[$1]"
 }
 
-# at_low_priority COMMAND...: for background jobs only, because the calling process keeps the priority.
-at_low_priority() {
-  local process=$BASHPID
-  { renice -n 19 -p $process; chrt --idle --pid 0 $process; } >/dev/null 2>&1
-  "$@"
-}
-
 # keep_sudo: asks for the password now, and renews it until this script ends.
 keep_sudo() {
   has sudo && sudo --validate || { echo "test.sh: --sudo needs a working sudo" >&2; return 1; }

@@ -8,7 +8,7 @@ TOOLS=$PWD/target/tools
 # Distributions keep some programs off an ordinary user's PATH.
 PATH=$TOOLS/bin:$PATH:/usr/sbin:/sbin$(printf ':%s' /usr/lib/postgresql/*/bin)
 
-install_tools() {
+install_core_tools() {
   export GOTOOLCHAIN=auto # since 1.21, Go downloads the version that go.mod specifies
   unset JAVA_HOME         # Maven must use the JDK on the PATH, as the tests do
   # The tools contain their own path, so they can't move with the repository.
@@ -16,9 +16,14 @@ install_tools() {
   rm -rf "$TOOLS/missing"
   mkdir -p "$TOOLS"/{bin,logs,missing}
   echo "$TOOLS" >"$TOOLS/path"
-  install_programs
-  install_node_libraries
+  install_node_libraries kafkajs
   install_java_libraries
+}
+
+# The tools of ./test.sh --extended. Call install_core_tools first.
+install_extended_tools() {
+  install_programs
+  install_node_libraries platformatic confluent_javascript console schemas amqplib
   if provide go go go; then install go build_go tests/clients/go; else needs go go; fi
   if provide python python=3.12 python3; then
     install python install_python tests/clients/python/requirements.txt
@@ -211,10 +216,11 @@ install_from_conda() {
 
 # Libraries
 
+# install_node_libraries LIBRARY...
 install_node_libraries() {
-  local libraries=(kafkajs platformatic confluent_javascript console schemas amqplib) library
-  provide node nodejs=22 node npm || { needs node "${libraries[@]}"; return; }
-  for library in "${libraries[@]}"; do
+  local library
+  provide node nodejs=22 node npm || { needs node "$@"; return; }
+  for library; do
     install "$library" install_npm_packages "tests/clients/$library/package-lock.json"
     # `import` finds packages only in the directories above a script.
     rm -rf "tests/clients/$library/node_modules"

@@ -12,8 +12,8 @@ use amqp::{Amqp, AmqpPort};
 use broker_core::Broker;
 use config::BrokerConfig;
 use kafka::{ClientThreads, Kafka, Management};
+use model::Stream;
 use node::{AnswerCall, Env, Incoming, Lock, Node, Port, StartError, Workers, kinds};
-use tokio::io::{AsyncRead, AsyncWrite};
 use wire::messages::management::ManagementResponse;
 
 /// A running broker with the lock on its data directory.
@@ -105,27 +105,21 @@ impl Running {
 
     /// Serves a client that connects by `stream`, as if it came from `address` to the first listener. Returns at once;
     /// the client is served until it leaves or the broker stops.
-    pub fn attach<S>(&self, stream: S, address: SocketAddr)
-    where
-        S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    {
+    pub fn attach(&self, stream: impl Stream, address: SocketAddr) {
         if let Some(listener) = self.broker.listeners().first() {
             self.attach_to(&listener.name, stream, address);
         }
     }
 
     /// Serves a client like [`attach`](Self::attach), by the listener with this name. Does nothing if there is none.
-    pub fn attach_to<S>(&self, listener: &str, stream: S, address: SocketAddr)
-    where
-        S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    {
+    pub fn attach_to(&self, listener: &str, stream: impl Stream, address: SocketAddr) {
         if let Some(listener) = self.broker.listeners().iter().find(|it| it.name == listener) {
             self.kafka.attach(listener, address, Box::new(stream));
         }
     }
 
     /// Serves an AMQP client like [`attach`](Self::attach). Does nothing if the setting `amqp` is off.
-    pub fn attach_amqp(&self, stream: impl amqp::Stream + 'static, address: SocketAddr) {
+    pub fn attach_amqp(&self, stream: impl Stream, address: SocketAddr) {
         self.amqp.attach(Box::new(stream), address);
     }
 

@@ -67,7 +67,7 @@ pub(crate) fn router(config: &BrokerConfig, running: &Running, port: &HttpPort) 
 async fn remember(broker: Weak<Broker>, past: BrokerHistory) {
     let mut before = Times::default();
     while let Some(running) = broker.upgrade() {
-        let Pulse { writes, disk, behind } = running.pulse().await;
+        let Pulse { writes, disk, behind } = running.metrics.pulse().await;
         drop(running);
         let offsets = behind.iter().map(|it| (it.group.as_str(), &it.offsets[..]));
         past.note_offsets(&offsets.collect::<Vec<_>>());

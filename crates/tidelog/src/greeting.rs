@@ -34,7 +34,7 @@ pub(crate) fn greet(
     for listener in running.broker.listeners() {
         println!("  kafka       {}", listener.address());
     }
-    if let Some(url) = running.broker.amqp_url() {
+    if let Some(url) = running.amqp_url() {
         println!("  amqp        {url}");
     }
     if let Some(port) = port {

@@ -39,6 +39,30 @@ const LOGGERS: &[&str] = &[
     "tidelog",
 ];
 
+/// The loggers that stand for several crates, with these crates. Their names are public, so they stay when code moves.
+const SHARED_LOGGERS: [(&str, &[&str]); 2] = [
+    (
+        "broker",
+        &[
+            "access",
+            "amqp",
+            "backup_sync",
+            "groups",
+            "health",
+            "kafka",
+            "maintenance",
+            "metrics",
+            "partitions",
+            "queues",
+            "settings",
+            "stateful_set",
+            "transactions",
+            "broker_core",
+        ],
+    ),
+    ("console", &["http_common", "http_records", "schema_registry"]),
+];
+
 /// The current levels.
 pub(crate) struct LogLevels {
     /// The level of all loggers, and the levels of those that have their own.
@@ -61,9 +85,19 @@ impl LogLevels {
     fn new(targets: Targets) -> (Self, reload::Layer<Targets, Registry>) {
         let root = targets.default_level().unwrap_or(LevelFilter::OFF);
         let own: BTreeMap<_, _> = targets.iter().map(|(name, level)| (name.to_owned(), level)).collect();
-        let (filter, handle) = reload::Layer::new(targets);
-        (LogLevels { current: Mutex::new((root, own.clone())), at_start: own, filter: handle }, filter)
+        let (layer, handle) = reload::Layer::new(filter(root, &own));
+        (LogLevels { current: Mutex::new((root, own.clone())), at_start: own, filter: handle }, layer)
     }
+}
+
+/// Returns the filter for the level of the root logger and those of other loggers.
+fn filter(root: LevelFilter, own: &BTreeMap<String, LevelFilter>) -> Targets {
+    let mut targets = Targets::new().with_default(root);
+    for (logger, crates) in SHARED_LOGGERS {
+        let level = own.get(logger).copied().unwrap_or(root);
+        targets = targets.with_targets(crates.iter().map(|name| (*name, level)));
+    }
+    targets.with_targets(own.clone())
 }
 
 /// Parses a value of `TIDELOG_LOG`. An invalid value falls back to the default levels, so that the broker still starts.
@@ -100,8 +134,7 @@ impl Loggers for LogLevels {
                 None => drop(own.remove(logger)),
             },
         }
-        let targets = Targets::new().with_default(*root).with_targets(own.clone());
-        if let Err(err) = self.filter.reload(targets) {
+        if let Err(err) = self.filter.reload(filter(*root, own)) {
             eprintln!("log levels can't be changed: {err}");
         }
     }
@@ -155,12 +188,27 @@ mod tests {
 
     #[test]
     fn each_crate_with_log_lines_can_have_its_own_level() {
-        for entry in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("..")).unwrap() {
-            let entry = entry.unwrap();
-            let name = entry.file_name().into_string().unwrap();
-            if name != "testkit" && has_log_lines(&entry.path().join("src")) {
-                assert!(LOGGERS.contains(&&*name), "{name} is missing in LOGGERS");
+        let children =
+            |folder: &Path| fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect::<Vec<_>>();
+        let top = children(&Path::new(env!("CARGO_MANIFEST_DIR")).join(".."));
+        let folders = top.iter().flat_map(|folder| children(folder)).chain(top.clone());
+        for folder in folders.filter(|folder| folder.join("Cargo.toml").exists()) {
+            let name = folder.file_name().unwrap().to_str().unwrap().replace('-', "_");
+            let is_shared = SHARED_LOGGERS.iter().any(|(_, crates)| crates.contains(&&*name));
+            if name != "testkit" && has_log_lines(&folder.join("src")) {
+                assert!(LOGGERS.contains(&&*name) || is_shared, "{name} is missing in LOGGERS");
             }
         }
+    }
+
+    #[test]
+    fn a_shared_logger_sets_the_level_of_its_crates() {
+        let own = [("broker".to_owned(), LevelFilter::INFO), ("backup".to_owned(), LevelFilter::OFF)];
+        let filter = filter(LevelFilter::WARN, &own.into());
+        let targets = ["kafka::api", "backup_sync::upload", "backup::plan", "http_common::guard"];
+        assert_eq!(
+            targets.map(|target| filter.would_enable(target, &tracing::Level::INFO)),
+            [true, true, false, false]
+        );
     }
 }

@@ -252,7 +252,7 @@ impl Serve {
                 // A second signal skips this step and goes straight to the shutdown.
                 _ = interrupt.recv() => {}
                 _ = terminate.recv() => {}
-                () = running.broker.leave_stateful_set() => {}
+                () = stateful_set::leave_stateful_set(&running.broker.health) => {}
                 never = watchdog.send_heartbeats() => match never {},
             }
         }

@@ -5,9 +5,11 @@
 //! | `restores` | lost objects, drills, first starts, earlier times, backups of earlier versions |
 //! | `clusters` | restored brokers among running ones; brokers with different buckets or keys |
 //! | `corrupt_batches` | batches that are corrupt on the disk before or after their upload |
+//! | `amqp` | the definitions and acknowledgements of AMQP clients |
 //! | `network` | a store that is slow, fails, denies requests, or is behind a proxy |
 //! | `minio`, `proxy` | a second S3 server; the proxy in front of it |
 
+mod amqp;
 mod clusters;
 mod corrupt_batches;
 mod minio;

@@ -1,41 +1,33 @@
-//! Helpers for several targets: correct checksums, and disks with files.
+//! Fuzz targets: each takes any bytes, and must not panic.
+//!
+//! `cargo test` feeds them their corpus and seeded mutations of it. `run.sh` feeds them by libFuzzer, guided by coverage.
 
-use std::io::IoSlice;
-use std::path::Path;
+mod amqp_frames;
+mod batches;
+mod group_records;
+mod helpers;
+mod journals;
+mod logins;
+mod manifests;
+mod requests;
+mod segments;
+#[cfg(test)]
+mod tests;
 
-use disk::{Disk, Open, SimDisk};
+/// A function that takes any bytes.
+pub type Target = fn(&[u8]);
 
-/// Positions in a batch: the length, the magic number, the CRC, and the first byte that the CRC covers.
-const LENGTH: std::ops::Range<usize> = 8..12;
-const MAGIC: usize = 16;
-const CRC: std::ops::Range<usize> = 17..21;
-const COVERED: usize = 21;
-
-/// Corrects the length, the magic number and the CRC of a batch.
-pub fn repair_batch(batch: &mut [u8]) {
-    if batch.len() < record::HEADER_BYTES {
-        return;
-    }
-    let length = (batch.len() - LENGTH.end) as u32;
-    batch[LENGTH].copy_from_slice(&length.to_be_bytes());
-    batch[MAGIC] = 2;
-    let crc = crc_fast::checksum(crc_fast::CrcAlgorithm::Crc32Iscsi, &batch[COVERED..]) as u32;
-    batch[CRC].copy_from_slice(&crc.to_be_bytes());
-}
-
-/// Creates a disk with these files.
-pub fn disk_with(files: &[(&str, &[u8])]) -> SimDisk {
-    let disk = SimDisk::new(1);
-    for (path, bytes) in files {
-        let path = Path::new(path);
-        disk.create_dir_all(path.parent().expect("files have a directory")).expect("a disk without faults");
-        let file = disk.open(path, Open::CreateNew).expect("a disk without faults");
-        file.write_all_at(&[IoSlice::new(bytes)], 0).expect("a disk without faults");
-    }
-    disk
-}
-
-/// Writes a CRC in little-endian order.
-pub fn put_crc(at: &mut [u8], crc: u32) {
-    at.copy_from_slice(&crc.to_le_bytes());
+/// Returns the target whose inputs are in this folder of `corpus/`.
+pub fn target(name: &str) -> Option<Target> {
+    Some(match name {
+        "amqp_frames" => amqp_frames::run,
+        "batches" => batches::run,
+        "group_records" => group_records::run,
+        "journals" => journals::run,
+        "logins" => logins::run,
+        "manifests" => manifests::run,
+        "requests" => requests::run,
+        "segments" => segments::run,
+        _ => return None,
+    })
 }

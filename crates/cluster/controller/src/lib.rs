@@ -67,7 +67,6 @@ pub use image::{
     Resource, Settings, ShardImage, TopicChanges, TopicImage,
 };
 /// An advertised address.
-pub use model::HostPort as Endpoint;
 pub use placement::{Defaults, Growth, Layout, TopicSpec};
 pub use shard_health::ShardHealth;
 pub use store::{checkpointed, checkpointed_image};

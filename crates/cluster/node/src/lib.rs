@@ -18,6 +18,7 @@
 //! | `copies` | state and batches that are copied from other brokers |
 //! | `moves` | moving partitions from one shard to another |
 //! | `live_config`, `topics` | settings that change while the broker runs; topic settings |
+//! | `topic_kinds` | topics that clients may not write to: queues, and the copies of mirrors |
 //! | `image_sync` | waiting until all brokers have the newest image |
 
 mod bucket_access;
@@ -37,13 +38,13 @@ mod node;
 mod open;
 mod problem;
 mod shard_replica;
+mod topic_kinds;
 mod topics;
 
 pub use bucket_access::BucketAccess;
 pub use calls::kinds;
 pub use calls::links::{AnswerCall, CLOSE_BEHIND, Links};
-pub use calls::request::encode;
-pub use calls::request::{Outcome, PeerRequest};
+pub use calls::request::{Outcome, PeerRequest, encode};
 pub use copies::repair_requests::RepairRequests;
 pub use directory::Lock;
 pub use directory::meta::{FORMAT, Meta};
@@ -75,4 +76,5 @@ pub use live_config::LiveConfig;
 pub use node::{Node, Stop};
 pub use problem::{Effect, Problem};
 pub use shard_replica::{ShardReplica, Shards};
+pub use topic_kinds::{QUEUE_SOURCE, is_queue, prefetch_of, read_only_reason, source_of};
 pub use topics::{TopicSettings, Topics};

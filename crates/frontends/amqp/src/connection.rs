@@ -10,8 +10,9 @@ use std::time::Duration;
 use bytes::{Buf, BytesMut};
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use model::Stream;
 use push_queue::Notice;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, Sleep, sleep, timeout};
 
@@ -38,11 +39,6 @@ const MAX_READ_BYTES: usize = 256 << 10;
 
 /// The number of rounds after which a busy connection lets other tasks run.
 const MAX_ROUNDS: usize = 8;
-
-/// A client's socket, with or without TLS.
-pub trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
-
-impl<S: AsyncRead + AsyncWrite + Unpin + Send> Stream for S {}
 
 /// Serves a client until the connection ends. Returns the error with which the server has closed it, if any.
 pub async fn serve(mut stream: Box<dyn Stream>, backend: Arc<dyn Backend>) -> Option<Exception> {

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use amqp_routing::{Fields, Table, TableBuilder, Value};
 use bytes::{Buf, BytesMut};
+use model::Stream;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::backend::{Backend, ClientInfo};
 use crate::codec::{Frame, Method, MethodId, Output, PROTOCOL_HEADER, Payload, Response, Tuning};
-use crate::connection::Stream;
 use crate::exception::{Code, Exception};
 use crate::limits::{HEARTBEAT_SECONDS, MAX_CHANNELS, MAX_FRAME_BYTES, MAX_HANDSHAKE_FRAME_BYTES, MIN_FRAME_BYTES};
 

@@ -35,7 +35,7 @@ mod session;
 
 pub use backend::{Backend, ClientInfo, ConsumerInfo, Permission, Traffic};
 pub use codec::{Bind, DeclareExchange, DeclareQueue, DefinitionMethod};
-pub use connection::{Stream, serve};
+pub use connection::serve;
 pub use dead_letter::route_dead_letter;
 pub use exception::{Code, Exception};
 pub use limits::MAX_RECORD_BYTES;

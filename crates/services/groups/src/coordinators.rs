@@ -39,6 +39,7 @@ impl Groups {
     /// Sends a request to the group's coordinator. Returns an error if the coordinator is not on this broker, or has
     /// ended.
     pub async fn ask_group(self: &Arc<Self>, request: Request) -> Result<Reply, ErrorCode> {
+        self.check_request(&request)?;
         let coordinator = self.coordinator_of(request.group())?;
         coordinator.ask(|answer| Command::Request(request, answer)).await
     }

@@ -10,6 +10,7 @@
 //! | `cluster` | the cluster's metadata, as coordinators see it |
 //! | `topics`, `deletions` | the committed offsets, without those of deleted topics |
 //! | `memberships`, `departures` | detect dead members of classic groups early |
+//! | `queue_groups` | protects the groups in which queues store their progress |
 //! | `streams` | the internal topics of Kafka Streams |
 //! | `progress` | the members and offsets of groups, for metrics |
 
@@ -20,6 +21,7 @@ mod deletions;
 mod departures;
 mod memberships;
 mod progress;
+mod queue_groups;
 mod service;
 mod state_machine;
 mod streams;

@@ -20,7 +20,7 @@ impl Default for CatchUp {
 }
 
 impl CatchUp {
-    pub fn uptime(&self) -> Duration {
+    pub(crate) fn uptime(&self) -> Duration {
         self.started.elapsed()
     }
 

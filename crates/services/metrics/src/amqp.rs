@@ -52,10 +52,10 @@ impl Metrics {
             let name = if is_secret { format!("{GENERATED_PREFIX}*") } else { name.to_string() };
             let empty = AmqpQueue { vhost: vhost.to_string(), name: name.clone(), ..AmqpQueue::default() };
             let queue = queues.entry((vhost, name)).or_insert(empty);
-            let Stats { ready, held, dead, consumers, accepted, .. } = meter.stats;
+            let Stats { ready, held, consumers, accepted, .. } = meter.stats;
             queue.ready += ready;
             queue.unacknowledged += held;
-            queue.messages += ready + held + dead;
+            queue.messages += meter.stats.messages();
             queue.consumers += consumers;
             queue.acknowledged = (!is_secret).then_some(accepted);
         }

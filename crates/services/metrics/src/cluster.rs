@@ -6,8 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use config::HostPort;
-use controller::{BrokerImage, ClusterImage, Endpoint, TopicImage};
+use controller::{BrokerImage, ClusterImage, TopicImage};
 use futures::future::join_all;
 use groups::GroupProgress;
 use model::BrokerId;
@@ -145,8 +144,7 @@ impl Metrics {
     fn brokers_for_clients(&self, image: &ClusterImage) -> Vec<ClusterBroker> {
         let Some(listener) = self.access.listeners.first() else { return Vec::new() };
         let for_clients = |broker: &BrokerImage| {
-            let Endpoint { host, port } = broker.listeners.get(&listener.name)?.clone();
-            Some(ClusterBroker { id: broker.id.0, address: HostPort { host, port }.to_string() })
+            Some(ClusterBroker { id: broker.id.0, address: broker.listeners.get(&listener.name)?.to_string() })
         };
         image.live_brokers().filter_map(|broker| for_clients(broker)).collect()
     }

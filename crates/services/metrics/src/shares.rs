@@ -11,7 +11,7 @@ use config::redrive_group;
 use futures::future::join_all;
 use groups::GroupProgress;
 use model::{PartitionId, TopicName};
-use partitions::is_queue;
+use node::is_queue;
 use queues::Described;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;

@@ -10,7 +10,6 @@
 //! | `append` | checks batches, proposes them, and waits until they are durable |
 //! | `read` | reads records, and waits for new ones |
 //! | `delete_records` | raises log start offsets |
-//! | `topic_kinds` | topics that clients may not write to: queues, and the copies of mirrors |
 //! | `tiers` | asks which segments of other replicas are in the bucket |
 //! | `traffic` | counts the records that clients write and read |
 
@@ -19,7 +18,6 @@ mod delete_records;
 mod read;
 mod service;
 mod tiers;
-mod topic_kinds;
 mod traffic;
 
 pub use append::admission::{Admitted, TopicRef, Writable, Write};
@@ -39,5 +37,4 @@ pub use read::wait::{read_enough, read_once};
 pub use service::Partitions;
 pub use shard::{ActiveProducer, Appended, Partition};
 pub use tiers::{DescribeTiers, TieredReplica};
-pub use topic_kinds::{QUEUE_SOURCE, is_queue, prefetch_of, read_only_reason, source_of};
 pub use traffic::{TopicTraffic, Traffic};

@@ -10,13 +10,11 @@
 //! | `shares` | share groups, at the leaders of their partitions |
 //! | `lanes` | lets plain consumer groups read a share group |
 //! | `push` | runs the push queues, and changes their definitions |
-//! | `parts` | keeps admin APIs from destroying the groups and settings that a queue consists of |
 //! | `deleted_topics` | removes what groups have stored about deleted topics |
 
 mod calls;
 mod deleted_topics;
 mod lanes;
-mod parts;
 mod push;
 mod service;
 mod shares;
@@ -26,11 +24,10 @@ pub use lanes::Lanes;
 pub use lanes::fetch::LaneConsumer;
 pub use lanes::reference::ClientTag;
 pub use lanes::viewers::Viewer;
-pub use parts::check_queue_settings;
 pub use push::definitions::DefinitionError;
 pub use push::lease::LeaseEpoch;
 pub use push::meter::Meter;
-pub use push::relay::relay_id;
+pub use push::relay_id;
 pub use push::supervisor::supervise_queues;
 pub use push::{PushQueues, RouteDeadLetter, Unavailable};
 pub use service::Queues;
@@ -38,6 +35,7 @@ pub use shares::Shares;
 pub use shares::acknowledge::{Acknowledgements, acknowledged};
 pub use shares::acquire::Taken;
 pub use shares::dead_letters::check_topic;
+pub use shares::deletion::Deletion;
 pub use shares::describe::{Counts, Described, DescribedLock};
 pub use shares::fetch::ShareFetch;
 pub use shares::sessions::{FINAL_EPOCH, INITIAL_EPOCH, Member};

@@ -10,9 +10,10 @@ use controller::{
     ClusterImage, Precondition, Rejection, Resource, SettingChange, Settings, SettingsChange, SubmitError,
 };
 use model::ErrorCode;
-use partitions::{read_only_reason, source_of};
-use queues::{DeadLetters, check_queue_settings, check_topic};
+use node::{read_only_reason, source_of};
+use queues::{DeadLetters, check_topic};
 
+use crate::queue_topics::check_queue_settings;
 use crate::resource_type::BROKER_LOGGER;
 use crate::service::SettingsService;
 use crate::{audit, bounds, drained, resource};

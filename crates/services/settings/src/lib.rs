@@ -6,7 +6,7 @@
 //! |---|---|
 //! | `service` | the state that all modules share |
 //! | `alter`, `resource`, `resource_type` | checks the requested changes, and sends them to the controller; their resources |
-//! | `bounds`, `certificates`, `compaction`, `drained` | checks of particular settings |
+//! | `bounds`, `certificates`, `compaction`, `drained`, `queue_topics` | checks of particular settings |
 //! | `log_levels`, `loggers` | log levels, which are not stored |
 //! | `audit` | writes changes to the audit log |
 
@@ -18,6 +18,7 @@ mod compaction;
 mod drained;
 mod log_levels;
 mod loggers;
+mod queue_topics;
 mod resource;
 pub mod resource_type;
 mod service;

@@ -19,3 +19,4 @@ mod start;
 mod stop;
 
 pub use start::{other_pods, wait_for_service};
+pub use stop::leave_stateful_set;

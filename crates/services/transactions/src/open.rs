@@ -14,11 +14,11 @@ use crate::service::Transactions;
 #[derive(Clone, Serialize, Deserialize)]
 pub struct HasOpen {
     /// The producer's id.
-    pub(crate) producer_id: i64,
+    pub producer_id: i64,
     /// The partition's topic.
-    pub(crate) topic: String,
+    pub topic: String,
     /// The partition's index.
-    pub(crate) partition: i32,
+    pub partition: i32,
 }
 
 impl PeerRequest for HasOpen {

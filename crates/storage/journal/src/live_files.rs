@@ -10,9 +10,7 @@ use crate::Journal;
 use crate::files::file_name;
 use crate::format::Position;
 use crate::shared::SharedJournal;
-
-/// The value of `Counters::held_from` while no [`LiveFiles`] exists.
-pub(crate) const NOTHING_HELD: u32 = u32::MAX;
+use crate::stats::NOTHING_HELD;
 
 /// The files that a restart would read now. While this value exists, the files are not recycled, unless too many are
 /// held or the disk has no space for another file. Only one `LiveFiles` may exist at a time.

@@ -6,7 +6,9 @@ use std::time::Duration;
 use model::{Histogram, Times};
 
 use crate::format::Position;
-use crate::live_files::NOTHING_HELD;
+
+/// The value of `Counters::held_from` while no [`LiveFiles`] exists.
+pub(crate) const NOTHING_HELD: u32 = u32::MAX;
 
 /// Counters since the journal was opened.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]

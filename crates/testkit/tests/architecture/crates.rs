@@ -84,6 +84,24 @@ fn a_crate_depends_on_no_higher_layer() {
 }
 
 #[test]
+fn services_know_no_protocol_and_front_ends_cannot_write_past_them() {
+    // Each row has a layer, the crates that it must not depend on, and the reason.
+    const FORBIDDEN: &[(&str, &[&str], &str)] = &[
+        ("services", &["wire"], "a service has no protocol's messages"),
+        ("frontends", &["shard", "raft", "journal"], "only a service proposes entries, after its checks"),
+    ];
+    let mut offences = Vec::new();
+    for one in crates() {
+        let named = dependencies(&one);
+        for (_, forbidden, reason) in FORBIDDEN.iter().filter(|(layer, _, _)| *layer == one.layer) {
+            let found = forbidden.iter().filter(|name| named.contains(**name));
+            offences.extend(found.map(|name| format!("{} depends on {name}, but {reason}", one.path)));
+        }
+    }
+    assert_no_offences("a dependency that skips a layer:", offences);
+}
+
+#[test]
 fn no_crate_is_longer_than_12000_lines() {
     let lines = code();
     let too_long = crates().into_iter().filter_map(|one| {
@@ -116,7 +134,7 @@ fn libraries_are_used_only_by_the_crates_that_may() {
         ("libc", &["disk"], "`unsafe` stands in one module"),
         (
             "rustix",
-            &["disk", "node", "broker", "httpd", "tidelog", "testkit"],
+            &["disk", "node", "access", "kafka", "httpd", "tidelog", "testkit"],
             "files are behind `disk`; sockets, host name, signals are not",
         ),
         (
@@ -132,7 +150,21 @@ fn libraries_are_used_only_by_the_crates_that_may() {
                 "shard",
                 "controller",
                 "node",
-                "broker",
+                "access",
+                "backup-sync",
+                "transactions",
+                "groups",
+                "partitions",
+                "queues",
+                "maintenance",
+                "health",
+                "stateful-set",
+                "metrics",
+                "broker-core",
+                "kafka",
+                "http-common",
+                "http-records",
+                "schema-registry",
                 "admin",
                 "console",
                 "httpd",
@@ -143,8 +175,12 @@ fn libraries_are_used_only_by_the_crates_that_may() {
             ],
             "what computes or blocks on files is not asynchronous",
         ),
-        ("hyper", &["httpd", "broker", "bucket"], "one crate serves HTTP; the others fetch keys and objects"),
-        ("axum", &["console", "httpd", "tidelog"], "only the console has pages"),
+        ("hyper", &["httpd", "access", "bucket"], "one crate serves HTTP; the others fetch keys and objects"),
+        (
+            "axum",
+            &["console", "http-common", "http-records", "schema-registry", "httpd", "tidelog"],
+            "only front ends serve HTTP",
+        ),
         ("clap", &["tidelog", "testkit"], "only programs have a command line"),
         ("tracing-subscriber", &["tidelog", "testkit"], "only programs decide where logs go"),
         ("testkit", &[], "nothing but tests depends on testkit"),

@@ -4,13 +4,15 @@
 //!
 //! | module | job |
 //! |---|---|
-//! | `crates` | the allowed dependencies of each crate |
+//! | `crates` | the layers, and the allowed dependencies of each crate |
+//! | `cycles` | the files of a crate that import each other |
 //! | `restricted_names` | names that only some crates may use: files, clocks, `openraft`, `unsafe`, printing |
 //! | `shape` | files, folders and their names |
 //! | `pages` | links and paths in the documentation |
 //! | `workspace` | reads the workspace |
 
 mod crates;
+mod cycles;
 mod pages;
 mod restricted_names;
 mod shape;

@@ -53,7 +53,7 @@ fn only_raft_names_openraft_and_only_the_wire_names_kafka_protocol() {
     };
     let kafka = Rule {
         names: &["kafka_protocol"],
-        only: &["crates/clients/wire/src/", "crates/clients/client/src/", "crates/broker/src/"],
+        only: &["crates/clients/wire/src/", "crates/clients/client/src/"],
         reason: "below the broker nobody knows Kafka's messages:",
     };
     check(&[openraft, kafka], &[]);
@@ -97,17 +97,12 @@ fn apply_uses_no_clock_and_no_randomness() {
         only: &[
             "crates/base/model/",
             "crates/cluster/node/",
-            "crates/broker/",
-            "crates/frontends/httpd/",
-            "crates/frontends/console/",
+            "crates/services/",
+            "crates/frontends/",
             "crates/clients/admin/",
             "crates/clients/client/",
-            // Lag, backoffs and the rate limit. Apply does not use them.
-            "crates/services/mirror/",
             // Heartbeats, timeouts and nonces. Apply does not use them.
             "crates/cluster/peer/",
-            // Heartbeats, timeouts, and the timestamps of messages. Apply does not use them.
-            "crates/frontends/amqp/",
             // The time limits of requests to an object store.
             "crates/storage/bucket/",
             // Heartbeats during a long upload.
@@ -133,7 +128,8 @@ fn apply_uses_no_clock_and_no_randomness() {
         only: &[
             "crates/base/model/",
             "crates/cluster/node/",
-            "crates/broker/",
+            "crates/services/",
+            "crates/frontends/kafka/src/fetch_sessions.rs",
             "crates/cluster/peer/",
             // The names of streams in the bucket.
             "crates/cluster/backup/",
@@ -142,9 +138,9 @@ fn apply_uses_no_clock_and_no_randomness() {
             // Nonces of logins, salts of new passwords, the passwords themselves, and sessions.
             "crates/clients/client/",
             "crates/clients/admin/src/user/",
-            "crates/frontends/console/src/shared/sessions.rs",
+            "crates/frontends/http-common/src/sessions.rs",
             // The partition of a record without a key.
-            "crates/frontends/console/src/records/",
+            "crates/frontends/http-records/",
             // Member ids and topic ids are chosen before they are proposed.
             "crates/domain/coordinator/src/classic/",
             "crates/domain/coordinator/src/consumer/",
@@ -187,13 +183,25 @@ fn only_the_binary_prints() {
 }
 
 #[test]
+fn a_front_end_leaves_the_guarantees_to_the_services() {
+    let names = ["bucket_access", "disk_space", "append_here", "append_in_term", "reserve_space", "AppendEntry"];
+    let lines = code();
+    let front_ends = lines.iter().filter(|line| line.path.starts_with("crates/frontends/"));
+    let offences = front_ends.filter_map(|line| {
+        let name = names.iter().find(|name| line.contains_word(name))?;
+        Some(format!("{}:{}: names {name}", line.path, line.number))
+    });
+    assert_no_offences("call the service that checks this for every protocol:", offences.collect());
+}
+
+#[test]
 fn a_handler_holds_no_state() {
     let lines = code();
-    let handlers = lines.iter().filter(|line| line.path.starts_with("crates/broker/src/api/"));
+    let handlers = lines.iter().filter(|line| line.path.starts_with("crates/frontends/kafka/src/api/"));
     let state = ["static", "Mutex", "RwLock", "RefCell", "OnceLock", "LazyLock", "thread_local!"];
     let offences = handlers.filter_map(|line| {
         let word = state.iter().find(|word| line.contains_word(word))?;
         Some(format!("{}:{}: names {word}", line.path, line.number))
     });
-    assert_no_offences("what outlives a request belongs to `Broker`, not to a handler:", offences.collect());
+    assert_no_offences("what outlives a request belongs to a service, not to a handler:", offences.collect());
 }

@@ -74,12 +74,12 @@ fn each_api_that_is_served_has_its_file_and_each_file_its_api() {
     let served = page.lines().skip_while(|line| !line.starts_with("## Served")).skip(1);
     let served = served.take_while(|line| !line.starts_with("## ")).filter_map(|line| line.split('|').nth(2));
     let served: BTreeSet<String> = served.filter(|name| !matches!(*name, "API" | "---")).map(snake_case).collect();
-    let files = files("crates/broker/src/api", ".rs");
+    let files = files("crates/frontends/kafka/src/api", ".rs");
     let names = files.iter().filter_map(|path| path.rsplit('/').next()?.strip_suffix(".rs"));
     let files: BTreeSet<String> = names.filter(|name| *name != "mod").map(str::to_owned).collect();
     assert_eq!(
         files, served,
-        "crates/broker/src/api/ (left) is to have a file for each API of docs/compatibility.md (right)"
+        "crates/frontends/kafka/src/api/ (left) is to have a file for each API of docs/compatibility.md (right)"
     );
 }
 

@@ -2,9 +2,7 @@
 
 use std::error::Error;
 use std::fmt;
-use std::future::Future;
 use std::path::{Path, PathBuf};
-use std::pin::Pin;
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -60,7 +58,7 @@ pub(crate) struct ConnectionSettings {
     /// Addresses of brokers, separated by commas.
     pub(crate) bootstrap: String,
     /// The file with the CA of the brokers' certificates. `None` without TLS, and for public CAs.
-    pub(crate) authority: Option<PathBuf>,
+    pub(crate) ca_file: Option<PathBuf>,
     /// True if the file of settings has `isolation.level=read_committed`.
     pub(crate) reads_committed: bool,
 }
@@ -84,8 +82,12 @@ impl Connect {
     where
         F: Future<Output = Result<(), Failure>>,
     {
-        let (client, place) = self.client()?;
-        finish(Box::pin(work(client, place)))
+        let (client, settings) = self.client()?;
+        let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
+        let result = runtime.block_on(work(client, settings));
+        // A pending read of standard input must not delay the exit.
+        runtime.shutdown_background();
+        result.map_err(|err| err as Box<dyn Error>)
     }
 
     /// Creates a client. The order of precedence is arguments, properties file, environment, defaults.
@@ -95,7 +97,7 @@ impl Connect {
             Some(given) => given,
             None => bootstrap_of_environment()?,
         };
-        let LoginAndTls { login, tls, authority } = self.login.login_and_tls(file.login)?;
+        let LoginAndTls { login, tls, ca_file } = self.login.login_and_tls(file.login)?;
         let defaults = Options::default();
         let options = Options {
             timeout: self.timeout.or(file.timeout).unwrap_or(defaults.timeout),
@@ -107,7 +109,7 @@ impl Connect {
         let bootstrap = addresses.to_string();
         Ok((
             Client::new(addresses.0, options),
-            ConnectionSettings { bootstrap, authority, reads_committed: file.reads_committed },
+            ConnectionSettings { bootstrap, ca_file, reads_committed: file.reads_committed },
         ))
     }
 }
@@ -171,13 +173,4 @@ impl ClientProperties {
         }
         Ok(found)
     }
-}
-
-/// Runs the future to completion. It is boxed so that the runtime code is compiled once, not for each command.
-fn finish(work: Pin<Box<dyn Future<Output = Result<(), Failure>> + '_>>) -> Result<(), Box<dyn Error>> {
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
-    let done = runtime.block_on(work);
-    // A pending read of standard input must not delay the exit.
-    runtime.shutdown_background();
-    done.map_err(|err| err as Box<dyn Error>)
 }

@@ -7,7 +7,6 @@ use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::commands::consume::print::{Halt, Printer};
 use clap::Args;
 use client::{Client, ClientError, Fetched, OffsetAt, ReaderOptions, Readers, Topic, TopicPartition};
 use tokio::sync::watch;
@@ -16,6 +15,7 @@ use tokio::time::timeout;
 
 mod format;
 mod member;
+mod pattern;
 mod print;
 mod queue;
 mod share;
@@ -27,6 +27,7 @@ use crate::commands::output::print_if_terminal;
 use crate::commands::stop::{Stop, output_closed};
 use admin::{TypedTime, parse_duration};
 use format::Format;
+use print::{Halt, Printer};
 use start::Start;
 
 /// The timeout for a member to print its last records and to leave its group.
@@ -102,8 +103,8 @@ impl Consume {
         if connect.has_timeout() && self.wait.is_none() && !self.is_bounded() {
             print_if_terminal("--timeout is for retries only; use --wait to exit when no record arrives for that long");
         }
-        connect.run_at(|client, place| {
-            self.read_committed |= place.reads_committed;
+        connect.run_at(|client, settings| {
+            self.read_committed |= settings.reads_committed;
             async move {
                 if self.group.is_some() {
                     self.find_queues(&client).await?;
@@ -142,7 +143,7 @@ impl Consume {
         let printed = match (&self.group, &self.share) {
             (Some(group), _) => self.print_as_member(client, group, stopping).await,
             (None, Some(group)) => self.print_shared(client, group, stopping).await,
-            (None, None) => self.print_alone(client).await,
+            (None, None) => self.print_standalone(client).await,
         };
         match printed {
             Ok(()) | Err(Halt::Done) => Ok(()),
@@ -154,7 +155,7 @@ impl Consume {
         }
     }
 
-    async fn print_alone(&self, client: Client) -> Result<(), Halt> {
+    async fn print_standalone(&self, client: Client) -> Result<(), Halt> {
         let mut topics = Vec::new();
         let mut ends = Offsets::new();
         for name in &self.topics {
@@ -211,15 +212,12 @@ impl Consume {
         topic: &Topic,
         partitions: &[i32],
     ) -> Result<(BTreeMap<i32, i64>, Offsets), Halt> {
-        if self.queues.contains(&topic.name) {
-            return queue::start_and_end(client, topic, partitions).await;
-        }
         let end = if self.read_committed { OffsetAt::LastStable } else { OffsetAt::End };
         let ends = client.list_offsets(topic, partitions, end).await?;
         let positions = self.start.positions(client, topic, partitions, &ends).await?;
         let mut until = ends;
-        if let Some(moment) = self.until {
-            let found = moment.offsets(client, topic, partitions).await?;
+        if let Some(time) = self.until {
+            let found = time.offsets(client, topic, partitions).await?;
             for (partition, end) in &mut until {
                 // The record may be in an open transaction, and so beyond the last stable offset.
                 *end = found.get(partition).map_or(*end, |record| (*end).min(*record));

@@ -43,6 +43,14 @@ pub(super) struct Consumer {
     pub(super) is_cancelled: bool,
 }
 
+/// The consumer of a channel's direct replies.
+pub(super) struct ReplyConsumer {
+    pub(super) tag: Arc<str>,
+    pub(super) address: u64,
+    /// The routing key for replies.
+    pub(super) name: Arc<str>,
+}
+
 impl Shared {
     fn source(&self, queue: Arc<str>, no_ack: bool) -> Result<Source, Exception> {
         let name = self.context.name(queue);

@@ -10,6 +10,7 @@ use model::BrokerId;
 use push_queue::Message;
 
 use super::close::Phase;
+use super::consume::ReplyConsumer;
 use super::{Channel, Shared};
 use crate::codec::Response;
 use crate::exception::{Code, Exception};
@@ -18,14 +19,6 @@ use crate::record::{Content, Stored};
 
 /// The name of the pseudo-queue for direct replies.
 pub(crate) const REPLY_QUEUE: &str = "amq.rabbitmq.reply-to";
-
-/// The consumer of a channel's direct replies.
-pub(super) struct ReplyConsumer {
-    pub(super) tag: Arc<str>,
-    address: u64,
-    /// The routing key for replies.
-    name: Arc<str>,
-}
 
 impl Channel {
     pub(super) fn consume_replies(

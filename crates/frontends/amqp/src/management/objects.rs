@@ -28,7 +28,7 @@ pub(crate) fn live_queue(definition: &QueueDefinition, topic: Option<String>, re
     if let Some(report @ QueueReport { broker, stats, .. }) = report {
         object["node"] = node(*broker).into();
         object["consumers"] = stats.consumers.into();
-        object["messages"] = (stats.ready + stats.held + stats.dead).into();
+        object["messages"] = stats.messages().into();
         object["messages_dlx"] = stats.dead.into();
         object["messages_ready"] = stats.ready.into();
         object["messages_unacknowledged"] = stats.held.into();

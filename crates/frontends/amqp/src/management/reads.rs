@@ -178,7 +178,7 @@ impl View {
             "product_version": env!("CARGO_PKG_VERSION"),
             "cluster_name": self.cluster.cluster_id(),
             "message_stats": objects::message_stats(&queues),
-            "queue_totals": { "messages": ready + held + sum(|it| it.stats.dead), "messages_ready": ready, "messages_unacknowledged": held },
+            "queue_totals": { "messages": sum(|it| it.stats.messages()), "messages_ready": ready, "messages_unacknowledged": held },
             "object_totals": {
                 "queues": queues.len(),
                 "exchanges": self.exchanges(None).len(),

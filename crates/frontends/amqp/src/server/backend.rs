@@ -11,7 +11,7 @@ use controller::{AMQP_VERSION, SubmitError};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use model::BrokerId;
-use partitions::source_of;
+use node::source_of;
 use push_queue::{ConsumerId, QueueId};
 use queues::{DefinitionError, LeaseEpoch, Unavailable, relay_id};
 use security::{Operation, QuotaKind, ResourceType};

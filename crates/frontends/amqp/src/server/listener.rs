@@ -5,12 +5,13 @@ use std::sync::Arc;
 
 use access::Accepted;
 use config::{BrokerConfig, HostPort};
+use model::Stream;
 use node::{StartError, bind_sockets};
 use tokio::net::TcpListener;
 
+use crate::Code;
 use crate::server::backend::Connection;
 use crate::server::front_end::Amqp;
-use crate::{Code, Stream};
 
 /// The bound AMQP port, before connections are accepted.
 pub struct AmqpPort {
@@ -83,7 +84,8 @@ impl Amqp {
             match Box::pin(accepted.encrypt(stream)).await {
                 Ok(encrypted) => stream = Box::new(encrypted),
                 Err(err) => {
-                    return accepted.log_rejection(&format!("TLS failed with a client, which must use amqps://: {err}"));
+                    return accepted
+                        .log_rejection(&format!("TLS failed with a client, which must use amqps://: {err}"));
                 }
             }
         }

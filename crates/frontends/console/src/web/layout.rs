@@ -3,11 +3,9 @@
 use std::sync::LazyLock;
 
 use client::murmur2;
+use http_common::{Failure, RequestContext, Session};
 use maud::{DOCTYPE, Markup, html};
 
-use crate::shared::context::RequestContext;
-use crate::shared::failure::Failure;
-use crate::shared::sessions::Session;
 use crate::web::urls::with_relative_links;
 
 pub(crate) const STYLES: &str = include_str!("assets/console.css");
@@ -40,7 +38,7 @@ const NAVIGATION: [(&str, &str); 12] = [
 /// Returns a whole page.
 pub(crate) fn render(context: &RequestContext, title: &str, content: &Markup) -> String {
     let login = context.user.as_deref().map(|user| (user, context.token.as_str()));
-    page(&context.address, title, &html! { (navigation(&context.address, login)) main #main { (content) } })
+    page(&context.url, title, &html! { (navigation(&context.url, login)) main #main { (content) } })
 }
 
 /// Returns the navigation of the page at `url`. `login` is the user's name and CSRF token.
@@ -138,9 +136,9 @@ fn page(url: &str, title: &str, content: &Markup) -> String {
 
 /// Returns a message as a sentence: with a capital letter and a full stop.
 pub(crate) fn sentence(message: &str) -> String {
-    let mut letters = message.chars();
-    let first = letters.next().map(|first| first.to_uppercase().collect::<String>()).unwrap_or_default();
-    let rest = letters.as_str();
+    let mut chars = message.chars();
+    let first = chars.next().map(|first| first.to_uppercase().collect::<String>()).unwrap_or_default();
+    let rest = chars.as_str();
     let end = if message.ends_with(['.', '?', '!', '`']) { "" } else { "." };
     format!("{first}{rest}{end}")
 }

@@ -6,7 +6,7 @@ use controller::Rejection;
 use coordinator::GroupType;
 use coordinator::schema::{Key, encode_share_group};
 use model::{ErrorCode, PartitionId, TopicName};
-use partitions::is_queue;
+use node::is_queue;
 use push_queue::QueueId;
 use security::Operation::Read;
 use share::ShareState;

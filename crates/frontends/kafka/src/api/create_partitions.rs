@@ -11,7 +11,7 @@ use access::over_quota;
 use controller::placement::Planner;
 use controller::{ClusterImage, Growth, Rejection, TopicImage};
 use model::{BrokerId, ErrorCode, TopicName};
-use partitions::read_only_reason;
+use node::read_only_reason;
 use security::Operation::Alter;
 use wire::messages::create_partitions_request::CreatePartitionsTopic;
 use wire::messages::create_partitions_response::CreatePartitionsTopicResult;

@@ -4,7 +4,6 @@
 
 use std::collections::BTreeSet;
 
-use coordinator::{GroupType, Reply, Request};
 use model::ErrorCode;
 use security::Operation::Delete;
 use wire::messages::{DeletableGroupResult, DeleteGroupsRequest, DeleteGroupsResponse, GroupId};
@@ -12,7 +11,7 @@ use wire::messages::{DeletableGroupResult, DeleteGroupsRequest, DeleteGroupsResp
 use crate::guards::Access;
 use crate::guards::guard::Guard;
 use crate::request::context::Context;
-use crate::request::text::{string, text};
+use crate::request::text::text;
 
 pub(crate) fn guard(request: &mut DeleteGroupsRequest, access: &Access) -> Guard<DeleteGroupsResponse> {
     let right = |group: &GroupId| access.group(Delete, group);
@@ -28,47 +27,13 @@ pub(crate) async fn handle(context: Context, request: DeleteGroupsRequest) -> De
         if !seen.insert(group_id.clone()) {
             continue;
         }
-        if let Err(rejection) = context.broker.queues.check_not_part_of_queue(&group_id) {
-            let error_message = Some(text(rejection.message));
-            results.push(DeletableGroupResult { error_message, ..result(group_id, rejection.code) });
-            continue;
-        }
-        let error = delete(&context, string(&group_id)).await;
-        if error == ErrorCode::None {
-            context.client().log_change(|| format!("deleted group {}", group_id.as_str()));
-        }
-        results.push(result(group_id, error));
+        let deleted = context.broker.queues.delete_group(context.client(), &group_id).await;
+        let (error, message) = deleted.err().unwrap_or((ErrorCode::None, None));
+        results.push(DeletableGroupResult { error_message: message.map(text), ..result(group_id, error) });
     }
     DeleteGroupsResponse { throttle_time_ms: 0, results }
 }
 
 fn result(group_id: GroupId, error: ErrorCode) -> DeletableGroupResult {
     DeletableGroupResult { group_id, error_code: error.code(), error_message: None }
-}
-
-/// Deletes the stored offsets of a share group before the group itself. Otherwise a later group with the same name
-/// would continue there.
-async fn delete_share_offsets(context: &Context, group: &str) -> Result<(), ErrorCode> {
-    let known = context.broker.groups.describe_consumer_group(group).await?;
-    if known.is_none_or(|known| known.group_type != GroupType::Share || !known.members.is_empty()) {
-        return Ok(());
-    }
-    let states = context.broker.queues.share_states(group).await?;
-    context.broker.queues.remove_share_states(group, &states.into_iter().map(|(id, _)| id).collect::<Vec<_>>()).await
-}
-
-async fn delete(context: &Context, group: String) -> ErrorCode {
-    if group.is_empty() {
-        return ErrorCode::GroupIdNotFound; // no group has this name
-    }
-    if let Err(error) = delete_share_offsets(context, &group).await {
-        return error;
-    }
-    match context.broker.groups.ask_group_to_write(Request::DeleteGroup { group }).await {
-        Ok(Reply::DeleteGroup(error)) | Err(error) => error,
-        Ok(other) => {
-            tracing::error!(?other, "a coordinator returned the response to another request");
-            ErrorCode::UnknownServerError
-        }
-    }
 }

@@ -66,12 +66,7 @@ async fn delete(
     request: DeleteShareGroupOffsetsRequest,
 ) -> Result<Vec<DeleteShareGroupOffsetsResponseTopic>, Rejection> {
     let broker = &context.broker;
-    broker.queues.check_not_part_of_queue(&request.group_id)?;
-    // A group with members is its own error.
-    if !broker.queues.idle_share_group_exists(&request.group_id).await? {
-        let reason = format!("Group {} not found.", request.group_id.as_str());
-        return Err(Rejection::new(ErrorCode::GroupIdNotFound, reason));
-    }
+    let deletion = broker.queues.begin_deletion(&request.group_id).await?;
     let states = broker.queues.share_states(&request.group_id).await?;
     let image = broker.image();
     let mut deleted: Vec<PartitionId> = Vec::new();
@@ -88,6 +83,6 @@ async fn delete(
             Some(_) => result(requested.topic_name, topic, ErrorCode::None, None),
         });
     }
-    broker.queues.remove_share_states(&request.group_id, &deleted).await?;
+    deletion.remove_states(&deleted).await?;
     Ok(topics)
 }

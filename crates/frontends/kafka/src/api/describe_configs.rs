@@ -11,7 +11,7 @@ use config::{
 };
 use controller::{ClusterImage, Rejection, Resource, Settings};
 use model::{BrokerId, ErrorCode, TopicName};
-use partitions::QUEUE_SOURCE;
+use node::QUEUE_SOURCE;
 use security::Operation::{Describe, DescribeConfigs};
 use settings::resource_type::{BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC};
 use wire::messages::describe_configs_request::DescribeConfigsResource;

@@ -12,7 +12,8 @@
 use std::collections::BTreeMap;
 
 use model::{ErrorCode, PartitionId};
-use partitions::{check_epoch, is_queue, log_error_code};
+use node::is_queue;
+use partitions::{check_epoch, log_error_code};
 use queues::{ClientTag, Viewer};
 use security::Operation::Describe;
 use security::ResourceType;

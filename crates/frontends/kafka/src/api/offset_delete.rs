@@ -63,7 +63,6 @@ async fn delete(context: &Context, request: DeleteOffsetsRequest) -> Result<Vec<
     if request.group.is_empty() {
         return Err(ErrorCode::InvalidGroupId);
     }
-    context.broker.queues.check_not_part_of_queue(&request.group).map_err(|rejection| rejection.code)?;
     match context.broker.groups.ask_group_to_write(Request::DeleteOffsets(request)).await? {
         Reply::DeleteOffsets(DeleteOffsetsReply { error: ErrorCode::None, topics }) => Ok(topics),
         Reply::DeleteOffsets(DeleteOffsetsReply { error, .. }) => Err(error),

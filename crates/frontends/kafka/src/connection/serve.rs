@@ -21,7 +21,7 @@ impl Kafka {
     }
 
     /// Serves a client that is connected by a stream other than a socket.
-    pub fn attach(self: &Arc<Self>, listener: &Arc<Listener>, address: SocketAddr, mut stream: Box<dyn peer::Stream>) {
+    pub fn attach(self: &Arc<Self>, listener: &Arc<Listener>, address: SocketAddr, mut stream: Box<dyn model::Stream>) {
         let Some(accepted) = self.broker.access.admit(listener, address) else { return };
         let (kafka, thread) = (self.clone(), ThreadAssignment::fixed());
         if listener.has_tls() {

@@ -7,8 +7,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use config::{BrokerConfig, HostPort};
-use controller::Endpoint;
+use config::BrokerConfig;
+use model::HostPort;
 use node::{Env, StartError, bind_sockets};
 use tokio::net::TcpListener;
 
@@ -21,7 +21,7 @@ pub struct Listener {
     /// The listener's name: `PLAINTEXT`, or as configured.
     pub name: String,
     /// The address that clients are told to connect to.
-    pub advertised: Endpoint,
+    pub advertised: HostPort,
     /// The local addresses that the listener is bound to.
     pub bound: Vec<SocketAddr>,
     /// The name in the audit log.
@@ -41,7 +41,7 @@ pub struct Listener {
 impl Listener {
     async fn new(
         configured: &config::Listener,
-        advertised: Endpoint,
+        advertised: HostPort,
         bound: Vec<SocketAddr>,
         env: &Env,
     ) -> Result<Self, StartError> {
@@ -104,7 +104,7 @@ impl Listener {
 
     /// Returns the advertised address as `host:port`.
     pub fn address(&self) -> String {
-        HostPort { host: self.advertised.host.clone(), port: self.advertised.port }.to_string()
+        self.advertised.to_string()
     }
 }
 
@@ -122,12 +122,11 @@ pub async fn bind_listener(configured: &config::Listener, backlog: u32, env: &En
     let bound: Vec<SocketAddr> = sockets.iter().filter_map(|socket| socket.local_addr().ok()).collect();
     let HostPort { host, port } = configured.advertised.clone();
     let port = if port == 0 { bound.first().map_or(0, SocketAddr::port) } else { port };
-    let listener = Listener::new(configured, Endpoint { host, port }, bound, env).await?;
+    let listener = Listener::new(configured, HostPort { host, port }, bound, env).await?;
     Ok(Bound { listener: Arc::new(listener), sockets })
 }
 
 /// Creates a listener that is advertised to clients, but not bound to any address.
 pub async fn unbound_listener(configured: &config::Listener, env: &Env) -> Result<Arc<Listener>, StartError> {
-    let HostPort { host, port } = configured.advertised.clone();
-    Ok(Arc::new(Listener::new(configured, Endpoint { host, port }, Vec::new(), env).await?))
+    Ok(Arc::new(Listener::new(configured, configured.advertised.clone(), Vec::new(), env).await?))
 }

@@ -34,10 +34,14 @@ const MAX_UNPACKED_BYTES: u64 = 4 * 1024 * 1024;
 /// The client that pushes metrics, as it describes itself.
 #[derive(Clone, Debug)]
 pub struct Client {
-    pub(crate) id: String,
-    pub(crate) software_name: String,
-    pub(crate) software_version: String,
-    pub(crate) address: SocketAddr,
+    /// `client.id`.
+    pub id: String,
+    /// The name of its library.
+    pub software_name: String,
+    /// The version of its library.
+    pub software_version: String,
+    /// Its address.
+    pub address: SocketAddr,
 }
 
 /// The last metrics that a client pushed.
@@ -57,11 +61,16 @@ pub struct PushedMetrics {
 
 /// The content of a PushTelemetry request.
 pub struct Push {
-    pub(crate) instance: Uuid,
-    pub(crate) subscription: i32,
-    pub(crate) is_last: bool,
-    pub(crate) compression: i8,
-    pub(crate) metrics: Bytes,
+    /// The id of the client's process.
+    pub instance: Uuid,
+    /// The id of the subscription that the client knows.
+    pub subscription: i32,
+    /// True if the client is shutting down.
+    pub is_last: bool,
+    /// Kafka's number of the codec that compresses `metrics`.
+    pub compression: i8,
+    /// The metrics.
+    pub metrics: Bytes,
 }
 
 /// The state of all clients that push metrics, and their subscriptions.
@@ -145,7 +154,7 @@ impl Telemetry {
     }
 
     /// Returns the last push of each client that is still kept.
-    pub(crate) fn pushed(&self) -> Vec<PushedMetrics> {
+    pub fn pushed(&self) -> Vec<PushedMetrics> {
         self.lock().instances.pushed()
     }
 

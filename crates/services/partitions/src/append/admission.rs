@@ -10,7 +10,7 @@ use bytes::Bytes;
 use controller::{ClusterImage, TopicImage};
 use coordinator::Producer;
 use model::{ErrorCode, TopicId};
-use node::Replica;
+use node::{Replica, read_only_reason, source_of};
 use record::{BatchHeader, Recompression};
 use security::{Operation, ResourceType};
 use shard::{Partition, Shard};
@@ -19,7 +19,6 @@ use crate::append::rejected::Rejected;
 use crate::append::schemas::NeedsSchema;
 use crate::append::validation::check_batch;
 use crate::service::Partitions;
-use crate::topic_kinds::{read_only_reason, source_of};
 
 /// A topic, as a client names it.
 #[derive(Clone, Copy)]

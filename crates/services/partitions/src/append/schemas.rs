@@ -153,16 +153,12 @@ impl Partitions {
             })?;
             self.failed_reads.remove(partition, known.next);
             let before = known.next;
-            for bytes in &batches {
-                let mut rest: &[u8] = bytes;
-                while let Ok((batch, behind)) = BatchView::split_first(rest) {
-                    rest = behind;
-                    let next = batch.last_offset().saturating_add(1);
-                    if next > known.next && !batch.attributes().is_control() {
-                        apply(&mut known.registry, &batch);
-                    }
-                    known.next = next.max(known.next);
+            for batch in batches.iter().flat_map(|bytes| BatchView::all(bytes)) {
+                let next = batch.last_offset().saturating_add(1);
+                if next > known.next && !batch.attributes().is_control() {
+                    apply(&mut known.registry, &batch);
                 }
+                known.next = next.max(known.next);
             }
             if known.next == before {
                 break; // the last records were compacted away

@@ -17,7 +17,8 @@ use shard::entry::{AdvanceStart, LogStart};
 use share::Verdict;
 use tokio::time::Instant;
 
-use crate::lanes::lane::{Delivery, Lane};
+use crate::lanes::deliveries::Delivery;
+use crate::lanes::lane::Lane;
 use crate::lanes::reference::ClientTag;
 use crate::lanes::source::Order;
 use crate::service::Queues;

@@ -10,7 +10,8 @@ use controller::{ClusterImage, TopicImage};
 use disk::Chunk;
 use futures::future::{BoxFuture, FutureExt, select_all};
 use model::{ErrorCode, PartitionId, TopicId};
-use partitions::{PartitionRead, Read, Reader, is_queue, read_once, source_of};
+use node::{is_queue, source_of};
+use partitions::{PartitionRead, Read, Reader, read_once};
 use shard::Wait;
 use tokio::time::{Instant, timeout_at};
 

@@ -6,20 +6,9 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, MutexGuard};
 
 use controller::TopicImage;
-use log::{LogError, ReadRange};
-use model::ErrorCode;
-use node::LedPartition;
-use partitions::source_of;
-use record::{BatchView, MAX_DECOMPRESSED_BATCH_BYTES, Records};
-use share::Verdict;
+use node::{LedPartition, source_of};
 use tokio::sync::{Mutex, Notify};
 use tokio::time::Instant;
-
-use crate::lanes::reference::{ClientTag, Reference};
-use crate::service::Queues;
-
-/// The maximum number of bytes of references that are read at once.
-const READ_BYTES: usize = 1 << 20;
 
 /// A lane at its leader.
 pub(super) struct Lane {
@@ -46,22 +35,6 @@ pub(super) struct Held {
     pub(super) connection: Option<u64>,
     /// The lane offset of each record, and the time at which its lock expires.
     pub(super) records: VecDeque<(i64, Instant)>,
-}
-
-/// A reference in a lane's log.
-pub(super) struct Delivery {
-    /// The lane offset.
-    pub(super) offset: i64,
-    reference: Reference,
-    /// The client that fetched the record, if the log says so.
-    client: Option<ClientTag>,
-}
-
-impl Delivery {
-    /// Returns false if another client is known to have fetched the record.
-    pub(super) fn may_be_acknowledged_by(&self, committer: Option<ClientTag>) -> bool {
-        self.client.zip(committer).is_none_or(|(fetcher, committer)| fetcher == committer)
-    }
 }
 
 impl Held {
@@ -100,64 +73,7 @@ impl Lane {
         self.acknowledged.load(Ordering::Acquire).max(self.partition.log.log_start())
     }
 
-    pub fn held(&self) -> MutexGuard<'_, Held> {
+    pub(crate) fn held(&self) -> MutexGuard<'_, Held> {
         self.held.lock()
-    }
-
-    /// Applies a verdict to delivered records.
-    pub(super) async fn settle(
-        &self,
-        service: &Arc<Queues>,
-        deliveries: &[Delivery],
-        verdict: Verdict,
-    ) -> Result<(), ErrorCode> {
-        let references: Vec<Reference> = deliveries.iter().map(|delivery| delivery.reference).collect();
-        service.settle(&self.queue, &self.member, &references, verdict).await
-    }
-
-    /// Reads the references in a range of lane offsets. Omits records that were released before the consumer got later
-    /// ones, because a commit of a later offset must not acknowledge them.
-    pub async fn deliveries(&self, service: &Queues, from: i64, to: i64) -> Result<Vec<Delivery>, ErrorCode> {
-        let mut kept: Vec<Delivery> = Vec::new();
-        let mut next = from;
-        while next < to {
-            // Retention may delete the oldest references at any time.
-            let range = ReadRange { from: next, to, max_bytes: READ_BYTES as u64, min_one_batch: true, may_wait: true };
-            let read = match self.partition.log.read_range(&range) {
-                Err(LogError::OffsetOutOfRange { start, .. }) if next < start => {
-                    next = start;
-                    continue;
-                }
-                read => {
-                    read.map_err(|err| service.partitions.report_failed_read(&self.partition.replica, next, &err))?
-                }
-            };
-            service.partitions.failed_reads.remove(self.partition.id, next);
-            let before = next;
-            for batch in read.iter().flat_map(|bytes| BatchView::all(bytes)) {
-                next = batch.head().last_offset() + 1;
-                let mut client = None;
-                for record in &Records::of(&batch, MAX_DECOMPRESSED_BATCH_BYTES).map_err(|err| err.code())? {
-                    let record = record.map_err(|err| err.code())?;
-                    client = client.or_else(|| ClientTag::decode(&record));
-                    if !(from..to).contains(&record.offset) {
-                        continue;
-                    }
-                    // A key holds the consumer's fetch offset at that time. All earlier references at or after that
-                    // offset were released.
-                    let position = record.key.and_then(|key| Some(i64::from_be_bytes(key.try_into().ok()?)));
-                    if let Some(position) = position {
-                        kept.truncate(kept.partition_point(|delivery| delivery.offset < position));
-                    }
-                    if let Some(reference) = record.value.and_then(Reference::decode) {
-                        kept.push(Delivery { offset: record.offset, reference, client });
-                    }
-                }
-            }
-            if next == before {
-                return Err(ErrorCode::UnknownServerError); // nothing may count as done that was not read
-            }
-        }
-        Ok(kept)
     }
 }

@@ -14,6 +14,7 @@
 //! | module | job |
 //! |---|---|
 //! | `lane`, `deliver`, `commit` | one partition of a queue; delivering and acknowledging its records |
+//! | `deliveries` | reads from a lane's log which records it has delivered |
 //! | `fetch` | answers fetch requests for lanes |
 //! | `prefetch` | limits the records that one consumer holds across all its lanes |
 //! | `source` | asks the leaders of the source topic to acquire, acknowledge or release records |
@@ -23,6 +24,7 @@
 
 pub(crate) mod commit;
 pub(crate) mod deliver;
+pub(crate) mod deliveries;
 pub(crate) mod fetch;
 pub(crate) mod lane;
 pub(crate) mod prefetch;
@@ -39,7 +41,7 @@ use arc_swap::ArcSwap;
 use controller::ClusterImage;
 use lane::Lane;
 use model::{Mutex, PartitionId};
-use partitions::is_queue;
+use node::is_queue;
 
 /// The lanes that this broker leads.
 #[derive(Default)]

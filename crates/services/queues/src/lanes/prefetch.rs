@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use access::Client;
 use model::PartitionId;
-use partitions::prefetch_of;
+use node::prefetch_of;
 use tokio::time::Instant;
 
 use crate::lanes::lane::Lane;

@@ -7,8 +7,7 @@ use std::time::Duration;
 
 use futures::future::{join_all, select_all};
 use model::{BrokerId, ErrorCode, PartitionId};
-use node::{ByLeader, Outcome, PeerRequest, kinds};
-use partitions::source_of;
+use node::{ByLeader, Outcome, PeerRequest, kinds, source_of};
 use peer::BoxFuture;
 use serde::{Deserialize, Serialize};
 use shard::Wait;
@@ -23,7 +22,7 @@ use crate::shares::workers::Worker;
 
 /// The maximum time to wait for records at another broker. Afterwards, the lane looks up the leaders of the source
 /// topic again.
-const MAX_WAIT: Duration = Duration::from_secs(2);
+pub(crate) const MAX_WAIT: Duration = Duration::from_secs(2);
 
 /// The backoff after a request to a leader has failed.
 pub(super) const RETRY_BACKOFF: Duration = Duration::from_millis(100);

@@ -9,7 +9,7 @@ use amqp_routing::{Change, ChangeError, Definition, Destination, QueueDefinition
 use backup_sync::Unconfirmed;
 use controller::{Layout, SubmitError, TopicImage, TopicSpec};
 use model::{ErrorCode, TopicName};
-use partitions::is_queue;
+use node::is_queue;
 use security::{Operation, ResourceType};
 use tokio::time::sleep;
 
@@ -170,6 +170,6 @@ impl Queues {
     }
 }
 
-pub fn declare(queue: QueueDefinition) -> Change {
+fn declare(queue: QueueDefinition) -> Change {
     Change::Declare(Definition::Queue(Arc::new(queue)))
 }

@@ -37,7 +37,7 @@ impl Lease {
         self.renewed_ms.fetch_max(now_ms, Ordering::SeqCst);
     }
 
-    pub fn epoch(&self) -> LeaseEpoch {
+    pub(crate) fn epoch(&self) -> LeaseEpoch {
         LeaseEpoch(self.epoch.load(Ordering::SeqCst))
     }
 

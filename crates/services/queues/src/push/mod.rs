@@ -6,11 +6,11 @@
 //! | module | job |
 //! |---|---|
 //! | `definitions` | creates queues, and changes exchanges and bindings for a client |
-//! | `owner` | the task of one queue |
+//! | `tasks`, `owner` | starts the task of a queue; that task |
 //! | `log`, `progress` | a durable queue's messages; its progress in `__share_group_state` |
 //! | `meter` | the figures and rates of a queue |
 //! | `dead_letters` | forwards discarded messages to other queues |
-//! | `transport` | ordered delivery of commands and events between brokers |
+//! | `transport`, `streams` | ordered delivery of commands and events between brokers; their buffers |
 //! | `lease` | detects that this broker was paused for so long that the others may have given up on it |
 //! | `presence` | decides which brokers are gone, and whether this one is isolated |
 //! | `supervisor` | starts and ends the tasks of queues, and deletes abandoned queues |
@@ -27,7 +27,9 @@ pub(crate) mod presence;
 pub(crate) mod progress;
 pub(crate) mod relay;
 pub(crate) mod share_view;
+pub(crate) mod streams;
 pub(crate) mod supervisor;
+pub(crate) mod tasks;
 pub(crate) mod transport;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,19 +37,17 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use amqp_routing::{QueueDefinition, Storage, Topology};
-use controller::TopicImage;
+use amqp_routing::{QueueDefinition, Topology};
+use controller::{ClusterImage, TopicImage};
 use meter::Meter;
-use model::{Mutex, RwLock, TopicId};
-use node::Env;
-use owner::Input;
-use push_queue::{Client, Command, DeadLetter, Envelope, Event, Message, QueueId, Transport};
+use model::{BrokerId, Mutex, RwLock, TopicId};
+use node::{Env, source_of};
+use push_queue::{Client, Command, DeadLetter, Message, QueueId, Transport};
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::{Instant, timeout};
-use transport::Streams;
 
 use crate::push::lease::Lease;
-use crate::service::Queues;
+use crate::push::streams::Streams;
 
 /// The maximum time that a stop waits for connections to release their messages, and then for queues to store their
 /// progress.
@@ -98,12 +98,6 @@ struct Owned {
     meter: Mutex<Option<Meter>>,
     /// The first unfinished offset in the stored progress.
     stored_start: AtomicI64,
-}
-
-/// The work of a queue's task.
-enum Job {
-    Own(Arc<QueueDefinition>),
-    Relay(Arc<TopicImage>),
 }
 
 impl PushQueues {
@@ -171,76 +165,31 @@ impl PushQueues {
     }
 }
 
-impl Queues {
-    /// Starts a task on the thread that serves queues and their clients best: that of the Raft groups, if they share one.
-    pub fn spawn_for_queues(&self, task: model::BoxFuture) {
-        match self.workers.shared() {
-            Some(shared) => drop(model::spawn_in(&shared, task)),
-            None => drop(model::spawn(task)),
-        }
-    }
+/// An input of a queue's task.
+pub(super) enum Input {
+    /// A command, with its gateway and session.
+    Command(BrokerId, u64, Command),
+    /// This broker is gone.
+    Lose(BrokerId),
+    /// The queue may have been deleted, or have another leader.
+    Check,
+    /// This broker stops.
+    Stop,
+}
 
-    /// Returns true if this broker should run a queue.
-    fn should_own(&self, queue: &QueueDefinition) -> bool {
-        let Some(id) = queue.partition() else {
-            return queue.storage == Storage::Memory { broker: self.id(), process: self.push.process };
-        };
-        let shard = self.image().partition(id).map(|place| place.shard);
-        let shards = self.shards.load();
-        shard.and_then(|shard| shards.get(&shard)?.leading_term(self.id())).is_some()
-    }
+/// The pause before a broker is asked again.
+const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 
-    /// Returns a queue that this broker owns, and starts its task if there is none.
-    fn owned_queue(self: &Arc<Self>, id: QueueId) -> Option<Arc<Owned>> {
-        if let Some(owned) = self.push.owned.read().get(&id) {
-            return Some(owned.clone());
-        }
-        let is_stopping = *self.push.unavailable.borrow() == Some(Unavailable::Stopping);
-        let image = Some(self.image()).filter(|_| !is_stopping)?;
-        let job = match image.topology().queue_by_id(id) {
-            Some(queue) => self.should_own(queue).then(|| Job::Own(queue.clone()))?,
-            None => Job::Relay(relay::relayed(&image, id)?.clone()),
-        };
-        let start = || {
-            let (mailbox, inputs) = mpsc::unbounded_channel();
-            let owned = Arc::new(Owned { mailbox, meter: Mutex::default(), stored_start: AtomicI64::new(0) });
-            self.spawn_for_queues(Box::pin(self.clone().run_queue(id, job, owned.clone(), inputs)));
-            owned
-        };
-        Some(self.push.owned.write().entry(id).or_insert_with(start).clone())
-    }
+/// The bit that distinguishes the id of a relay from the index of a controller's command.
+const RELAY_BIT: u64 = 1 << 63;
 
-    async fn run_queue(
-        self: Arc<Self>,
-        id: QueueId,
-        job: Job,
-        owned: Arc<Owned>,
-        mut inputs: mpsc::UnboundedReceiver<Input>,
-    ) {
-        let work = async {
-            match job {
-                Job::Own(queue) => owner::run(self.clone(), queue, owned, &mut inputs).await,
-                Job::Relay(topic) => Box::pin(relay::run(self.clone(), topic, &mut inputs)).await,
-            }
-        };
-        tokio::select! {
-            biased;
-            () = work => {}
-            () = self.stop.requested() => {}
-        }
-        self.push.owned.write().remove(&id);
-        self.push.needs_scan.store(true, Ordering::Relaxed);
-        inputs.close();
-        while let Some(input) = inputs.recv().await {
-            if let Input::Command(gateway, session, Command::Attach { .. }) = input {
-                self.send_envelope(gateway, Envelope::Event(id, session, Event::Detached));
-            }
-        }
-    }
+/// Returns the id under which clients use the queue with this topic.
+pub fn relay_id(topic: TopicId) -> QueueId {
+    QueueId(topic.0.as_u64_pair().1 | RELAY_BIT)
+}
 
-    /// Returns the offset up to which retention may delete a topic's records, if the topic belongs to a queue.
-    pub fn retention_limit(&self, topic: TopicId) -> Option<i64> {
-        let id = self.image().topology().queue_of_topic(topic)?.id;
-        Some(self.push.owned.read().get(&id).map_or(0, |owned| owned.stored_start.load(Ordering::Relaxed)))
-    }
+/// Returns the queue that an id stands for, if it is that of a relay.
+fn relayed(image: &ClusterImage, id: QueueId) -> Option<&Arc<TopicImage>> {
+    (id.0 & RELAY_BIT != 0).then_some(())?;
+    image.topics().find(|topic| relay_id(topic.id) == id && source_of(topic).is_some())
 }

@@ -10,19 +10,18 @@ use std::time::Duration;
 use amqp_routing::{Change, QueueDefinition, Storage};
 use futures::FutureExt;
 use futures::future::{BoxFuture, OptionFuture};
-use model::{BrokerId, ErrorCode};
+use model::ErrorCode;
 use node::LedPartition;
 use partitions::wait_for_disk;
-use push_queue::{Batch, Command, DeadLetter, Envelope, Event, Queue, QueueError, Snapshot};
+use push_queue::{Batch, DeadLetter, Envelope, Event, Queue, QueueError, Snapshot};
 use shard::Wait;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::push::dead_letters::Failed;
 use crate::push::log::AppendError;
-use crate::push::presence::RETRY_BACKOFF;
 use crate::push::progress::StoredProgress;
-use crate::push::{Owned, dead_letters};
+use crate::push::{Input, Owned, RETRY_BACKOFF, dead_letters};
 use crate::service::Queues;
 
 /// The maximum number of batches that are being appended. Messages gather for the next batch meanwhile.
@@ -40,18 +39,6 @@ const MAX_SLEEP_MS: i64 = 60_000;
 
 /// The maximum time that an ending task waits for its writes.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// An input of a queue's task.
-pub(super) enum Input {
-    /// A command, with its gateway and session.
-    Command(BrokerId, u64, Command),
-    /// This broker is gone.
-    Lose(BrokerId),
-    /// The queue may have been deleted, or have another leader.
-    Check,
-    /// This broker stops.
-    Stop,
-}
 
 struct Owner {
     service: Arc<Queues>,

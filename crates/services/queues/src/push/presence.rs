@@ -13,8 +13,8 @@ use model::{BrokerId, RaftGroupId};
 use node::kinds;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::push::Unavailable;
 use crate::push::lease::LeaseEpoch;
+use crate::push::{RETRY_BACKOFF, Unavailable};
 use crate::service::Queues;
 
 const ISOLATED_AFTER: Duration = Duration::from_secs(3);
@@ -22,9 +22,6 @@ const GONE_AFTER: Duration = Duration::from_secs(5);
 
 /// The maximum wait for a broker that is connected, but does not apply changes.
 const SPREAD_TIMEOUT: Duration = Duration::from_secs(7);
-
-/// The pause before a broker is asked again.
-pub(super) const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 
 impl Queues {
     /// Returns true if another broker is dead, or must have closed its connections by now.

@@ -1,4 +1,4 @@
-//! Lets this broker's AMQP clients consume a queue for Kafka clients (the module `queues`).
+//! Lets this broker's AMQP clients consume a queue for Kafka clients (the module `lanes`).
 //!
 //! Each consumer is a member of the queue's share group, as a lane is, and so is each `basic.get`. A member locks only as
 //! many records as it has credit for, and gets them immediately. Nothing else is stored, and the group's rules apply.
@@ -8,43 +8,25 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use controller::{ClusterImage, TopicImage};
+use controller::TopicImage;
 use futures::future::join_all;
-use model::TopicId;
-use partitions::source_of;
+use node::source_of;
 use push_queue::{Command, Consumer, ConsumerId, Delivery, Envelope, Event, QueueError, QueueId, Reply, Request};
 use share::Verdict;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{Instant, sleep};
 
 use crate::lanes::reference::Reference;
-use crate::push::owner::Input;
-use crate::push::presence::RETRY_BACKOFF;
+use crate::lanes::source::MAX_WAIT;
+use crate::push::{Input, RETRY_BACKOFF, relay_id, relayed};
 use crate::service::Queues;
 use crate::shares::workers::Worker;
-
-/// The bit that distinguishes the id of a relay from the index of a controller's command.
-const RELAY_BIT: u64 = 1 << 63;
 
 /// The maximum number of records to take, and of inputs to process, at a time.
 const MAX_BATCH: usize = 500;
 
 /// The time for which a verdict is sent again. A record without one is delivered again when its lock expires.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// The longest wait for records, after which the leaders are asked again.
-const MAX_WAIT: Duration = Duration::from_secs(2);
-
-/// Returns the id under which clients use the queue with this topic.
-pub fn relay_id(topic: TopicId) -> QueueId {
-    QueueId(topic.0.as_u64_pair().1 | RELAY_BIT)
-}
-
-/// Returns the queue that an id stands for, if it is that of a relay.
-pub(super) fn relayed(image: &ClusterImage, id: QueueId) -> Option<&Arc<TopicImage>> {
-    (id.0 & RELAY_BIT != 0).then_some(())?;
-    image.topics().find(|topic| relay_id(topic.id) == id && source_of(topic).is_some())
-}
 
 /// The owner of a queue for its only gateway, which is this broker.
 struct Relay {

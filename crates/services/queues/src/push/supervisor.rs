@@ -14,7 +14,7 @@ use model::{BrokerId, RaftGroupId};
 use push_queue::QueueId;
 use tokio::time::sleep;
 
-use crate::push::owner::Input;
+use crate::push::Input;
 use crate::service::Queues;
 
 /// The interval of all checks. It adds to the time of a failover.

@@ -3,31 +3,19 @@
 //! Each broker has one stream to each other broker, with one numbered batch in flight. It repeats the batch until the
 //! receiver confirms it, or is gone. Credits and the limits of connections bound the length of a stream.
 
-use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Weak};
 
 use amqp_routing::Storage;
 use backup_sync::Unconfirmed;
-use model::{BrokerId, Mutex};
+use model::BrokerId;
 use node::{PeerRequest, encode, kinds};
 use peer::BoxFuture;
-use push_queue::{Command, Envelope, Event, QueueError, QueueId, Reply, Transport};
+use push_queue::{Envelope, Event, QueueError, QueueId, Transport};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
-use crate::push::owner::Input;
-use crate::push::presence::RETRY_BACKOFF;
-use crate::push::relay::relayed;
+use crate::push::{Input, RETRY_BACKOFF, relayed};
 use crate::service::Queues;
-
-/// The size above which no further envelope is added to a batch.
-const BATCH_BYTES: usize = 1 << 20;
-
-/// Direct messages have no credits, so they are dropped while a stream has this many bytes.
-const MAX_BYTES_FOR_DIRECT: usize = 64 << 20;
-
-/// The estimated size of an envelope without its message.
-const ENVELOPE_BYTES: usize = 64;
 
 /// A batch of a stream.
 #[derive(Serialize, Deserialize)]
@@ -38,84 +26,16 @@ pub(crate) struct Envelopes {
     envelopes: Vec<Envelope>,
 }
 
-/// The streams to and from other brokers.
-#[derive(Default)]
-pub(super) struct Streams {
-    outgoing: Mutex<BTreeMap<BrokerId, Outgoing>>,
-    /// The process and the number of the last batch from each broker.
-    received: Mutex<BTreeMap<BrokerId, (u64, u64)>>,
-}
-
-#[derive(Default)]
-struct Outgoing {
-    envelopes: VecDeque<Envelope>,
-    bytes: usize,
-    /// The number of the batch in flight. A change tells the task to abandon that batch.
-    number: u64,
-    has_task: bool,
-}
-
-impl Streams {
-    /// Discards what was not sent to a broker that is gone.
-    pub(super) fn clear(&self, to: BrokerId) {
-        if let Some(stream) = self.outgoing.lock().get_mut(&to) {
-            *stream = Outgoing { number: stream.number + 1, has_task: stream.has_task, ..Outgoing::default() };
-        }
-    }
-
-    /// Returns the next batch with its number. Without one, the stream's task must end.
-    fn next_batch(&self, to: BrokerId) -> Option<(u64, Vec<Envelope>)> {
-        let mut outgoing = self.outgoing.lock();
-        let stream = outgoing.get_mut(&to)?;
-        let mut batch = Vec::new();
-        let mut bytes = 0;
-        while let Some(envelope) = stream.envelopes.pop_front_if(|_| bytes < BATCH_BYTES) {
-            bytes += size_of_envelope(&envelope);
-            batch.push(envelope);
-        }
-        (stream.bytes, stream.number, stream.has_task) = (stream.bytes - bytes, stream.number + 1, bytes > 0);
-        stream.has_task.then_some((stream.number, batch))
-    }
-
-    fn is_in_flight(&self, to: BrokerId, number: u64) -> bool {
-        self.outgoing.lock().get(&to).is_some_and(|stream| stream.number == number)
-    }
-}
-
-fn size_of_envelope(envelope: &Envelope) -> usize {
-    let content = match envelope {
-        Envelope::Command(_, _, Command::Publish { message, .. }) | Envelope::Direct(_, message) => {
-            message.size_bytes()
-        }
-        Envelope::Event(_, _, Event::Deliver { delivery, .. })
-        | Envelope::Event(_, _, Event::Reply { result: Ok(Reply { delivery: Some(delivery), .. }), .. }) => {
-            delivery.message.size_bytes()
-        }
-        Envelope::Command(_, _, Command::Attach { held: offsets, .. } | Command::Settle { offsets, .. }) => {
-            size_of_val(&offsets[..])
-        }
-        _ => 0,
-    };
-    ENVELOPE_BYTES + content
-}
-
 impl Queues {
     /// Sends an envelope. Returns false if it is a command for a queue that this broker does not run.
     pub(super) fn send_envelope(self: &Arc<Self>, to: BrokerId, envelope: Envelope) -> bool {
         if to == self.id() {
             return self.take_envelope(to, envelope);
         }
-        let is_direct = matches!(envelope, Envelope::Direct(..));
-        if is_direct && self.is_gone(to) {
+        if matches!(envelope, Envelope::Direct(..)) && self.is_gone(to) {
             return true;
         }
-        let mut outgoing = self.push.streams.outgoing.lock();
-        let stream = outgoing.entry(to).or_default();
-        if !is_direct || stream.bytes < MAX_BYTES_FOR_DIRECT {
-            stream.bytes += size_of_envelope(&envelope);
-            stream.envelopes.push_back(envelope);
-        }
-        if !std::mem::replace(&mut stream.has_task, true) {
+        if self.push.streams.push(to, envelope) {
             model::spawn(self.clone().send_batches(to));
         }
         true

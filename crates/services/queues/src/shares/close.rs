@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use model::{BrokerId, ErrorCode, PartitionId};
+use model::{BrokerId, PartitionId};
 use node::{PeerRequest, kinds};
 use peer::BoxFuture;
 use serde::{Deserialize, Serialize};
@@ -48,15 +48,6 @@ impl Queues {
             }
         });
         join_all(told).await;
-    }
-
-    /// Removes the states that a group without members has in some partitions. The group must not be
-    /// [part of a queue](Queues::check_not_part_of_queue).
-    pub async fn remove_share_states(self: &Arc<Self>, group: &str, of: &[PartitionId]) -> Result<(), ErrorCode> {
-        self.close_shares(group, of.iter().copied()).await;
-        self.put_share_states(group, of.iter().map(|id| (*id, None))).await?;
-        self.close_shares(group, of.iter().copied()).await;
-        Ok(())
     }
 
     async fn close_shares_here(&self, group: &str) {

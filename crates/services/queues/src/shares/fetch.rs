@@ -18,19 +18,19 @@ use crate::shares::workers::Worker;
 /// A member's request for records.
 pub struct ShareFetch {
     /// The partitions, in the order in which to read them.
-    pub(crate) partitions: Vec<PartitionId>,
+    pub partitions: Vec<PartitionId>,
     /// The limit for the size of all records. The first batch may be larger.
     pub max_bytes: usize,
     /// The limit for the number of records.
-    pub(crate) max_records: i64,
+    pub max_records: i64,
     /// True if the member gets all records of a batch, even if they are more than `max_records`.
-    pub(crate) whole_batches: bool,
+    pub whole_batches: bool,
     /// The end of the wait for records.
-    pub(crate) deadline: Instant,
+    pub deadline: Instant,
     /// The client behind the member.
-    pub(crate) worker: Worker,
+    pub worker: Worker,
     /// The signal that the member has closed the connection. `None` if the caller watches the connection itself.
-    pub(crate) disconnected: Option<Arc<Stop>>,
+    pub disconnected: Option<Arc<Stop>>,
 }
 
 impl ShareFetch {

@@ -20,6 +20,7 @@
 //! | `settings`, `check` | the settings of a group; checks of requests |
 //! | `describe` | counts a group's records by state, and lists which member holds which records |
 //! | `workers` | the client id and host of each member |
+//! | `deletion` | deletes groups, and the offsets of share groups |
 //! | `close` | makes leaders forget a group that an administrator has changed |
 
 pub(crate) mod acknowledge;
@@ -27,6 +28,7 @@ pub(crate) mod acquire;
 pub(crate) mod check;
 pub(crate) mod close;
 pub(crate) mod dead_letters;
+pub(crate) mod deletion;
 pub(crate) mod describe;
 pub(crate) mod failures;
 pub(crate) mod fetch;

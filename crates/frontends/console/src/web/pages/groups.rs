@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use axum::extract::Query;
 use client::{GroupListing, OffsetAt, Topic, TopicPartition};
+use http_common::{Failure, HttpResult, RequestContext};
 use maud::{Markup, html};
 use serde::Serialize;
 
-use crate::shared::context::{HttpResult, RequestContext};
-use crate::shared::failure::Failure;
 use crate::web::format::{Listed, count, live, number, or_dash};
 use crate::web::health::cluster::missing_coordinators;
 use crate::web::layout::{notice, scope};
+use crate::web::respond::Respond;
 use crate::web::urls::part;
 
 #[derive(Serialize)]
@@ -119,7 +119,7 @@ fn view(groups: &Groups, listed: &Listed) -> Markup {
 fn topics(names: &[String]) -> Markup {
     const SHOWN: usize = 3;
     html! {
-        @for (place, name) in names.iter().take(SHOWN).enumerate() { @if place > 0 { ", " } (name) }
+        @for (index, name) in names.iter().take(SHOWN).enumerate() { @if index > 0 { ", " } (name) }
         @if names.len() > SHOWN { " and " (names.len() - SHOWN) " more" }
     }
 }

@@ -6,14 +6,13 @@ use std::time::Duration;
 use admin::ClusterState;
 use axum::Extension;
 use client::{Client, LogDir, OffsetAt, Topic};
+use http_common::{Failure, HttpResult, RequestContext};
 use maud::{Markup, html};
 use serde::Serialize;
 use tokio::time::timeout;
 
 use super::groups;
 use super::topics::written_since;
-use crate::shared::context::{HttpResult, RequestContext};
-use crate::shared::failure::Failure;
 use crate::web::History;
 use crate::web::broker_history::BrokerSample;
 use crate::web::cache::ResponseCache;
@@ -22,6 +21,7 @@ use crate::web::health::cluster::ClusterHealth;
 use crate::web::health::{Attention, Warning};
 use crate::web::layout::{copy_button, notice, scope};
 use crate::web::plot::{Written, line_plot};
+use crate::web::respond::Respond;
 use crate::web::urls::part;
 
 /// A user's cached overview is refreshed when it is older than `FRESH`, and no longer shown when older than `MAX_AGE`.
@@ -117,7 +117,7 @@ pub(crate) async fn show(context: RequestContext, Extension(history): Extension<
     let max_age = if context.wants_json() { ATTENTION_FRESH } else { ATTENTION_MAX_AGE };
     let attention = cached.attention.get(ATTENTION_FRESH, max_age, check);
     let max_age = if context.wants_json() { FRESH } else { MAX_AGE };
-    let overview = cached.overview.get(FRESH, max_age, make(context.client.clone()));
+    let overview = cached.overview.get(FRESH, max_age, gather(context.client.clone()));
     let (overview, attention) = tokio::join!(overview, async {
         if context.wants_json() {
             attention.await.ok()
@@ -141,7 +141,7 @@ pub(crate) async fn show(context: RequestContext, Extension(history): Extension<
     context.show("Overview", &shown, |shown| view(&context, shown))
 }
 
-async fn make(client: Client) -> Result<Overview, Failure> {
+async fn gather(client: Client) -> Result<Overview, Failure> {
     let ClusterHealth { state, mut problems, notices, unchecked } = ClusterHealth::fetch(&client).await?;
     let is_own = |topic: &&Topic| !topic.is_internal;
     let (topics, partitions) =

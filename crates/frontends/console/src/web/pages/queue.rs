@@ -3,17 +3,18 @@
 use admin::{ATTEMPTS, delete_queue, workers};
 use axum::extract::Path;
 use client::{Resource, SharePartition};
+use http_common::{HttpResult, RequestContext};
 use maud::{Markup, html};
 use serde::Serialize;
 
 use super::dead_letters::{self, DeadLetters};
 use super::queues::{self, Records};
 use super::topic::{Confirmed, confirm};
-use crate::shared::context::{HttpResult, RequestContext};
 use crate::web::form::Change;
 use crate::web::format::{count, live, now_ms, number, or_dash, span};
 use crate::web::health::queues::problem;
 use crate::web::layout::{notice, sentence};
+use crate::web::respond::Respond;
 use crate::web::urls::{Name, part, record_url};
 
 /// The maximum number of entries of records in flight on the page.
@@ -112,7 +113,7 @@ fn locked(partitions: &[SharePartition]) -> Vec<Locked> {
 }
 
 fn view(context: &RequestContext, it: &Queue) -> Markup {
-    let place = format!("/queues/{}", part(&it.queue));
+    let base_url = format!("/queues/{}", part(&it.queue));
     html! {
         header { h1 { (it.queue) } }
         (live("queue", 3, &html! {
@@ -144,9 +145,9 @@ fn view(context: &RequestContext, it: &Queue) -> Markup {
                 } } }
             }
             (in_flight(&it.locked))
-            @if let Some(dead) = &it.dead_letters { (dead_letters::view(context, &place, dead)) }
+            @if let Some(dead) = &it.dead_letters { (dead_letters::view(context, &base_url, dead)) }
         }))
-        p.danger { a href={ (place) "/delete" } { "Delete the queue…" } }
+        p.danger { a href={ (base_url) "/delete" } { "Delete the queue…" } }
     }
 }
 

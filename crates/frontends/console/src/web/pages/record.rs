@@ -6,18 +6,18 @@ use std::time::Duration;
 use axum::extract::Path;
 use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::IntoResponse;
+use http_common::{Failure, HttpResult, RequestContext};
 use maud::{Markup, html};
 
 use super::topic::heading;
-use crate::shared::context::{HttpResult, RequestContext};
-use crate::shared::failure::Failure;
 use crate::web::browse::content::{Content, hex};
 use crate::web::browse::filter::Filter;
 use crate::web::browse::reader::TopicReader;
 use crate::web::browse::row::{Part, Row, format_label, outcome_name};
 use crate::web::browse::scan::{RemainingRanges, Scan};
-use crate::web::format::moment;
+use crate::web::format::date_time;
 use crate::web::layout::{notice, sentence};
+use crate::web::respond::Respond;
 use crate::web::urls::{part, record_url};
 
 /// The maximum number of bytes of a key or a value on a page. There is a link to the rest.
@@ -77,7 +77,7 @@ fn view(topic: &str, row: &Row) -> Markup {
         dl.facts {
             div { dt { "Partition" } dd { (row.partition) } }
             div { dt { "Offset" } dd { (row.offset) } }
-            div { dt { "Time" } dd { (moment(row.timestamp)) } }
+            div { dt { "Time" } dd { (date_time(row.timestamp)) } }
             @if let Some(outcome) = row.transaction { div { dt { "Transaction" } dd { (outcome_name(outcome)) } } }
         }
         (view_part(row, Part::Key))

@@ -3,15 +3,16 @@
 use admin::plain_value;
 use axum::extract::{Path, Query};
 use client::{Resource, Setting, SettingChange, SettingSource};
+use http_common::{Failure, HttpResult, RequestContext};
 use maud::{Markup, html};
 use model::BrokerId;
 use serde::{Deserialize, Serialize};
 
 use super::topic::{heading, tabs};
-use crate::shared::context::{HttpResult, RequestContext};
 use crate::web::form::Change;
 use crate::web::format::{Listed, readable_setting};
 use crate::web::layout::token;
+use crate::web::respond::Respond;
 use crate::web::urls::part;
 
 #[derive(Serialize)]
@@ -74,11 +75,7 @@ pub(crate) async fn of_broker(
     })
 }
 
-async fn rows(
-    context: &RequestContext,
-    resource: &Resource,
-    listed: &Listed,
-) -> Result<Vec<Row>, crate::shared::failure::Failure> {
+async fn rows(context: &RequestContext, resource: &Resource, listed: &Listed) -> Result<Vec<Row>, Failure> {
     let row = |it: Setting| Row {
         origin: it.source.name(),
         is_default: it.source == SettingSource::Default,
@@ -148,25 +145,30 @@ pub(crate) struct SettingsQuery {
     remove: Option<String>,
 }
 
-async fn change_one(context: &RequestContext, resource: &Resource, wanted: SettingsQuery, place: &str) -> HttpResult {
-    let value = plain_value(&wanted.name, &wanted.value);
-    let change = SettingChange { name: wanted.name, value: Some(value).filter(|_| wanted.remove.is_none()) };
+async fn change_one(
+    context: &RequestContext,
+    resource: &Resource,
+    params: SettingsQuery,
+    base_url: &str,
+) -> HttpResult {
+    let value = plain_value(&params.name, &params.value);
+    let change = SettingChange { name: params.name, value: Some(value).filter(|_| params.remove.is_none()) };
     context.client.change_settings(resource, &[change], false).await?;
-    context.done(place)
+    context.done(base_url)
 }
 
 pub(crate) async fn change_topic(
     Path(name): Path<String>,
-    Change(context, wanted): Change<SettingsQuery>,
+    Change(context, params): Change<SettingsQuery>,
 ) -> HttpResult {
-    let place = format!("/topics/{}/settings", part(&name));
-    change_one(&context, &Resource::Topic(name), wanted, &place).await
+    let base_url = format!("/topics/{}/settings", part(&name));
+    change_one(&context, &Resource::Topic(name), params, &base_url).await
 }
 
-pub(crate) async fn change_brokers(Change(context, wanted): Change<SettingsQuery>) -> HttpResult {
-    change_one(&context, &Resource::AllBrokers, wanted, "/settings").await
+pub(crate) async fn change_brokers(Change(context, params): Change<SettingsQuery>) -> HttpResult {
+    change_one(&context, &Resource::AllBrokers, params, "/settings").await
 }
 
-pub(crate) async fn change_broker(Path(id): Path<i32>, Change(context, wanted): Change<SettingsQuery>) -> HttpResult {
-    change_one(&context, &Resource::Broker(BrokerId(id)), wanted, &format!("/settings/{id}")).await
+pub(crate) async fn change_broker(Path(id): Path<i32>, Change(context, params): Change<SettingsQuery>) -> HttpResult {
+    change_one(&context, &Resource::Broker(BrokerId(id)), params, &format!("/settings/{id}")).await
 }

@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 use admin::sources_of_queues;
 use axum::extract::Query;
 use client::{Client, NewTopic, OffsetAt, Topic, TopicPartition};
+use http_common::{HttpResult, RequestContext};
 use maud::{Markup, html};
 use serde::{Deserialize, Serialize};
 
-use crate::shared::context::{HttpResult, RequestContext};
 use crate::web::form::{Change, optional};
 use crate::web::format::{Listed, count, live, now_ms, number, or_dash, rate, size};
 use crate::web::layout::{scope, token};
+use crate::web::respond::Respond;
 use crate::web::urls::part;
 
 #[derive(Serialize)]
@@ -165,7 +166,7 @@ pub(crate) async fn form(context: RequestContext) -> HttpResult {
             label { "Replicas" input name="replicas" type="number" min="1" max="100" placeholder="cluster default"; small { "The number of brokers that store each partition" } }
             label { "Retention" select name="retention" {
                 option value="" { "cluster default" }
-                @for (ms, name) in KEPT { option value=(ms) { (name) } }
+                @for (ms, name) in RETENTIONS { option value=(ms) { (name) } }
             } }
             label.check { input type="checkbox" name="compact" value="true"; "Compact: keep only the newest record of each key" }
             button.main { "Create" }
@@ -174,7 +175,7 @@ pub(crate) async fn form(context: RequestContext) -> HttpResult {
 }
 
 /// The choices for the time that records are kept, with their values of `retention.ms`.
-const KEPT: [(&str, &str); 6] = [
+const RETENTIONS: [(&str, &str); 6] = [
     ("3600000", "an hour"),
     ("86400000", "a day"),
     ("604800000", "a week"),

@@ -1,15 +1,15 @@
 //! The list of open transactions, and aborting one manually.
 
 use client::Transaction;
+use http_common::{Failure, HttpResult, RequestContext};
 use maud::{Markup, html};
 use serde::{Deserialize, Serialize};
 
-use crate::shared::context::{HttpResult, RequestContext};
-use crate::shared::failure::Failure;
 use crate::web::form::Change;
 use crate::web::format::{live, now_ms, or_dash, span};
 use crate::web::health::cluster::missing_coordinators;
 use crate::web::layout::{notice, scope, token};
+use crate::web::respond::Respond;
 use crate::web::urls::part;
 
 /// The maximum number of partitions that are named for each transaction.
@@ -62,8 +62,8 @@ fn view(context: &RequestContext, all: &[Open], missing: Option<String>) -> Mark
                         td.number { (or_dash(it.age_ms, span)) }
                         td.number { (span(i64::from(it.timeout_ms))) }
                         td {
-                            @for (place, (topic, partition)) in it.partitions.iter().take(PARTITIONS).enumerate() {
-                                @if place > 0 { ", " } a href={ "/topics/" (part(topic)) "?partition=" (partition) } { (topic) "-" (partition) }
+                            @for (index, (topic, partition)) in it.partitions.iter().take(PARTITIONS).enumerate() {
+                                @if index > 0 { ", " } a href={ "/topics/" (part(topic)) "?partition=" (partition) } { (topic) "-" (partition) }
                             }
                             @if it.partitions.len() > PARTITIONS { " and " (it.partitions.len() - PARTITIONS) " more" }
                         }
