@@ -189,7 +189,7 @@ impl Shard {
     /// the returned guard until the snapshot is installed: dropping it discards the snapshot.
     ///
     /// # Errors
-    /// Errors of the disk and of the source, and corrupt data from the leader ([`CorruptAtSource`](crate::DamagedThere)).
+    /// Errors of the disk and of the source, and corrupt data from the leader ([`CorruptAtSource`](crate::CorruptAtSource)).
     /// Data that was fetched before the error stays for the next try.
     pub async fn fetch_offered(&self, offer: Bytes, source: &dyn Source, reserve_bytes: u64) -> io::Result<raft::Kept> {
         let here = LocalShard {

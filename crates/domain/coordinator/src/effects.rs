@@ -5,7 +5,7 @@ use internal_topic::KeyValue;
 use crate::reply::Reply;
 use crate::request::InTransaction;
 
-/// The id of a request that waits for its reply. The driver (`crates/broker/src/groups`) chooses the id, and uses it to
+/// The id of a request that waits for its reply. The driver (`crates/services/groups`) chooses the id, and uses it to
 /// route the reply. Each request gets exactly one [`Reply`], unless the process ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CallerId(pub u64);
@@ -27,7 +27,7 @@ pub struct Write {
     pub transaction: Option<InTransaction>,
 }
 
-/// The work for the driver (`crates/broker/src/groups`) after a call: send the replies, and propose the writes. Propose
+/// The work for the driver (`crates/services/groups`) after a call: send the replies, and propose the writes. Propose
 /// them in the order of the list, and after the writes of earlier calls.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Effects {

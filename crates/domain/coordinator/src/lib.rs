@@ -9,7 +9,7 @@
 //! * [`Groups`] is the *live* state machine at the partition's leader. It takes requests and the time, and returns
 //!   replies and records to write. A reply that promises durability waits until the driver calls [`Groups::written`].
 //!
-//! The crate does not write to the log: the driver (`crates/broker/src/groups`) proposes the records. It does not check
+//! The crate does not write to the log: the driver (`crates/services/groups`) proposes the records. It does not check
 //! topics and permissions: the broker has done that before a request arrives here.
 //!
 //! | module | job |

@@ -12,7 +12,7 @@
 //! The gateway remembers its consumers, the messages that they hold, and unconfirmed publishes. A new owner asks all
 //! gateways for this state, so consumers do not notice a change of the owner.
 //!
-//! The crate does no I/O and has no clock. `crates/broker/src/messaging` provides storage, timers and the transport.
+//! The crate does no I/O and has no clock. `crates/services/queues/src/push` provides storage, timers and the transport.
 //!
 //! | module | job |
 //! |---|---|

@@ -12,7 +12,7 @@
 //! | `copy` | copies records |
 //! | `sync` | copies topics, settings, committed offsets and ACLs |
 //! | `report` | the progress of this broker's partitions |
-//! | `requests` | answers the requests of tools |
+//! | `requests`, `calls` | answers the requests of tools; the calls between brokers |
 
 mod calls;
 mod copy;

@@ -10,15 +10,15 @@
 //!
 //! ```
 //! use log::{FileCache, LogSettings, PartitionLog};
-//! use record::{BatchBuilder, BatchHead, HEADER_BYTES};
+//! use record::{BatchBuilder, BatchHeader, HEADER_BYTES};
 //!
 //! let disk = std::sync::Arc::new(disk::SimDisk::new(1));
 //! let files = FileCache::new(disk, 100);
 //! let log = PartitionLog::create(files.clone(), "topics/orders/0".into(), LogSettings::default(), 0);
 //!
 //! let batch = BatchBuilder::new().record(1_700_000_000_000, None, Some(b"a record")).build()?;
-//! let head = BatchHead::copy_of(&batch).expect("a batch has a head");
-//! log.append(&head, &batch[HEADER_BYTES..], 1_700_000_000_000)?;
+//! let header = BatchHeader::copy_of(&batch).expect("a batch has a header");
+//! log.append(&header, &batch[HEADER_BYTES..], 1_700_000_000_000)?;
 //! assert_eq!(log.log_end(), 1);
 //! assert_eq!(log.read(0, 1 << 20, true)?, [batch]);
 //!

@@ -211,7 +211,7 @@ impl BatchHeader {
 
 impl std::fmt::Debug for BatchHeader {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("BatchHead")
+        f.debug_struct("BatchHeader")
             .field("base_offset", &self.base_offset())
             .field("last_offset", &self.last_offset())
             .field("size_bytes", &self.size_bytes())

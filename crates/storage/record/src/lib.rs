@@ -6,17 +6,17 @@
 //! caller's limit.
 //!
 //! ```
-//! use record::{BatchBuilder, BatchHead, BatchView, Limits, Records};
+//! use record::{BatchBuilder, BatchHeader, BatchView, Limits, Records};
 //!
 //! let batch = BatchBuilder::new().record(1_700_000_000_000, Some(b"key"), Some(b"value")).build()?;
 //! let info = record::check(&batch, &Limits::default())?;
 //! assert_eq!(info.count, 1);
 //!
 //! // The broker assigns offset and leader epoch, which are outside the CRC.
-//! let mut head = BatchHead::copy_of(&batch).expect("a checked batch has a head");
-//! head.set_base_offset(42);
-//! head.set_leader_epoch(7);
-//! let stored = [head.as_bytes(), &batch[record::HEADER_BYTES..]].concat();
+//! let mut header = BatchHeader::copy_of(&batch).expect("a checked batch has a header");
+//! header.set_base_offset(42);
+//! header.set_leader_epoch(7);
+//! let stored = [header.as_bytes(), &batch[record::HEADER_BYTES..]].concat();
 //!
 //! let batch = BatchView::new(&stored)?;
 //! batch.verify_crc()?;

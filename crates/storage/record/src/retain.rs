@@ -196,7 +196,7 @@ fn seal(mut out: Vec<u8>, count: i32) -> Result<Vec<u8>, RecompressError> {
     Ok(out)
 }
 
-/// Writes a field of the batch's header. [`BatchHeader`](crate::BatchHead) reads the fields at the same positions.
+/// Writes a field of the batch's header. [`BatchHeader`](crate::BatchHeader) reads the fields at the same positions.
 fn write_field<const N: usize>(out: &mut [u8], at: usize, field: [u8; N]) {
     out[at..at + N].copy_from_slice(&field);
 }

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::assert_no_offences;
-use crate::workspace::{Crate, code, crates, dependencies, text};
+use crate::workspace::{code, crates, dependencies, text};
 
 const PAGE: &str = "docs/architecture/README.md";
 
@@ -32,11 +32,22 @@ fn table() -> BTreeMap<String, BTreeSet<String>> {
     let rows = page.lines().skip_while(|line| !line.starts_with("| crate |")).skip(2);
     let rows = rows.take_while(|line| line.starts_with('|')).map(|row| row.split('|').collect::<Vec<_>>());
     let row = |cells: Vec<&str>| {
-        let allowed = if cells[2].trim() == "everything" { names() } else { in_backticks(cells[2]) };
         let path = in_backticks(cells[1]).pop_first().expect("a row begins with its crate");
+        let mut allowed = if cells[2].trim() == "everything" { names() } else { in_backticks(cells[2]) };
+        if cells[2].contains("lower layers") {
+            let own = height(path.split('/').next().unwrap_or_default());
+            allowed.extend(crates().into_iter().filter(|other| height(&other.layer) < own).map(|other| other.name));
+        }
         (path.rsplit('/').next().unwrap_or_default().to_owned(), allowed)
     };
     rows.map(row).collect()
+}
+
+fn height(layer: &str) -> usize {
+    LAYERS
+        .iter()
+        .position(|known| *known == layer)
+        .unwrap_or_else(|| panic!("{layer} is none of the layers {LAYERS:?}"))
 }
 
 fn in_backticks(cell: &str) -> BTreeSet<String> {
@@ -69,15 +80,12 @@ fn a_crate_depends_only_on_those_that_the_table_allows() {
 
 #[test]
 fn a_crate_depends_on_no_higher_layer() {
-    let height = |one: &Crate| {
-        let position = LAYERS.iter().position(|layer| *layer == one.layer);
-        position.unwrap_or_else(|| panic!("{} is in none of the layers {LAYERS:?}", one.path))
-    };
     let all = crates();
     let mut offences = Vec::new();
     for one in &all {
         let named = dependencies(one);
-        let higher = all.iter().filter(|other| named.contains(&other.name) && height(other) > height(one));
+        let higher =
+            all.iter().filter(|other| named.contains(&other.name) && height(&other.layer) > height(&one.layer));
         offences.extend(higher.map(|other| format!("{} depends on {}", one.path, other.path)));
     }
     assert_no_offences("move the shared code down, or pass it in from above:", offences);

@@ -4,6 +4,7 @@
 //! | module | job |
 //! |---|---|
 //! | `links`, `kinds` | the connections with other brokers, and the kinds of calls |
+//! | `request` | the requests that services send to each other |
 //! | `member` | this broker's members of Raft groups |
 //! | `transport`, `forward` | Raft's messages, and commands for the controller |
 

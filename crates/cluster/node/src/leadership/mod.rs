@@ -3,6 +3,7 @@
 //! | module | job |
 //! |---|---|
 //! | `leaders`, `report` | the leaders of all groups; a leader's report on its group |
+//! | `led_partition`, `coordinators` | the partitions that this broker leads; finds the coordinator of a group or transaction |
 //! | `cut_off` | detects that this broker is isolated, so its view of the leaders may be stale |
 //! | `transfer` | leadership transfer to a chosen member |
 

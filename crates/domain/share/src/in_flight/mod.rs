@@ -18,7 +18,7 @@
 //! with delays, the caller first reads ahead and reports the [`Traits`] of each record ([`InFlight::learn`]). Then
 //! members acquire single records ([`InFlight::choose`], [`InFlight::acquire_one`]).
 //!
-//! The caller is `crates/broker/src/shares`. It also persists the changes: it calls [`InFlight::stored`], writes the
+//! The caller is `crates/services/queues/src/shares`. It also persists the changes: it calls [`InFlight::stored`], writes the
 //! result, and then calls [`InFlight::saved`].
 //!
 //! | module | job |

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use amqp_routing::{Destination, GENERATED_PREFIX};
 use push_queue::{ConsumerId, Credit, QueueId, Reply, Request, Verdict};
 
-use super::direct_reply::REPLY_QUEUE;
 use super::{Channel, Done, Shared};
 use crate::backend::{ConsumerInfo, Permission};
 use crate::codec::{Consume, MethodId, Response};
@@ -13,6 +12,9 @@ use crate::context::{Context, queue_error};
 use crate::definitions::Arguments;
 use crate::exception::{Code, Exception};
 use crate::limits::{MAX_CONSUMERS, MAX_UNACKNOWLEDGED};
+
+/// The name of the pseudo-queue for direct replies.
+pub(crate) const REPLY_QUEUE: &str = "amq.rabbitmq.reply-to";
 
 /// A queue from which a consumer or `basic.get` takes messages.
 pub(crate) struct Source {

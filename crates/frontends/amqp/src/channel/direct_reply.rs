@@ -10,15 +10,12 @@ use model::BrokerId;
 use push_queue::Message;
 
 use super::close::Phase;
-use super::consume::ReplyConsumer;
+use super::consume::{REPLY_QUEUE, ReplyConsumer};
 use super::{Channel, Shared};
 use crate::codec::Response;
 use crate::exception::{Code, Exception};
 use crate::limits::MAX_OUTPUT_BYTES;
 use crate::record::{Content, Stored};
-
-/// The name of the pseudo-queue for direct replies.
-pub(crate) const REPLY_QUEUE: &str = "amq.rabbitmq.reply-to";
 
 impl Channel {
     pub(super) fn consume_replies(

@@ -49,7 +49,7 @@ pub(crate) fn guard(request: &mut FindCoordinatorRequest, access: &Access) -> Gu
 /// Returns the coordinator of each key.
 ///
 /// A broker that is cut off from the others only knows for certain the groups that it coordinates itself. A client that
-/// keeps asking for another group is [disconnected](crate::clients::redirects), so that it asks another broker.
+/// keeps asking for another group is [disconnected](crate::connection::redirects), so that it asks another broker.
 pub(crate) async fn handle(context: Context, request: FindCoordinatorRequest) -> FindCoordinatorResponse {
     let is_stale = context.broker.is_stale(&context.broker.image());
     match request.key_type {

@@ -79,7 +79,7 @@ pub(crate) async fn handle(context: Context, request: ListOffsetsRequest) -> Lis
     }
 }
 
-/// Returns the end offsets of the requested partitions of queues. They [depend on the client](crate::Broker::end_of_lane).
+/// Returns the end offsets of the requested partitions of queues. They [depend on the client](queues::Queues::end_of_lane).
 async fn lane_ends(context: &Context, request: &ListOffsetsRequest) -> LaneEnds {
     let broker = &context.broker;
     let client_id = context.client_id.as_deref();

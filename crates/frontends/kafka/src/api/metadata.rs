@@ -78,7 +78,7 @@ pub(crate) fn guard(request: &mut MetadataRequest, access: &Access) -> Guard<Met
 }
 
 /// Returns brokers and topics from the cluster image. A broker that is cut off from the others responds too, since the
-/// client may know no other broker. If the client asks again, it is [disconnected](crate::clients::redirects).
+/// client may know no other broker. If the client asks again, it is [disconnected](crate::connection::redirects).
 pub(crate) async fn handle(context: Context, request: MetadataRequest) -> MetadataResponse {
     let mut requested = request.topics;
     if context.version < IDS_SINCE

@@ -1,5 +1,5 @@
 //! SaslAuthenticate (key 36), versions 0 to 2, from a client that has logged in already, or need not. Logins themselves
-//! are in [`crate::login`].
+//! are in [`crate::connection::login`].
 //!
 //! | version | change |
 //! |---|---|

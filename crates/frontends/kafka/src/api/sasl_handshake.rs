@@ -1,5 +1,5 @@
 //! SaslHandshake (key 17), versions 0 and 1, from a client that has logged in already, or need not. Logins themselves
-//! are in [`crate::login`].
+//! are in [`crate::connection::login`].
 //!
 //! | version | change |
 //! |---|---|

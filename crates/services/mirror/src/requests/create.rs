@@ -92,7 +92,7 @@ async fn check(service: &MirrorService, link: &Link, reverse: bool) -> Result<(P
     if !(1..=brokers).contains(&replicas) {
         problems.push(format!("the replication factor must be between 1 and {brokers}, the number of brokers"));
     }
-    if options.acls && !service.config().authorizer().is_some() {
+    if options.acls && service.config().authorizer().is_none() {
         problems.push("this cluster does not enforce ACLs; start it with --secure, or omit --acls".to_owned());
     } else if options.acls {
         problems.extend(sync::source_acls(link).await.err());

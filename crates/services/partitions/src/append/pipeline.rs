@@ -40,8 +40,11 @@ pub struct Prepared {
 pub struct Proposed {
     batches: Vec<Admitted>,
     /// The entry of each shard, with the range of its batches.
-    entries: Vec<(Range<usize>, Result<Proposal<Outcome>, ErrorCode>)>,
+    entries: Vec<(Range<usize>, ShardEntry)>,
 }
+
+/// The entry that a shard is committing, or the reason why it has rejected the entry.
+type ShardEntry = Result<Proposal<Outcome>, ErrorCode>;
 
 impl Partitions {
     /// Checks the schemas of batches, recompresses them and adds their partitions to their transaction, as far as they

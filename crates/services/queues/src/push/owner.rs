@@ -55,7 +55,7 @@ struct Owner {
     failed_letters: Failed,
     /// The time at which something that has failed is tried again.
     retry_ms: Option<i64>,
-    /// The part of [`PushQueues::memory_bytes`](super::Messaging) that this queue has added.
+    /// The part of [`PushQueues::memory_bytes`](super::PushQueues) that this queue has added.
     counted_bytes: usize,
     /// The time of the last warning about rejected messages.
     warned: Option<Instant>,

@@ -47,7 +47,7 @@ impl BufferMemory {
 }
 
 /// The batches at the end of the active segment that are not in its files. The lengths in
-/// [`SegmentInfo`](crate::segments::segment::SegmentFacts) include them.
+/// [`SegmentInfo`](crate::segments::segment::SegmentInfo) include them.
 #[derive(Clone, Default)]
 pub(crate) struct WriteBuffer {
     /// Whole batches.

@@ -10,7 +10,7 @@ fn three() -> BatchBuilder {
     BatchBuilder::new().record(10, Some(b"a"), Some(b"1")).record(30, None, Some(b"2")).record(20, Some(b"c"), None)
 }
 
-/// Returns the batch with some bytes overwritten and a correct CRC. [`BatchHeader`](crate::BatchHead) has the positions
+/// Returns the batch with some bytes overwritten and a correct CRC. [`BatchHeader`](crate::BatchHeader) has the positions
 /// of the header's fields.
 fn with(batch: &Bytes, at: usize, bytes: &[u8]) -> Vec<u8> {
     let mut changed = batch.to_vec();
