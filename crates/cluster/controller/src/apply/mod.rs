@@ -3,7 +3,7 @@
 //!
 //! The function reads only the image and the command: no clock, no randomness, no configuration. So every replica
 //! computes the same result. Any state that the proposer relied on is included in the command as a precondition, which
-//! is checked here. If a precondition no longer holds, the command is rejected as [stale](Refusal::is_stale), and the
+//! is checked here. If a precondition no longer holds, the command is rejected as [stale](Rejection::is_stale), and the
 //! proposer plans again.
 
 mod bootstrap;

@@ -222,7 +222,7 @@ impl Controller {
         self.submit(Command::RegisterBroker(registration)).await.map(drop)
     }
 
-    /// Changes settings. Each resource succeeds or fails independently. A [stale](Refusal::is_stale) rejection means
+    /// Changes settings. Each resource succeeds or fails independently. A [stale](Rejection::is_stale) rejection means
     /// that an expected value has changed: compute the change again from the newest image.
     pub async fn set_settings(
         &self,
