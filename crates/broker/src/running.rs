@@ -71,7 +71,7 @@ impl Running {
             listeners.push(unbound_listener(listener, &env).await?);
         }
         let cluster = config.cluster_config().zip(incoming);
-        let port = cluster.map(|(cluster, incoming)| Port::elsewhere(cluster, incoming));
+        let port = cluster.map(|(cluster, incoming)| Port::from_channel(cluster, incoming));
         let workers = Workers::apart(env.executor.clone());
         Running::open(config, env, workers, listeners, port).await
     }

@@ -1,4 +1,4 @@
-//! Waits until all brokers have the newest cluster image. Some changes must be known everywhere before a client is told
+//! Waits until the other brokers have the newest cluster image. Some changes should be known everywhere before a client is told
 //! that they are done.
 
 use std::time::Duration;
@@ -16,7 +16,7 @@ const SYNC_TIMEOUT: Duration = Duration::from_millis(500);
 
 impl Node {
     /// Waits until all reachable brokers have a cluster image at least as new as this broker's, since the client may
-    /// send its next request to any of them.
+    /// send its next request to any of them. Gives up after [`SYNC_TIMEOUT`], so that one slow broker can't block changes.
     pub async fn spread_image(&self) {
         let Some(peers) = self.links.peers() else { return };
         let version = Bytes::copy_from_slice(&self.image().version().to_le_bytes());
@@ -30,7 +30,7 @@ impl Node {
 
 /// Handles [`kinds::IMAGE`]: returns once this broker's image has reached the requested version.
 pub(crate) async fn serve(controller: &Controller, version: &[u8]) -> Result<(), String> {
-    let version = u64::from_le_bytes(version.try_into().map_err(|_| "a request of another version")?);
+    let version = u64::from_le_bytes(version.try_into().map_err(|_| "a request of the wrong length")?);
     let mut images = controller.watch();
     images
         .wait_for(|image| image.version() >= version)

@@ -73,8 +73,8 @@ impl Session {
     /// Returns true if more input can be processed now. A closing connection is read to notice a disconnect.
     pub(crate) fn wants_input(&self) -> bool {
         let Shared { in_flight_bytes, output, is_abandoned, .. } = &self.shared;
-        let has_space = *in_flight_bytes < MAX_IN_FLIGHT_BYTES && output.bytes.len() < MAX_OUTPUT_BYTES;
-        !is_abandoned && (has_space || self.phase != Phase::Open)
+        let is_below_limits = *in_flight_bytes < MAX_IN_FLIGHT_BYTES && output.bytes.len() < MAX_OUTPUT_BYTES;
+        !is_abandoned && (is_below_limits || self.phase != Phase::Open)
     }
 
     pub(crate) fn has_ended(&self) -> bool {
@@ -206,6 +206,7 @@ impl Session {
                 channel.complete(&mut self.shared, result);
                 self.schedule(number);
             }
+            // The only job without a channel deletes the exclusive queues of a connection that closes.
             None => {
                 self.shared.output.method(0, Response::Ok(MethodId::CONNECTION_CLOSE));
                 self.phase = Phase::Ended;

@@ -46,7 +46,7 @@ impl Audit {
         let host = host.to_canonical();
         let reason = shortened(reason);
         if self.rejections.allows_once(format!("{host} {listener} {reason}")) {
-            tracing::info!(target: "audit", %host, listener, ?reason, "connection rejected");
+            tracing::info!(target: "audit", %host, listener, why = ?reason, "connection rejected");
         }
     }
 

@@ -1,8 +1,8 @@
 //! How clients get into a broker, and what they may do there. It knows no client protocol.
 //!
 //! A front end gets a [`Peer`] only from the accept loop, which enforces the limits on connections. Only a TLS handshake or
-//! a [`Login`] can give that peer a principal. The other services take the peer as a [`Client`], and check its ACLs
-//! themselves.
+//! a [`Login`] can give that peer a principal. With the peer as a [`Client`], a service or a front end checks
+//! ACLs, charges quotas and writes the audit log.
 //!
 //! | module | job |
 //! |---|---|

@@ -44,7 +44,7 @@ impl AccessControl {
     pub fn new(node: Arc<Node>, listeners: Vec<Arc<Listener>>) -> Arc<Self> {
         let config = node.config();
         let descriptors = Descriptors::within(node.env.descriptors);
-        descriptors.tell_if_few(node.env.descriptors);
+        descriptors.warn_if_few_connections(node.env.descriptors);
         let service = AccessControl {
             authorizer: config.authorizer().cloned(),
             audit: Audit::default(),

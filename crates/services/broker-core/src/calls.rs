@@ -10,9 +10,9 @@ impl Broker {
     /// Answers a call of one of the [`kinds`].
     pub async fn answer_call(&self, kind: u8, body: Bytes) -> Result<Message, String> {
         match kind {
-            kinds::ENLIST => transactions::Enlisted::serve(&self.transactions, body).await,
+            kinds::ENLIST => transactions::EnlistRequest::serve(&self.transactions, body).await,
             kinds::END_TRANSACTION => transactions::EndInShard::serve(&self.transactions, body).await,
-            kinds::OPEN_TRANSACTION => transactions::HasOpen::serve(&self.transactions, body).await,
+            kinds::OPEN_TRANSACTION => transactions::HasOpenRequest::serve(&self.transactions, body).await,
             kinds::APPEND => partitions::AppendRequest::serve(&self.partitions, body).await,
             kinds::SCHEMAS => partitions::FindUnknown::serve(&self.partitions, body).await,
             kinds::TIERS => partitions::DescribeTiers::serve(&self.partitions, body).await,

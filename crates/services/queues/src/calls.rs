@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use futures::future::{BoxFuture, FutureExt, ready};
 use node::{PeerRequest, kinds};
 use peer::Message;
 
@@ -15,14 +16,14 @@ use crate::shares::state::ShareStates;
 
 impl Queues {
     /// Answers a call of one of the [`kinds`] that are about queues.
-    pub async fn answer_call(self: &Arc<Self>, kind: u8, body: Bytes) -> Result<Message, String> {
+    pub fn answer_call(self: &Arc<Self>, kind: u8, body: Bytes) -> BoxFuture<'_, Result<Message, String>> {
         match kind {
-            kinds::CLOSE_SHARES => CloseShares::serve(self, body).await,
-            kinds::DESCRIBE_SHARES => DescribeShares::serve(self, body).await,
-            kinds::SHARE_STATE => ShareStates::serve(self, body).await,
-            kinds::QUEUE => Order::serve(self, body).await,
-            kinds::ENVELOPES => Envelopes::serve(self, body).await,
-            other => Err(format!("calls of kind {other} are not about queues")),
+            kinds::CLOSE_SHARES => CloseShares::serve(self, body).boxed(),
+            kinds::DESCRIBE_SHARES => DescribeShares::serve(self, body).boxed(),
+            kinds::SHARE_STATE => ShareStates::serve(self, body).boxed(),
+            kinds::QUEUE => Order::serve(self, body).boxed(),
+            kinds::ENVELOPES => Envelopes::serve(self, body).boxed(),
+            other => ready(Err(format!("calls of kind {other} are not about queues"))).boxed(),
         }
     }
 }

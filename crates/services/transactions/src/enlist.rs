@@ -17,7 +17,7 @@ use crate::service::Transactions;
 
 /// Asks a transaction's coordinator to add partitions to the transaction, or to verify that they were added.
 #[derive(Serialize, Deserialize)]
-pub struct Enlisted {
+pub struct EnlistRequest {
     /// The transactional id.
     pub transactional_id: String,
     /// The producer's id.
@@ -30,7 +30,7 @@ pub struct Enlisted {
     pub adds: bool,
 }
 
-impl PeerRequest for Enlisted {
+impl PeerRequest for EnlistRequest {
     const KIND: u8 = kinds::ENLIST;
     type Service = Transactions;
     /// The transaction's number. The number increases with each transaction of a producer, so that partitions can tell
@@ -44,7 +44,7 @@ impl PeerRequest for Enlisted {
 
 impl Transactions {
     /// Adds partitions to the producer's transaction, or checks that the client has added them. Returns the transaction.
-    pub async fn enlist(self: &Arc<Self>, wanted: Enlisted) -> Result<InTransaction, ErrorCode> {
+    pub async fn enlist(self: &Arc<Self>, wanted: EnlistRequest) -> Result<InTransaction, ErrorCode> {
         let producer = Producer { id: wanted.producer_id, epoch: wanted.producer_epoch };
         let coordinator = self.coordinator_in(TopicName::TRANSACTION_STATE, &wanted.transactional_id);
         let coordinator = coordinator.ok_or(ErrorCode::CoordinatorNotAvailable)?;
@@ -53,8 +53,8 @@ impl Transactions {
     }
 
     /// Adds or checks the partitions, and returns the transaction's number. This broker must be the coordinator.
-    async fn enlist_here(self: &Arc<Self>, wanted: Enlisted) -> Result<i64, ErrorCode> {
-        let Enlisted { transactional_id, producer_id, producer_epoch, partitions, adds } = wanted;
+    async fn enlist_here(self: &Arc<Self>, wanted: EnlistRequest) -> Result<i64, ErrorCode> {
+        let EnlistRequest { transactional_id, producer_id, producer_epoch, partitions, adds } = wanted;
         let producer = Producer { id: producer_id, epoch: producer_epoch };
         let changed = self.change_transaction(&transactional_id, move |current, now_ms| {
             if adds {
@@ -67,7 +67,7 @@ impl Transactions {
         changed.await.map(|transaction| transaction.number)
     }
 
-    /// Returns the partition of `__consumer_offsets` with a group's offsets, in the form for [`Enlisted::partitions`].
+    /// Returns the partition of `__consumer_offsets` with a group's offsets, in the form for [`EnlistRequest::partitions`].
     pub fn offsets_partition(&self, group: &str) -> Result<(String, i32), ErrorCode> {
         let partition = self.state_partition(TopicName::CONSUMER_OFFSETS, group);
         Ok((TopicName::CONSUMER_OFFSETS.to_owned(), partition.ok_or(ErrorCode::CoordinatorNotAvailable)?.index))

@@ -24,8 +24,8 @@ mod service;
 mod sweep;
 
 pub use complete::EndInShard;
-pub use enlist::Enlisted;
-pub use open::HasOpen;
+pub use enlist::EnlistRequest;
+pub use open::HasOpenRequest;
 pub use service::Transactions;
 pub use shard::entry::EndTransaction;
 pub use sweep::sweep_transactions;

@@ -12,7 +12,7 @@ use crate::service::Transactions;
 
 /// Asks a broker whether it coordinates an open transaction of this producer that includes this partition.
 #[derive(Clone, Serialize, Deserialize)]
-pub struct HasOpen {
+pub struct HasOpenRequest {
     /// The producer's id.
     pub producer_id: i64,
     /// The partition's topic.
@@ -21,7 +21,7 @@ pub struct HasOpen {
     pub partition: i32,
 }
 
-impl PeerRequest for HasOpen {
+impl PeerRequest for HasOpenRequest {
     const KIND: u8 = kinds::OPEN_TRANSACTION;
     type Service = Transactions;
     type Response = bool;
@@ -44,7 +44,7 @@ impl PeerRequest for HasOpen {
 impl Transactions {
     /// Returns true if a coordinator still has the transaction open, and so will write its marker to this partition. A
     /// broker that does not respond is treated as having no such transaction.
-    pub async fn is_transaction_open(self: &Arc<Self>, wanted: HasOpen) -> bool {
+    pub async fn is_transaction_open(self: &Arc<Self>, wanted: HasOpenRequest) -> bool {
         let brokers: Vec<_> = self.image().brokers().map(|broker| broker.id).collect();
         let answers = join_all(brokers.into_iter().map(|id| wanted.clone().send(self, id))).await;
         answers.into_iter().any(|answer| answer.unwrap_or(false))

@@ -184,7 +184,17 @@ fn only_the_binary_prints() {
 
 #[test]
 fn a_front_end_leaves_the_guarantees_to_the_services() {
-    let names = ["bucket_access", "disk_space", "append_here", "append_in_term", "reserve_space", "AppendEntry"];
+    let names = [
+        "bucket_access",
+        "disk_space",
+        "append_own",
+        "check_own",
+        "admit_bytes",
+        "append_here",
+        "append_in_term",
+        "reserve_space",
+        "AppendEntry",
+    ];
     let lines = code();
     let front_ends = lines.iter().filter(|line| line.path.starts_with("crates/frontends/"));
     let offences = front_ends.filter_map(|line| {

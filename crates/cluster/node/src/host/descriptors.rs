@@ -51,7 +51,7 @@ impl Descriptors {
     }
 
     /// Logs a warning if only few clients can connect.
-    pub fn tell_if_few(self, limit: usize) {
+    pub fn warn_if_few_connections(self, limit: usize) {
         let Descriptors { connections, .. } = self;
         if connections < FEW_CONNECTIONS {
             tracing::warn!(

@@ -8,16 +8,16 @@ use tokio::net::{TcpListener, TcpSocket, lookup_host};
 use crate::error::StartError;
 
 /// Binds a socket to every address that a host name resolves to. An empty name means all interfaces. Port 0 means any
-/// free port, the same one for all addresses. Returns at least one socket. `flag` is the option that an error message
-/// tells the user to change.
-pub async fn bind_sockets(place: &HostPort, flag: &str, backlog: u32) -> Result<Vec<TcpListener>, StartError> {
-    let HostPort { host, port } = place;
+/// free port, the same one for all addresses. Returns at least one socket. An error message
+/// tells the user to change `option`.
+pub async fn bind_sockets(configured: &HostPort, option: &str, backlog: u32) -> Result<Vec<TcpListener>, StartError> {
+    let HostPort { host, port } = configured;
     let failed = |address: String, reason: String| StartError::Listen { address, reason };
     let addresses: Vec<SocketAddr> = if host.is_empty() {
         vec![SocketAddr::from(([0, 0, 0, 0], *port)), SocketAddr::from(([0; 16], *port))]
     } else {
         let found = lookup_host((host.as_str(), *port)).await;
-        found.map_err(|reason| failed(place.to_string(), reason.to_string()))?.collect()
+        found.map_err(|err| failed(configured.to_string(), err.to_string()))?.collect()
     };
     let mut sockets: Vec<TcpListener> = Vec::new();
     let mut rejected = None;
@@ -27,18 +27,18 @@ pub async fn bind_sockets(place: &HostPort, flag: &str, backlog: u32) -> Result<
         }
         match listen(address, backlog) {
             Ok(socket) => sockets.push(socket),
-            Err(reason) if reason.kind() == std::io::ErrorKind::AddrInUse => {
-                let hint = format!("{reason}; stop the program that uses the port, or choose another port with {flag}");
+            Err(err) if err.kind() == std::io::ErrorKind::AddrInUse => {
+                let hint = format!("{err}; stop the program that uses the port, or choose another port with {option}");
                 return Err(failed(address.to_string(), hint));
             }
             // Other addresses may do: a machine without IPv6 can still serve localhost over IPv4.
-            Err(reason) => rejected = Some((address, reason)),
+            Err(err) => rejected = Some((address, err)),
         }
     }
     if sockets.is_empty() {
         let (address, reason) = match rejected {
             Some((address, reason)) => (address.to_string(), reason.to_string()),
-            None => (place.to_string(), "the name has no address".to_owned()),
+            None => (configured.to_string(), "the name has no address".to_owned()),
         };
         return Err(failed(address, reason));
     }

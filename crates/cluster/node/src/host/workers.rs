@@ -1,9 +1,9 @@
 //! The threads of the Raft groups and of the journal.
 //!
 //! A broker in a cluster gives each group its own thread, so that a group that waits for a disk does not delay the
-//! heartbeats of another. A standalone broker sends no heartbeats. On a machine with few cores it runs all groups, the
-//! journal, and the clients' first thread on one thread: a record then passes from the socket to the disk and back
-//! without waking another thread.
+//! heartbeats of another. A standalone broker sends no heartbeats. On a machine with few cores it runs all groups and the
+//! clients' first thread on one thread, and at times the journal too: a record then passes from the socket to the disk and
+//! back without waking another thread.
 
 use std::sync::Arc;
 use std::thread::available_parallelism;

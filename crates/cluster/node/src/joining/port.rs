@@ -45,7 +45,7 @@ impl Port {
     }
 
     /// Creates a port without a socket, which takes its connections from `incoming`. Simulations use this.
-    pub fn elsewhere(config: &ClusterConfig, incoming: Incoming) -> Port {
+    pub fn from_channel(config: &ClusterConfig, incoming: Incoming) -> Port {
         let advertised = config.advertised.clone().or_else(|| config.listen.clone());
         let HostPort { host, port } = advertised.unwrap_or(HostPort { host: "localhost".to_owned(), port: 0 });
         Port { address: HostPort { host, port }, source: ConnectionSource::Elsewhere(incoming) }

@@ -78,16 +78,21 @@ pub(crate) async fn begin(context: Context, header: &RequestHeader, body: Bytes)
     let proposed = Instant::now();
 
     let (version, correlation_id, acks) = (header.version, header.correlation_id, request.acks);
+    let awaits_backup = context.broker.backups.are_awaited();
     let response = async move {
-        context
-            .broker
-            .partitions
-            .finish(appends, deadline, |position, result| parts[position].result = Some(result))
-            .await;
+        let partitions = &context.broker.partitions;
+        let report = |position: usize, result| parts[position].result = Some(result);
+        let confirmed = if acks == 0 {
+            partitions.finish_without_acknowledgement(appends, deadline, report).await;
+            Ok(())
+        } else {
+            partitions.finish(appends, deadline, report).await
+        };
         count_produced(&context.broker, &parts, arrived, proposed);
         let throttle_time_ms = used.map_or(0, |(bytes, spent)| {
             context.client().charge(QuotaKind::Produced, bytes as f64).max(context.client().charge_time(spent))
         });
+        confirmed?;
         if acks != 0 {
             let response = respond(&context, parts).with_throttle_time_ms(throttle_time_ms);
             let response = wire::encode_response(version, correlation_id, response)?;
@@ -98,7 +103,12 @@ pub(crate) async fn begin(context: Context, header: &RequestHeader, body: Bytes)
             None => Ok(EncodedResponse::new(Frame::default(), throttle_time_ms)),
         }
     };
-    Ok(StartedRequest { response: Box::pin(response), may_overlap: true })
+    if !awaits_backup {
+        return Ok(StartedRequest { response: Box::pin(response), may_overlap: true });
+    }
+    // A connection polls only its oldest request. With a task for each request, all of them can share one upload.
+    let task = model::spawn(response);
+    Ok(StartedRequest { response: Box::pin(async { task.await.unwrap_or(Err(Close::Gone)) }), may_overlap: true })
 }
 
 /// Lists the partitions of a request, those of a topic one after the other. If a partition is named twice, the last batch

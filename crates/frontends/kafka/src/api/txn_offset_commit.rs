@@ -11,7 +11,7 @@
 use coordinator::InTransaction;
 use model::{ErrorCode, TopicName};
 use security::Operation::{Read, Write};
-use transactions::Enlisted;
+use transactions::EnlistRequest;
 use wire::messages::{OffsetCommitRequest, TxnOffsetCommitRequest, TxnOffsetCommitResponse};
 
 use crate::api::offset_commit::{CommitOptions, commit, reject_all, remove_topics};
@@ -70,7 +70,7 @@ pub(crate) async fn handle(context: Context, request: TxnOffsetCommitRequest) ->
 async fn enlist(context: &Context, request: &TxnOffsetCommitRequest) -> Result<InTransaction, ErrorCode> {
     let broker = &context.broker;
     let offsets = broker.lead_in(TopicName::CONSUMER_OFFSETS, &request.group_id)?;
-    let enlisted = Enlisted {
+    let enlisted = EnlistRequest {
         transactional_id: string(&request.transactional_id),
         producer_id: request.producer_id.0,
         producer_epoch: request.producer_epoch,

@@ -7,7 +7,7 @@
 
 use model::{ErrorCode, PartitionId};
 use security::Operation::{Alter, ClusterAction};
-use transactions::{EndTransaction, HasOpen};
+use transactions::{EndTransaction, HasOpenRequest};
 use wire::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use wire::messages::write_txn_markers_response::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
@@ -61,7 +61,7 @@ async fn end(context: &Context, marker: &WritableTxnMarker, topic: &str, index: 
     let topic = image.topic(topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
     let led = broker.led(&image, topic, index)?;
     let Some(open) = led.partition.open_transaction(marker.producer_id.0) else { return Ok(()) };
-    let wanted = HasOpen { producer_id: marker.producer_id.0, topic: topic.name.to_string(), partition: index };
+    let wanted = HasOpenRequest { producer_id: marker.producer_id.0, topic: topic.name.to_string(), partition: index };
     if broker.transactions.is_transaction_open(wanted).await {
         return Err(ErrorCode::InvalidTxnState);
     }

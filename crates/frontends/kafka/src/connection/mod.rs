@@ -118,7 +118,7 @@ impl Connection {
             Err(err @ (Close::Login(_) | Close::LoginTooSlow | Close::LoginExpired | Close::NotLoggedIn(_))) => {
                 self.accepted.log_rejection(&err.to_string())
             }
-            Err(err @ Close::Idle) => tracing::info!(client = %self.peer.address, %err, "connection closed"),
+            Err(err @ Close::Idle) => tracing::info!(client = %self.peer.address, reason = %err, "connection closed"),
             Err(err) => self.broker.access.warn_of_close(self.peer.address, &err.to_string()),
         }
         End::Over
@@ -179,7 +179,7 @@ impl Connection {
     where
         S: ClientStream,
     {
-        self.peer.stats.count_request(frame.len());
+        self.peer.stats.count_request(size_of::<i32>() + frame.len()); // with its length field
         let StartedRequest { response, may_overlap } = dispatch::begin(&self.peer, frame).await?;
         if may_overlap {
             self.in_flight.push_back(InFlight { response, _share: share });

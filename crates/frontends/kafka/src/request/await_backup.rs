@@ -1,50 +1,40 @@
-//! With `remote.sync.ms=0`, a response that confirms a change waits until the change is backed up to the bucket. A
-//! broker is *fenced* once another broker has taken over its backup. A fenced broker confirms no changes at all.
+//! Says which APIs confirm a change. A fenced broker rejects them by closing the connection, and with `remote.sync.ms=0`
+//! their responses wait for the backup. Produce is not among them: `partitions` does both for it.
 
 use std::sync::Arc;
 
 use broker_core::Broker;
-use bytes::Buf;
 use wire::ApiKey;
 
 use crate::request::error::Close;
-use crate::request::response::StartedRequest;
+use crate::request::response::PendingResponse;
 
-/// Rejects a change if the broker is fenced, by closing the connection. Produce is exempt here, because it returns an
-/// error code instead.
-pub(super) fn check_fence(broker: &Broker, api: ApiKey) -> Result<(), Close> {
-    if api != ApiKey::Produce && confirms_change(api) {
-        broker.backups.check_fence()?;
+/// Starts a request with `handle`, unless the broker is fenced. Holds its response back until the bucket has everything
+/// that was written before it.
+pub(super) fn confirmed(
+    broker: &Arc<Broker>,
+    api: ApiKey,
+    handle: impl FnOnce() -> Result<PendingResponse, Close>,
+) -> Result<PendingResponse, Close> {
+    if !confirms_change(api) {
+        return handle();
     }
-    Ok(())
-}
-
-/// Holds the response back until the bucket has everything that was written before it. `was_fenced` says
-/// that the broker was fenced before the request began, so that the response has only errors.
-pub(super) fn hold(broker: &Arc<Broker>, api: ApiKey, started: StartedRequest, was_fenced: bool) -> StartedRequest {
-    if !broker.backups.are_awaited() || !confirms_change(api) || was_fenced {
-        return started;
+    broker.backups.check_fence()?;
+    let response = handle()?;
+    if !broker.backups.are_awaited() {
+        return Ok(response);
     }
-    let StartedRequest { response, may_overlap } = started;
-    let broker = broker.clone();
-    let held = async move {
+    let backups = broker.backups.clone();
+    Ok(Box::pin(async move {
         let response = response.await?;
-        if response.frame.has_remaining() {
-            broker.backups.confirm().await?;
-        }
+        backups.confirm().await?;
         Ok(response)
-    };
-    if !may_overlap {
-        return StartedRequest { response: Box::pin(held), may_overlap };
-    }
-    // A connection polls only its oldest request. With a task for each request, all of them can share one backup.
-    let task = model::spawn(held);
-    StartedRequest { response: Box::pin(async { task.await.unwrap_or(Err(Close::Gone)) }), may_overlap }
+    }))
 }
 
 fn confirms_change(api: ApiKey) -> bool {
     use ApiKey::*;
-    let of_clients = matches!(api, Produce | OffsetCommit | TxnOffsetCommit | EndTxn | ShareFetch | ShareAcknowledge);
+    let of_clients = matches!(api, OffsetCommit | TxnOffsetCommit | EndTxn | ShareFetch | ShareAcknowledge);
     // A restored broker must not give out the same producer id again.
     let of_clients = of_clients || api == InitProducerId;
     let of_topics = matches!(api, CreateTopics | CreatePartitions | DeleteTopics | DeleteRecords);

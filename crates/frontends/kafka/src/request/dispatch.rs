@@ -30,11 +30,9 @@ pub(crate) async fn begin(peer: &Arc<KafkaPeer>, frame: Bytes) -> Result<Started
         client_id: header.client_id.clone(),
     };
     let api = header.api;
-    let was_fenced = broker.backups.check_fence().is_err();
-    await_backup::check_fence(broker, api)?;
-    let started = match api {
-        ApiKey::Produce => api::produce::begin(context, &header, body).await?,
-        _ => StartedRequest { response: api::handle(RawRequest { context, header, body })?, may_overlap: false },
-    };
-    Ok(await_backup::hold(broker, api, started, was_fenced))
+    if api == ApiKey::Produce {
+        return api::produce::begin(context, &header, body).await;
+    }
+    let response = await_backup::confirmed(broker, api, || api::handle(RawRequest { context, header, body }))?;
+    Ok(StartedRequest { response, may_overlap: false })
 }

@@ -17,9 +17,6 @@ use crate::peer::Peer;
 /// The length to which client ids and principals are truncated. A client id can be up to 32 KiB long.
 const MAX_NAME_BYTES: usize = 256;
 
-/// The size of the length field before each request.
-const LENGTH_BYTES: usize = 4;
-
 /// The open connections by id. The connection limits bound its size.
 #[derive(Default)]
 pub struct OpenConnections(Mutex<BTreeMap<u64, Arc<ConnectionStats>>>);
@@ -80,10 +77,10 @@ impl ConnectionStats {
         }
     }
 
-    /// Counts a request, whose size is given without its length field.
-    pub fn count_request(&self, frame_bytes: usize) {
+    /// Counts a request.
+    pub fn count_request(&self, bytes: usize) {
         self.requests.fetch_add(1, Relaxed);
-        self.bytes_in.fetch_add((LENGTH_BYTES + frame_bytes) as u64, Relaxed);
+        self.bytes_in.fetch_add(bytes as u64, Relaxed);
     }
 
     /// Counts a response.

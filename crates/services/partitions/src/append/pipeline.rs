@@ -6,13 +6,14 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use access::Share;
+use backup_sync::Unconfirmed;
 use bytes::Bytes;
 use model::ErrorCode;
 use raft::Proposal;
 use shard::entry::AppendEntry;
 use shard::{Appended, Outcome, Shard};
 use tokio::sync::OwnedSemaphorePermit;
-use transactions::Enlisted;
+use transactions::EnlistRequest;
 
 use crate::append::admission::Admitted;
 use crate::append::deadline::Deadline;
@@ -87,8 +88,21 @@ impl Partitions {
         Proposed { batches, entries }
     }
 
-    /// Waits until the batches are durable, and reports the result of each.
+    /// Waits until the batches are durable, and reports the result of each. With `remote.sync.ms=0` it then waits for the
+    /// backup. After an error, no batch may be acknowledged.
     pub async fn finish(
+        &self,
+        proposed: Proposed,
+        deadline: Deadline,
+        report: impl FnMut(usize, Result<Appended, Rejected>),
+    ) -> Result<(), Unconfirmed> {
+        let has_batches = !proposed.batches.is_empty();
+        self.finish_without_acknowledgement(proposed, deadline, report).await;
+        if has_batches { self.backups.confirm().await } else { Ok(()) }
+    }
+
+    /// Like [`finish`](Self::finish), for a client that gets no response. It does not wait for the backup.
+    pub async fn finish_without_acknowledgement(
         &self,
         Proposed { batches, entries }: Proposed,
         deadline: Deadline,
@@ -196,7 +210,7 @@ impl Partitions {
             }
         }
         if !new.is_empty() {
-            let request = Enlisted {
+            let request = EnlistRequest {
                 transactional_id: options.id.unwrap_or_default().to_owned(),
                 producer_id: producer.id,
                 producer_epoch: producer.epoch,

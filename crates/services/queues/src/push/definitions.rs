@@ -36,9 +36,7 @@ pub enum DefinitionError {
 impl Queues {
     /// Applies a change.
     pub async fn change_definitions(&self, client: Client<'_>, change: Change) -> Result<(), DefinitionError> {
-        self.apply_for_client(change.clone(), None).await?;
-        client.log_change(|| self.describe_change(&change));
-        Ok(())
+        self.apply_for_client(client, change, None).await
     }
 
     /// Creates a queue in this broker's memory, unless its name is taken.
@@ -63,7 +61,8 @@ impl Queues {
         for _ in 0..MAX_ATTEMPTS {
             let image = self.image();
             if image.topology().queue(&queue.name).is_some() {
-                return Ok(());
+                // Another client has just created it, so it may not be in the bucket yet.
+                return self.backups.confirmed(async {}).await.map_err(DefinitionError::Unconfirmed);
             }
             let mut name = queue.name.topic_name();
             let is_taken =
@@ -79,11 +78,7 @@ impl Queues {
                 }
                 None => Some(self.topic_spec(name, max_record_bytes)),
             };
-            match self.apply_for_client(declare(queue.clone()), new_topic).await {
-                Ok(()) => {
-                    client.log_change(|| self.describe_change(&declare(queue)));
-                    return Ok(());
-                }
+            match self.apply_for_client(client, declare(queue.clone()), new_topic).await {
                 Err(DefinitionError::Unavailable(SubmitError::Rejected(rejection))) => {
                     let is_race =
                         matches!(rejection.code, ErrorCode::TopicAlreadyExists | ErrorCode::InvalidTopicException);
@@ -91,7 +86,7 @@ impl Queues {
                         return Err(DefinitionError::NoTopic(rejection.message));
                     }
                 }
-                Err(err) => return Err(err),
+                result => return result,
             }
         }
         Err(DefinitionError::NoTopic("the name of its topic is taken; choose another name".to_owned()))
@@ -104,10 +99,19 @@ impl Queues {
         self.apply_change(Change::DeleteQueues(own.map(|queue| queue.id).collect()), None).await.is_ok()
     }
 
-    async fn apply_for_client(&self, change: Change, topic: Option<TopicSpec>) -> Result<(), DefinitionError> {
-        let applied = self.backups.confirmed(self.apply_change(change, topic)).await;
-        let applied = applied.map_err(DefinitionError::Unconfirmed)?.map_err(DefinitionError::Unavailable)?;
-        applied.map_err(DefinitionError::Invalid)
+    async fn apply_for_client(
+        &self,
+        client: Client<'_>,
+        change: Change,
+        topic: Option<TopicSpec>,
+    ) -> Result<(), DefinitionError> {
+        let apply = async {
+            let applied = self.apply_change(change.clone(), topic).await.map_err(DefinitionError::Unavailable)?;
+            applied.map_err(DefinitionError::Invalid)?;
+            client.log_change(|| self.describe_change(&change));
+            Ok(())
+        };
+        self.backups.confirmed(apply).await.map_err(DefinitionError::Unconfirmed)?
     }
 
     /// Applies a change that no client waits for, and returns when all live brokers know it.

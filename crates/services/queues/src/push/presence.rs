@@ -64,7 +64,9 @@ impl Queues {
 
     /// After a long pause, this broker may have missed changes, and the silence of the others means nothing.
     fn renew_lease(&self) {
-        if self.links.peers().is_none() {
+        // Without queues and without AMQP the supervisor sleeps, which is no pause.
+        let is_in_use = self.config().amqp().is_some() || self.image().topology().queues().next().is_some();
+        if self.links.peers().is_none() || !is_in_use {
             return;
         }
         self.push.lease.renew(ISOLATED_AFTER, || {
