@@ -68,9 +68,9 @@ if runs fuzz && ! has c++; then
 fi
 
 echo "The plan, with the minutes on two cores. A first run also compiles for about 25 minutes, into 10 GB in target/."
-! runs crates || echo "    8  the crates' own tests and the simulation; the first results come within 3 minutes"
+! runs crates || echo "    9  the crates' own tests and the simulation; the first results come within 3 minutes"
 ! runs core || echo "    5  crashes, kafkajs, Kafka's tools and librdkafka; installs Node.js and Java libraries into target/tools"
-! runs extended || echo "   20  the extended tests; installs 2.5 GB of tools into target/tools"
+! runs extended || echo "   17  the extended tests; installs 2.5 GB of tools into target/tools"
 ! runs fuzz || echo "    2  fuzzing"
 
 unset PYTHONDONTWRITEBYTECODE # or each test would compile its Python packages again
