@@ -1,4 +1,5 @@
-//! The accept loop of all listeners; only the HTTP port has its own. It enforces the limits on connections, and does the TLS handshake.
+//! The accept loop of all listeners; only the HTTP port has its own. It enforces the limits on connections, and does the
+//! TLS handshake.
 
 use std::io;
 use std::net::SocketAddr;
