@@ -14,7 +14,7 @@ use config::BrokerConfig;
 use kafka::{ClientThreads, Kafka, Management};
 use model::Stream;
 use node::{AnswerCall, Env, Incoming, Lock, Node, Port, StartError, Workers, kinds};
-use wire::messages::management::ManagementResponse;
+use wire::messages::admin::ManagementResponse;
 
 /// A running broker with the lock on its data directory.
 pub struct Running {
@@ -89,7 +89,7 @@ impl Running {
         stateful_set::wait_for_service(&config, &env).await;
         let other_pods = stateful_set::other_pods(&config, &env);
         let (node, _lock) = Node::open(config, env, workers, advertised, port, other_pods).await?;
-        let broker = Broker::new(node.clone(), listeners, amqp::route_dead_letter);
+        let broker = Broker::new(node.clone(), listeners);
         let amqp = Amqp::new(broker.clone());
         let kafka = Kafka::new(broker.clone(), management(amqp.clone()));
         node.set_clients(answer_calls(&broker, &kafka, &amqp));

@@ -6,6 +6,8 @@ mod amqp_frames;
 mod batches;
 mod group_records;
 mod helpers;
+#[path = "../../../crates/broker/tests/in_process/mod.rs"]
+mod in_process;
 mod journals;
 mod logins;
 mod manifests;

@@ -79,14 +79,14 @@ impl Times {
     /// Returns the `share` quantile (0.99 for p99), interpolated linearly within its bucket. Returns `None` if the
     /// histogram is empty.
     pub fn quantile(&self, share: f64) -> Option<Duration> {
-        let wanted = (self.count() as f64 * share).max(1.0);
+        let rank = (self.count() as f64 * share).max(1.0);
         let mut below = 0.0;
         for (bucket, count) in self.buckets.iter().enumerate().filter(|(_, count)| **count > 0) {
             let (begin, count) = (if bucket == 0 { 0.0 } else { bucket_limit(bucket - 1) }, *count as f64);
-            if below + count >= wanted {
+            if below + count >= rank {
                 let length =
                     Some(bucket_limit(bucket)).filter(|limit| limit.is_finite()).map_or(0.0, |end| end - begin);
-                return Duration::try_from_secs_f64(begin + length * (wanted - below) / count).ok();
+                return Duration::try_from_secs_f64(begin + length * (rank - below) / count).ok();
             }
             below += count;
         }

@@ -15,6 +15,7 @@
 //! | `ids`, `topic`, `epoch` | ids, topic names and leader epochs |
 //! | `host_port` | network addresses |
 //! | `error_code` | Kafka's error codes |
+//! | `verdict` | the outcome for a queue's message |
 //! | [`varint`] | variable-length integers |
 //! | [`limits`] | limits that several crates share |
 //! | `seams`, `network` | clock, randomness, threads and connections as traits |
@@ -36,6 +37,7 @@ mod process;
 mod seams;
 mod topic;
 pub mod varint;
+mod verdict;
 
 pub use epoch::leader_epoch;
 pub use error_code::ErrorCode;
@@ -48,3 +50,4 @@ pub use network::{Dialer, Stream};
 pub use process::{Process, Task, spawn, spawn_in, spawn_on};
 pub use seams::{BoxFuture, Clock, Executor, Inline, Random, SystemClock, SystemRandom, Threads};
 pub use topic::{InvalidTopicName, MAX_TOPIC_NAME_LENGTH, TopicName};
+pub use verdict::Verdict;

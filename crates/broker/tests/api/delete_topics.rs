@@ -130,9 +130,9 @@ pub(crate) async fn a_topic_made_anew_begins_anew(target: Target) {
     let topic = target.topic("a").await;
     append(&mut connection, &topic, 0, &[&["x"]]).await;
     target.delete(&topic).await;
-    let anew = target.topic("a").await;
-    assert_ne!(anew.id, topic.id);
-    let end = connection.call(7, &list_offsets(&anew.name, 0, -1)).await;
+    let recreated = target.topic("a").await;
+    assert_ne!(recreated.id, topic.id);
+    let end = connection.call(7, &list_offsets(&recreated.name, 0, -1)).await;
     assert_eq!(end.topics[0].partitions[0].offset, 0);
 }
 

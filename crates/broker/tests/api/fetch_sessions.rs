@@ -161,11 +161,11 @@ pub(crate) async fn a_topic_made_anew_is_another_to_a_session(target: Target) {
     target.delete(&topic).await;
     let gone = connection.call(NEWEST, &in_session(fetch_many(NEWEST, &[]), session, 1)).await;
     assert_ne!(told(&gone)[0].1, ErrorCode::None);
-    let anew = target.topic("a").await;
-    assert_ne!(anew.id, topic.id);
+    let recreated = target.topic("a").await;
+    assert_ne!(recreated.id, topic.id);
     let unknown = connection.call(NEWEST, &in_session(fetch_many(NEWEST, &[]), session, 2)).await;
     assert_ne!(told(&unknown)[0].1, ErrorCode::None, "the id is the old one's");
-    let both = connection.call(NEWEST, &in_session(fetch_many(NEWEST, &[(&anew, 0, 0)]), session, 3)).await;
+    let both = connection.call(NEWEST, &in_session(fetch_many(NEWEST, &[(&recreated, 0, 0)]), session, 3)).await;
     let well = told(&both).into_iter().filter(|(_, error, _)| *error == ErrorCode::None);
     assert_eq!((told(&both).len(), well.count()), (2, 1));
 }

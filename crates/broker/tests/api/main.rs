@@ -109,6 +109,8 @@ mod racing;
 mod rights;
 #[path = "own/scrub.rs"]
 mod scrub;
+#[path = "own/services.rs"]
+mod services;
 #[path = "own/settings.rs"]
 mod settings;
 #[path = "own/telemetry.rs"]

@@ -1,5 +1,5 @@
-//! Starts brokers in this process, with a disk in memory and the thread of their test. `tests/costs` and
-//! `tests/like_kafka` use this file, too.
+//! Starts brokers in this process, with a disk in memory and the thread of their test. `tests/costs`,
+//! `tests/like_kafka` and `tests/fuzz` use this file, too.
 
 use std::sync::Arc;
 
@@ -11,19 +11,19 @@ use peer::TcpDialer;
 
 /// Starts a broker on `disk` with these settings, each as `name=value`.
 pub(crate) async fn start(disk: &SimDisk, settings: &[&str]) -> Running {
-    start_by(Arc::new(SystemClock), disk, settings).await
+    start_in(env(Arc::new(disk.clone()), Arc::new(SystemClock)), settings).await
 }
 
-/// Starts a broker with another clock.
-pub(crate) async fn start_by(clock: Arc<dyn Clock>, disk: &SimDisk, settings: &[&str]) -> Running {
-    start_on(Arc::new(disk.clone()), clock, settings).await
-}
-
-/// Starts a broker with another clock, on any disk.
-pub(crate) async fn start_on(disk: Arc<dyn Disk>, clock: Arc<dyn Clock>, settings: &[&str]) -> Running {
+/// Starts a broker in any environment.
+pub(crate) async fn start_in(env: Env, settings: &[&str]) -> Running {
     let set = settings.iter().map(|setting| (*setting).to_owned()).collect();
     let config = BrokerConfig::load(&Sources { set, ..Sources::default() }).unwrap();
-    let env = Env {
+    Running::start_detached(Arc::new(config), env, None).await.unwrap()
+}
+
+/// Returns an environment without threads and without an object store.
+pub(crate) fn env(disk: Arc<dyn Disk>, clock: Arc<dyn Clock>) -> Env {
+    Env {
         stable_clock: clock.clone(),
         clock,
         random: Arc::new(SystemRandom),
@@ -35,6 +35,5 @@ pub(crate) async fn start_on(disk: Arc<dyn Disk>, clock: Arc<dyn Clock>, setting
         memory_limit: None,
         store: None,
         source_dialer: None,
-    };
-    Running::start_detached(Arc::new(config), env, None).await.unwrap()
+    }
 }

@@ -1,12 +1,10 @@
 //! The status of a single broker: its client connections, its backup and its tiered storage.
 
 use model::BrokerId;
+use wire::messages::admin::AdminRequest;
 use wire::messages::broker_status::BrokerStatus;
 pub use wire::messages::broker_status::{BackupStatus, ClientConnection, Connections, StorageStatus};
-use wire::messages::describe_quorum_request::TopicData;
-use wire::messages::{DescribeQuorumRequest, TopicName};
 
-use crate::topics::text;
 use crate::{Client, ClientError};
 
 impl Client {
@@ -15,7 +13,7 @@ impl Client {
     /// # Errors
     /// Fails without retrying if the broker is unreachable, or if the user may not describe the cluster.
     pub async fn connections(&self, broker: BrokerId) -> Result<Option<Connections>, ClientError> {
-        self.broker_status(broker, "connections").await
+        self.broker_status(broker, AdminRequest::Connections, "connections").await
     }
 
     /// Returns the state of a broker's backup and tiered storage, or `None` if the broker does not support this request.
@@ -23,14 +21,16 @@ impl Client {
     /// # Errors
     /// Fails without retrying if the broker is unreachable, or if the user may not describe the cluster.
     pub async fn storage_status(&self, broker: BrokerId) -> Result<Option<StorageStatus>, ClientError> {
-        self.broker_status(broker, "storage").await
+        self.broker_status(broker, AdminRequest::Storage, "storage").await
     }
 
-    async fn broker_status<S: BrokerStatus>(&self, broker: BrokerId, subject: &str) -> Result<Option<S>, ClientError> {
-        self.describe_cluster().await?; // refreshes the brokers' addresses
-        let topic = TopicData::default().with_topic_name(TopicName(text(S::TOPIC)));
-        let request = DescribeQuorumRequest::default().with_topics(vec![topic]);
-        let response = match self.broker(broker).await?.call(&request).await {
+    async fn broker_status<S: BrokerStatus>(
+        &self,
+        broker: BrokerId,
+        request: AdminRequest,
+        subject: &str,
+    ) -> Result<Option<S>, ClientError> {
+        let response = match self.known_broker(broker).await?.call(&request.encode()).await {
             Err(ClientError::Unsupported { .. }) => return Ok(None),
             response => response?,
         };

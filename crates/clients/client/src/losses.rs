@@ -33,7 +33,7 @@ impl Client {
                     // Some broker still has this partition, which is leaderless for another reason.
                     ErrorCode::EligibleLeadersNotAvailable => {}
                     _ => {
-                        let what = || format!("beginning {name}-{index} anew");
+                        let what = || format!("recreating {name}-{index}");
                         ClientError::check(result.error_code, what, result.error_message.as_ref())?;
                     }
                 }

@@ -1,6 +1,7 @@
 //! Requests of RabbitMQ's management API, which Tidelog answers on its Kafka port.
 
-pub use wire::messages::management::{ManagementRequest, ManagementResponse};
+use wire::messages::admin::AdminRequest;
+pub use wire::messages::admin::{ManagementRequest, ManagementResponse};
 
 use crate::{Client, ClientError};
 
@@ -13,7 +14,7 @@ impl Client {
     /// # Errors
     /// Fails if no broker is reachable. The response has all other errors.
     pub async fn management(&self, request: ManagementRequest) -> Result<Option<ManagementResponse>, ClientError> {
-        match self.call_any(&request.wrap()).await {
+        match self.call_any(&AdminRequest::Management(request).encode()).await {
             Err(ClientError::Unsupported { .. }) => Ok(None),
             response => Ok(ManagementResponse::of(&response?)),
         }

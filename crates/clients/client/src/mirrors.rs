@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use mirror_api::{Request, Response, Status};
-use wire::messages::mirror::{response_body, wrap_request};
+use wire::messages::admin::{AdminRequest, mirror_response};
 
 use crate::{Client, ClientError};
 
@@ -34,14 +34,14 @@ impl Client {
     async fn try_mirror(&self, request: &Request) -> Result<Option<Response>, ClientError> {
         let quiet_ms = if let Request::Promote { quiet_ms, .. } = request { *quiet_ms } else { 0 };
         let limit = self.options().timeout + SOURCE_TIME + Duration::from_millis(quiet_ms);
-        let request = wrap_request(mirror_api::encode(request).into());
+        let request = AdminRequest::Mirror(mirror_api::encode(request).into()).encode();
         let call = || async { self.any_broker().await?.call_within(&request, limit).await };
         let response = match self.retry().run(call).await {
             Err(ClientError::Unsupported { .. }) => return Ok(None),
             response => response?,
         };
         ClientError::check(response.error_code, || "a request about mirrors".to_owned(), None)?;
-        match response_body(&response).map(|body| mirror_api::decode(body)).transpose() {
+        match mirror_response(&response).map(|body| mirror_api::decode(body)).transpose() {
             Ok(Some(Response::Failed(err))) | Err(err) => Err(ClientError::Invalid(err)),
             Ok(response) => Ok(response),
         }

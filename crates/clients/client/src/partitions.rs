@@ -19,9 +19,10 @@ impl Client {
     /// # Errors
     /// Returns `INVALID_PARTITIONS` if the topic already has `count` partitions or more.
     pub async fn add_partitions(&self, topic: &str, count: i32) -> Result<(), ClientError> {
-        let wanted =
+        let requested =
             CreatePartitionsTopic::default().with_name(TopicName(text(topic))).with_count(count).with_assignments(None);
-        let request = CreatePartitionsRequest::default().with_topics(vec![wanted]).with_timeout_ms(self.timeout_ms());
+        let request =
+            CreatePartitionsRequest::default().with_topics(vec![requested]).with_timeout_ms(self.timeout_ms());
         let mut retry = self.retry();
         loop {
             let result = self.call_controller(&request).await?.results.into_iter().next();

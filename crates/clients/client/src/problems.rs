@@ -1,6 +1,7 @@
 //! The problems that brokers report about themselves, such as a full disk.
 
 use model::{BrokerId, ErrorCode};
+use wire::messages::admin::AdminRequest;
 use wire::messages::describe_quorum_response::PartitionData;
 
 use crate::{Client, ClientError};
@@ -25,7 +26,7 @@ impl Client {
     /// Fails if no broker can be reached.
     pub async fn problems(&self) -> Result<Vec<BrokerProblem>, ClientError> {
         // Tidelog reports its brokers in DescribeQuorum under this pseudo-topic name.
-        let response = self.describe_quorums("__broker", Vec::new()).await?;
+        let response = self.describe_quorums(AdminRequest::Problems).await?;
         Ok(response.topics.iter().flat_map(|topic| &topic.partitions).filter_map(problem).collect())
     }
 }

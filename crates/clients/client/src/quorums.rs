@@ -1,14 +1,11 @@
 //! Raft groups, and administration of brokers: DescribeQuorum, UnregisterBroker, and the setting that drains brokers.
 
 use model::{BrokerId, ErrorCode, HostPort};
-use wire::messages::describe_quorum_request::TopicData;
+use wire::messages::admin::AdminRequest;
 use wire::messages::describe_quorum_response::{Node, PartitionData, ReplicaState};
-use wire::messages::{
-    DescribeQuorumRequest, DescribeQuorumResponse, TopicName, UnregisterBrokerRequest, describe_quorum_request,
-};
+use wire::messages::{DescribeQuorumResponse, UnregisterBrokerRequest};
 
 use crate::settings::{Change, Resource};
-use crate::topics::text;
 use crate::{Client, ClientError};
 
 /// The cluster-wide setting that lists the drained brokers.
@@ -49,7 +46,7 @@ impl Client {
     /// # Errors
     /// Fails if no broker can be reached.
     pub async fn controller(&self) -> Result<Option<Quorum>, ClientError> {
-        match self.quorums("__cluster_metadata", vec![0]).await {
+        match self.quorums(AdminRequest::Controller).await {
             Err(err) if err.code() == Some(ErrorCode::NotLeaderOrFollower) => Ok(None),
             found => Ok(found?.pop()),
         }
@@ -60,26 +57,16 @@ impl Client {
     /// # Errors
     /// Fails if no broker can be reached.
     pub async fn shards(&self) -> Result<Vec<Quorum>, ClientError> {
-        self.quorums("__shard", Vec::new()).await
+        self.quorums(AdminRequest::Shards(Vec::new())).await
     }
 
-    /// Describes Raft groups by their pseudo-topic names in DescribeQuorum: `__cluster_metadata` is the controller's
-    /// group, and each partition of `__shard` is a shard. No real topics have these names.
-    async fn quorums(&self, name: &str, partitions: Vec<i32>) -> Result<Vec<Quorum>, ClientError> {
-        let response = self.describe_quorums(name, partitions).await?;
+    async fn quorums(&self, request: AdminRequest) -> Result<Vec<Quorum>, ClientError> {
+        let response = self.describe_quorums(request).await?;
         Ok(response.topics.iter().flat_map(|topic| &topic.partitions).map(quorum).collect())
     }
 
-    pub(crate) async fn describe_quorums(
-        &self,
-        name: &str,
-        partitions: Vec<i32>,
-    ) -> Result<DescribeQuorumResponse, ClientError> {
-        let partition = |index| describe_quorum_request::PartitionData::default().with_partition_index(index);
-        let topic = TopicData::default()
-            .with_topic_name(TopicName(text(name)))
-            .with_partitions(partitions.into_iter().map(partition).collect());
-        let response = self.call_any(&DescribeQuorumRequest::default().with_topics(vec![topic])).await?;
+    pub(crate) async fn describe_quorums(&self, request: AdminRequest) -> Result<DescribeQuorumResponse, ClientError> {
+        let response = self.call_any(&request.encode()).await?;
         let what = || "describing Raft groups".to_owned();
         ClientError::check(response.error_code, what, response.error_message.as_ref())?;
         Ok(response)
@@ -91,7 +78,7 @@ impl Client {
     /// # Errors
     /// Fails if no broker can be reached.
     pub async fn cluster_ports(&self) -> Result<Vec<(BrokerId, HostPort)>, ClientError> {
-        let response = self.describe_quorums("__shard", Vec::new()).await?; // this works even without a controller
+        let response = self.describe_quorums(AdminRequest::Shards(Vec::new())).await?; // this works even without a controller
         let port = |node: &Node| {
             let place = node.listeners.iter().find(|listener| listener.name.as_str() == "CLUSTER")?;
             Some((BrokerId(node.node_id.0), HostPort { host: place.host.to_string(), port: place.port }))

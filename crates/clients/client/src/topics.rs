@@ -90,15 +90,15 @@ impl Topic {
     ///
     /// # Errors
     /// Returns [`ClientError::UnknownPartition`].
-    pub fn choose(&self, wanted: &[i32]) -> Result<Vec<i32>, ClientError> {
-        if wanted.is_empty() {
+    pub fn choose(&self, requested: &[i32]) -> Result<Vec<i32>, ClientError> {
+        if requested.is_empty() {
             return Ok(self.partitions.iter().map(|partition| partition.index).collect());
         }
-        let mut wanted: Vec<i32> =
-            wanted.iter().map(|index| Ok(self.partition(*index)?.index)).collect::<Result<_, _>>()?;
-        wanted.sort_unstable();
-        wanted.dedup();
-        Ok(wanted)
+        let mut requested: Vec<i32> =
+            requested.iter().map(|index| Ok(self.partition(*index)?.index)).collect::<Result<_, _>>()?;
+        requested.sort_unstable();
+        requested.dedup();
+        Ok(requested)
     }
 
     /// Returns the leader of a partition.
@@ -213,12 +213,12 @@ impl Client {
             .settings
             .iter()
             .map(|(name, value)| CreatableTopicConfig::default().with_name(text(name)).with_value(Some(text(value))));
-        let wanted = CreatableTopic::default()
+        let requested = CreatableTopic::default()
             .with_name(wire::messages::TopicName(text(&new.name)))
             .with_num_partitions(new.partitions.unwrap_or(-1))
             .with_replication_factor(new.replication_factor.unwrap_or(-1))
             .with_configs(settings.collect());
-        let request = CreateTopicsRequest::default().with_topics(vec![wanted]).with_timeout_ms(self.timeout_ms());
+        let request = CreateTopicsRequest::default().with_topics(vec![requested]).with_timeout_ms(self.timeout_ms());
         let what = || format!("creating {}", new.name);
         let mut retry = self.retry();
         loop {

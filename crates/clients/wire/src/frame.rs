@@ -150,10 +150,10 @@ impl Frame {
     /// The disk can't read the records. The frame is unchanged.
     pub fn load_front(&mut self, max_bytes: usize) -> io::Result<()> {
         let len = self.remaining.min(max_bytes);
-        let mut left = len;
+        let mut remaining = len;
         let front = self.pieces.iter().map_while(move |piece| {
-            let taken = piece.len().min(left);
-            left -= taken;
+            let taken = piece.len().min(remaining);
+            remaining -= taken;
             (taken > 0).then_some((piece, taken))
         });
         if front.clone().all(|(piece, _)| piece.in_memory().is_some()) {

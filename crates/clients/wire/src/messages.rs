@@ -24,14 +24,13 @@ use bytes::{Bytes, BytesMut};
 use crate::pieces::Pieces;
 use crate::{Malformed, Unencodable};
 
+pub mod admin;
 mod api_versions;
 pub mod broker_status;
 mod by_crate;
 mod delete_groups;
 mod describe_log_dirs;
 mod fetch;
-pub mod management;
-pub mod mirror;
 mod offsets;
 mod request_forms;
 mod response_forms;

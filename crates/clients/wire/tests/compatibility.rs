@@ -13,6 +13,6 @@ fn the_page_is_the_table_in_code() {
     if std::env::var_os("UPDATE_DOCS").is_some() {
         std::fs::write(&path, expected).unwrap();
     } else {
-        assert!(page == expected, "docs/compatibility.md is stale; write it anew with UPDATE_DOCS=1");
+        assert!(page == expected, "docs/compatibility.md is stale; regenerate it with UPDATE_DOCS=1");
     }
 }

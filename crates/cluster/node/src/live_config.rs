@@ -42,23 +42,23 @@ impl LiveConfig {
     pub(crate) fn apply(&self, image: &ClusterImage, me: BrokerId) {
         let of = |resource: Resource| image.settings(&resource).cloned().unwrap_or_default();
         let brokers = image.brokers().filter(|broker| !broker.drained).count();
-        let wanted = (of(Resource::ClusterDefault), of(Resource::Broker(me)), brokers);
+        let configured = (of(Resource::ClusterDefault), of(Resource::Broker(me)), brokers);
         let mut applied = self.applied.lock();
-        if *applied == wanted {
+        if *applied == configured {
             return;
         }
-        let config = self.with(&wanted.0, &wanted.1).or_else(|err| {
+        let config = self.with(&configured.0, &configured.1).or_else(|err| {
             tracing::error!(%err, "a changed setting is not valid in this version, and is ignored");
             self.with(
-                &self.valid_settings(&wanted.0, Owner::AllBrokers),
-                &self.valid_settings(&wanted.1, Owner::Broker),
+                &self.valid_settings(&configured.0, Owner::AllBrokers),
+                &self.valid_settings(&configured.1, Owner::Broker),
             )
         });
         match config {
             Ok(config) => self.now.store(Arc::new(config.in_cluster_of(brokers))),
             Err(err) => tracing::error!(%err, "the changed settings are not valid; the old ones stay in use"),
         }
-        *applied = wanted;
+        *applied = configured;
     }
 
     /// Returns the settings that this version accepts, each checked without the others.

@@ -56,20 +56,20 @@ pub(crate) struct Head {
     /// Bytes of body in this frame.
     pub(crate) length: u32,
     /// Bytes of the same message in later frames.
-    pub(crate) left: u32,
+    pub(crate) remaining: u32,
 }
 
 impl Head {
     /// Returns the head of a frame that holds a whole message.
     pub(crate) fn whole(frame_type: FrameType, lane: Urgency, call: u64, length: usize) -> Self {
-        Head { frame_type, kind: 0, lane, call, length: length as u32, left: 0 }
+        Head { frame_type, kind: 0, lane, call, length: length as u32, remaining: 0 }
     }
 
     /// Encodes the head, with the checksum of head and body.
     pub(crate) fn encode<'a>(&self, body: impl IntoIterator<Item = &'a [u8]>) -> [u8; HEAD_BYTES] {
         let mut bytes = [0; HEAD_BYTES];
         bytes[4..8].copy_from_slice(&self.length.to_le_bytes());
-        bytes[8..12].copy_from_slice(&self.left.to_le_bytes());
+        bytes[8..12].copy_from_slice(&self.remaining.to_le_bytes());
         bytes[12..20].copy_from_slice(&self.call.to_le_bytes());
         bytes[20] = self.frame_type as u8;
         bytes[21] = self.kind;
@@ -102,12 +102,12 @@ impl Head {
             unknown => return Err(Violation::Unknown(unknown)),
         };
         let call = u64::from(number(12)) | u64::from(number(16)) << 32;
-        Ok(Head { frame_type, kind: bytes[21], lane, call, length: number(4), left: number(8) })
+        Ok(Head { frame_type, kind: bytes[21], lane, call, length: number(4), remaining: number(8) })
     }
 
     /// Returns the length of the whole message, if this is its first frame.
     pub(crate) fn message_bytes(&self) -> usize {
-        self.length as usize + self.left as usize
+        self.length as usize + self.remaining as usize
     }
 }
 

@@ -84,7 +84,8 @@ fn an_answer() {
 
 #[test]
 fn frames() {
-    let head = |frame_type, kind, lane, call, length, left| Head { frame_type, kind, lane, call, length, left };
+    let head =
+        |frame_type, kind, lane, call, length, remaining| Head { frame_type, kind, lane, call, length, remaining };
     let (urgent, bulk) = (Urgency::Urgent, Urgency::Bulk);
     for (head, body, bytes) in [
         (

@@ -164,12 +164,12 @@ impl Link {
         if let Phase::Leaving(_, reason) | Phase::Ended(reason) = &state.phase {
             return Err(CallError::Down { to: self.broker, reason: reason.clone() });
         }
-        let most = match lane {
+        let max = match lane {
             Urgency::Urgent => self.options.queue_bytes / URGENT_SHARE,
             Urgency::Bulk => self.options.queue_bytes,
         };
         let (charge, queued_bytes) = (charge(bytes), state.lanes[lane as usize].queued_bytes);
-        if queued_bytes > 0 && queued_bytes + charge > most {
+        if queued_bytes > 0 && queued_bytes + charge > max {
             return Err(CallError::Busy { to: self.broker, queued_bytes });
         }
         let (reply, received) = oneshot::channel();

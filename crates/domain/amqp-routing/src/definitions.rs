@@ -121,6 +121,11 @@ impl QueueDefinition {
         }
     }
 
+    /// Returns a durable queue without options that has no topic yet.
+    pub fn durable(name: Name) -> Self {
+        Self::plain(name, Storage::Topic { id: TopicId::NIL, is_owned: true })
+    }
+
     /// Returns the partition with the queue's messages, or `None` if they are in memory.
     pub fn partition(&self) -> Option<PartitionId> {
         match self.storage {

@@ -8,9 +8,14 @@
 //! | `definitions` | an exchange, a queue and a binding |
 //! | `topology` | all definitions, and the changes to them |
 //! | `routing` | finds the queues for a message |
+//! | `properties`, `record` | the properties of a message; its form as a Kafka record |
+//! | `dead_letter` | routes discarded and delayed messages |
 //! | `topic_names` | the name of a queue's topic |
 
+mod dead_letter;
 mod definitions;
+mod properties;
+mod record;
 mod routing;
 mod table;
 #[cfg(test)]
@@ -18,7 +23,10 @@ mod tests;
 mod topic_names;
 mod topology;
 
+pub use dead_letter::route_dead_letter;
 pub use definitions::{Binding, Definition, Destination, Exchange, ExchangeKind, Key, Name, QueueDefinition, Storage};
+pub use properties::{MalformedProperties, Properties, Property};
+pub use record::{Content, Route, Stored, keys_in, to_json, to_text, without};
 pub use routing::{DELAY_HEADER, Target};
 pub use table::{Field, Fields, MalformedTable, Table, TableBuilder, Value, Values};
 pub use topology::{BUILT_IN_EXCHANGES, Change, ChangeError, Effects, Topology};

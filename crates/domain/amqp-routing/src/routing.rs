@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use push_queue::QueueId;
+use push_queue::{Message, QueueId};
 
 use crate::definitions::{Binding, Destination, ExchangeKind, Name};
 use crate::table::{Fields, Value};
@@ -22,6 +22,23 @@ pub struct Target {
 }
 
 impl Topology {
+    /// Routes a message, and returns a copy for each queue. `build` makes the message: with its delay for the queue of a
+    /// delayed exchange, and once for all other queues.
+    pub fn copies(
+        &self,
+        exchange: &Name,
+        keys: &[Arc<str>],
+        headers: Fields<'_>,
+        build: impl Fn(Option<i64>) -> Message,
+    ) -> Vec<(QueueId, Message)> {
+        let mut shared = None;
+        let copy = |target: Target| match target.delay_ms {
+            None => (target.queue, shared.get_or_insert_with(|| build(None)).clone()),
+            delay_ms => (target.queue, build(delay_ms)),
+        };
+        self.route(exchange, keys, headers).into_iter().map(copy).collect()
+    }
+
     /// Returns the queues for a message, each once. `keys` are its routing key and those in its `CC` and `BCC` headers.
     pub fn route(&self, exchange: &Name, keys: &[Arc<str>], headers: Fields<'_>) -> Vec<Target> {
         let (mut targets, mut next, mut seen) = (Vec::new(), Vec::new(), BTreeSet::new());
@@ -101,9 +118,9 @@ pub(crate) fn topic_matches<'a>(pattern: &'a str, key: &'a str) -> bool {
     loop {
         match pattern.next() {
             Some("#") => after_hash = Some((pattern.clone(), key.clone())),
-            wanted => match (wanted, key.next()) {
+            expected => match (expected, key.next()) {
                 (None, None) => return true,
-                (Some(wanted), Some(word)) if wanted == "*" || wanted == word => {}
+                (Some(expected), Some(word)) if expected == "*" || expected == word => {}
                 _ => {
                     // Let the last `#` take one more word.
                     let Some((rest_of_pattern, rest_of_key)) = &mut after_hash else { return false };

@@ -11,8 +11,8 @@ use crate::table;
 /// The broker settings that bound a group's setting.
 struct Bounds {
     name: &'static str,
-    least: Bound,
-    most: Bound,
+    min: Bound,
+    max: Bound,
 }
 
 #[derive(Clone, Copy)]
@@ -30,8 +30,8 @@ impl Bound {
     }
 }
 
-const fn between(name: &'static str, least: &'static str, most: &'static str) -> Bounds {
-    Bounds { name, least: Bound::Of(least), most: Bound::Of(most) }
+const fn between(name: &'static str, min: &'static str, max: &'static str) -> Bounds {
+    Bounds { name, min: Bound::Of(min), max: Bound::Of(max) }
 }
 
 /// The group settings whose values the broker bounds, as in Kafka's `GroupConfig`.
@@ -49,9 +49,9 @@ const BOUNDS: &[Bounds] = &[
     between("streams.session.timeout.ms", "group.streams.min.session.timeout.ms", "group.streams.max.session.timeout.ms"),
     between("streams.heartbeat.interval.ms", "group.streams.min.heartbeat.interval.ms", "group.streams.max.heartbeat.interval.ms"),
     between("streams.assignment.interval.ms", "group.streams.min.assignment.interval.ms", "group.streams.max.assignment.interval.ms"),
-    Bounds { name: "streams.num.standby.replicas", least: Bound::None, most: Bound::Of("group.streams.max.standby.replicas") },
-    Bounds { name: "streams.num.warmup.replicas", least: Bound::None, most: Bound::Fixed(20) },
-    Bounds { name: "streams.task.offset.interval.ms", least: Bound::Fixed(15_000), most: Bound::None },
+    Bounds { name: "streams.num.standby.replicas", min: Bound::None, max: Bound::Of("group.streams.max.standby.replicas") },
+    Bounds { name: "streams.num.warmup.replicas", min: Bound::None, max: Bound::Fixed(20) },
+    Bounds { name: "streams.task.offset.interval.ms", min: Bound::Fixed(15_000), max: Bound::None },
 ];
 
 /// Checks the settings of a group that is created or altered.
@@ -98,7 +98,7 @@ pub fn group_values_out_of_bounds(overrides: &BTreeMap<String, String>, broker: 
         let stored = setting.normalize_supported(stored).ok()?;
         let used = clamped(setting, stored.clone(), broker);
         let bounds = BOUNDS.iter().find(|bounds| bounds.name == name)?;
-        let limits: Vec<&str> = [bounds.least, bounds.most].into_iter().filter_map(Bound::name).collect();
+        let limits: Vec<&str> = [bounds.min, bounds.max].into_iter().filter_map(Bound::name).collect();
         (used != stored).then(|| format!("{name} is {stored}, but {used} is used: see {}", limits.join(" and ")))
     };
     overrides.iter().filter_map(differs).collect()
@@ -124,29 +124,29 @@ fn bounds_of(name: &str, broker: &BrokerConfig) -> Option<(Option<i64>, Option<i
         Bound::Of(setting) => broker.number(setting),
         Bound::Fixed(number) => Some(number),
     };
-    Some((number(bounds.least), number(bounds.most)))
+    Some((number(bounds.min), number(bounds.max)))
 }
 
 fn clamped(setting: &Setting, value: String, broker: &BrokerConfig) -> String {
-    let (Some((least, most)), Ok(number)) = (bounds_of(setting.name, broker), value.parse::<i64>()) else {
+    let (Some((min, max)), Ok(number)) = (bounds_of(setting.name, broker), value.parse::<i64>()) else {
         return value;
     };
-    number.max(least.unwrap_or(i64::MIN)).min(most.unwrap_or(i64::MAX)).to_string()
+    number.max(min.unwrap_or(i64::MIN)).min(max.unwrap_or(i64::MAX)).to_string()
 }
 
 fn check_bounds(name: &str, value: &str, broker: &BrokerConfig) -> Result<(), ConfigError> {
-    let (Some((least, most)), Ok(number)) = (bounds_of(name, broker), value.parse::<i64>()) else {
+    let (Some((min, max)), Ok(number)) = (bounds_of(name, broker), value.parse::<i64>()) else {
         return Ok(());
     };
-    match (least, most) {
-        (Some(least), Some(most)) if !(least..=most).contains(&number) => {
-            Err(ConfigError::Conflict(format!("{name} must be in the range {least} to {most} inclusive.")))
+    match (min, max) {
+        (Some(min), Some(max)) if !(min..=max).contains(&number) => {
+            Err(ConfigError::Conflict(format!("{name} must be in the range {min} to {max} inclusive.")))
         }
-        (None, Some(most)) if number > most => {
-            Err(ConfigError::Conflict(format!("{name} must be less than or equal to {most}")))
+        (None, Some(max)) if number > max => {
+            Err(ConfigError::Conflict(format!("{name} must be less than or equal to {max}")))
         }
-        (Some(least), None) if number < least => {
-            Err(ConfigError::Conflict(format!("{name} must be greater than or equal to {least}")))
+        (Some(min), None) if number < min => {
+            Err(ConfigError::Conflict(format!("{name} must be greater than or equal to {min}")))
         }
         _ => Ok(()),
     }

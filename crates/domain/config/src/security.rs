@@ -70,7 +70,7 @@ impl Protocol {
     }
 }
 
-/// A place of a certificate or a key.
+/// The source of a certificate or a key.
 #[derive(Clone, PartialEq, Eq)]
 pub enum Pem {
     /// A file, in the format PEM, PKCS12 or JKS.
@@ -188,16 +188,18 @@ impl ListenerSecurity {
 
 fn mechanisms(layers: &Layers<'_>, listener: &str) -> Result<Vec<&'static str>, ConfigError> {
     const NAME: &str = "sasl.enabled.mechanisms";
-    let wanted = layers.of_listener(listener, NAME).unwrap_or_default().split(',').filter(|name| !name.is_empty());
+    let configured = layers.of_listener(listener, NAME).unwrap_or_default().split(',').filter(|name| !name.is_empty());
     let known = |name: &str| MECHANISMS.into_iter().find(|known| *known == name);
-    let found: Result<Vec<_>, &str> = wanted.map(|name| known(name).ok_or(name)).collect();
-    let fault = match found {
+    let found: Result<Vec<_>, &str> = configured.map(|name| known(name).ok_or(name)).collect();
+    let problem = match found {
         Ok(found) if !found.is_empty() => return Ok(found),
         Ok(_) => "needs a SASL mechanism".to_owned(),
         Err(name) => format!("does not support the SASL mechanism {name}"),
     };
-    Err(layers
-        .bad_value("listeners", format!("{listener} {fault}; set {NAME} to one or more of {}", MECHANISMS.join(", "))))
+    Err(layers.bad_value(
+        "listeners",
+        format!("{listener} {problem}; set {NAME} to one or more of {}", MECHANISMS.join(", ")),
+    ))
 }
 
 /// Reads `connections.max.reauth.ms`, which each mechanism of a listener may have for itself.
@@ -211,23 +213,23 @@ fn login_limits(layers: &Layers<'_>, listener: &str, mechanisms: &[&'static str]
     mechanisms.iter().filter_map(limit).collect()
 }
 
-/// Returns the place of a certificate or a key: a text, or a file. The strongest layer wins that has either, so that a new
+/// Returns the source of a certificate or a key: text, or a file. The strongest layer that has either wins, so that a new
 /// file also replaces a text from the start. Within a layer the text wins.
-fn place(layers: &Layers<'_>, listener: &str, text: &'static str, file: &str) -> Option<Pem> {
-    let places = layers.by_layer(listener, text).into_iter().zip(layers.by_layer(listener, file));
-    let place = |(from_text, path): (Option<&str>, Option<&str>)| {
+fn pem_source(layers: &Layers<'_>, listener: &str, text: &'static str, file: &str) -> Option<Pem> {
+    let sources = layers.by_layer(listener, text).into_iter().zip(layers.by_layer(listener, file));
+    let read = |(from_text, path): (Option<&str>, Option<&str>)| {
         let from_text = from_text.map(|value| Pem::Text(text, value.to_owned()));
         from_text.or_else(|| path.map(|path| Pem::File(path.into())))
     };
-    places.into_iter().find_map(place)
+    sources.into_iter().find_map(read)
 }
 
-/// Returns the places of the certificate and its key.
+/// Returns the sources of the certificate and its key.
 fn certificate(layers: &Layers<'_>, listener: &str) -> Option<Certificate> {
-    let place = |name| place(layers, listener, name, "ssl.keystore.location");
+    let source = |name| pem_source(layers, listener, name, "ssl.keystore.location");
     let password = |name| layers.of_listener(listener, name).map(str::to_owned);
     let passwords = StorePasswords { store: password("ssl.keystore.password"), key: password("ssl.key.password") };
-    let (chain, key) = place("ssl.keystore.certificate.chain").zip(place("ssl.keystore.key"))?;
+    let (chain, key) = source("ssl.keystore.certificate.chain").zip(source("ssl.keystore.key"))?;
     Some(Certificate { chain, key, passwords })
 }
 
@@ -235,17 +237,17 @@ impl ClientCertificates {
     fn read(layers: &Layers<'_>, listener: &str, protocol: Protocol) -> Result<Option<Self>, ConfigError> {
         const NAME: &str = "ssl.client.auth";
         const RULES: &str = "ssl.principal.mapping.rules";
-        // As in Kafka, clients that log in show a certificate only if the listener asks for it by itself (KIP-684).
-        let asks = if protocol.has_login() {
+        // As in Kafka, SASL clients present a certificate only if the listener's own setting asks for one (KIP-684).
+        let client_auth = if protocol.has_login() {
             layers.of_listener_alone(listener, NAME)
         } else {
             layers.of_listener(listener, NAME)
         };
-        let asks = asks.unwrap_or("none");
-        if asks == "none" {
+        let client_auth = client_auth.unwrap_or("none");
+        if client_auth == "none" {
             return Ok(None);
         }
-        let trusted = place(layers, listener, "ssl.truststore.certificates", "ssl.truststore.location");
+        let trusted = pem_source(layers, listener, "ssl.truststore.certificates", "ssl.truststore.location");
         if trusted.is_none() && layers.value("secure") != Some("true") {
             let reason = format!(
                 "{listener} can't verify client certificates: set ssl.truststore.location to a file with their CA \
@@ -257,7 +259,7 @@ impl ClientCertificates {
         let names = NameRules::parse(rules).map_err(|err| layers.bad_value(RULES, err.to_string()))?;
         let store = layers.of_listener(listener, "ssl.truststore.password").map(str::to_owned);
         let passwords = StorePasswords { store, key: None };
-        Ok(Some(ClientCertificates { are_required: asks == "required", trusted, passwords, names }))
+        Ok(Some(ClientCertificates { are_required: client_auth == "required", trusted, passwords, names }))
     }
 }
 

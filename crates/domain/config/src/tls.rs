@@ -48,11 +48,11 @@ fn usable(
     name: &str,
     known: &[&'static str],
 ) -> Result<Vec<&'static str>, ConfigError> {
-    let wanted: Vec<&str> = layers.of_listener(listener, name).unwrap_or_default().split(',').collect();
-    if wanted == [""] {
+    let configured: Vec<&str> = layers.of_listener(listener, name).unwrap_or_default().split(',').collect();
+    if configured == [""] {
         return Ok(known.to_vec());
     }
-    let found: Vec<&str> = known.iter().copied().filter(|known| wanted.contains(known)).collect();
+    let found: Vec<&str> = known.iter().copied().filter(|known| configured.contains(known)).collect();
     if found.is_empty() {
         Err(layers.bad_value_of(listener, name, format!("must have at least one of these: {}", known.join(", "))))
     } else {

@@ -4,9 +4,9 @@
 //! to any broker, which is then its *gateway*.
 //!
 //! ```text
-//!   connection ──▶ Client ── Command ──▶ Queue ◀──▶ partition log, or memory
-//!       ▲         (gateway)             (owner)
-//!       └─ Notice ───┴──────── Event ──────┘
+//!   connection ──▶ Gateway ── Command ──▶ Queue ◀──▶ partition log, or memory
+//!       ▲             │                  (owner)
+//!       └─ Notice ────┴──────── Event ──────┘
 //! ```
 //!
 //! The gateway remembers its consumers, the messages that they hold, and unconfirmed publishes. A new owner asks all
@@ -18,22 +18,22 @@
 //! |---|---|
 //! | `message`, `options` | a message; the settings of a queue |
 //! | `protocol` | the commands and events between gateways and owners |
-//! | `client` | [`Client`], the gateway's side |
+//! | `gateway` | [`Gateway`], the side of the clients' broker |
 //! | `engine` | [`Queue`], the owner's side |
 //! | `progress` | the unfinished messages of a queue, in the form that is stored |
 
-mod client;
 mod engine;
+mod gateway;
 mod message;
 mod options;
 mod progress;
 mod protocol;
 
-pub use client::{Client, Inbox, Notice, Pending, Transport};
 pub use engine::{Batch, DeadLetter, DeadReason, Queue, Stats};
+pub use gateway::{Gateway, Held, Inbox, Notice, Pending, Transport};
 pub use message::{Message, PRIORITY_HEADER, TTL_HEADER};
 pub use options::{Options, Order, Overflow};
 pub use progress::{Progress, Snapshot};
 pub use protocol::{
-    Command, Consumer, ConsumerId, Credit, Delivery, Envelope, Event, QueueError, QueueId, Reply, Request, Verdict,
+    Command, Consumer, ConsumerId, Credit, Delivery, Envelope, Event, QueueError, QueueId, Reply, Request,
 };

@@ -3,6 +3,7 @@
 //! The transport keeps the order between two brokers. Brokers of different versions exchange these types, so fields and
 //! variants must keep their names.
 
+use model::Verdict;
 use serde::{Deserialize, Serialize};
 
 use crate::message::Message;
@@ -165,19 +166,6 @@ pub struct Delivery {
     pub releases: u32,
     /// The message.
     pub message: Message,
-}
-
-/// The outcome for a held message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Verdict {
-    /// The message is processed.
-    Accept,
-    /// The message can't be processed. It is discarded.
-    Reject,
-    /// The message returns to its position in the queue.
-    Release,
-    /// Like `Release`, for a message that no client has seen. It does not count as a delivery.
-    Undelivered,
 }
 
 /// The reason why a publish or a request has failed.

@@ -15,6 +15,6 @@ mod store;
 
 pub use in_flight::{
     AcknowledgedBatch, Acknowledgement, Acquired, Acquirer, Failure, Failures, InFlight, Lock, MAX_LATER, Now, Order,
-    Pause, ShareLimits, Stored, Traits, Undeliverable, Verdict,
+    Pause, ShareLimits, Stored, Traits, Undeliverable,
 };
 pub use store::{Delivery, LaterRecord, ShareKey, ShareState, ShareStore, StateBatch};

@@ -7,19 +7,20 @@ use std::task;
 use std::task::Poll;
 use std::time::Duration;
 
+use access::Peer;
 use bytes::{Buf, BytesMut};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use model::Stream;
-use push_queue::Notice;
+use queues::{ClientError, Notices, QueueClient};
+use security::QuotaKind;
 use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
-use tokio::sync::mpsc;
 use tokio::time::{Instant, Sleep, sleep, timeout};
 
-use crate::backend::{Backend, Traffic};
+use crate::channel::Traffic;
 use crate::codec::{Frame, MethodId, Output, Payload, Response};
-use crate::context::Context;
 use crate::exception::{Code, Exception};
+use crate::front_end::Amqp;
 use crate::handshake::{Failure, Handshake};
 use crate::limits::{CONGESTED_BYTES, MAX_FRAME_BYTES};
 use crate::session::Session;
@@ -41,20 +42,18 @@ const MAX_READ_BYTES: usize = 256 << 10;
 const MAX_ROUNDS: usize = 8;
 
 /// Serves a client until the connection ends. Returns the error with which the server has closed it, if any.
-pub async fn serve(mut stream: Box<dyn Stream>, backend: Arc<dyn Backend>) -> Option<Exception> {
+pub(crate) async fn serve(amqp: &Arc<Amqp>, peer: Peer, mut stream: Box<dyn Stream>) -> Option<Exception> {
     let (mut input, mut output) = (BytesMut::new(), Output::new(MAX_FRAME_BYTES));
-    let handshake = Handshake { stream: &mut stream, input: &mut input, output: &mut output, backend: &*backend };
+    let handshake = Handshake { stream: &mut stream, input: &mut input, output: &mut output, amqp, peer };
     let (exception, id) = match timeout(HANDSHAKE_TIMEOUT, handshake.run()).await {
-        Ok(Ok(negotiated)) => {
-            let (inbox, notices) = mpsc::unbounded_channel();
-            let (user, vhost) = (negotiated.user, negotiated.vhost);
-            let context = Arc::new(Context { backend: backend.clone(), inbox, vhost, user });
+        Ok(Ok((negotiated, notices))) => {
+            let queues = negotiated.context.queues.clone();
             let tick = Duration::from_secs(negotiated.tuning.heartbeat_seconds.into()) / 2;
             let mut connection = Connection {
-                session: Session::new(context, output, negotiated.tuning, negotiated.client),
+                session: Session::new(negotiated, output),
                 stream,
-                backend: &*backend,
-                closing: Some(backend.closing()),
+                queues: &queues,
+                closing: Some(closing(&queues).boxed()),
                 input,
                 read_bytes: MIN_READ_BYTES,
                 notices,
@@ -85,6 +84,15 @@ pub async fn serve(mut stream: Box<dyn Stream>, backend: Arc<dyn Backend>) -> Op
     output.method(0, Response::Close(&exception, id));
     linger(&mut stream, input, output, LastOutput::Close).await;
     Some(exception)
+}
+
+/// Returns when the broker must close a connection.
+async fn closing(queues: &QueueClient) -> Exception {
+    tokio::select! {
+        biased;
+        reason = queues.revoked() => ClientError::from(reason).into(),
+        () = queues.client().peer.disconnected.requested() => Code::ConnectionForced.because("Closed via management API"),
+    }
 }
 
 /// The last output of a connection.
@@ -125,12 +133,12 @@ async fn linger(stream: &mut Box<dyn Stream>, mut input: BytesMut, mut output: O
 struct Connection<'a> {
     session: Session,
     stream: Box<dyn Stream>,
-    backend: &'a dyn Backend,
+    queues: &'a QueueClient,
     closing: Option<BoxFuture<'a, Exception>>,
     input: BytesMut,
     /// The size of the next read, which follows the client's rate.
     read_bytes: usize,
-    notices: mpsc::UnboundedReceiver<Notice>,
+    notices: Notices,
     /// Half of the heartbeat interval, and its timer.
     heartbeat: Option<(Duration, Pin<Box<Sleep>>)>,
     silent_ticks: u32,
@@ -244,7 +252,8 @@ impl Connection<'_> {
     fn charge(&mut self, task: &mut task::Context<'_>) -> bool {
         let mut is_over = false;
         for (traffic, bytes) in self.session.take_traffic().into_iter().filter(|(_, bytes)| *bytes > 0) {
-            let pause = self.backend.charge(traffic, bytes);
+            let quota = if traffic == Traffic::Published { QuotaKind::Produced } else { QuotaKind::Fetched };
+            let pause = self.queues.charge(quota, bytes);
             if !pause.is_zero() {
                 let throttle = &mut self.throttles[traffic as usize];
                 *throttle = Some(Box::pin(sleep(pause)));

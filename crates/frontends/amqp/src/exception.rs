@@ -2,12 +2,13 @@
 
 use std::fmt;
 
-use amqp_routing::{ChangeError, MalformedTable};
+use amqp_routing::{ChangeError, MalformedProperties, MalformedTable};
+use push_queue::QueueError;
+use queues::ClientError;
 
 /// A reply code. Codes from 500 on, and 320, close the connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the names are AMQP's")]
-pub enum Code {
+pub(crate) enum Code {
     ConnectionForced = 320,
     AccessRefused = 403,
     NotFound = 404,
@@ -26,7 +27,7 @@ pub enum Code {
 
 impl Code {
     /// Returns an exception with this code.
-    pub fn because(self, reason: impl Into<String>) -> Exception {
+    pub(crate) fn because(self, reason: impl Into<String>) -> Exception {
         Exception { code: self, reason: reason.into() }
     }
 
@@ -53,11 +54,11 @@ impl Code {
 /// An error that closes a channel or a connection. Where RabbitMQ has the same error, the reason begins with its words,
 /// because frameworks search for them.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Exception {
+pub(crate) struct Exception {
     /// The reply code.
-    pub code: Code,
+    pub(crate) code: Code,
     /// The cause, and the fix if there is one.
-    pub reason: String,
+    pub(crate) reason: String,
 }
 
 impl Exception {
@@ -80,11 +81,31 @@ impl From<MalformedTable> for Exception {
     }
 }
 
-impl From<ChangeError> for Exception {
-    fn from(error: ChangeError) -> Self {
-        let code = match error {
-            ChangeError::NoExchange(_) | ChangeError::NoQueue => Code::NotFound,
-            ChangeError::InUse(_) | ChangeError::TooMany(..) => Code::PreconditionFailed,
+impl From<MalformedProperties> for Exception {
+    fn from(error: MalformedProperties) -> Self {
+        Code::FrameError.because(error.to_string())
+    }
+}
+
+impl From<ClientError> for Exception {
+    fn from(error: ClientError) -> Self {
+        use ClientError::*;
+        let code = match &error {
+            Queue(name, QueueError::Exclusive) => {
+                return Code::AccessRefused.because(format!("queue {name} in exclusive use"));
+            }
+            Queue(name, QueueError::InUse) => return Code::PreconditionFailed.because(format!("queue {name} in use")),
+            Queue(name, QueueError::NotEmpty) => {
+                return Code::PreconditionFailed.because(format!("queue {name} not empty"));
+            }
+            Denied { .. } | NoAcl(_) | TopicDenied(..) | InternalExchange(_) => Code::AccessRefused,
+            Locked(_) => Code::ResourceLocked,
+            NoQueue(_) | Invalid(ChangeError::NoExchange(_) | ChangeError::NoQueue) => Code::NotFound,
+            Invalid(_) | OnlyConsumable { .. } | NoExclusiveConsumer(_) | NoTopic(..) => Code::PreconditionFailed,
+            NotEnabled => Code::NotAllowed,
+            Unavailable(_) => Code::ConnectionForced,
+            // Clients reconnect after this code, and then declare and consume again.
+            Queue(..) | Controller(_) | Unconfirmed(_) => Code::InternalError,
         };
         code.because(error.to_string())
     }

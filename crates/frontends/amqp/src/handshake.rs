@@ -2,15 +2,19 @@
 
 use std::sync::Arc;
 
+use access::Peer;
 use amqp_routing::{Fields, Table, TableBuilder, Value};
 use bytes::{Buf, BytesMut};
 use model::Stream;
+use queues::Notices;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use crate::backend::{Backend, ClientInfo};
 use crate::codec::{Frame, Method, MethodId, Output, PROTOCOL_HEADER, Payload, Response, Tuning};
+use crate::context::Context;
 use crate::exception::{Code, Exception};
+use crate::front_end::{Amqp, Listed};
 use crate::limits::{HEARTBEAT_SECONDS, MAX_CHANNELS, MAX_FRAME_BYTES, MAX_HANDSHAKE_FRAME_BYTES, MIN_FRAME_BYTES};
+use crate::reports::ClientInfo;
 
 /// The extensions of the protocol that the server has.
 const CAPABILITIES: [&str; 9] = [
@@ -25,10 +29,15 @@ const CAPABILITIES: [&str; 9] = [
     "direct_reply_to",
 ];
 
+/// The length to which the name and the version of a client's library are truncated.
+const MAX_PRODUCT_CHARACTERS: usize = 100;
+
 /// The result of a handshake.
 pub(crate) struct Negotiated {
+    pub(crate) context: Arc<Context>,
+    pub(crate) listed: Listed,
+    /// The name with which the client has logged in.
     pub(crate) user: String,
-    pub(crate) vhost: Arc<str>,
     pub(crate) tuning: Tuning,
     pub(crate) client: ClientTraits,
 }
@@ -58,11 +67,12 @@ pub(crate) struct Handshake<'a> {
     pub(crate) stream: &'a mut Box<dyn Stream>,
     pub(crate) input: &'a mut BytesMut,
     pub(crate) output: &'a mut Output,
-    pub(crate) backend: &'a dyn Backend,
+    pub(crate) amqp: &'a Arc<Amqp>,
+    pub(crate) peer: Peer,
 }
 
 impl Handshake<'_> {
-    pub(crate) async fn run(mut self) -> Result<Negotiated, Failure> {
+    pub(crate) async fn run(mut self) -> Result<(Negotiated, Notices), Failure> {
         while self.input.len() < PROTOCOL_HEADER.len() && PROTOCOL_HEADER.starts_with(self.input) {
             self.read().await?;
         }
@@ -71,8 +81,7 @@ impl Handshake<'_> {
             return Err(Failure::OtherProtocol);
         }
         self.input.advance(PROTOCOL_HEADER.len());
-        let mechanisms =
-            if self.backend.certificate_user().is_some() { "PLAIN AMQPLAIN EXTERNAL" } else { "PLAIN AMQPLAIN" };
+        let mechanisms = if self.peer.user().is_some() { "PLAIN AMQPLAIN EXTERNAL" } else { "PLAIN AMQPLAIN" };
         let (id, method) =
             self.exchange(Some(Response::Start { properties: &server_properties(), mechanisms })).await?;
         let Method::StartOk { properties, mechanism, response } = method else { return Err(out_of_order(id)) };
@@ -87,8 +96,16 @@ impl Handshake<'_> {
         let (id, method) = self.exchange(None).await?;
         let Method::Open { vhost } = method else { return Err(out_of_order(id)) };
         let vhost = if vhost.is_empty() { "/".into() } else { vhost };
-        let info = ClientInfo { user: user.clone(), vhost: vhost.clone(), properties: properties.clone() };
-        self.backend.open(info).await.map_err(|err| Failure::Rejected(err, id))?;
+        let [product, version] = ["product", "version"].map(|key| {
+            let text = properties.fields().get(key).and_then(Value::as_str).unwrap_or_default();
+            text.chars().take(MAX_PRODUCT_CHARACTERS).collect::<String>()
+        });
+        self.peer.stats.software.set((format!("AMQP {product}"), version)).ok();
+        let connected = self.amqp.broker.queues.connect(self.peer.clone()).await;
+        let (queues, notices) = connected.map_err(|err| Failure::Rejected(err.into(), id))?;
+        let context = Arc::new(Context { amqp: self.amqp.clone(), queues: Arc::new(queues), vhost: vhost.clone() });
+        let listed =
+            self.amqp.list(self.peer, ClientInfo { user: user.clone(), vhost, properties: properties.clone() });
         self.output.method(0, Response::Ok(id));
         let has = |name| match properties.fields().get("capabilities") {
             Some(Value::Table(capabilities)) => capabilities.get(name) == Some(Value::Bool(true)),
@@ -99,12 +116,12 @@ impl Handshake<'_> {
             takes_blocked: has("connection.blocked"),
             has_channel_prefetch: properties.fields().get("product") == Some(Value::Text(b"py-amqp")),
         };
-        Ok(Negotiated { user, vhost, tuning, client })
+        Ok((Negotiated { context, listed, user, tuning, client }, notices))
     }
 
     /// Returns the name of the user.
     async fn authenticate(&mut self, mechanism: &str, response: &[u8]) -> Result<String, Exception> {
-        let certified = self.backend.certificate_user();
+        let certified = self.peer.user().map(str::to_owned);
         let credentials = match mechanism {
             "PLAIN" => std::str::from_utf8(response).ok().and_then(|text| text.split_once('\0')?.1.split_once('\0')),
             "AMQPLAIN" => Fields::parse(response)
@@ -114,11 +131,22 @@ impl Handshake<'_> {
         };
         let by_certificate = certified.as_deref().filter(|_| mechanism == "EXTERNAL").map(|user| (user, None));
         match credentials.map(|(user, password)| (user, Some(password))).or(by_certificate) {
-            Some((user, password)) if self.backend.authenticate(user, password).await => Ok(user.to_owned()),
+            Some((user, password)) if self.log_in(user, password).await => Ok(user.to_owned()),
             _ => Err(Code::AccessRefused.because(format!(
                 "Login was refused using authentication mechanism {mechanism}: check the user and the password"
             ))),
         }
+    }
+
+    /// Returns false if the listener has logins, and the password is wrong or missing. On any other listener, ACLs see the
+    /// user of the certificate, or an anonymous one.
+    async fn log_in(&mut self, user: &str, password: Option<&str>) -> bool {
+        if !self.peer.listener.has_login {
+            return true;
+        }
+        let Some(password) = password else { return false };
+        let login = self.amqp.broker.access.log_in_with_password(&self.peer, user, password).await;
+        login.map(|login| self.peer.log_in(login)).is_some()
     }
 
     /// Sends a method, if there is one, and returns the client's next method.

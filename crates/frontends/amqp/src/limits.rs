@@ -14,9 +14,6 @@ pub(crate) const MAX_HANDSHAKE_FRAME_BYTES: usize = 16_384;
 /// The maximum size of a message's body, as in RabbitMQ.
 pub(crate) const MAX_BODY_BYTES: usize = 16 << 20;
 
-/// The size of the largest record: a body, and its properties both encoded and as text.
-pub const MAX_RECORD_BYTES: usize = MAX_BODY_BYTES + (2 << 20);
-
 /// The maximum size of the arguments of an exchange, a queue or a binding, which every broker keeps in memory.
 pub(crate) const MAX_ARGUMENT_BYTES: usize = 8192;
 
@@ -45,9 +42,6 @@ pub(crate) const CONNECTION_WINDOW_BYTES: u64 = 16 << 20;
 
 /// The maximum number of `basic.get` methods that a connection executes at a time.
 pub(crate) const MAX_GETS: usize = 16;
-
-/// The maximum size of the properties of a delivered message, which must fit into one frame.
-pub(crate) const MAX_PROPERTY_BYTES: usize = MAX_FRAME_BYTES as usize - 20;
 
 /// The maximum number of consumers of a connection.
 pub(crate) const MAX_CONSUMERS: usize = 10_000;

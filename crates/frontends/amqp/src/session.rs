@@ -4,20 +4,18 @@
 //! and disconnect immediately. Then they release their messages, and the exclusive queues are deleted.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::Arc;
 use std::task;
 use std::task::Poll;
 
 use bytes::{Buf, BytesMut};
 use futures::StreamExt;
-use push_queue::{Notice, Verdict};
+use model::Verdict;
+use push_queue::Notice;
 
-use crate::backend::Traffic;
-use crate::channel::{Channel, Completed, Done, Shared, channel_of_ticket};
-use crate::codec::{Frame, Method, MethodId, Output, Payload, Response, Tuning};
-use crate::context::Context;
+use crate::channel::{Channel, Completed, Done, Shared, Traffic, channel_of_ticket};
+use crate::codec::{Frame, Method, MethodId, Output, Payload, Response};
 use crate::exception::{Code, Exception};
-use crate::handshake::ClientTraits;
+use crate::handshake::Negotiated;
 use crate::limits::{MAX_BODY_BYTES, MAX_CHANNELS, MAX_FRAME_BYTES, MAX_IN_FLIGHT_BYTES, MAX_OUTPUT_BYTES};
 
 /// An open connection.
@@ -47,12 +45,13 @@ enum Phase {
 }
 
 impl Session {
-    pub(crate) fn new(context: Arc<Context>, mut output: Output, tuning: Tuning, client: ClientTraits) -> Self {
+    pub(crate) fn new(negotiated: Negotiated, mut output: Output) -> Self {
+        let tuning = negotiated.tuning;
         if tuning.frame_bytes != 0 {
             output.max_frame_bytes = tuning.frame_bytes as usize;
         }
         Session {
-            shared: Shared::new(context, output, client),
+            shared: Shared::new(negotiated, output),
             channels: BTreeMap::new(),
             scheduled: VecDeque::new(),
             stalled: VecDeque::new(),
@@ -90,11 +89,12 @@ impl Session {
     /// Processes the complete frames of the input. Returns false if there were none.
     pub(crate) fn receive(&mut self, input: &mut BytesMut) -> bool {
         let before = input.len();
+        // Otherwise a channel could close without an error, although its acknowledgements come too late.
         if before > 0
             && self.phase == Phase::Open
-            && let Err(exception) = self.shared.context.backend.check_lease()
+            && let Err(error) = self.shared.queues().check_lease()
         {
-            self.fail(exception, MethodId::default());
+            self.fail(error.into(), MethodId::default());
         }
         while self.phase == Phase::Open {
             match Frame::parse(input, self.max_payload_bytes) {
@@ -162,7 +162,7 @@ impl Session {
     pub(crate) fn notice(&mut self, notice: Notice) {
         let number = match &notice {
             Notice::Published(ticket, _) => Some(channel_of_ticket(*ticket)),
-            Notice::Delivery(_, consumer, _) | Notice::Cancelled(consumer) => self.shared.channel_of(consumer.0),
+            Notice::Delivery(consumer, _) | Notice::Cancelled(consumer) => self.shared.channel_of(consumer.0),
             Notice::Direct(address, _) => self.shared.channel_of(*address),
             Notice::Blocked => return self.set_blocked(true),
             Notice::Lost => {
@@ -180,8 +180,8 @@ impl Session {
     }
 
     fn return_delivery(&self, notice: Notice) {
-        if let Notice::Delivery(queue, _, delivery) = notice {
-            self.shared.settle(queue, vec![delivery.offset], Verdict::Undelivered);
+        if let Notice::Delivery(_, held) = notice {
+            self.shared.queues().settle(held.queue, vec![held.offset()], Verdict::Undelivered);
         }
     }
 
@@ -257,7 +257,7 @@ impl Session {
         if self.phase == Phase::ClosingChannels && self.channels.is_empty() {
             let context = self.shared.context.clone();
             self.shared.start_job(0, async move {
-                context.backend.delete_exclusive_queues().await;
+                context.queues.delete_exclusive_queues().await;
                 Ok(Done::Closed)
             });
             (self.phase, has_worked) = (Phase::DeletingQueues, true);

@@ -56,7 +56,6 @@ pub(crate) async fn serve(stream: TcpStream, https: Option<Arc<Https>>, site: Ar
 
 /// Sets the options of a client's socket.
 fn configure(socket: &TcpStream, stall_timeout: Duration) -> io::Result<()> {
-    socket.set_nodelay(true)?;
     // In HTTP/1.0, which proxies such as nginx use, a response ends where the connection ends. So closing the socket
     // resets the connection until all responses are known to be complete, even if the process is killed.
     sockopt::set_socket_linger(socket, Some(Duration::ZERO))?;

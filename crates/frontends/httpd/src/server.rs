@@ -1,15 +1,12 @@
 //! The server of the HTTP port: it binds the port, and accepts connections.
 
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
 
-use access::Https;
+use access::{Acceptor, Https};
 use axum::Router;
 use broker_core::Broker;
 use config::{BrokerConfig, HostPort, Origin};
 use node::{Descriptors, Env, StartError, bind_sockets};
-use tokio::net::TcpListener;
-use tokio::time::sleep;
 
 use crate::connections::Connections;
 use crate::routes::Site;
@@ -23,9 +20,6 @@ const MAX_CONNECTIONS: usize = 4096;
 
 /// The listen backlog: the number of connections that may wait to be accepted.
 const BACKLOG: u32 = 4096;
-
-/// The backoff after a failed accept, for example if the process has run out of file descriptors.
-const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
 /// The HTTP port of a broker. It serves requests until the process exits.
 pub struct HttpPort {
@@ -68,7 +62,7 @@ impl HttpPort {
         let limit = Descriptors::within(env.descriptors).connections / 2;
         let connections = Connections::new(limit.clamp(MIN_CONNECTIONS, MAX_CONNECTIONS));
         for socket in sockets {
-            model::spawn(accept(socket, https.clone(), site.clone(), connections.clone()));
+            model::spawn(accept(Acceptor::new(socket), https.clone(), site.clone(), connections.clone()));
         }
         Ok(Some(HttpPort { site, address, is_public, has_tls: config.http_tls_enable() }))
     }
@@ -98,14 +92,9 @@ impl HttpPort {
     }
 }
 
-async fn accept(socket: TcpListener, https: Option<Arc<Https>>, site: Arc<Site>, connections: Arc<Connections>) {
+async fn accept(socket: Acceptor, https: Option<Arc<Https>>, site: Arc<Site>, connections: Arc<Connections>) {
     loop {
-        match socket.accept().await {
-            Ok((stream, _)) => drop(model::spawn(serve(stream, https.clone(), site.clone(), connections.add()))),
-            Err(err) => {
-                tracing::warn!(%err, "an HTTP connection could not be accepted");
-                sleep(ACCEPT_BACKOFF).await;
-            }
-        }
+        let (stream, _) = socket.accept().await;
+        model::spawn(serve(stream, https.clone(), site.clone(), connections.add()));
     }
 }

@@ -11,5 +11,5 @@ fn the_page_of_the_reference_names_every_metric() {
         std::fs::write(&path, &expected).unwrap();
     }
     let found = std::fs::read_to_string(&path).unwrap_or_default();
-    assert!(found == expected, "docs/reference/metrics.md is stale; write it anew with UPDATE_DOCS=1");
+    assert!(found == expected, "docs/reference/metrics.md is stale; regenerate it with UPDATE_DOCS=1");
 }

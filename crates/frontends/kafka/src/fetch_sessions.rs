@@ -21,7 +21,7 @@ pub(crate) struct Sessions {
     random: Arc<dyn Random>,
     /// The limit for sessions (`max.incremental.fetch.session.cache.slots`). A client without a session sends all its
     /// partitions each time.
-    most: usize,
+    max_sessions: usize,
     sessions: Mutex<BTreeMap<i32, Session>>,
 }
 
@@ -39,7 +39,7 @@ struct Session {
 
 #[derive(Clone)]
 struct Remembered {
-    wanted: PartitionRead,
+    requested: PartitionRead,
     /// The high watermark and log start in the last response.
     last_sent: Option<(i64, i64)>,
 }
@@ -49,14 +49,14 @@ pub(crate) struct Planned {
     /// The id of the session for the response, or 0 for none.
     pub(crate) session_id: i32,
     /// The partitions to read, in order.
-    pub(crate) wanted: Arc<[PartitionRead]>,
+    pub(crate) requested: Arc<[PartitionRead]>,
     /// True if the response omits partitions in which nothing has changed.
     incremental: bool,
 }
 
 impl Sessions {
-    pub(crate) fn new(random: Arc<dyn Random>, most: i32) -> Self {
-        Sessions { random, most: usize::try_from(most).unwrap_or(0), sessions: Mutex::default() }
+    pub(crate) fn new(random: Arc<dyn Random>, max_sessions: i32) -> Self {
+        Sessions { random, max_sessions: usize::try_from(max_sessions).unwrap_or(0), sessions: Mutex::default() }
     }
 
     /// Returns the partitions to read for a request, and updates its session.
@@ -66,17 +66,17 @@ impl Sessions {
         id: i32,
         epoch: i32,
         by_id: bool,
-        wanted: Vec<PartitionRead>,
+        requested: Vec<PartitionRead>,
         forgotten: &[Key],
     ) -> Result<Planned, ErrorCode> {
         let mut sessions = self.sessions.lock();
         if epoch == FINAL_EPOCH || epoch == INITIAL_EPOCH {
             sessions.remove(&id);
             let session_id = match epoch {
-                INITIAL_EPOCH => self.create(&mut sessions, now_ms, by_id, &wanted),
+                INITIAL_EPOCH => self.create(&mut sessions, now_ms, by_id, &requested),
                 _ => 0,
             };
-            return Ok(Planned { session_id, wanted: wanted.into(), incremental: false });
+            return Ok(Planned { session_id, requested: requested.into(), incremental: false });
         }
         let session = sessions.get_mut(&id).ok_or(ErrorCode::FetchSessionIdNotFound)?;
         if session.epoch != epoch {
@@ -85,8 +85,8 @@ impl Sessions {
         if session.by_id != by_id {
             return Err(ErrorCode::FetchSessionTopicIdError);
         }
-        session.update(now_ms, wanted, forgotten);
-        Ok(Planned { session_id: id, wanted: session.in_turn().into(), incremental: true })
+        session.update(now_ms, requested, forgotten);
+        Ok(Planned { session_id: id, requested: session.in_turn().into(), incremental: true })
     }
 
     /// Returns, for each partition, whether to include it in the response. The session records the response as sent, so
@@ -96,8 +96,8 @@ impl Sessions {
         let Some(session) = sessions.get_mut(&planned.session_id) else {
             return vec![true; read.len()];
         };
-        let belongs = planned.wanted.iter().zip(read).map(|(wanted, read)| {
-            let has_changed = session.update_sent(&wanted.key, read); // called for all partitions, also in a full response
+        let belongs = planned.requested.iter().zip(read).map(|(requested, read)| {
+            let has_changed = session.update_sent(&requested.key, read); // called for all partitions, also in a full response
             has_changed || !planned.incremental
         });
         belongs.collect()
@@ -113,8 +113,14 @@ impl Sessions {
         0
     }
 
-    fn create(&self, sessions: &mut BTreeMap<i32, Session>, now_ms: i64, by_id: bool, wanted: &[PartitionRead]) -> i32 {
-        if sessions.len() >= self.most {
+    fn create(
+        &self,
+        sessions: &mut BTreeMap<i32, Session>,
+        now_ms: i64,
+        by_id: bool,
+        requested: &[PartitionRead],
+    ) -> i32 {
+        if sessions.len() >= self.max_sessions {
             let oldest = sessions.iter().min_by_key(|(_, session)| session.used_ms);
             match oldest.map(|(id, session)| (*id, session.used_ms)) {
                 Some((id, used_ms)) if now_ms - used_ms >= EVICTION_MS => sessions.remove(&id),
@@ -128,7 +134,8 @@ impl Sessions {
                 break id;
             }
         };
-        let partitions = wanted.iter().map(|wanted| (wanted.key.clone(), Remembered::new(wanted.clone()))).collect();
+        let partitions =
+            requested.iter().map(|requested| (requested.key.clone(), Remembered::new(requested.clone()))).collect();
         let session = Session { epoch: INITIAL_EPOCH + 1, used_ms: now_ms, by_id, partitions, last_served: None };
         sessions.insert(id, session);
         id
@@ -136,19 +143,19 @@ impl Sessions {
 }
 
 impl Remembered {
-    fn new(wanted: PartitionRead) -> Self {
-        Remembered { wanted, last_sent: None }
+    fn new(requested: PartitionRead) -> Self {
+        Remembered { requested, last_sent: None }
     }
 }
 
 impl Session {
-    fn update(&mut self, now_ms: i64, wanted: Vec<PartitionRead>, forgotten: &[Key]) {
+    fn update(&mut self, now_ms: i64, requested: Vec<PartitionRead>, forgotten: &[Key]) {
         self.epoch = self.epoch.checked_add(1).unwrap_or(1); // 0 would ask for a new session
         self.used_ms = now_ms;
-        for wanted in wanted {
-            match self.partitions.get_mut(&wanted.key) {
-                Some(known) => known.wanted = wanted,
-                None => drop(self.partitions.insert(wanted.key.clone(), Remembered::new(wanted))),
+        for requested in requested {
+            match self.partitions.get_mut(&requested.key) {
+                Some(known) => known.requested = requested,
+                None => drop(self.partitions.insert(requested.key.clone(), Remembered::new(requested))),
             }
         }
         for key in forgotten {
@@ -158,14 +165,14 @@ impl Session {
 
     /// Returns all partitions, beginning after the one that was served last.
     fn in_turn(&self) -> Vec<PartitionRead> {
-        let wanted = |(_, remembered): (&Key, &Remembered)| remembered.wanted.clone();
+        let requested = |(_, remembered): (&Key, &Remembered)| remembered.requested.clone();
         match &self.last_served {
-            None => self.partitions.iter().map(wanted).collect(),
+            None => self.partitions.iter().map(requested).collect(),
             Some(last) => {
                 use std::ops::Bound::{Excluded, Included, Unbounded};
                 let behind = self.partitions.range((Excluded(last), Unbounded));
                 let before = self.partitions.range((Unbounded, Included(last)));
-                behind.chain(before).map(wanted).collect()
+                behind.chain(before).map(requested).collect()
             }
         }
     }

@@ -6,7 +6,7 @@ use access::Peer;
 use broker_core::Broker;
 use bytes::Bytes;
 use peer::{BoxFuture, Message};
-use wire::messages::management::{ManagementRequest, ManagementResponse};
+use wire::messages::admin::{ManagementRequest, ManagementResponse};
 
 use crate::api::offset_fetch;
 use crate::fetch_sessions::Sessions;

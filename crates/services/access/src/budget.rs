@@ -102,15 +102,15 @@ impl Budget {
         if let Poll::Ready(result) = futures::poll!(done.as_mut()) {
             return Ok(result); // without reading the clock
         }
-        let mut left = idle;
+        let mut remaining = idle;
         loop {
-            let time_limit = if holds_share { left.min(STALLED_AFTER) } else { left };
+            let time_limit = if holds_share { remaining.min(STALLED_AFTER) } else { remaining };
             match timeout(time_limit, done.as_mut()).await {
                 Ok(result) => return Ok(result),
                 Err(_) if holds_share && self.is_short() => return Err(WaitError::Stalled),
-                Err(_) => left = left.saturating_sub(time_limit),
+                Err(_) => remaining = remaining.saturating_sub(time_limit),
             }
-            if left.is_zero() {
+            if remaining.is_zero() {
                 return Err(WaitError::Idle);
             }
         }
@@ -174,7 +174,7 @@ mod tests {
     async fn waiting_requests_wake_when_memory_is_given_back() {
         let budget = Budget::new(100);
         let held = budget.take(250);
-        let wanted = tokio::spawn({
+        let waiter = tokio::spawn({
             let budget = budget.clone();
             async move { budget.reserve(10).await.bytes }
         });
@@ -182,7 +182,7 @@ mod tests {
             tokio::task::yield_now().await;
         }
         drop(held);
-        assert_eq!(wanted.await.unwrap(), 10);
+        assert_eq!(waiter.await.unwrap(), 10);
         assert!(!budget.is_short());
         assert_eq!(budget.used.load(Ordering::Relaxed), 0, "all was given back");
     }

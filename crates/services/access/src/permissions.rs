@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use controller::ClusterImage;
+use model::ErrorCode;
 use security::{ANONYMOUS, Operation, Requester, ResourceType, Verdict};
 
 use crate::peer::Peer;
@@ -17,9 +18,23 @@ pub const CLUSTER: &str = "kafka-cluster";
 pub struct Caller {
     principal: Option<Arc<str>>,
     host: IpAddr,
+    /// True if the client must log in, and has not.
+    awaits_login: bool,
 }
 
 impl Caller {
+    /// Like [`Client::authorize`].
+    pub fn authorize(
+        &self,
+        access: &AccessControl,
+        image: &ClusterImage,
+        operation: Operation,
+        resource: ResourceType,
+        name: &str,
+    ) -> bool {
+        !self.awaits_login && access.authorize(&self.requester(), image, operation, resource, name)
+    }
+
     /// Returns the subject of ACL checks.
     pub fn requester(&self) -> Requester<'_> {
         Requester { principal: self.principal.as_deref().unwrap_or(ANONYMOUS), host: self.host }
@@ -29,7 +44,11 @@ impl Caller {
 impl Peer {
     /// Returns a copy of the client's identity.
     pub fn caller(&self) -> Caller {
-        Caller { principal: self.principal.clone(), host: self.address.ip().to_canonical() }
+        Caller { principal: self.principal.clone(), host: self.requester().host, awaits_login: self.awaits_login() }
+    }
+
+    fn awaits_login(&self) -> bool {
+        self.listener.has_login && self.principal.is_none()
     }
 
     fn requester(&self) -> Requester<'_> {
@@ -65,7 +84,7 @@ impl AccessControl {
     }
 
     /// Like [`allows`](Self::allows), but logs a denial. Use it where a missing permission rejects the client.
-    pub fn authorize(
+    fn authorize(
         &self,
         requester: &Requester<'_>,
         image: &ClusterImage,
@@ -86,7 +105,8 @@ impl AccessControl {
     }
 }
 
-/// A client with one of its requests: the subject of ACLs, quotas and the audit log.
+/// A client with one of its requests: the subject of ACLs, quotas and the audit log. On a listener with logins it may
+/// do nothing until it has logged in, even without ACLs.
 #[derive(Clone, Copy)]
 pub struct Client<'a> {
     /// The access control of the client's broker.
@@ -98,14 +118,35 @@ pub struct Client<'a> {
 }
 
 impl Client<'_> {
+    /// Returns true if no check can fail, because the broker has no ACLs.
+    pub fn may_do_everything(&self) -> bool {
+        !self.access.has_acls() && !self.peer.awaits_login()
+    }
+
     /// Returns true if the client may do something with a resource. Logs nothing if it may not.
     pub fn may(&self, image: &ClusterImage, operation: Operation, resource: ResourceType, name: &str) -> bool {
-        !self.access.has_acls() || self.access.allows(&self.peer.requester(), image, operation, resource, name)
+        !self.peer.awaits_login() && self.access.allows(&self.peer.requester(), image, operation, resource, name)
+    }
+
+    /// Returns true if there is at least one topic name with which the client may do this.
+    pub fn may_any_topic(&self, image: &ClusterImage, operation: Operation) -> bool {
+        !self.peer.awaits_login() && self.access.allows_any_topic(&self.peer.requester(), image, operation)
     }
 
     /// Like [`may`](Self::may), but logs a denial. Use it where a missing permission rejects the client.
     pub fn authorize(&self, image: &ClusterImage, operation: Operation, resource: ResourceType, name: &str) -> bool {
-        !self.access.has_acls() || self.access.authorize(&self.peer.requester(), image, operation, resource, name)
+        !self.peer.awaits_login() && self.access.authorize(&self.peer.requester(), image, operation, resource, name)
+    }
+
+    /// Like [`authorize`](Self::authorize) with the current cluster image. Returns the error for the type of resource.
+    pub fn require(&self, operation: Operation, resource: ResourceType, name: &str) -> Result<(), ErrorCode> {
+        let is_allowed = self.may_do_everything() || self.authorize(&self.access.image(), operation, resource, name);
+        if is_allowed { Ok(()) } else { Err(denial_code(resource)) }
+    }
+
+    /// Like [`require`](Self::require), for an operation on the cluster.
+    pub fn require_on_cluster(&self, operation: Operation) -> Result<(), ErrorCode> {
+        self.require(operation, ResourceType::Cluster, CLUSTER)
     }
 
     /// Logs a change that the client has made. Does nothing, and does not call `what`, on a broker without ACLs, where
@@ -114,5 +155,15 @@ impl Client<'_> {
         if self.access.has_acls() {
             self.access.audit.changed(self.peer, &what());
         }
+    }
+}
+
+/// Returns the error for a missing permission on a type of resource.
+pub fn denial_code(resource: ResourceType) -> ErrorCode {
+    match resource {
+        ResourceType::Topic => ErrorCode::TopicAuthorizationFailed,
+        ResourceType::Group => ErrorCode::GroupAuthorizationFailed,
+        ResourceType::TransactionalId => ErrorCode::TransactionalIdAuthorizationFailed,
+        _ => ErrorCode::ClusterAuthorizationFailed,
     }
 }

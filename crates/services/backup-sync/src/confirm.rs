@@ -20,9 +20,14 @@ pub enum Unconfirmed {
     Fenced,
 }
 
+/// The result of an attempted change, or the reason why the client may not be told any result. `T` has the errors of the
+/// change itself.
+pub type Confirmed<T> = Result<T, Unconfirmed>;
+
 impl BackupSync {
-    /// Makes a change unless the broker is fenced, and returns its result when that may be confirmed.
-    pub async fn confirmed<T>(&self, change: impl Future<Output = T>) -> Result<T, Unconfirmed> {
+    /// Makes a change unless the broker is fenced, and returns its result when that may be confirmed. A failed change
+    /// waits too, because a part of it may have been applied.
+    pub async fn confirmed<T>(&self, change: impl Future<Output = T>) -> Confirmed<T> {
         self.check_fence()?;
         let result = change.await;
         self.confirm().await?;
@@ -50,7 +55,7 @@ impl BackupSync {
         let mut uploaded = active.uploaded_end.subscribe();
         while *uploaded.borrow_and_update() < end {
             self.check_fence()?;
-            active.wanted.notify_one();
+            active.upload_requested.notify_one();
             uploaded.changed().await.expect("this service has the sender");
         }
         Ok(())

@@ -15,7 +15,7 @@ mod state;
 mod upload;
 mod uploads;
 
-pub use confirm::Unconfirmed;
+pub use confirm::{Confirmed, Unconfirmed};
 pub use state::BackupSync;
 pub use upload::run_backups;
 pub use uploads::{Failure, Uploads};

@@ -39,10 +39,10 @@ pub(crate) struct Active {
     /// The journal position up to which the bucket has all data.
     pub(crate) uploaded_end: watch::Sender<u64>,
     pub(crate) last_step: Mutex<Step>,
-    /// True with `remote.sync.ms=0`: responses wait until the bucket has their changes, and notify `wanted` to trigger
+    /// True with `remote.sync.ms=0`: responses wait until the bucket has their changes, and notify `upload_requested` to trigger
     /// a step.
     pub(crate) is_awaited: bool,
-    pub(crate) wanted: Notify,
+    pub(crate) upload_requested: Notify,
 }
 
 impl BackupSync {
@@ -74,7 +74,7 @@ impl BackupSync {
                 uploaded_end: watch::Sender::new(0),
                 last_step: Mutex::default(),
                 is_awaited,
-                wanted: Notify::new(),
+                upload_requested: Notify::new(),
             }
         });
         Arc::new(BackupSync { node, active, done: Uploads::default() })

@@ -139,7 +139,7 @@ pub async fn run_backups(service: Arc<BackupSync>) {
         tokio::select! {
             biased;
             () = service.stop.requested() => return,
-            () = active.wanted.notified(), if !has_failed => {}
+            () = active.upload_requested.notified(), if !has_failed => {}
             () = sleep(if is_urgent { RETRY_BACKOFF } else { active.period }) => {}
         }
     }

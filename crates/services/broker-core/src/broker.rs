@@ -12,11 +12,12 @@ use controller::Resource;
 use groups::Groups;
 use health::Health;
 use maintenance::Maintenance;
+use metadata::MetadataService;
 use metrics::Metrics;
 use mirror::MirrorService;
 use node::Node;
 use partitions::Partitions;
-use queues::{Queues, RouteDeadLetter};
+use queues::Queues;
 use settings::SettingsService;
 use tokio::time::timeout;
 use transactions::Transactions;
@@ -47,6 +48,8 @@ pub struct Broker {
     pub mirrors: Arc<MirrorService>,
     /// Changes of settings.
     pub settings: Arc<SettingsService>,
+    /// Changes of topics, users, ACLs and brokers.
+    pub metadata: Arc<MetadataService>,
     /// The background work on the logs.
     pub maintenance: Arc<Maintenance>,
     /// The broker's problems.
@@ -57,19 +60,20 @@ pub struct Broker {
 
 impl Broker {
     /// Creates the services of a node whose shards have not started yet.
-    pub fn new(node: Arc<Node>, listeners: Vec<Arc<Listener>>, route_dead_letter: RouteDeadLetter) -> Arc<Self> {
+    pub fn new(node: Arc<Node>, listeners: Vec<Arc<Listener>>) -> Arc<Self> {
         let access = AccessControl::new(node.clone(), listeners);
         let backups = BackupSync::new(node.clone());
         let groups = Groups::new(node.clone());
         let transactions = Transactions::new(node.clone());
         let partitions = Partitions::new(node.clone(), access.clone(), backups.clone(), transactions.clone());
-        let queues = Queues::new(node.clone(), backups.clone(), partitions.clone(), groups.clone(), route_dead_letter);
+        let queues = Queues::new(node.clone(), access.clone(), backups.clone(), partitions.clone(), groups.clone());
         let mirrors = MirrorService::new(node.clone(), partitions.clone(), groups.clone());
-        let settings = SettingsService::new(node.clone(), partitions.clone());
+        let settings = SettingsService::new(node.clone(), backups.clone(), partitions.clone());
         let maintenance =
             Maintenance::new(node.clone(), access.clone(), backups.clone(), partitions.clone(), queues.clone());
         let health =
             Health::new(node.clone(), access.clone(), partitions.clone(), maintenance.clone(), mirrors.clone());
+        let metadata = MetadataService::new(node.clone(), backups.clone(), health.clone());
         let metrics = Metrics::new(
             node.clone(),
             access.clone(),
@@ -95,6 +99,7 @@ impl Broker {
             queues,
             mirrors,
             settings,
+            metadata,
             maintenance,
             health,
             metrics,

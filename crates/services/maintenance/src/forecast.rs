@@ -54,8 +54,8 @@ impl Forecast {
         let (then, before) = *self.samples.lock().front()?;
         let used = before.checked_sub(available_bytes).filter(|used| *used > 0)?;
         let history = Some(then.elapsed()).filter(|history| *history >= MIN_HISTORY)?;
-        let left = available_bytes.saturating_sub(reserve_bytes);
-        Duration::try_from_secs_f64(left as f64 / used as f64 * history.as_secs_f64()).ok()
+        let remaining = available_bytes.saturating_sub(reserve_bytes);
+        Duration::try_from_secs_f64(remaining as f64 / used as f64 * history.as_secs_f64()).ok()
     }
 }
 

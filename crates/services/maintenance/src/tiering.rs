@@ -269,12 +269,12 @@ async fn forget_remote_part(service: &Maintenance, here: &ShardReplica) -> Resul
 async fn release(service: &Maintenance, here: &ShardReplica, bucket: &Bucket) -> Result<(), UploadError> {
     let now_ms = service.env.stable_clock.now_ms();
     let is_full = service.partitions.disk_space.is_full();
-    let kept = |config: &TopicConfig| {
+    let retained = |config: &TopicConfig| {
         let (ms, bytes) = if is_full { (0, 0) } else { config.local_retention() };
         LocalRetention { ms, bytes }
     };
     let mut due = tiered(service, here, |config| config.remote_storage_enable);
-    due.retain(|(partition, config)| partition.log.has_files_to_release(now_ms, kept(config)));
+    due.retain(|(partition, config)| partition.log.has_files_to_release(now_ms, retained(config)));
     if due.is_empty() {
         return Ok(());
     }
@@ -286,11 +286,12 @@ async fn release(service: &Maintenance, here: &ShardReplica, bucket: &Bucket) ->
     let mut result = Ok(());
     for (partition, config) in due {
         let log = partition.clone();
-        let kept = kept(&config);
-        let objects = service.env.blocking(move || log.log.releasable(now_ms, kept)).await.unwrap_or_else(|error| {
-            result = Err(UploadError::Log(error));
-            Vec::new()
-        });
+        let retained = retained(&config);
+        let objects =
+            service.env.blocking(move || log.log.releasable(now_ms, retained)).await.unwrap_or_else(|error| {
+                result = Err(UploadError::Log(error));
+                Vec::new()
+            });
         let mut verified = BTreeSet::from_iter(objects.iter().cloned());
         for (object, error) in
             verify_segments(service, bucket, here, &partition, objects).await.map_err(UploadError::Bucket)?

@@ -61,7 +61,7 @@ impl Metrics {
         }
         Amqp {
             queues: queues.into_values().collect(),
-            connections: self.queues.push.connections.borrow().len(),
+            connections: self.queues.push.connection_count(),
             memory_bytes: self.queues.push.memory_bytes(),
             max_memory_bytes: self.memory.queue_bytes,
         }

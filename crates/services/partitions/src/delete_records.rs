@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use access::Client;
+use backup_sync::Confirmed;
 use model::{ErrorCode, RaftGroupId};
 use node::{Node, Replica};
 use security::{Operation, ResourceType};
@@ -40,7 +41,8 @@ impl Partitions {
         client: Client<'_>,
         requested: &[(&str, i32, i64)],
         deadline: Deadline,
-    ) -> Vec<Result<i64, ErrorCode>> {
+    ) -> Confirmed<Vec<Result<i64, ErrorCode>>> {
+        self.backups.check_fence()?;
         let mut targets: Vec<_> =
             requested.iter().map(|&(topic, index, offset)| check(client, topic, index, offset)).collect();
         advance_starts(self, &mut targets, deadline).await;
@@ -50,7 +52,8 @@ impl Partitions {
             });
             partition.log.log_start()
         };
-        targets.into_iter().map(|target| target.map(log_start)).collect()
+        let log_starts = targets.into_iter().map(|target| target.map(log_start)).collect();
+        self.backups.confirm().await.map(|()| log_starts)
     }
 }
 

@@ -21,7 +21,7 @@ mod tiers;
 mod traffic;
 
 pub use append::admission::{Admitted, TopicRef, Writable, Write};
-pub use append::backpressure::{Backpressure, wait_for_disk, write_back};
+pub use append::backpressure::{Backpressure, DiskTurn, wait_for_disk, write_back};
 pub use append::deadline::Deadline;
 pub use append::disk_space::DiskSpace;
 pub use append::own_records::AppendRequest;

@@ -1,43 +1,53 @@
 //! Queues: each message goes to one consumer at a time, which acknowledges it.
 //!
+//! A front end uses a [`QueueClient`], or a [`ShareMember`] for the protocol of Kafka's share groups. Both check the ACLs
+//! and the backup themselves.
+//!
 //! Two engines do the work. *Share groups* lock the records of a topic for members that fetch them. *Push queues* send
 //! messages to their consumers, as AMQP needs. Their state machines are in the crates `share` and `push-queue`.
 //!
 //! | module | job |
 //! |---|---|
 //! | `service` | the state that all modules share |
+//! | `client` | the interface for front ends |
 //! | `calls` | answers the requests of other brokers |
 //! | `shares` | share groups, at the leaders of their partitions |
 //! | `lanes` | lets plain consumer groups read a share group |
-//! | `push` | runs the push queues, and changes their definitions |
+//! | `push` | runs the push queues |
 //! | `deleted_topics` | removes what groups have stored about deleted topics |
 
 mod calls;
+mod client;
 mod deleted_topics;
 mod lanes;
 mod push;
 mod service;
 mod shares;
 
+pub use client::error::ClientError;
+pub use client::exchanges::Bindable;
+pub use client::queues::{DeleteIf, Queue, QueueCounts};
+pub use client::receive::Readable;
+pub use client::send::Routed;
+pub use client::{Notices, QueueClient};
 pub use deleted_topics::forget_deleted_topics;
 pub use lanes::Lanes;
 pub use lanes::fetch::LaneConsumer;
 pub use lanes::reference::ClientTag;
 pub use lanes::viewers::Viewer;
-pub use push::definitions::DefinitionError;
-pub use push::lease::LeaseEpoch;
 pub use push::meter::Meter;
-pub use push::relay_id;
 pub use push::supervisor::supervise_queues;
-pub use push::{PushQueues, RouteDeadLetter, Unavailable};
+pub use push::{PushQueues, Unavailable};
 pub use service::Queues;
 pub use shares::Shares;
 pub use shares::acknowledge::{Acknowledgements, acknowledged};
 pub use shares::acquire::Taken;
 pub use shares::dead_letters::check_topic;
-pub use shares::deletion::Deletion;
+pub use shares::deletion::NotDeleted;
 pub use shares::describe::{Counts, Described, DescribedLock};
 pub use shares::fetch::ShareFetch;
-pub use shares::sessions::{FINAL_EPOCH, INITIAL_EPOCH, Member};
+pub use shares::member::{NextStep, ShareMember, ShareResults};
+pub use shares::offsets::StartOffset;
+pub use shares::sessions::{FINAL_EPOCH, INITIAL_EPOCH};
 pub use shares::settings::{DeadLetters, ShareSettings};
 pub use shares::workers::Worker;

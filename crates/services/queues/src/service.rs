@@ -3,19 +3,21 @@
 use std::ops::Deref;
 use std::sync::Arc;
 
+use access::AccessControl;
 use backup_sync::BackupSync;
 use groups::Groups;
 use node::Node;
 use partitions::Partitions;
 
 use crate::lanes::Lanes;
+use crate::push::PushQueues;
 use crate::push::transport::BrokerTransport;
-use crate::push::{PushQueues, RouteDeadLetter};
 use crate::shares::Shares;
 
 /// The queues of a broker.
 pub struct Queues {
     node: Arc<Node>,
+    pub(crate) access: Arc<AccessControl>,
     pub(crate) backups: Arc<BackupSync>,
     pub(crate) partitions: Arc<Partitions>,
     pub(crate) groups: Arc<Groups>,
@@ -28,18 +30,18 @@ pub struct Queues {
 }
 
 impl Queues {
-    /// Creates the service. `route_dead_letter` decides where the dead letters of push queues go.
+    /// Creates the service.
     pub fn new(
         node: Arc<Node>,
+        access: Arc<AccessControl>,
         backups: Arc<BackupSync>,
         partitions: Arc<Partitions>,
         groups: Arc<Groups>,
-        route_dead_letter: RouteDeadLetter,
     ) -> Arc<Self> {
         Arc::new_cyclic(|this| {
-            let client = Box::new(BrokerTransport::new(this.clone()));
-            let push = PushQueues::new(client, route_dead_letter, &node.env);
-            Queues { push, shares: Shares::new(&node.env), lanes: Lanes::default(), node, backups, partitions, groups }
+            let push = PushQueues::new(Box::new(BrokerTransport::new(this.clone())), &node.env);
+            let shares = Shares::new(&node.env);
+            Queues { push, shares, lanes: Lanes::default(), node, access, backups, partitions, groups }
         })
     }
 

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use access::Client;
+use backup_sync::Confirmed;
 use config::{ConfigError, Owner};
 use controller::{
     ClusterImage, Precondition, Rejection, Resource, SettingChange, Settings, SettingsChange, SubmitError,
@@ -14,7 +15,7 @@ use node::{read_only_reason, source_of};
 use queues::{DeadLetters, check_topic};
 
 use crate::queue_topics::check_queue_settings;
-use crate::resource_type::BROKER_LOGGER;
+use crate::resource_type::{self, BROKER_LOGGER};
 use crate::service::SettingsService;
 use crate::{audit, bounds, drained, resource};
 
@@ -63,10 +64,24 @@ impl SettingsService {
         client: Client<'_>,
         requests: &[ConfigChange],
         validate_only: bool,
+    ) -> Confirmed<Vec<Result<(), Rejection>>> {
+        self.backups.confirmed(self.alter_now(client, requests, validate_only)).await
+    }
+
+    async fn alter_now(
+        self: &Arc<Self>,
+        client: Client<'_>,
+        requests: &[ConfigChange],
+        validate_only: bool,
     ) -> Vec<Result<(), Rejection>> {
         // A "stale" error marks a request as still pending (see `is_open`). The steps below replace these errors with
         // results.
-        let mut results: Vec<Result<(), Rejection>> = requests.iter().map(|_| Err(not_planned())).collect();
+        let pending = |request: &ConfigChange| {
+            let (resource, name) = resource_type::for_acls(request.kind, &request.name);
+            client.require(security::Operation::AlterConfigs, resource, name)?;
+            Err(not_planned())
+        };
+        let mut results: Vec<Result<(), Rejection>> = requests.iter().map(pending).collect();
         reject_duplicates(requests, &mut results);
         for (request, result) in requests.iter().zip(&mut results).filter(|(request, _)| is_about_loggers(request)) {
             if is_open(result) {
@@ -305,8 +320,8 @@ fn appended(list: &str, more: &str) -> String {
 
 fn subtracted(list: &str, less: &str) -> String {
     let less = elements(less);
-    let kept: Vec<&str> = elements(list).into_iter().filter(|element| !less.contains(element)).collect();
-    kept.join(",")
+    let retained: Vec<&str> = elements(list).into_iter().filter(|element| !less.contains(element)).collect();
+    retained.join(",")
 }
 
 pub(crate) fn elements(list: &str) -> Vec<&str> {

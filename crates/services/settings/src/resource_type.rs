@@ -1,5 +1,8 @@
 //! Kafka's numbers for the types of resources with settings (`ConfigResource.Type`).
 
+use access::CLUSTER;
+use security::ResourceType;
+
 /// A topic.
 pub const TOPIC: i8 = 2;
 /// A broker, or the default of all brokers.
@@ -10,3 +13,12 @@ pub const BROKER_LOGGER: i8 = 8;
 pub const CLIENT_METRICS: i8 = 16;
 /// A group.
 pub const GROUP: i8 = 32;
+
+/// Returns the resource whose ACLs protect the settings of a resource.
+pub fn for_acls(kind: i8, name: &str) -> (ResourceType, &str) {
+    match kind {
+        TOPIC => (ResourceType::Topic, name),
+        GROUP => (ResourceType::Group, name),
+        _ => (ResourceType::Cluster, CLUSTER),
+    }
+}

@@ -57,9 +57,9 @@ impl Transactions {
         transaction: Transaction,
         _id_lock: IdLock,
     ) {
-        let mut left = transaction.partitions.clone();
+        let mut remaining = transaction.partitions.clone();
         let mut pause = FIRST_RETRY_BACKOFF;
-        while !self.write_markers(&lead, &transaction, &mut left).await {
+        while !self.write_markers(&lead, &transaction, &mut remaining).await {
             if self.stop.requested_within(pause).await {
                 return;
             }
@@ -78,25 +78,25 @@ impl Transactions {
         }
     }
 
-    /// Writes markers to the partitions in `left`, and removes each partition from `left` once it is done. Returns true
+    /// Writes markers to the partitions in `remaining`, and removes each partition from `remaining` once it is done. Returns true
     /// if none remains.
     async fn write_markers(
         self: &Arc<Self>,
         lead: &LedPartition,
         transaction: &Transaction,
-        left: &mut BTreeMap<String, std::collections::BTreeSet<i32>>,
+        remaining: &mut BTreeMap<String, std::collections::BTreeSet<i32>>,
     ) -> bool {
         let mut image = self.image();
-        if left.keys().any(|topic| image.topic(topic).is_none()) {
+        if remaining.keys().any(|topic| image.topic(topic).is_none()) {
             // The topic is deleted and needs no marker, or it is so new that this broker has not heard of it.
             if self.controller.refresh().await.is_err() {
                 return false;
             }
             image = self.image();
-            left.retain(|topic, _| image.topic(topic).is_some());
+            remaining.retain(|topic, _| image.topic(topic).is_some());
         }
         let mut shards: BTreeMap<RaftGroupId, Vec<(PartitionId, &str)>> = BTreeMap::new();
-        for (name, partitions) in &*left {
+        for (name, partitions) in &*remaining {
             let Some(topic) = image.topic(name) else { continue };
             for index in partitions {
                 let Some(place) = topic.partition(*index) else { continue };
@@ -117,12 +117,12 @@ impl Transactions {
             done.map(|((id, topic), _)| (topic.to_owned(), id.index)).collect::<Vec<_>>()
         });
         for (topic, index) in join_all(orders).await.into_iter().flatten() {
-            if let Some(partitions) = left.get_mut(&topic) {
+            if let Some(partitions) = remaining.get_mut(&topic) {
                 partitions.remove(&index);
             }
         }
-        left.retain(|_, partitions| !partitions.is_empty());
-        left.is_empty()
+        remaining.retain(|_, partitions| !partitions.is_empty());
+        remaining.is_empty()
     }
 
     /// Sends an order to the shard's leader, and returns the error code of each partition.

@@ -44,17 +44,17 @@ impl PeerRequest for EnlistRequest {
 
 impl Transactions {
     /// Adds partitions to the producer's transaction, or checks that the client has added them. Returns the transaction.
-    pub async fn enlist(self: &Arc<Self>, wanted: EnlistRequest) -> Result<InTransaction, ErrorCode> {
-        let producer = Producer { id: wanted.producer_id, epoch: wanted.producer_epoch };
-        let coordinator = self.coordinator_in(TopicName::TRANSACTION_STATE, &wanted.transactional_id);
+    pub async fn enlist(self: &Arc<Self>, request: EnlistRequest) -> Result<InTransaction, ErrorCode> {
+        let producer = Producer { id: request.producer_id, epoch: request.producer_epoch };
+        let coordinator = self.coordinator_in(TopicName::TRANSACTION_STATE, &request.transactional_id);
         let coordinator = coordinator.ok_or(ErrorCode::CoordinatorNotAvailable)?;
-        let answer = wanted.send(self, coordinator).await.map_err(|_| ErrorCode::CoordinatorNotAvailable)?;
+        let answer = request.send(self, coordinator).await.map_err(|_| ErrorCode::CoordinatorNotAvailable)?;
         Ok(InTransaction { producer, number: answer.into_result()? })
     }
 
     /// Adds or checks the partitions, and returns the transaction's number. This broker must be the coordinator.
-    async fn enlist_here(self: &Arc<Self>, wanted: EnlistRequest) -> Result<i64, ErrorCode> {
-        let EnlistRequest { transactional_id, producer_id, producer_epoch, partitions, adds } = wanted;
+    async fn enlist_here(self: &Arc<Self>, request: EnlistRequest) -> Result<i64, ErrorCode> {
+        let EnlistRequest { transactional_id, producer_id, producer_epoch, partitions, adds } = request;
         let producer = Producer { id: producer_id, epoch: producer_epoch };
         let changed = self.change_transaction(&transactional_id, move |current, now_ms| {
             if adds {

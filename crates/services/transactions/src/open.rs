@@ -44,9 +44,9 @@ impl PeerRequest for HasOpenRequest {
 impl Transactions {
     /// Returns true if a coordinator still has the transaction open, and so will write its marker to this partition. A
     /// broker that does not respond is treated as having no such transaction.
-    pub async fn is_transaction_open(self: &Arc<Self>, wanted: HasOpenRequest) -> bool {
+    pub async fn is_transaction_open(self: &Arc<Self>, request: HasOpenRequest) -> bool {
         let brokers: Vec<_> = self.image().brokers().map(|broker| broker.id).collect();
-        let answers = join_all(brokers.into_iter().map(|id| wanted.clone().send(self, id))).await;
+        let answers = join_all(brokers.into_iter().map(|id| request.clone().send(self, id))).await;
         answers.into_iter().any(|answer| answer.unwrap_or(false))
     }
 }

@@ -30,6 +30,11 @@ impl Transactions {
         Arc::new(Transactions { node, locks: Mutex::default() })
     }
 
+    /// Returns a producer id that no other producer has.
+    pub async fn new_producer_id(&self) -> Result<i64, ErrorCode> {
+        self.controller.allocate_producer_id().await.map_err(|err| err.code())
+    }
+
     fn lock_of(&self, id: &str) -> Arc<tokio::sync::Mutex<()>> {
         let mut locks = self.locks.lock();
         if let Some(lock) = locks.get(id).and_then(Weak::upgrade) {

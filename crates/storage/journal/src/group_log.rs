@@ -119,17 +119,17 @@ impl GroupLog {
     /// corrupt.
     pub fn read(&self, range: Range<u64>, max_bytes: usize) -> io::Result<Vec<Entry>> {
         let mut entries = self.read_some(range.clone(), max_bytes)?;
-        let mut left = max_bytes.saturating_sub(payload_bytes(&entries));
+        let mut remaining = max_bytes.saturating_sub(payload_bytes(&entries));
         // The first entries may come from files, and the rest from memory.
-        while left > 0 && !entries.is_empty() {
+        while remaining > 0 && !entries.is_empty() {
             let next = range.start + entries.len() as u64;
             // If these entries can't be read, the next read starts with them and returns the error.
-            let Ok(mut more) = self.read_some(next..range.end, left) else { break };
-            // `read_some` returns at least one entry, even if it is larger than `left`.
-            if more.first().is_none_or(|first| first.payload.len() > left) {
+            let Ok(mut more) = self.read_some(next..range.end, remaining) else { break };
+            // `read_some` returns at least one entry, even if it is larger than `remaining`.
+            if more.first().is_none_or(|first| first.payload.len() > remaining) {
                 break;
             }
-            left -= payload_bytes(&more);
+            remaining -= payload_bytes(&more);
             entries.append(&mut more);
         }
         Ok(entries)

@@ -25,15 +25,15 @@ pub(crate) fn read_entries(
     max_bytes: usize,
 ) -> io::Result<Vec<Entry>> {
     let mut entries: Vec<Entry> = Vec::new();
-    let mut left = max_bytes as u64;
+    let mut remaining = max_bytes as u64;
     for (valid_indexes, write) in writes {
         let next = range.start + entries.len() as u64;
         let indexes = next..range.end.min(valid_indexes.end);
         let file = files.get(write.generation()).ok_or(ErrorKind::NotFound)?;
         let found = find_entries(&*file, *write, identity, group, indexes.clone())?;
         let fits = |(record, _): &&(Record, u64)| {
-            let fits = u64::from(record.len) <= left || record.id.index == range.start;
-            left = left.saturating_sub(u64::from(record.len));
+            let fits = u64::from(record.len) <= remaining || record.id.index == range.start;
+            remaining = remaining.saturating_sub(u64::from(record.len));
             fits
         };
         let taken = found.iter().take_while(fits).count();

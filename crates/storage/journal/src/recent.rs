@@ -58,14 +58,14 @@ impl RecentEntries {
     /// in memory.
     pub(crate) fn read(&self, start: u64, end: u64, max_bytes: usize) -> Vec<Entry> {
         let Some(skipped) = self.first().and_then(|first| start.checked_sub(first)) else { return Vec::new() };
-        let mut left = max_bytes;
+        let mut remaining = max_bytes;
         let mut entries = Vec::new();
         for cached in self.entries.range((skipped as usize).min(self.entries.len())..) {
             let bytes = cached.entry.payload.len();
-            if cached.entry.id.index >= end || (bytes > left && !entries.is_empty()) {
+            if cached.entry.id.index >= end || (bytes > remaining && !entries.is_empty()) {
                 break;
             }
-            left = left.saturating_sub(bytes);
+            remaining = remaining.saturating_sub(bytes);
             entries.push(cached.entry.clone());
         }
         entries

@@ -40,13 +40,13 @@ impl LogSettings {
     /// from the partition's name and the segment's base offset. It is random enough to spread the rolls. All replicas
     /// must get the same result, so the computation can't change between versions.
     pub(crate) fn roll_after_ms(&self, dir: &Path, base_offset: i64) -> i64 {
-        let most = self.segment_jitter_ms.min(self.segment_ms);
-        if most <= 0 {
+        let max = self.segment_jitter_ms.min(self.segment_ms);
+        if max <= 0 {
             return self.segment_ms;
         }
         let name = dir.file_name().map(|name| name.as_encoded_bytes()).unwrap_or_default();
         let hash = name.iter().copied().chain(base_offset.to_be_bytes()).fold(0xcbf2_9ce4_8422_2325_u64, fnv1a);
-        self.segment_ms - (hash >> 1) as i64 % most
+        self.segment_ms - (hash >> 1) as i64 % max
     }
 }
 

@@ -225,9 +225,9 @@ impl Transfer {
             let file = incoming.open(&*self.disk, &self.stage)?;
             while incoming.kind == Kind::Log && incoming.written < incoming.end {
                 let position = incoming.written + incoming.pending.len() as u64 - incoming.from;
-                let left = incoming.end - incoming.from - position;
-                let most = PIECE_BYTES.min(usize::try_from(left).unwrap_or(PIECE_BYTES));
-                let read = file.read_at(&mut buffer[..most], position).map_err(LogError::io(&path))?;
+                let remaining = incoming.end - incoming.from - position;
+                let max = PIECE_BYTES.min(usize::try_from(remaining).unwrap_or(PIECE_BYTES));
+                let read = file.read_at(&mut buffer[..max], position).map_err(LogError::io(&path))?;
                 incoming.pending.extend_from_slice(&buffer[..read]);
                 let Ok(whole) = incoming.batches.whole_in(&incoming.pending) else { break };
                 drop(incoming.pending.split_to(whole));

@@ -47,10 +47,11 @@ pub(crate) fn walk<B>(
                 Ok::<(), BatchError>(())
             })?;
             let value_length = u64::try_from(varint(source, index)?).ok();
-            let left = (tail + head.tail_bytes).checked_sub(source.position());
-            let left = left.filter(|left| *left >= value_length.unwrap_or(0));
-            let left = left.ok_or(BatchError::BadRecord { index, problem: "its fields reach beyond its length" })?;
-            source.skip(left, index)?;
+            let remaining = (tail + head.tail_bytes).checked_sub(source.position());
+            let remaining = remaining.filter(|remaining| *remaining >= value_length.unwrap_or(0));
+            let remaining =
+                remaining.ok_or(BatchError::BadRecord { index, problem: "its fields reach beyond its length" })?;
+            source.skip(remaining, index)?;
             let key = key_length.map(|_| &key[..]);
             if let ControlFlow::Break(found) =
                 visit(&head, &KeyedRecord { offset, key, is_tombstone: value_length.is_none() })

@@ -141,7 +141,7 @@ impl<'a> Headers<'a> {
 
     /// Returns the headers in order.
     pub fn iter(&self) -> HeaderIter<'a> {
-        HeaderIter { left: self.count, rest: self.bytes }
+        HeaderIter { remaining: self.count, rest: self.bytes }
     }
 
     /// Parses the rest of a record as headers. Returns `None` if they are malformed or followed by extra bytes.
@@ -168,7 +168,7 @@ impl<'a> IntoIterator for Headers<'a> {
 /// An iterator over the headers of a record.
 #[derive(Debug)]
 pub struct HeaderIter<'a> {
-    left: i32,
+    remaining: i32,
     rest: &'a [u8],
 }
 
@@ -184,7 +184,7 @@ impl<'a> Iterator for HeaderIter<'a> {
     type Item = Header<'a>;
 
     fn next(&mut self) -> Option<Header<'a>> {
-        self.left = self.left.checked_sub(1).filter(|left| *left >= 0)?;
+        self.remaining = self.remaining.checked_sub(1).filter(|remaining| *remaining >= 0)?;
         self.take_header()
     }
 }

@@ -54,22 +54,22 @@ pub fn retain(
     retention: &Retention,
     mut keep: impl FnMut(&KeyedRecord<'_>) -> bool,
 ) -> Result<Retained, RecompressError> {
-    let mut kept = KeptRecords::new(batch, retention);
+    let mut retained = KeptRecords::new(batch, retention);
     keyed::walk(batch, retention.limit, |head, record| {
-        kept.add(keep(record).then_some((head, record.is_tombstone)));
+        retained.add(keep(record).then_some((head, record.is_tombstone)));
         ControlFlow::<()>::Continue(())
     })?;
-    if kept.count == 0 {
+    if retained.count == 0 {
         return Ok(match retention.keep_emptied {
             true if batch.count() == 0 => Retained::Whole,
             true => Retained::Rewritten(emptied(batch)),
             false => Retained::Nothing,
         });
     }
-    if kept.count == batch.count() && kept.new_horizon_ms().is_none() {
+    if retained.count == batch.count() && retained.new_horizon_ms().is_none() {
         return Ok(Retained::Whole);
     }
-    Ok(Retained::Rewritten(rewritten(batch, retention.limit, &kept)?))
+    Ok(Retained::Rewritten(rewritten(batch, retention.limit, &retained)?))
 }
 
 /// Tracks which records of a batch are kept.
@@ -108,9 +108,9 @@ impl KeptRecords {
         }
     }
 
-    fn add(&mut self, kept: Option<(&RecordHeader, bool)>) {
-        self.stays.push(kept.is_some());
-        let Some((head, is_tombstone)) = kept else { return };
+    fn add(&mut self, retained: Option<(&RecordHeader, bool)>) {
+        self.stays.push(retained.is_some());
+        let Some((head, is_tombstone)) = retained else { return };
         self.count += 1;
         self.has_tombstones |= is_tombstone;
         self.newest_delta = self.newest_delta.max(head.timestamp_delta);
@@ -137,12 +137,12 @@ impl KeptRecords {
     }
 }
 
-fn rewritten(batch: &BatchView<'_>, limit: u64, kept: &KeptRecords) -> Result<Vec<u8>, RecompressError> {
+fn rewritten(batch: &BatchView<'_>, limit: u64, retained: &KeptRecords) -> Result<Vec<u8>, RecompressError> {
     let compression = batch.attributes().compression()?;
-    let horizon_ms = kept.new_horizon_ms();
-    let bytes = if horizon_ms.is_some() { kept.bytes_with_horizon } else { kept.bytes };
+    let horizon_ms = retained.new_horizon_ms();
+    let bytes = if horizon_ms.is_some() { retained.bytes_with_horizon } else { retained.bytes };
     let mut out = batch.bytes()[..HEADER_BYTES].to_vec();
-    compress_from(compression.into(), bytes, &mut out, |to| copy(batch, limit, kept, to)).map_err(|failure| {
+    compress_from(compression.into(), bytes, &mut out, |to| copy(batch, limit, retained, to)).map_err(|failure| {
         match failure {
             Failure::Read(error) => error.into(),
             Failure::Write(error) => RecompressError::from(BuildError::Compression(compression, error)),
@@ -153,23 +153,23 @@ fn rewritten(batch: &BatchView<'_>, limit: u64, kept: &KeptRecords) -> Result<Ve
         write_field(&mut out, 27, horizon_ms.to_be_bytes());
     }
     if batch.attributes().timestamp_type() == TimestampType::CreateTime {
-        write_field(&mut out, 35, batch.base_timestamp().saturating_add(kept.newest_delta).to_be_bytes());
+        write_field(&mut out, 35, batch.base_timestamp().saturating_add(retained.newest_delta).to_be_bytes());
     }
-    seal(out, kept.count)
+    seal(out, retained.count)
 }
 
-fn copy(batch: &BatchView<'_>, limit: u64, kept: &KeptRecords, to: &mut dyn Write) -> Result<(), Failure> {
+fn copy(batch: &BatchView<'_>, limit: u64, retained: &KeptRecords, to: &mut dyn Write) -> Result<(), Failure> {
     let mut to = BufWriter::with_capacity(COPY_BYTES, to);
     let mut start = Vec::new();
     with_records(batch, limit, |source| {
-        for (index, stays) in (0..).zip(&kept.stays) {
+        for (index, stays) in (0..).zip(&retained.stays) {
             let head = RecordHeader::read(source, index)?;
             if !stays {
                 source.skip(head.tail_bytes, index)?;
                 continue;
             }
             start.clear();
-            head.put_start(kept.delta(&head), &mut start);
+            head.put_start(retained.delta(&head), &mut start);
             to.write_all(&start)?;
             source.pass(head.tail_bytes, index, |piece| Ok::<(), Failure>(to.write_all(piece)?))?;
         }

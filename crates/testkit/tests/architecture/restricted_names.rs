@@ -194,11 +194,21 @@ fn a_front_end_leaves_the_guarantees_to_the_services() {
         "append_in_term",
         "reserve_space",
         "AppendEntry",
+        "Gateway",
+        "create_automatically",
+        "raise_replication_factor",
+        "recreate_empty",
+        "move_leadership",
+        "log_change",
     ];
+    // A service gives access to its node, which has these. The console has no node, but other things with such names.
+    let members = [".controller", "broker.create(", "broker.grow("];
     let lines = code();
     let front_ends = lines.iter().filter(|line| line.path.starts_with("crates/frontends/"));
     let offences = front_ends.filter_map(|line| {
-        let name = names.iter().find(|name| line.contains_word(name))?;
+        let name = names.iter().find(|name| line.contains_word(name));
+        let has_node = !line.path.starts_with("crates/frontends/console/");
+        let name = name.or_else(|| members.iter().find(|member| has_node && line.code.contains(**member)))?;
         Some(format!("{}:{}: names {name}", line.path, line.number))
     });
     assert_no_offences("call the service that checks this for every protocol:", offences.collect());

@@ -9,7 +9,7 @@ use model::{Clock, SystemClock};
 use tokio::time::Instant;
 
 use crate::own::SETTINGS;
-use crate::own::in_process::start_by;
+use crate::own::start_by;
 
 /// A wall clock that follows the simulated timers, with an error.
 pub(crate) struct SimulatedClock {

@@ -9,7 +9,7 @@ use tokio::time::{Duration, sleep};
 
 use crate::clock::SimulatedClock;
 use crate::lanes::acknowledge;
-use crate::own::in_process::start_by;
+use crate::own::start_by;
 use crate::own::{start, target};
 use crate::queues::{ACCEPT, Worker, configure, read, write};
 use crate::support::requests::{append, delete_records};

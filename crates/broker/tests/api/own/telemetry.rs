@@ -14,7 +14,7 @@ use wire::messages::{
 };
 
 use crate::incremental_alter_configs::{CLIENT_METRICS, DONE, SET, alter};
-use crate::own::in_process::start_by;
+use crate::own::start_by;
 use crate::own::target;
 use crate::support::requests::str_bytes;
 use crate::support::{Connection, error};
@@ -124,12 +124,12 @@ async fn a_changed_subscription_is_asked_for_at_once() {
     let subscribed = subscription(&mut connection, Uuid::nil()).await;
     assert_eq!(alter(&mut connection, CLIENT_METRICS, "all", &[("metrics", SET, Some("*,a."))]).await, DONE);
     assert_eq!(pushed(&mut connection, &push(&subscribed, b"old")).await, ErrorCode::UnknownSubscriptionId);
-    let anew = subscription(&mut connection, subscribed.client_instance_id).await;
-    assert_eq!((error(anew.error_code), anew.requested_metrics[0].as_str()), (ErrorCode::None, "*"));
-    assert_ne!(anew.subscription_id, subscribed.subscription_id);
+    let renewed = subscription(&mut connection, subscribed.client_instance_id).await;
+    assert_eq!((error(renewed.error_code), renewed.requested_metrics[0].as_str()), (ErrorCode::None, "*"));
+    assert_ne!(renewed.subscription_id, subscribed.subscription_id);
     // After that request, clients push at a random time.
-    assert_eq!(pushed(&mut connection, &push(&anew, b"new")).await, ErrorCode::None);
-    assert_eq!(pushed(&mut connection, &push(&anew, b"early")).await, ErrorCode::ThrottlingQuotaExceeded);
+    assert_eq!(pushed(&mut connection, &push(&renewed, b"new")).await, ErrorCode::None);
+    assert_eq!(pushed(&mut connection, &push(&renewed, b"early")).await, ErrorCode::ThrottlingQuotaExceeded);
 }
 
 #[tokio::test(start_paused = true)]

@@ -67,7 +67,7 @@ pub(crate) fn range<'m>(
     let mut dealt: BTreeMap<&str, Vec<TopicPartition>> =
         members.keys().map(|member| (member.as_str(), Vec::new())).collect();
     for (topic, count) in counts {
-        let wants = |(_, topics): &(&String, &Vec<String>)| topics.iter().any(|wanted| wanted == topic);
+        let wants = |(_, topics): &(&String, &Vec<String>)| topics.iter().any(|subscribed| subscribed == topic);
         let readers: Vec<&str> = members.iter().filter(wants).map(|(member, _)| member.as_str()).collect();
         let mut next = 0;
         for (place, reader) in readers.iter().enumerate() {
@@ -130,7 +130,7 @@ mod tests {
     fn partitions_are_dealt_out_as_kafka_does() {
         let members = |of: &[(&str, &[&str])]| -> BTreeMap<String, Vec<String>> {
             let topics = |topics: &[&str]| topics.iter().map(|topic| (*topic).to_owned()).collect();
-            of.iter().map(|(member, wanted)| ((*member).to_owned(), topics(wanted))).collect()
+            of.iter().map(|(member, subscribed)| ((*member).to_owned(), topics(subscribed))).collect()
         };
         let counts = [("t0", 3), ("t1", 3), ("other", 9)].map(|(topic, count)| (topic.to_owned(), count)).into();
         let two = members(&[("C0", &["t0", "t1"]), ("C1", &["t0", "t1"])]);

@@ -142,13 +142,13 @@ impl Buffer {
     /// Takes the next batch of each partition: at most `max_bytes`, but at least one batch. Never takes two of a
     /// partition, because they must be written in order. The caller must build the open batches.
     pub(super) fn take_next(&mut self, max_bytes: usize) -> (Vec<Batch>, Vec<OpenBatch>) {
-        let mut left = max_bytes;
+        let mut remaining = max_bytes;
         let mut taken: BTreeMap<i32, Batch> = BTreeMap::new();
         let mut rest = VecDeque::with_capacity(self.closed.len());
         for batch in self.closed.drain(..) {
-            let fits = taken.is_empty() || batch.size_bytes <= left;
+            let fits = taken.is_empty() || batch.size_bytes <= remaining;
             if fits && !taken.contains_key(&batch.partition) {
-                left = left.saturating_sub(batch.size_bytes);
+                remaining = remaining.saturating_sub(batch.size_bytes);
                 taken.insert(batch.partition, batch);
             } else {
                 rest.push_back(batch);
@@ -158,9 +158,9 @@ impl Buffer {
         let is_waiting = |partition: &i32| self.closed.iter().any(|batch| batch.partition == *partition);
         let mut from_open: Vec<i32> = Vec::new();
         for (partition, open) in &self.open {
-            let fits = (taken.is_empty() && from_open.is_empty()) || open.size_bytes() <= left;
+            let fits = (taken.is_empty() && from_open.is_empty()) || open.size_bytes() <= remaining;
             if fits && !taken.contains_key(partition) && !is_waiting(partition) {
-                left = left.saturating_sub(open.size_bytes());
+                remaining = remaining.saturating_sub(open.size_bytes());
                 from_open.push(*partition);
             }
         }

@@ -1,8 +1,7 @@
-//! Tidelog's extensions of DescribeQuorum, which describe the broker that receives the request.
+//! The responses to those [admin requests](super::admin) that describe the receiving broker.
 //!
-//! The request specifies a pseudo-topic, and the response carries the status in a tagged field. Brokers without the
-//! extension treat the topic as unknown, and omit the field. The structs use Kafka's flexible encoding, so the order
-//! of their fields is fixed, and new fields must be tagged.
+//! The status is in a tagged field. The structs use Kafka's flexible encoding, so the order of their fields is fixed, and
+//! new fields must be tagged.
 
 use bytes::BytesMut;
 
@@ -75,9 +74,6 @@ structures! {
 
 /// A status that a DescribeQuorum response can carry.
 pub trait BrokerStatus: Sized {
-    /// The pseudo-topic that requests this status.
-    const TOPIC: &str;
-
     /// Returns a response that carries this status.
     fn to_response(&self) -> DescribeQuorumResponse;
 
@@ -89,9 +85,8 @@ pub trait BrokerStatus: Sized {
 }
 
 macro_rules! statuses {
-    ($($type:ident $topic:literal;)*) => {$(
+    ($($type:ident)*) => {$(
         impl BrokerStatus for $type {
-            const TOPIC: &str = $topic;
             fn to_response(&self) -> DescribeQuorumResponse {
                 let mut field = BytesMut::new();
                 self.write(&mut field, 0);
@@ -109,7 +104,4 @@ macro_rules! statuses {
     )*};
 }
 
-statuses! {
-    Connections "__connections";
-    StorageStatus "__storage";
-}
+statuses!(Connections StorageStatus);

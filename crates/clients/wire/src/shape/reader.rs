@@ -23,13 +23,13 @@ impl<'a> Reader<'a> {
     }
 
     /// Returns the number of bytes that are left.
-    pub(crate) fn left(&self) -> usize {
+    pub(crate) fn remaining(&self) -> usize {
         self.bytes.len() - self.position
     }
 
     /// Skips `count` bytes.
     pub(crate) fn skip(&mut self, count: usize) -> Result<(), Fault> {
-        if count > self.left() {
+        if count > self.remaining() {
             return Err(Fault::Truncated);
         }
         self.position += count;

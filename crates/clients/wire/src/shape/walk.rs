@@ -121,7 +121,7 @@ impl Walk<'_, '_> {
             None if array.nullable => return Ok(()),
             None => return Err(Fault::Null),
         };
-        if count > self.reader.left() / array.min_bytes {
+        if count > self.reader.remaining() / array.min_bytes {
             return Err(Fault::Count);
         }
         if count > MAX_ARRAY_ELEMENTS {

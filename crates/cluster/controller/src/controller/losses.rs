@@ -25,7 +25,7 @@ impl Controller {
     /// fails independently. The caller must be sure that no broker has the records any more.
     ///
     /// This is implemented as a partition move that is finished before any records are copied.
-    pub async fn begin_anew(&self, lost: &[LostPartition]) -> Result<Vec<Result<(), Rejection>>, SubmitError> {
+    pub async fn recreate_empty(&self, lost: &[LostPartition]) -> Result<Vec<Result<(), Rejection>>, SubmitError> {
         let layout = |image: &ClusterImage, lost: &LostPartition| {
             let replication_factor = image.replicas(image.partition(lost.id)?).len();
             Some(Layout::Spread { partitions: 1, replication_factor })

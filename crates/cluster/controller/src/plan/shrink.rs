@@ -28,7 +28,7 @@ pub fn unused_shards(image: &ClusterImage, known: &Known, policy: &Policy) -> Op
     let (empty, in_use) = (image.empty_shards(), factors_in_use(image));
     let staying = image.brokers().map(AsRef::as_ref).filter(|broker| !broker.drained); // fenced ones may come back
     let max_factor = image.brokers().filter(|broker| !broker.drained).count().max(1);
-    let kept = max_shards(staying, policy.shards_per_broker);
+    let retained = max_shards(staying, policy.shards_per_broker);
     // The number of shards with each replication factor.
     let mut of_factor: BTreeMap<usize, usize> = BTreeMap::new();
     for shard in image.shards().filter(|shard| !shard.pinned) {
@@ -42,7 +42,7 @@ pub fn unused_shards(image: &ClusterImage, known: &Known, policy: &Policy) -> Op
         if !shard.pinned {
             let count = of_factor.entry(factor).or_default();
             let is_useful = if in_use.is_empty() { factor <= max_factor } else { in_use.contains(&factor) };
-            let is_wanted = is_useful && *count <= kept;
+            let is_wanted = is_useful && *count <= retained;
             if is_wanted && !leaderless.contains(&shard.id) {
                 continue;
             }

@@ -18,7 +18,7 @@ const EPOCH_STEP: i32 = 1000;
 impl Node {
     /// Recreates partitions of the `lost` shards as empty partitions, and waits up to `within` until they have leaders.
     /// Each partition succeeds or fails independently.
-    pub async fn begin_anew(
+    pub async fn recreate_empty(
         &self,
         partitions: &[PartitionId],
         lost: &BTreeSet<RaftGroupId>,
@@ -26,14 +26,14 @@ impl Node {
     ) -> Result<Vec<Result<(), Rejection>>, SubmitError> {
         let image = self.image();
         let is_lost = |id: &PartitionId| image.partition(*id).is_some_and(|place| lost.contains(&place.shard));
-        debug_assert!(partitions.iter().all(is_lost), "only lost partitions begin anew");
+        debug_assert!(partitions.iter().all(is_lost), "only lost partitions are recreated");
         let last_epoch = |id: &PartitionId| {
             let topic = image.topic_by_id(id.topic)?;
             Some(self.leadership(&image, topic, id.index)?.epoch)
         };
         let begins =
             |id: &PartitionId| LostPartition { id: *id, epoch: last_epoch(id).unwrap_or(0).saturating_add(EPOCH_STEP) };
-        let results = self.controller.begin_anew(&partitions.iter().map(begins).collect::<Vec<_>>()).await?;
+        let results = self.controller.recreate_empty(&partitions.iter().map(begins).collect::<Vec<_>>()).await?;
         let image = self.image();
         let topics: BTreeSet<_> = partitions.iter().map(|id| id.topic).collect();
         let topics: Vec<Arc<_>> = topics.into_iter().filter_map(|id| image.topic_by_id(id).cloned()).collect();

@@ -138,9 +138,9 @@ impl Node {
     ) -> Result<(), String> {
         let mut max_bytes = READ_BYTES;
         loop {
-            let wanted = BatchesRequest { shard, partition: partition.id, from: hole.from, max_bytes };
-            let wanted = rmp_serde::to_vec(&wanted).expect("writing numbers to memory cannot fail");
-            let batches = self.links.ask(other, kinds::BATCHES, wanted.into()).await?;
+            let request = BatchesRequest { shard, partition: partition.id, from: hole.from, max_bytes };
+            let request = rmp_serde::to_vec(&request).expect("writing numbers to memory cannot fail");
+            let batches = self.links.ask(other, kinds::BATCHES, request.into()).await?;
             self.links.copy_in.spend(batches.len()).await;
             let (of, place) = (partition.clone(), hole);
             let repaired = self.env.blocking(move || of.log.repair(&place, &batches)).await;

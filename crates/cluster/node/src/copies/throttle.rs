@@ -74,9 +74,9 @@ impl Meter {
         };
         loop {
             let rate = rate()?;
-            let left = self.spent().left(mine, rate);
-            match left {
-                Some(left) => sleep(left.min(CHECK_INTERVAL)).await,
+            let remaining = self.spent().remaining(mine, rate);
+            match remaining {
+                Some(remaining) => sleep(remaining.min(CHECK_INTERVAL)).await,
                 None => return Ok(()),
             }
         }
@@ -98,11 +98,11 @@ impl Spent {
     }
 
     /// Returns the remaining wait until `paid` reaches `mine`, or `None` if the wait is over.
-    fn left(&mut self, mine: f64, rate: Option<u64>) -> Option<Duration> {
+    fn remaining(&mut self, mine: f64, rate: Option<u64>) -> Option<Duration> {
         self.pay(rate);
-        let left = mine - self.paid;
-        let rate = rate.filter(|_| left >= 1.0)?.max(1) as f64;
-        Some(Duration::try_from_secs_f64(left / rate).unwrap_or(Duration::MAX))
+        let remaining = mine - self.paid;
+        let rate = rate.filter(|_| remaining >= 1.0)?.max(1) as f64;
+        Some(Duration::try_from_secs_f64(remaining / rate).unwrap_or(Duration::MAX))
     }
 }
 

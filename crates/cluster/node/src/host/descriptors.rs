@@ -45,9 +45,9 @@ impl Descriptors {
     /// Divides the limit. Segments get half of the descriptors that are not reserved, up to [`MAX_SEGMENTS`] segments.
     /// Connections get the rest.
     pub fn within(limit: usize) -> Self {
-        let left = limit.saturating_sub(RESERVED_DESCRIPTORS);
-        let segments = (left / 2 / FILES_PER_SEGMENT).clamp(1, MAX_SEGMENTS);
-        Descriptors { segments, connections: left.saturating_sub(segments * FILES_PER_SEGMENT) }
+        let remaining = limit.saturating_sub(RESERVED_DESCRIPTORS);
+        let segments = (remaining / 2 / FILES_PER_SEGMENT).clamp(1, MAX_SEGMENTS);
+        Descriptors { segments, connections: remaining.saturating_sub(segments * FILES_PER_SEGMENT) }
     }
 
     /// Logs a warning if only few clients can connect.
@@ -71,7 +71,7 @@ mod tests {
     fn the_limit_is_raised_as_far_as_it_may_be() {
         let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
         // The hard limit minus one does not disturb the other tests of this process.
-        setrlimit(Resource::Nofile, Rlimit { current: maximum.map(|most| most - 1), maximum }).unwrap();
+        setrlimit(Resource::Nofile, Rlimit { current: maximum.map(|max| max - 1), maximum }).unwrap();
         raise_descriptor_limit();
         assert_eq!(getrlimit(Resource::Nofile).current, maximum);
     }

@@ -10,7 +10,7 @@ pub struct Process {
     /// The memory that is in use, with the pages of mapped files.
     pub resident_bytes: u64,
     /// The anonymous part of the resident memory, which excludes mapped files.
-    pub own_bytes: u64,
+    pub anonymous_bytes: u64,
     /// The threads.
     pub threads: u64,
     /// The CPU time since the start, in seconds.
@@ -33,7 +33,7 @@ impl Process {
         };
         Some(Process {
             resident_bytes: field("VmRSS")? * 1024,
-            own_bytes: field("RssAnon")? * 1024,
+            anonymous_bytes: field("RssAnon")? * 1024,
             threads: field("Threads")?,
             cpu_seconds: cpu_seconds(&text(disk, "/proc/self/stat")?)?,
         })
@@ -74,7 +74,10 @@ mod tests {
     #[test]
     fn this_process_uses_memory_and_time() {
         let now = Process::read(&disk::RealDisk).unwrap();
-        assert!(now.resident_bytes > 1 << 20 && now.own_bytes <= now.resident_bytes && now.threads > 0, "{now:?}");
+        assert!(
+            now.resident_bytes > 1 << 20 && now.anonymous_bytes <= now.resident_bytes && now.threads > 0,
+            "{now:?}"
+        );
         assert_eq!(cpu_seconds("7 (a b) c) S 1 1 1 0 -1 4 0 0 0 0 150 50 0 0 20 0"), Some(2.0));
         assert_eq!(cpu_seconds("7 (a b) S 1"), None);
     }

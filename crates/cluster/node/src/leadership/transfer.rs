@@ -16,7 +16,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 impl Node {
     /// Asks the group's leader to transfer leadership to broker `to`. Returns true if `to` leads before the timeout
     /// `within` expires.
-    pub async fn have_lead(&self, group: RaftGroupId, to: BrokerId, within: Duration) -> bool {
+    pub async fn move_leadership(&self, group: RaftGroupId, to: BrokerId, within: Duration) -> bool {
         let mut heard = self.links.leaders.changes();
         let done = async {
             if let Some(lead) = self.lead_of(group) {

@@ -51,13 +51,13 @@ pub(crate) async fn run(node: Arc<Node>) {
     loop {
         let image = images.borrow_and_update().clone();
         for (group, _, member) in node.links.led() {
-            let wanted = node.wanted_members(&image, group);
-            let (voters, learners) = &wanted;
+            let target = node.wanted_members(&image, group);
+            let (voters, learners) = &target;
             // The list is empty if the image has not arrived yet or the shard is gone.
             if !voters.is_empty() && !is_as_wanted(&member.members(), voters, learners) && changing.insert(group) {
                 let node = node.clone();
                 let wanted_now = move || node.wanted_members(&node.controller.image(), group);
-                changes.push(change(group, member, wanted, wanted_now));
+                changes.push(change(group, member, target, wanted_now));
             }
         }
         tokio::select! {
@@ -85,12 +85,12 @@ impl Node {
 async fn change(
     group: RaftGroupId,
     member: Arc<dyn Member>,
-    wanted: Wanted,
+    target: Wanted,
     wanted_now: impl Fn() -> Wanted,
 ) -> RaftGroupId {
     let shown =
         |set: &BTreeSet<MemberId>| set.iter().map(|voter| voter.broker.to_string()).collect::<Vec<_>>().join(",");
-    let (voters, learners) = &wanted;
+    let (voters, learners) = &target;
     tracing::info!(
         raft_group = %group,
         voters = shown(voters),
@@ -98,7 +98,7 @@ async fn change(
         "the members of a Raft group change"
     );
     let others_are_wanted = async {
-        while wanted_now() == wanted {
+        while wanted_now() == target {
             sleep(CHECK_INTERVAL).await;
         }
     };
@@ -196,9 +196,9 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_change_that_another_leader_is_to_make_is_looked_at_again_after_a_while() {
-        let looked = async |wanted: &[i32]| {
-            let (begun, wanted) = (Instant::now(), (voters(wanted), voters(&[])));
-            change(RaftGroupId(5), member(&[1, 3, 4], false), wanted.clone(), || wanted.clone()).await;
+        let looked = async |target: &[i32]| {
+            let (begun, target) = (Instant::now(), (voters(target), voters(&[])));
+            change(RaftGroupId(5), member(&[1, 3, 4], false), target.clone(), || target.clone()).await;
             begun.elapsed()
         };
         assert!(looked(&[3, 4, 5]).await >= CHECK_INTERVAL);

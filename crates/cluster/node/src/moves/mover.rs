@@ -167,8 +167,8 @@ impl<'a> Mover<'a> {
         end: i64,
     ) -> Result<(), String> {
         let kept_ms = self.node.topics.settings(&place.topic).config.delete_retention_ms;
-        let kept = Duration::from_millis(u64::try_from(kept_ms).unwrap_or(0));
-        if extent.cleaned_to <= first_extent.cleaned_to || extent.cleaned_to <= end || started.elapsed() < kept {
+        let retained = Duration::from_millis(u64::try_from(kept_ms).unwrap_or(0));
+        if extent.cleaned_to <= first_extent.cleaned_to || extent.cleaned_to <= end || started.elapsed() < retained {
             return Ok(());
         }
         let close = ClosePartitions { as_of: self.as_of()?, ids: vec![self.partition] };

@@ -33,7 +33,7 @@ struct Bulk {
     head: Head,
     buffer: BytesMut,
     /// Bytes of the message in later frames.
-    left: usize,
+    remaining: usize,
     /// The checksum of the frame that is arriving, and the number of its bytes that have not come yet.
     frame: Option<(Check, usize)>,
 }
@@ -90,7 +90,7 @@ impl FrameReader {
         }
         check.verify()?;
         match self.bulk.take() {
-            Some(Bulk { head, buffer, left: 0, .. }) => Ok(Step::Frame(head, buffer.freeze())),
+            Some(Bulk { head, buffer, remaining: 0, .. }) => Ok(Step::Frame(head, buffer.freeze())),
             unfinished => {
                 self.bulk = unfinished.map(|bulk| Bulk { frame: None, ..bulk });
                 Ok(Step::Continue)
@@ -110,7 +110,7 @@ impl FrameReader {
             self.begin_piece(head)?.frame = Some((check, length));
             return Ok(Step::Continue);
         }
-        if head.left > 0 || length > MAX_URGENT_BYTES {
+        if head.remaining > 0 || length > MAX_URGENT_BYTES {
             return Err(Violation::TooLong(head.message_bytes()));
         }
         let Some(body) = self.staged.get(HEAD_BYTES..HEAD_BYTES + length) else { return Ok(Step::NeedsBytes) };
@@ -128,15 +128,15 @@ impl FrameReader {
             return Err(Violation::TooLong(bytes));
         }
         let is_next = |bulk: &Bulk| {
-            let same = (bulk.head.frame_type, bulk.head.call, bulk.left) == (head.frame_type, head.call, bytes);
+            let same = (bulk.head.frame_type, bulk.head.call, bulk.remaining) == (head.frame_type, head.call, bytes);
             same && head.kind == bulk.head.kind
         };
-        if self.bulk.as_ref().is_some_and(|bulk| !is_next(bulk)) || (head.length == 0 && head.left > 0) {
+        if self.bulk.as_ref().is_some_and(|bulk| !is_next(bulk)) || (head.length == 0 && head.remaining > 0) {
             return Err(Violation::Pieces);
         }
-        let first = || Bulk { head, buffer: BytesMut::with_capacity(bytes), left: 0, frame: None };
+        let first = || Bulk { head, buffer: BytesMut::with_capacity(bytes), remaining: 0, frame: None };
         let bulk = self.bulk.get_or_insert_with(first);
-        bulk.left = head.left as usize;
+        bulk.remaining = head.remaining as usize;
         Ok(bulk)
     }
 }

@@ -43,7 +43,7 @@ struct Sending {
     kind: u8,
     call: u64,
     parts: VecDeque<Bytes>,
-    left: usize,
+    remaining: usize,
 }
 
 impl FrameWriter {
@@ -80,14 +80,14 @@ impl FrameWriter {
         (kind, call): (u8, u64),
         message: Message,
     ) {
-        let left = message.bytes();
+        let remaining = message.bytes();
         let Message { head, mut parts } = message;
         parts.insert(0, head);
         match lane {
-            Urgency::Urgent => self.put_frame(Head { kind, ..Head::whole(frame_type, lane, call, left) }, &parts),
+            Urgency::Urgent => self.put_frame(Head { kind, ..Head::whole(frame_type, lane, call, remaining) }, &parts),
             Urgency::Bulk => {
                 assert!(self.bulk.is_none(), "bulk messages leave one after another");
-                self.bulk = Some(Sending { frame_type, kind, call, parts: parts.into(), left });
+                self.bulk = Some(Sending { frame_type, kind, call, parts: parts.into(), remaining });
                 self.put_piece();
             }
         }
@@ -96,8 +96,8 @@ impl FrameWriter {
     /// Prepares the next piece of the current bulk message. Returns false if there is none.
     pub(crate) fn put_piece(&mut self) -> bool {
         let Some(sending) = &mut self.bulk else { return false };
-        let length = sending.left.min(PIECE_BYTES);
-        sending.left -= length;
+        let length = sending.remaining.min(PIECE_BYTES);
+        sending.remaining -= length;
         let (mut room, mut piece) = (length, Vec::with_capacity(sending.parts.len().min(MAX_SLICES)));
         while room > 0 {
             let part = sending.parts.front_mut().expect("parts add up to the message's length");
@@ -108,9 +108,10 @@ impl FrameWriter {
                 sending.parts.pop_front();
             }
         }
-        let Sending { frame_type, kind, call, left, .. } = *sending;
-        let head = Head { frame_type, kind, lane: Urgency::Bulk, call, length: length as u32, left: left as u32 };
-        if left == 0 {
+        let Sending { frame_type, kind, call, remaining, .. } = *sending;
+        let head =
+            Head { frame_type, kind, lane: Urgency::Bulk, call, length: length as u32, remaining: remaining as u32 };
+        if remaining == 0 {
             self.bulk = None;
         }
         self.put_frame(head, &piece);

@@ -56,11 +56,11 @@ pub struct ListFilter {
 
 impl ListFilter {
     pub(crate) fn wants_type(&self, kind: GroupType) -> bool {
-        self.types.is_empty() || self.types.iter().any(|wanted| wanted.eq_ignore_ascii_case(kind.name()))
+        self.types.is_empty() || self.types.iter().any(|requested| requested.eq_ignore_ascii_case(kind.name()))
     }
 
     pub(crate) fn wants_state(&self, state: &str) -> bool {
-        self.states.is_empty() || self.states.iter().any(|wanted| wanted.eq_ignore_ascii_case(state))
+        self.states.is_empty() || self.states.iter().any(|requested| requested.eq_ignore_ascii_case(state))
     }
 }
 
@@ -140,14 +140,14 @@ impl ClassicGroups {
         for (name, live) in self.groups.iter().filter(|(name, _)| store.consumer(name).is_none()) {
             listed.insert(name, (live.state, live.protocol_type.as_deref()));
         }
-        let wanted = listed.into_iter().filter(|(_, (state, _))| filter.wants_state(state.name()));
+        let requested = listed.into_iter().filter(|(_, (state, _))| filter.wants_state(state.name()));
         let list = |(name, (state, protocol_type)): (&str, (GroupState, Option<&str>))| ListedGroup {
             group: name.to_owned(),
             kind: GroupType::Classic,
             protocol_type: protocol_type.unwrap_or_default().to_owned(),
             state: state.name(),
         };
-        wanted.map(list).collect()
+        requested.map(list).collect()
     }
 }
 

@@ -286,8 +286,8 @@ impl Group {
                 *votes.entry(&choice.name).or_default() += 1;
             }
         }
-        let most = votes.values().copied().max()?;
-        votes.into_iter().find(|&(_, count)| count == most).map(|(name, _)| name.to_owned())
+        let max = votes.values().copied().max()?;
+        votes.into_iter().find(|&(_, count)| count == max).map(|(name, _)| name.to_owned())
     }
 
     /// Returns true if the members are consumers, so that the broker can read their subscriptions. Do not mistake this

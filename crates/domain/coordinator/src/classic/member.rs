@@ -144,12 +144,12 @@ pub(super) fn rebalance_timeout(request: &JoinRequest) -> i32 {
 /// Copies the protocols of a request, so that the member does not keep the request's frame in memory. Of several with
 /// the same name, only the first is kept.
 pub(super) fn copy_protocols(protocols: Vec<Protocol>) -> Vec<Protocol> {
-    let mut kept: Vec<Protocol> = Vec::with_capacity(protocols.len());
+    let mut retained: Vec<Protocol> = Vec::with_capacity(protocols.len());
     let mut names = std::collections::BTreeSet::new();
     for Protocol { name, metadata } in protocols {
         if names.insert(name.clone()) {
-            kept.push(Protocol { name, metadata: Bytes::copy_from_slice(&metadata) });
+            retained.push(Protocol { name, metadata: Bytes::copy_from_slice(&metadata) });
         }
     }
-    kept
+    retained
 }

@@ -233,8 +233,8 @@ mod tests {
                         prop_assert!(seen.insert(*partition), "two owners");
                     }
                 }
-                let wanted: BTreeSet<TopicId> = members.iter().flat_map(|member| member.topics.clone()).collect();
-                let count: i32 = wanted.iter().map(|topic| topics[topic]).sum();
+                let subscribed: BTreeSet<TopicId> = members.iter().flat_map(|member| member.topics.clone()).collect();
+                let count: i32 = subscribed.iter().map(|topic| topics[topic]).sum();
                 prop_assert_eq!(seen.len(), count as usize, "all are assigned");
                 again(&mut members, assigned);
                 members.remove(gone % members.len());

@@ -136,7 +136,7 @@ pub(super) fn sync(
     let sender = (&*request.group, &*request.member_id, request.instance_id.as_deref(), request.generation);
     let (member, classic) = classic_member(group, sender)?;
     let protocol = classic.protocols.first();
-    let is_other_type = request.protocol_type.as_deref().is_some_and(|wanted| wanted != CONSUMER_PROTOCOL_TYPE);
+    let is_other_type = request.protocol_type.as_deref().is_some_and(|requested| requested != CONSUMER_PROTOCOL_TYPE);
     let is_other_protocol = request.protocol.as_ref().is_some_and(|name| protocol.is_none_or(|own| own.name != *name));
     if is_other_type || is_other_protocol {
         return Err(ErrorCode::InconsistentGroupProtocol);

@@ -62,16 +62,16 @@ impl Draft<'_> {
     /// Checks that the group is not full. An existing member always passes.
     pub(super) fn check_space(&self, member: &str) -> Result<(), Rejection> {
         let group_type = self.group.group_type;
-        let most = match group_type {
+        let max = match group_type {
             GroupType::Share => self.config.share_max_size,
             GroupType::Streams => self.config.streams_max_size,
             GroupType::Classic | GroupType::Consumer => self.config.max_size,
         };
-        if self.group.members.len() < most || self.group.members.contains_key(member) {
+        if self.group.members.len() < max || self.group.members.contains_key(member) {
             return Ok(());
         }
         let name = group_type.name();
-        let message = format!("The {name} group has reached its maximum capacity of {most} members.");
+        let message = format!("The {name} group has reached its maximum capacity of {max} members.");
         reject(ErrorCode::GroupMaxSizeReached, message)
     }
 

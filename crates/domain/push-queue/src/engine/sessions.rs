@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use model::BrokerId;
 
 use super::{DeadReason, Origin, Queue};
-use crate::protocol::{Command, Consumer, Event, Request, Verdict};
+use crate::protocol::{Command, Consumer, Event, Request};
+use model::Verdict;
 
 /// The current session of a gateway.
 pub(super) struct Session {
@@ -99,6 +100,7 @@ impl Queue {
                 self.totals.accepted += 1;
                 return self.finish(offset);
             }
+            Verdict::Gap => return self.finish(offset),
             Verdict::Reject => return self.discard(offset, DeadReason::Rejected),
             Verdict::Release => {
                 self.saving.note_change();

@@ -3,7 +3,8 @@
 use bytes::Bytes;
 
 use super::*;
-use crate::protocol::{Command, Consumer, ConsumerId, Credit, Delivery, Verdict};
+use crate::protocol::{Command, Consumer, ConsumerId, Credit, Delivery};
+use model::Verdict;
 
 const GATEWAYS: [BrokerId; 2] = [BrokerId(1), BrokerId(2)];
 

@@ -68,13 +68,13 @@ impl Registry {
     /// default context.
     pub fn subjects(&self, prefix: &str, shown: Shown) -> Vec<&str> {
         let matches = |name: &str| {
-            let ((context, name), (wanted, start)) = (subject::split(name), subject::split(prefix));
+            let ((context, name), (requested, start)) = (subject::split(name), subject::split(prefix));
             match (prefix.strip_prefix(":*:"), prefix.strip_prefix(':')) {
                 (Some(start), _) => name.starts_with(start),
                 (_, Some(partial)) if partial.starts_with('.') && !partial.contains(':') => {
                     context.starts_with(partial)
                 }
-                _ => prefix.is_empty() || context == wanted && name.starts_with(start),
+                _ => prefix.is_empty() || context == requested && name.starts_with(start),
             }
         };
         let is_shown = |versions: &std::collections::BTreeMap<i32, Arc<Version>>| match shown {
@@ -100,9 +100,9 @@ impl Registry {
     ///
     /// # Errors
     /// Fails if there is no such subject or version.
-    pub fn version(&self, subject: &str, wanted: Selector, shown: Shown) -> Result<&Arc<Version>, Rejection> {
+    pub fn version(&self, subject: &str, requested: Selector, shown: Shown) -> Result<&Arc<Version>, Rejection> {
         let versions = self.versions(subject, shown)?;
-        match wanted {
+        match requested {
             // `latest` prefers the newest live version, even if deleted versions are included.
             Selector::Latest => {
                 let live = versions.iter().rev().find(|version| !version.is_deleted);
@@ -239,8 +239,8 @@ impl Registry {
 
     fn referenced(&self, from: &str, reference: &Reference, shown: Shown) -> Result<&Arc<Version>, Rejection> {
         let Reference { name, subject, version } = reference;
-        let wanted = if *version == -1 { Selector::Latest } else { Selector::Number(*version) };
-        let problem = match self.version(&beside(from, subject), wanted, Shown::All) {
+        let requested = if *version == -1 { Selector::Latest } else { Selector::Number(*version) };
+        let problem = match self.version(&beside(from, subject), requested, Shown::All) {
             Ok(found) if shown.shows(found) => return Ok(found),
             Ok(_) => "is deleted; register that schema again, and refer to its new version",
             Err(_) => "does not exist",

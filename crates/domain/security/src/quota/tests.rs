@@ -94,13 +94,13 @@ fn nothing_counts_of_an_amount_beyond_the_quota_unless_it_is_the_only_one() {
 #[test]
 fn what_is_left_of_a_quota_can_be_used_without_a_wait() {
     let (mut rate, window) = (Rate::default(), Window { samples: 11, sample_ms: 1000 });
-    assert_eq!(rate.left(window, 0, 100.0), 1000.0);
+    assert_eq!(rate.remaining(window, 0, 100.0), 1000.0);
     rate.add(window, 0, 700.0);
-    let left = rate.left(window, 500, 100.0);
-    assert!((300.0..400.0).contains(&left), "{left}");
-    assert_eq!(rate.add_within(window, 500, 100.0, left), Ok(()));
+    let remaining = rate.remaining(window, 500, 100.0);
+    assert!((300.0..400.0).contains(&remaining), "{remaining}");
+    assert_eq!(rate.add_within(window, 500, 100.0, remaining), Ok(()));
     assert!(rate.add_within(window, 500, 100.0, 60.0).is_err());
-    assert_eq!(rate.left(window, 500, 10.0), 0.0);
+    assert_eq!(rate.remaining(window, 500, 10.0), 0.0);
 }
 
 #[test]

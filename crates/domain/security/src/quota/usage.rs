@@ -67,7 +67,7 @@ impl Rate {
     }
 
     /// Returns the amount that can be used right now without being throttled.
-    pub fn left(&mut self, window: Window, now_ms: u64, rate: f64) -> f64 {
+    pub fn remaining(&mut self, window: Window, now_ms: u64, rate: f64) -> f64 {
         self.drop_old_samples(window, now_ms);
         (rate * self.span_ms(window, now_ms) / 1000.0 - self.amount()).max(0.0)
     }
@@ -100,26 +100,26 @@ impl Rate {
 /// A token bucket that refills at the quota's rate and holds one [`Window`]'s worth of tokens (KIP-599).
 #[derive(Clone, PartialEq, Debug)]
 pub struct Tokens {
-    left: f64,
+    remaining: f64,
     filled_ms: u64,
 }
 
 impl Tokens {
     /// Creates a full bucket.
     pub fn full(window: Window, now_ms: u64, rate: f64) -> Self {
-        Tokens { left: rate * window.length_ms() as f64 / 1000.0, filled_ms: now_ms }
+        Tokens { remaining: rate * window.length_ms() as f64 / 1000.0, filled_ms: now_ms }
     }
 
     /// Returns the time until the balance is no longer negative, or 0 if it isn't negative now.
     pub fn wait_ms(&mut self, window: Window, now_ms: u64, rate: f64) -> u64 {
-        let most = rate * window.length_ms() as f64 / 1000.0;
+        let max = rate * window.length_ms() as f64 / 1000.0;
         let filled = rate * now_ms.saturating_sub(self.filled_ms) as f64 / 1000.0;
-        (self.left, self.filled_ms) = ((self.left + filled).min(most), now_ms);
-        if self.left >= 0.0 { 0 } else { (-self.left / rate * 1000.0).round() as u64 }
+        (self.remaining, self.filled_ms) = ((self.remaining + filled).min(max), now_ms);
+        if self.remaining >= 0.0 { 0 } else { (-self.remaining / rate * 1000.0).round() as u64 }
     }
 
     /// Takes tokens, even if the balance goes negative. The next request then waits until the deficit is refilled.
     pub fn take(&mut self, count: f64) {
-        self.left -= count;
+        self.remaining -= count;
     }
 }

@@ -2,8 +2,7 @@
 //! contiguous range of offsets. Delayed records and records in a retry backoff are tracked outside the window
 //! (`deferred`), even after they become due.
 
-use model::ErrorCode;
-use serde::{Deserialize, Serialize};
+use model::{ErrorCode, Verdict};
 
 use super::runs::State;
 use super::{Failure, InFlight, Now, ShareLimits};
@@ -29,21 +28,6 @@ impl Acknowledgement {
         use Acknowledgement::{Accept, Gap, Reject, Release, Renew};
         [Gap, Accept, Release, Reject, Renew].into_iter().find(|known| *known as i8 == code)
     }
-}
-
-/// The outcome for a record that a queue has acquired for a consumer. Brokers serialize it by variant name.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Verdict {
-    /// The consumer has processed the record.
-    Accept,
-    /// The consumer had the record, and did not process it.
-    Release,
-    /// The record has never left the broker, for example because the disk was full. This does not count as an attempt.
-    Undelivered,
-    /// There is no record with this offset, because compaction has removed it.
-    Gap,
-    /// No attempt will succeed. Only AMQP clients say so, which `amqp.version` keeps away from earlier versions.
-    Reject,
 }
 
 /// A range of consecutive records that a member acknowledges.

@@ -52,7 +52,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::store::{Delivery, LaterRecord, ShareState, StateBatch};
-pub use acknowledge::{AcknowledgedBatch, Acknowledgement, Verdict};
+pub use acknowledge::{AcknowledgedBatch, Acknowledgement};
 pub use choice::Order;
 use deferred::DeferredRecords;
 pub use failures::Failures;
@@ -107,7 +107,7 @@ pub struct Acquirer {
     pub limits: ShareLimits,
     /// The number of records that the member may still acquire. It drops to 0 early when the fetch reaches a record
     /// that has failed often, because such a record must not be delivered together with others.
-    pub left: i64,
+    pub remaining: i64,
     /// True if this fetch has already acquired records.
     pub has_some: bool,
 }
@@ -264,8 +264,8 @@ impl InFlight {
         self.later.waiting() > 0 || self.later.due().available().next().is_some()
     }
 
-    /// Returns up to `most` records that are waiting to be dead-lettered.
-    pub fn undeliverable(&self, most: usize) -> Vec<Undeliverable> {
+    /// Returns up to `max` records that are waiting to be dead-lettered.
+    pub fn undeliverable(&self, max: usize) -> Vec<Undeliverable> {
         let failed = self.later.due().archiving().chain(self.runs.iter()).filter_map(|(first, run)| match run.state {
             State::Archiving(failure) => Some((first..=run.last, run.deliveries, failure)),
             _ => None,
@@ -273,7 +273,7 @@ impl InFlight {
         let each = failed.flat_map(|(offsets, deliveries, failure)| {
             offsets.map(move |offset| Undeliverable { offset, deliveries, failure })
         });
-        each.take(most).collect()
+        each.take(max).collect()
     }
 
     /// Archives records whose dead letters are written.
@@ -367,18 +367,18 @@ impl InFlight {
             return self.acquire(offset, offset, to).pop();
         };
         let has_failed = to.limits.is_isolated(run.deliveries + 1);
-        if run.state != State::Available || to.left <= 0 {
+        if run.state != State::Available || to.remaining <= 0 {
             return None;
         }
         if has_failed && to.has_some {
-            to.left = 0;
+            to.remaining = 0;
             return None;
         }
         let (deliveries, until_ms) = (run.deliveries + 1, to.now.steady_ms.saturating_add(to.limits.lock_ms));
         self.later.change(offset, |run| {
             (run.state, run.deliveries) = (State::Acquired { member: to.member.clone(), until_ms }, deliveries);
         });
-        to.left = if has_failed { 0 } else { to.left - 1 };
+        to.remaining = if has_failed { 0 } else { to.remaining - 1 };
         to.has_some = true;
         Some(Acquired { first: offset, last: offset, deliveries })
     }
@@ -399,22 +399,22 @@ impl InFlight {
         let mut acquired = Vec::with_capacity(available.len());
         for mut run in available {
             let has_failed = to.limits.is_isolated(run.deliveries);
-            if to.left <= 0 || (has_failed && to.has_some) {
-                to.left = 0;
+            if to.remaining <= 0 || (has_failed && to.has_some) {
+                to.remaining = 0;
                 break;
             }
             let length = run.last - run.first + 1;
-            let most = match run.deliveries {
+            let max = match run.deliveries {
                 _ if !has_failed => length,
                 deliveries if deliveries >= to.limits.deliveries => 1,
                 deliveries => (length >> (deliveries - to.limits.deliveries / 2)).max(1),
             };
-            run.last = run.first + most.min(to.left) - 1;
+            run.last = run.first + max.min(to.remaining) - 1;
             self.runs.change(run.first, run.last, |changed| {
                 changed.state = State::Acquired { member: to.member.clone(), until_ms };
                 changed.deliveries = run.deliveries;
             });
-            to.left = if has_failed { 0 } else { to.left - (run.last - run.first + 1) };
+            to.remaining = if has_failed { 0 } else { to.remaining - (run.last - run.first + 1) };
             to.has_some = true;
             acquired.push(run);
         }

@@ -37,8 +37,8 @@ pub(super) fn at(now_ms: i64) -> Now {
     Now { wall_ms: now_ms, steady_ms: now_ms }
 }
 
-pub(super) fn acquirer(member: &str, now_ms: i64, left: i64, limits: ShareLimits) -> Acquirer {
-    Acquirer { member: member.into(), now: at(now_ms), limits, left, has_some: false }
+pub(super) fn acquirer(member: &str, now_ms: i64, remaining: i64, limits: ShareLimits) -> Acquirer {
+    Acquirer { member: member.into(), now: at(now_ms), limits, remaining, has_some: false }
 }
 
 /// Fetches like a leader: from the first record that is available, whole batches of one record.
@@ -90,9 +90,10 @@ impl World {
     fn successors(&self, records: i64, end_ms: i64, limits: ShareLimits) -> Vec<World> {
         let mut next = Vec::new();
         for (member, other) in [("a", "b"), ("b", "a")] {
-            for left in [1, records] {
+            for remaining in [1, records] {
                 let mut after = self.clone();
-                for acquired in fetch(&mut after.flight, &mut acquirer(member, self.now_ms, left, limits), records) {
+                for acquired in fetch(&mut after.flight, &mut acquirer(member, self.now_ms, remaining, limits), records)
+                {
                     for offset in acquired.first..=acquired.last {
                         let before = state_of(&self.flight, offset);
                         let was_locked = before.as_ref().is_some_and(
@@ -224,7 +225,7 @@ fn a_record_that_has_not_left_the_broker_keeps_its_attempts() {
             let acquired = flight.acquire_one(offset, &mut acquirer("a", 5, 1, LIMITS)).unwrap();
             assert_eq!(acquired.deliveries, 1);
             for member in ["b", "a"] {
-                flight.settle_one(member, offset, Verdict::Undelivered, at(5), &LIMITS);
+                flight.settle_one(member, offset, model::Verdict::Undelivered, at(5), &LIMITS);
             }
         }
     }

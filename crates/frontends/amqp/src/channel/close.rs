@@ -1,7 +1,7 @@
 //! Closes a channel. The client learns of it only when the channel's messages are stored, its acknowledgements are
 //! durable, and its unacknowledged messages are back in their queues.
 
-use push_queue::{ConsumerId, Pending, Request};
+use push_queue::{ConsumerId, Pending};
 
 use super::consume::Consumer;
 use super::{Channel, Done, Shared};
@@ -79,7 +79,7 @@ impl Channel {
     /// the others, or the next consumer would get later messages first.
     fn await_deliveries(&mut self, shared: &mut Shared) {
         self.grant_credit(shared);
-        let ask = |consumer: &Consumer| shared.context.request(consumer.source.id, Request::Count { is_use: false });
+        let ask = |consumer: &Consumer| shared.queues().await_deliveries(&consumer.source.readable);
         let replies = self.consumers.values().map(ask).collect();
         self.start(shared, MethodId::CHANNEL_CLOSE, false, after(replies, Done::Quiet));
     }
@@ -91,14 +91,14 @@ impl Channel {
         self.release_all();
         let mut consumers = Vec::new();
         while let Some(id) = self.consumers.keys().next().copied() {
-            consumers.extend(self.remove_consumer(shared, id).map(|consumer| (consumer.source.id, id)));
+            consumers.extend(self.remove_consumer(shared, id).map(|consumer| (consumer.source.id(), id)));
         }
         self.send_verdicts(shared);
-        let context = shared.context.clone();
-        let unsubscribe = |(queue, id): (_, ConsumerId)| context.request(queue, Request::Unsubscribe(id));
+        let queues = shared.queues();
+        let unsubscribe = |(queue, id): (_, ConsumerId)| queues.unsubscribe(queue, id);
         let mut replies: Vec<Pending> = consumers.into_iter().map(unsubscribe).collect();
         let unflushed = std::mem::take(&mut self.unflushed).into_iter().filter(|_| !shared.is_abandoned);
-        replies.extend(unflushed.map(|queue| context.request(queue, Request::Flush)));
+        replies.extend(unflushed.map(|queue| queues.flush(queue)));
         self.start(shared, MethodId::CHANNEL_CLOSE, false, after(replies, Done::Closed));
     }
 

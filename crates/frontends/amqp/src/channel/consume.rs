@@ -2,28 +2,23 @@
 
 use std::sync::Arc;
 
-use amqp_routing::{Destination, GENERATED_PREFIX};
-use push_queue::{ConsumerId, Credit, QueueId, Reply, Request, Verdict};
+use model::Verdict;
+use push_queue::{ConsumerId, Credit, QueueId, Reply};
+use queues::Readable;
 
 use super::{Channel, Done, Shared};
-use crate::backend::{ConsumerInfo, Permission};
 use crate::codec::{Consume, MethodId, Response};
-use crate::context::{Context, queue_error};
 use crate::definitions::Arguments;
 use crate::exception::{Code, Exception};
 use crate::limits::{MAX_CONSUMERS, MAX_UNACKNOWLEDGED};
+use crate::reports::ConsumerInfo;
 
 /// The name of the pseudo-queue for direct replies.
 pub(crate) const REPLY_QUEUE: &str = "amq.rabbitmq.reply-to";
 
 /// A queue from which a consumer or `basic.get` takes messages.
 pub(crate) struct Source {
-    pub(super) id: QueueId,
-    pub(super) name: Arc<str>,
-    /// The topic whose records it delivers, if it is a queue for Kafka clients.
-    topic: Option<String>,
-    /// True if a redelivery gets the header `x-delivery-count`.
-    pub(super) counts_deliveries: bool,
+    pub(super) readable: Arc<Readable>,
     pub(super) no_ack: bool,
 }
 
@@ -55,35 +50,13 @@ pub(super) struct ReplyConsumer {
 
 impl Shared {
     fn source(&self, queue: Arc<str>, no_ack: bool) -> Result<Source, Exception> {
-        let name = self.context.name(queue);
-        let (id, topic, counts_deliveries) = match self.context.kafka_queue(&name) {
-            Some((id, topic)) => (id, Some(topic), false),
-            None => {
-                let queue = self.context.queue(&name, Permission::Read)?;
-                (queue.id, None, queue.options.max_releases.is_some())
-            }
-        };
-        let source = Source { id, name: name.name, topic, counts_deliveries, no_ack };
-        source.check_access(&self.context).map(|()| source)
+        Ok(Source { readable: Arc::new(self.queues().find_readable(&self.context.name(queue))?), no_ack })
     }
 }
 
 impl Source {
-    /// Checks that the client may get messages from the queue.
-    pub(super) fn check_access(&self, context: &Context) -> Result<(), Exception> {
-        let name = context.name(self.name.clone());
-        if let Some(source) = &self.topic {
-            let denied = [&*self.name, source].into_iter().find(|topic| !context.backend.may_read_topic(topic));
-            return denied.map_or(Ok(()), |topic| Err(context.rejection(Permission::Read, "queue", &name, topic)));
-        }
-        context.check_queue(Permission::Read, &name)?;
-        if !self.name.starts_with(GENERATED_PREFIX) {
-            return Ok(());
-        }
-        // Such a queue has no ACL that could be revoked, but the exchanges from which it gets messages do.
-        let topology = context.backend.topology();
-        let mut exchanges = topology.sources_of(Destination::Queue(self.id));
-        exchanges.try_for_each(|exchange| context.check_exchange(Permission::Read, exchange))
+    pub(super) fn id(&self) -> QueueId {
+        self.readable.queue().id()
     }
 }
 
@@ -104,24 +77,19 @@ impl Channel {
             return Ok(());
         }
         let source = shared.source(self.queue_name(queue)?, no_ack)?;
-        let (queue, name) = (source.id, shared.context.name(source.name.clone()));
-        if is_exclusive && source.topic.is_some() {
-            let reason = format!("queue {name} is a queue for Kafka clients, which can't have an exclusive consumer");
-            return Err(Code::PreconditionFailed.because(reason));
-        }
-        let arguments = Arguments::new(&arguments, "queue", &name)?;
+        let readable = source.readable.clone();
+        let arguments = Arguments::new(&arguments, "queue", readable.queue().name())?;
         arguments.check_supported(&["x-priority"])?;
         let priority = arguments.integer("x-priority", i32::MIN.into()..=i32::MAX.into())?.unwrap_or(0) as i32;
 
-        let consumer_id = ConsumerId(shared.queues().unique_number());
-        let (prefetch, (delivered, limit)) = (self.consumer_prefetch, Default::default());
+        let consumer_id = shared.queues().new_consumer_id();
         let consumer = Consumer {
             tag,
             source,
-            prefetch,
+            prefetch: self.consumer_prefetch,
             unacknowledged: 0,
-            delivered,
-            limit,
+            delivered: Credit::default(),
+            limit: Credit::default(),
             is_started: false,
             is_leaving: false,
             is_cancelled: false,
@@ -130,8 +98,7 @@ impl Channel {
         shared.receivers.insert(consumer_id.0, self.number);
         let context = shared.context.clone();
         self.start(shared, id, no_wait, async move {
-            let request = Request::Subscribe(push_queue::Consumer::new(consumer_id, priority, is_exclusive));
-            context.request(queue, request).await.map_err(|error| queue_error(&name, error))?;
+            context.queues.subscribe(&readable, push_queue::Consumer::new(consumer_id, priority, is_exclusive)).await?;
             Ok(Done::Subscribed(consumer_id))
         });
         Ok(())
@@ -143,11 +110,11 @@ impl Channel {
         let info = ConsumerInfo {
             channel: self.number,
             tag: consumer.tag.clone(),
-            queue: consumer.source.name.clone(),
+            queue: consumer.source.readable.queue().name().name.clone(),
             prefetch: if consumer.prefetch == 0 { self.channel_prefetch } else { consumer.prefetch },
             no_ack: consumer.source.no_ack,
         };
-        shared.context.backend.note_consumer(id, Some(info));
+        shared.listed.set_consumer(id, Some(info));
         self.respond(shared, method, &self.consumers[&id].tag);
     }
 
@@ -165,10 +132,9 @@ impl Channel {
             self.respond(shared, (!no_wait).then_some(id), tag);
             return Ok(());
         };
-        let (context, queue) = (shared.context.clone(), self.consumers[&consumer].source.id);
+        let (context, queue) = (shared.context.clone(), self.consumers[&consumer].source.id());
         self.start(shared, id, no_wait, async move {
-            // The gateway forgets the consumer even if the queue does not answer.
-            context.request(queue, Request::Unsubscribe(consumer)).await.ok();
+            context.queues.unsubscribe(queue, consumer).await.ok();
             Ok(Done::Unsubscribed(consumer))
         });
         self.consumers.entry(consumer).and_modify(|consumer| consumer.is_leaving = true);
@@ -190,9 +156,9 @@ impl Channel {
     pub(super) fn remove_consumer(&mut self, shared: &mut Shared, id: ConsumerId) -> Option<Consumer> {
         let consumer = self.consumers.remove(&id)?;
         shared.receivers.remove(&id.0);
-        shared.context.backend.note_consumer(id, None);
-        let returned = self.verdicts.entry((consumer.source.id, Verdict::Undelivered)).or_default();
-        returned.extend(self.waiting.iter().filter(|(of, _)| *of == id).map(|(_, delivery)| delivery.offset));
+        shared.listed.set_consumer(id, None);
+        let returned = self.verdicts.entry((consumer.source.id(), Verdict::Undelivered)).or_default();
+        returned.extend(self.waiting.iter().filter(|(of, _)| *of == id).map(|(_, held)| held.offset()));
         self.waiting.retain(|(of, _)| *of != id);
         Some(consumer)
     }
@@ -221,8 +187,7 @@ impl Channel {
         }
         shared.gets += 1;
         self.start(shared, id, false, async move {
-            let reply = context.request(source.id, Request::Take).await;
-            let reply = reply.map_err(|error| queue_error(&context.name(source.name.clone()), error))?;
+            let reply = context.queues.take(&source.readable).await?;
             Ok(Done::Got { source, reply })
         });
         Ok(())
@@ -231,10 +196,10 @@ impl Channel {
     pub(super) fn got(&mut self, shared: &mut Shared, source: &Source, reply: Reply) {
         let Some(delivery) = reply.delivery else { return shared.output.method(self.number, Response::GotNothing) };
         if shared.output.is_closed {
-            return self.add_verdict(source.id, delivery.offset, Verdict::Undelivered);
+            return self.add_verdict(source.id(), delivery.offset, Verdict::Undelivered);
         }
         let (tag, is_redelivered) =
-            (self.hold(source.id, delivery.offset, source.no_ack, None), delivery.is_redelivered);
+            (self.hold(source.id(), delivery.offset, source.no_ack, None), delivery.is_redelivered);
         let stored = source.read(&delivery);
         let response = Response::Got { tag, is_redelivered, route: stored.route, ready: reply.ready };
         shared.send_message(self.number, response, &stored.encoded, delivery.message.body());

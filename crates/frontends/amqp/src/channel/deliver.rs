@@ -3,22 +3,22 @@
 //! A queue gets credit for what a consumer may still take. The channel's limit covers several queues, which may all use
 //! their credit at once. So each of them gets credit for one message, which waits here if another was first.
 
-use amqp_routing::Value;
-use push_queue::{ConsumerId, Credit, Delivery};
+use amqp_routing::{Stored, Value};
+use push_queue::{ConsumerId, Credit, Delivery, Held};
 
 use super::close::Phase;
 use super::consume::Source;
-use super::{Channel, Shared};
-use crate::backend::Traffic;
+use super::{Channel, Shared, Traffic};
 use crate::codec::{MethodId, Response};
 use crate::limits::{CONNECTION_WINDOW_BYTES, MAX_UNACKNOWLEDGED, WINDOW_BYTES, WINDOW_MESSAGES};
-use crate::record::Stored;
 
 impl Source {
     /// Returns a message as the client gets it.
     pub(super) fn read<'a>(&'a self, delivery: &'a Delivery) -> Stored<'a> {
-        let mut stored = Stored::read(&delivery.message, &self.name);
-        if self.counts_deliveries && delivery.releases > 0 {
+        let queue = self.readable.queue();
+        let mut stored = Stored::read(&delivery.message, &queue.name().name);
+        let has_delivery_limit = queue.definition().is_some_and(|queue| queue.options.max_releases.is_some());
+        if has_delivery_limit && delivery.releases > 0 {
             stored.set_header("x-delivery-count", Value::Int(delivery.releases.into()));
         }
         stored
@@ -49,25 +49,25 @@ impl Channel {
         if !matches!(self.phase, Phase::Open) {
             return;
         }
-        let mut permitted = None;
         while shared.may_deliver() {
-            let may_send =
-                |(id, _): &(ConsumerId, Delivery)| self.spare_prefetch() > 0 || self.consumers[id].source.no_ack;
+            let may_send = |(id, _): &(ConsumerId, Held)| self.spare_prefetch() > 0 || self.consumers[id].source.no_ack;
             let next = self.waiting.iter().position(may_send);
-            let Some((position, id)) = next.map(|position| (position, self.waiting[position].0)) else { break };
-            // The consumer's permission may have been revoked since it has started.
-            if permitted.replace(id) != Some(id)
-                && let Err(exception) = self.consumers[&id].source.check_access(&shared.context)
-            {
-                return self.fail(shared, exception, MethodId::default());
-            }
-            let Some((_, delivery)) = self.waiting.remove(position) else { break };
-            let Source { id: queue, no_ack, .. } = self.consumers[&id].source;
-            let (tag, is_redelivered) = (self.hold(queue, delivery.offset, no_ack, Some(id)), delivery.is_redelivered);
+            let Some((id, held)) = next.and_then(|position| self.waiting.remove(position)) else { break };
+            let (queue, source) = (held.queue, &self.consumers[&id].source);
+            let delivery = match shared.queues().receive(&source.readable, &held) {
+                Ok(delivery) => delivery,
+                Err(error) => {
+                    self.waiting.push_front((id, held)); // it returns to its queue with the earlier messages
+                    return self.fail(shared, error.into(), MethodId::default());
+                }
+            };
+            let no_ack = source.no_ack;
+            let tag = self.hold(queue, delivery.offset, no_ack, Some(id));
+            let is_redelivered = delivery.is_redelivered;
             let consumer = self.consumers.get_mut(&id).expect("a consumer takes its waiting deliveries along");
             consumer.delivered.add(&delivery.message);
             consumer.unacknowledged += u64::from(!no_ack);
-            let stored = consumer.source.read(&delivery);
+            let stored = consumer.source.read(delivery);
             let response = Response::Deliver { consumer: &consumer.tag, tag, is_redelivered, route: stored.route };
             shared.send_message(self.number, response, &stored.encoded, delivery.message.body());
         }
@@ -101,7 +101,7 @@ impl Channel {
             // More bytes can wait until half of their window is used.
             if limit.messages != consumer.limit.messages || limit.bytes >= consumer.limit.bytes + window_bytes / 2 {
                 consumer.limit = limit;
-                shared.queues().grant(consumer.source.id, *id, limit);
+                shared.queues().grant(consumer.source.id(), *id, limit);
             }
         }
     }

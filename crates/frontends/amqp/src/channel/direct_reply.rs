@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use amqp_routing::{Content, Stored};
 use model::BrokerId;
 use push_queue::Message;
 
@@ -15,7 +16,6 @@ use super::{Channel, Shared};
 use crate::codec::Response;
 use crate::exception::{Code, Exception};
 use crate::limits::MAX_OUTPUT_BYTES;
-use crate::record::{Content, Stored};
 
 impl Channel {
     pub(super) fn consume_replies(
@@ -30,10 +30,8 @@ impl Channel {
         if !no_ack {
             return Err(Code::PreconditionFailed.because("reply consumer cannot acknowledge"));
         }
-        let backend = &shared.context.backend;
-        let address = backend.random_number();
-        let name = format!("{REPLY_QUEUE}.{}.{address:016x}", backend.broker_id()).into();
-        shared.queues().listen(address, Some(&shared.context.inbox));
+        let address = shared.queues().listen();
+        let name = format!("{REPLY_QUEUE}.{}.{address:016x}", shared.context.amqp.id()).into();
         shared.receivers.insert(address, self.number);
         self.reply_consumer = Some(ReplyConsumer { tag, address, name });
         Ok(())
@@ -41,7 +39,7 @@ impl Channel {
 
     pub(super) fn stop_consuming_replies(&mut self, shared: &mut Shared) {
         if let Some(ReplyConsumer { address, .. }) = self.reply_consumer.take() {
-            shared.queues().listen(address, None);
+            shared.queues().stop_listening(address);
             shared.receivers.remove(&address);
         }
     }

@@ -34,9 +34,10 @@ pub(crate) use confirms::channel_of_ticket;
 pub(crate) use consume::REPLY_QUEUE;
 use consume::{Consumer, ReplyConsumer, Source};
 use input::Incomplete;
-use push_queue::{ConsumerId, Delivery, Notice, QueueId, Reply, Verdict};
+use model::Verdict;
+use push_queue::{ConsumerId, Held, Notice, QueueId, Reply};
 use settle::Unacknowledged;
-pub(crate) use shared::{Completed, Shared};
+pub(crate) use shared::{Completed, Shared, Traffic};
 use transaction::Transaction;
 
 use crate::codec::{DefinitionMethod, Method, MethodId, Response};
@@ -68,7 +69,7 @@ pub(crate) struct Channel {
     consumer_prefetch: u16,
     channel_prefetch: u16,
     /// The deliveries that wait for the socket or for the channel's prefetch limit.
-    waiting: VecDeque<(ConsumerId, Delivery)>,
+    waiting: VecDeque<(ConsumerId, Held)>,
     last_tag: u64,
     unacknowledged: BTreeMap<u64, Unacknowledged>,
     /// The number of deliveries to consumers that count for the channel's prefetch limit.
@@ -269,7 +270,7 @@ impl Channel {
     pub(crate) fn notice(&mut self, shared: &mut Shared, notice: Notice) {
         match notice {
             Notice::Published(ticket, result) => self.confirms.note(ticket, result),
-            Notice::Delivery(_, consumer, delivery) => self.waiting.push_back((consumer, delivery)),
+            Notice::Delivery(consumer, held) => self.waiting.push_back((consumer, held)),
             Notice::Cancelled(consumer) => self.note_cancellation(consumer),
             Notice::Direct(_, message) => self.deliver_reply(shared, &message),
             Notice::Blocked | Notice::Lost => {}

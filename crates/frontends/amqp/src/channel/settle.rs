@@ -1,12 +1,13 @@
 //! The unacknowledged messages of a channel, and the client's verdicts on them.
 
-use push_queue::{ConsumerId, QueueId, Verdict};
+use model::Verdict;
+use push_queue::{ConsumerId, QueueId};
 
 use super::{Channel, Shared};
 use crate::exception::{Code, Exception};
 
-/// The size of `Channel::unflushed` from which the deleted queues are removed from it.
-const MAX_UNFLUSHED: usize = 1000;
+/// Deleted queues are removed from `Channel::unflushed` whenever its size reaches a multiple of this.
+const PRUNE_INTERVAL: usize = 1000;
 
 /// A message that the client holds.
 #[derive(Clone, Copy)]
@@ -68,9 +69,10 @@ impl Channel {
 
     pub(super) fn send_verdicts(&mut self, shared: &Shared) {
         while let Some(((queue, verdict), offsets)) = self.verdicts.pop_first() {
-            shared.settle(queue, offsets, verdict);
-            if self.unflushed.insert(queue) && self.unflushed.len().is_multiple_of(MAX_UNFLUSHED) {
-                let topology = shared.topology();
+            shared.queues().settle(queue, offsets, verdict);
+            let is_new = self.unflushed.insert(queue);
+            if is_new && self.unflushed.len().is_multiple_of(PRUNE_INTERVAL) {
+                let topology = shared.queues().topology();
                 self.unflushed.retain(|queue| topology.queue_by_id(*queue).is_some());
             }
         }

@@ -3,24 +3,36 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use amqp_routing::Topology;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
-use push_queue::{QueueId, Verdict};
+use queues::QueueClient;
 
 use super::Done;
 use crate::codec::{MethodId, Output};
 use crate::context::Context;
 use crate::exception::Exception;
-use crate::handshake::ClientTraits;
+use crate::front_end::Listed;
+use crate::handshake::{ClientTraits, Negotiated};
 use crate::limits::{CONGESTED_BYTES, MAX_GETS};
 
 /// The channel of a job, and its result.
 pub(crate) type Completed = (u16, Result<Done, Exception>);
 
+/// The direction of messages.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Traffic {
+    /// From the client.
+    Published,
+    /// To the client.
+    Delivered,
+}
+
 /// The state that all channels of a connection share.
 pub(crate) struct Shared {
     pub(crate) context: Arc<Context>,
+    pub(super) listed: Listed,
+    /// The name with which the client has logged in.
+    pub(super) user: String,
     pub(crate) client: ClientTraits,
     pub(crate) output: Output,
     pub(crate) jobs: FuturesUnordered<BoxFuture<'static, Completed>>,
@@ -36,7 +48,7 @@ pub(crate) struct Shared {
     pub(super) gets: usize,
     /// The number of unconfirmed messages.
     pub(crate) unconfirmed: usize,
-    /// The bytes of messages that are not charged to quotas yet, for each kind of [`Traffic`](crate::Traffic).
+    /// The bytes of messages that are not charged to quotas yet, for each kind of [`Traffic`].
     pub(crate) traffic: [usize; 2],
     pub(crate) is_throttled: bool,
     /// True once the connection ends. Each channel then closes after its last method.
@@ -48,9 +60,11 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
-    pub(crate) fn new(context: Arc<Context>, output: Output, client: ClientTraits) -> Self {
+    pub(crate) fn new(Negotiated { context, listed, user, client, .. }: Negotiated, output: Output) -> Self {
         Shared {
             context,
+            listed,
+            user,
             client,
             output,
             jobs: FuturesUnordered::new(),
@@ -70,15 +84,11 @@ impl Shared {
 
     /// Begins a round of work.
     pub(crate) fn refresh(&mut self) {
-        self.now_ms = self.context.backend.now_ms();
+        self.now_ms = self.context.amqp.now_ms();
     }
 
-    pub(super) fn topology(&self) -> Arc<Topology> {
-        self.context.backend.topology()
-    }
-
-    pub(super) fn queues(&self) -> &push_queue::Client {
-        self.context.backend.queues()
+    pub(crate) fn queues(&self) -> &QueueClient {
+        &self.context.queues
     }
 
     pub(crate) fn channel_of(&self, receiver: u64) -> Option<u16> {
@@ -92,10 +102,6 @@ impl Shared {
     /// Returns true if channels may ask queues for more messages.
     pub(crate) fn has_space(&self) -> bool {
         self.output.is_closed || (self.output.bytes.len() < CONGESTED_BYTES && self.gets < MAX_GETS)
-    }
-
-    pub(crate) fn settle(&self, queue: QueueId, offsets: Vec<i64>, verdict: Verdict) {
-        self.queues().settle(queue, offsets, verdict, &self.context.inbox);
     }
 
     pub(crate) fn start_job(

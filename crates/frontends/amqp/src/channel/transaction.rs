@@ -1,7 +1,8 @@
 //! Transactions. As in RabbitMQ, a commit is not atomic across queues. Its messages are stored before its
 //! acknowledgements take effect, so a failure in between causes duplicates, and no loss.
 
-use push_queue::{QueueError, Request, Verdict};
+use model::Verdict;
+use push_queue::QueueError;
 
 use super::settle::Unacknowledged;
 use super::{Channel, Done, Shared};
@@ -56,13 +57,13 @@ impl Channel {
         }
         self.send_verdicts(shared);
         let flushes = std::mem::take(&mut self.unflushed).into_iter();
-        let flushes: Vec<_> = flushes.map(|queue| shared.context.request(queue, Request::Flush)).collect();
+        let flushes: Vec<_> = flushes.map(|queue| shared.queues().flush(queue)).collect();
         self.start(shared, COMMIT, false, async move {
             for flush in flushes {
-                flush
-                    .await
-                    .map(drop)
-                    .or_else(|error| if error == QueueError::Deleted { Ok(()) } else { Err(partial(&error)) })?;
+                match flush.await {
+                    Ok(_) | Err(QueueError::Deleted) => {}
+                    Err(error) => return Err(partial(&error)),
+                }
             }
             Ok(Done::Committed)
         });

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use amqp_routing::Table;
-use push_queue::Verdict;
+use model::Verdict;
 
 use super::frame::Reader;
 use crate::exception::{Code, Exception};
@@ -92,8 +92,7 @@ pub(crate) struct Tuning {
 }
 
 /// A method for exchanges, queues or bindings.
-#[expect(missing_docs, reason = "the names are AMQP's")]
-pub enum DefinitionMethod {
+pub(crate) enum DefinitionMethod {
     DeclareExchange(DeclareExchange),
     DeleteExchange { name: Arc<str>, if_unused: bool },
     DeclareQueue(DeclareQueue),
@@ -103,37 +102,34 @@ pub enum DefinitionMethod {
 }
 
 /// `exchange.declare`.
-#[expect(missing_docs, reason = "the names are AMQP's")]
-pub struct DeclareExchange {
-    pub name: Arc<str>,
-    pub kind: Arc<str>,
-    pub is_passive: bool,
-    pub is_durable: bool,
-    pub is_auto_delete: bool,
-    pub is_internal: bool,
-    pub arguments: Table,
+pub(crate) struct DeclareExchange {
+    pub(crate) name: Arc<str>,
+    pub(crate) kind: Arc<str>,
+    pub(crate) is_passive: bool,
+    pub(crate) is_durable: bool,
+    pub(crate) is_auto_delete: bool,
+    pub(crate) is_internal: bool,
+    pub(crate) arguments: Table,
 }
 
 /// `queue.declare`.
-#[expect(missing_docs, reason = "the names are AMQP's")]
-pub struct DeclareQueue {
-    pub name: Arc<str>,
-    pub is_passive: bool,
-    pub is_durable: bool,
-    pub is_exclusive: bool,
-    pub is_auto_delete: bool,
-    pub arguments: Table,
+pub(crate) struct DeclareQueue {
+    pub(crate) name: Arc<str>,
+    pub(crate) is_passive: bool,
+    pub(crate) is_durable: bool,
+    pub(crate) is_exclusive: bool,
+    pub(crate) is_auto_delete: bool,
+    pub(crate) arguments: Table,
 }
 
 /// `bind` or `unbind`, of a queue or an exchange.
-#[expect(missing_docs, reason = "the names are AMQP's")]
-pub struct Bind {
-    pub destination: Arc<str>,
-    pub source: Arc<str>,
-    pub key: Arc<str>,
-    pub arguments: Table,
-    pub is_to_queue: bool,
-    pub is_removal: bool,
+pub(crate) struct Bind {
+    pub(crate) destination: Arc<str>,
+    pub(crate) source: Arc<str>,
+    pub(crate) key: Arc<str>,
+    pub(crate) arguments: Table,
+    pub(crate) is_to_queue: bool,
+    pub(crate) is_removal: bool,
 }
 
 pub(crate) struct Consume {

@@ -4,16 +4,13 @@
 //! |---|---|
 //! | `frame` | splits the input into frames |
 //! | `method` | decodes the methods of clients |
-//! | `properties` | decodes and encodes the properties of a message |
 //! | `output` | encodes the methods and messages of the server |
 
 mod frame;
 mod method;
 mod output;
-mod properties;
 
 pub(crate) use frame::{Frame, PROTOCOL_HEADER, Payload};
-pub use method::{Bind, DeclareExchange, DeclareQueue, DefinitionMethod};
+pub(crate) use method::{Bind, DeclareExchange, DeclareQueue, DefinitionMethod};
 pub(crate) use method::{Consume, Method, MethodId, Publish, Tuning};
-pub(crate) use output::{Output, Response, Route};
-pub(crate) use properties::{Properties, Property};
+pub(crate) use output::{Output, Response};

@@ -1,6 +1,6 @@
 //! Encodes the methods and messages that the server sends.
 
-use amqp_routing::Table;
+use amqp_routing::{Route, Table};
 use bytes::{BufMut, BytesMut};
 
 use super::frame::{BODY, FRAME_END, FRAMING_BYTES, HEADER, HEARTBEAT, METHOD};
@@ -56,13 +56,6 @@ pub(crate) enum Response<'a> {
         is_multiple: bool,
         is_stored: bool,
     },
-}
-
-/// The exchange and the routing key with which a message was published.
-#[derive(Clone, Copy)]
-pub(crate) struct Route<'a> {
-    pub(crate) exchange: &'a str,
-    pub(crate) key: &'a str,
 }
 
 /// The bytes that wait for the socket.

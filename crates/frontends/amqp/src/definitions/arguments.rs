@@ -4,11 +4,10 @@ use std::fmt::Display;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use amqp_routing::{Fields, Name, Table, Value};
+use amqp_routing::{Fields, Name, Table, Value, to_text};
 
 use crate::exception::{Code, Exception};
 use crate::limits::MAX_ARGUMENT_BYTES;
-use crate::record::to_text;
 
 /// The arguments that only tune RabbitMQ's own storage, replication or timeouts. They are accepted, and have no effect.
 const HINTS: &[&str] = &[

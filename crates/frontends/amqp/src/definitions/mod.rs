@@ -3,7 +3,7 @@
 //! | module | job |
 //! |---|---|
 //! | `exchanges` | declares and deletes exchanges; bindings |
-//! | `queues` | declares, purges and deletes queues |
+//! | `queues` | declares and deletes queues |
 //! | `arguments` | checks and compares the arguments of declarations |
 
 mod arguments;
@@ -12,10 +12,9 @@ mod queues;
 
 use std::sync::Arc;
 
+use ::queues::DeleteIf;
 use amqp_routing::Name;
-use tokio::sync::mpsc;
 
-use crate::backend::Backend;
 use crate::codec::DefinitionMethod;
 use crate::context::Context;
 use crate::exception::{Code, Exception};
@@ -30,17 +29,6 @@ pub(crate) enum Defined {
     Removed { messages: u64 },
 }
 
-/// Executes a method without a connection.
-pub(crate) async fn define(
-    backend: Arc<dyn Backend>,
-    user: String,
-    vhost: Arc<str>,
-    method: DefinitionMethod,
-) -> Result<(), Exception> {
-    let (inbox, _notices) = mpsc::unbounded_channel();
-    execute(&Context { backend, inbox, vhost, user }, method).await.map(drop)
-}
-
 /// Executes a method.
 pub(crate) async fn execute(context: &Context, method: DefinitionMethod) -> Result<Defined, Exception> {
     let nothing = |()| Defined::Nothing;
@@ -52,9 +40,11 @@ pub(crate) async fn execute(context: &Context, method: DefinitionMethod) -> Resu
         }
         DefinitionMethod::Bind(bind) => exchanges::bind(context, bind).await.map(nothing),
         DefinitionMethod::DeclareQueue(declare) => queues::declare(context, declare).await,
-        DefinitionMethod::PurgeQueue { name } => queues::purge(context, &context.name(name)).await.map(removed),
+        DefinitionMethod::PurgeQueue { name } => Ok(removed(context.queues.purge(&context.name(name)).await?)),
         DefinitionMethod::DeleteQueue { name, if_unused, if_empty } => {
-            queues::delete(context, &context.name(name), if_unused, if_empty).await.map(removed)
+            queues::delete(context, &context.name(name), DeleteIf { unused: if_unused, empty: if_empty })
+                .await
+                .map(removed)
         }
     }
 }

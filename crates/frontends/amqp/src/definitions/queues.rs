@@ -1,16 +1,15 @@
-//! Declares, purges and deletes queues.
+//! Declares and deletes queues.
 
-use amqp_routing::{GENERATED_PREFIX, Name, QueueDefinition, Storage, Value};
-use model::TopicId;
-use push_queue::{Options, Order, Overflow, QueueError, Request};
+use amqp_routing::{GENERATED_PREFIX, Name, QueueDefinition, Value};
+use push_queue::{Options, Order, Overflow};
+use queues::{ClientError, DeleteIf, QueueCounts};
 
 use super::arguments::Arguments;
 use super::{Defined, check_not_reserved};
-use crate::backend::Permission;
 use crate::channel::REPLY_QUEUE;
 use crate::codec::DeclareQueue;
-use crate::context::{Context, locked, queue_error};
-use crate::exception::{Code, Exception};
+use crate::context::Context;
+use crate::exception::Exception;
 
 const TYPE: &str = "x-queue-type";
 /// Some versions of RabbitMQ export this type.
@@ -53,37 +52,28 @@ pub(super) async fn declare(context: &Context, declare: DeclareQueue) -> Result<
     let is_generated = declare.name.is_empty() && !declare.is_passive;
     let name =
         context.name(if is_generated { context.generate_name(GENERATED_PREFIX).into() } else { declare.name.clone() });
-    let wanted = if declare.is_passive { None } else { Some(define(context, &name, &declare)?) };
-    if let Some((id, _)) = context.kafka_queue(&name) {
-        context.check(Permission::Describe, "queue", &name)?;
-        let reply =
-            context.request(id, Request::Count { is_use: true }).await.map_err(|err| queue_error(&name, err))?;
-        return Ok(Defined::Queue { name: name.name, ready: reply.ready, consumers: reply.consumers });
-    }
+    let declared = if declare.is_passive { None } else { Some(define(context, &name, &declare)?) };
     for _ in 0..MAX_ATTEMPTS {
-        let queue = match (context.queue(&name, Permission::Describe), &wanted) {
-            (Err(missing), Some(wanted)) if missing.code == Code::NotFound => {
+        let queue = match (context.queues.find(&name), &declared) {
+            (Err(ClientError::NoQueue(_)), Some(declared)) => {
                 if !is_generated {
                     check_not_reserved("queue", &name)?;
                 }
-                create(context, wanted.clone()).await?;
+                context.queues.create(declared.clone()).await?;
                 continue;
             }
             (queue, _) => queue?,
         };
-        wanted.as_ref().map_or(Ok(()), |wanted| check_equivalent(wanted, &queue))?;
-        match context.request(queue.id, Request::Count { is_use: true }).await {
-            Ok(reply) => return Ok(Defined::Queue { name: name.name, ready: reply.ready, consumers: reply.consumers }),
-            Err(QueueError::Deleted) => {}
-            Err(error) => return Err(queue_error(&name, error)),
+        if let Some((declared, current)) = declared.as_ref().zip(queue.definition()) {
+            check_equivalent(declared, current)?;
+        }
+        match context.queues.describe(&queue).await {
+            Ok(QueueCounts { ready, consumers }) => return Ok(Defined::Queue { name: name.name, ready, consumers }),
+            Err(ClientError::NoQueue(_)) => {}
+            Err(error) => return Err(error.into()),
         }
     }
-    Err(queue_error(&name, QueueError::Deleted))
-}
-
-/// Returns a durable queue without options. The backend sets its id and its storage.
-pub(super) fn template(name: Name) -> QueueDefinition {
-    QueueDefinition::plain(name, Storage::Topic { id: TopicId::NIL, is_owned: true })
+    Err(ClientError::NoQueue(name).into())
 }
 
 /// Checks a declaration, and returns the queue that it asks for.
@@ -121,66 +111,32 @@ fn define(context: &Context, name: &Name, declare: &DeclareQueue) -> Result<Queu
     };
     Ok(QueueDefinition {
         is_durable: declare.is_durable && !declare.is_exclusive,
-        exclusive_to: declare.is_exclusive.then_some(context.backend.connection_number()),
+        exclusive_to: context.queues.connection_number().filter(|_| declare.is_exclusive),
         options,
         dead_letter_exchange,
         dead_letter_key,
         arguments: declare.arguments.clone(),
-        ..template(name.clone())
+        ..QueueDefinition::durable(name.clone())
     })
 }
 
-async fn create(context: &Context, queue: QueueDefinition) -> Result<(), Exception> {
-    let is_in_memory = queue.exclusive_to.is_some() || (queue.options.is_auto_delete && !queue.is_durable);
-    if is_in_memory {
-        context.check_queue(Permission::Create, &queue.name)?
-    } else {
-        context.check(Permission::Create, "queue", &queue.name)? // a topic needs an ACL, whatever its name
+fn check_equivalent(declared: &QueueDefinition, current: &QueueDefinition) -> Result<(), Exception> {
+    if declared.exclusive_to != current.exclusive_to {
+        return Err(ClientError::Locked(declared.name.clone()).into());
     }
-    if let Some(exchange) = &queue.dead_letter_exchange {
-        context.check_queue(Permission::Read, &queue.name)?;
-        match &queue.dead_letter_key {
-            Some(key) if exchange.is_empty() => context.check_queue(Permission::Write, &context.name(key.clone()))?,
-            _ => context.check_exchange(Permission::Write, &context.name(exchange.clone()))?,
-        }
-    }
-    context.backend.create_queue(queue, is_in_memory).await
-}
-
-fn check_equivalent(wanted: &QueueDefinition, current: &QueueDefinition) -> Result<(), Exception> {
-    if wanted.exclusive_to != current.exclusive_to {
-        return Err(locked(&wanted.name));
-    }
-    let arguments = Arguments::new(&wanted.arguments, "queue", &wanted.name)?;
-    arguments.check_same("durable", wanted.is_durable, current.is_durable)?;
-    arguments.check_same("auto_delete", wanted.options.is_auto_delete, current.options.is_auto_delete)?;
+    let arguments = Arguments::new(&declared.arguments, "queue", &declared.name)?;
+    arguments.check_same("durable", declared.is_durable, current.is_durable)?;
+    arguments.check_same("auto_delete", declared.options.is_auto_delete, current.options.is_auto_delete)?;
     // An imported queue may have its type from the default of its virtual host, which its clients don't repeat.
-    let [wanted_type, current_type] =
-        [wanted, current].map(|it| it.arguments.fields().get(TYPE).and_then(Value::as_str).filter(|it| *it != NO_TYPE));
-    wanted_type.map_or(Ok(()), |wanted| arguments.check_same(TYPE, wanted, current_type.unwrap_or("classic")))?;
+    let [declared_type, current_type] = [declared, current]
+        .map(|it| it.arguments.fields().get(TYPE).and_then(Value::as_str).filter(|it| *it != NO_TYPE));
+    declared_type.map_or(Ok(()), |declared| arguments.check_same(TYPE, declared, current_type.unwrap_or("classic")))?;
     arguments.check_same_arguments(&SUPPORTED[1..], &current.arguments)
 }
 
-pub(super) async fn purge(context: &Context, name: &Name) -> Result<u64, Exception> {
-    let queue = context.queue(name, Permission::Read)?.id;
-    let (purged, saved) = (context.request(queue, Request::Purge), context.request(queue, Request::Flush));
-    let (purged, saved) = (purged.await, saved.await);
-    let purged = saved.and(purged).map_err(|error| queue_error(name, error))?;
-    context.backend.log_change(&|| format!("purged queue {name}"));
-    Ok(purged.ready)
-}
-
-pub(super) async fn delete(context: &Context, name: &Name, if_unused: bool, if_empty: bool) -> Result<u64, Exception> {
-    let queue = match context.queue(name, Permission::Delete) {
-        Err(missing) if missing.code == Code::NotFound => return Ok(0),
-        queue => queue?,
-    };
-    match context.request(queue.id, Request::Delete { if_unused, if_empty }).await {
-        Ok(reply) => {
-            context.backend.log_change(&|| format!("deleted queue {name}"));
-            Ok(reply.ready)
-        }
-        Err(QueueError::Deleted) => Ok(0),
-        Err(error) => Err(queue_error(name, error)),
+pub(super) async fn delete(context: &Context, name: &Name, condition: DeleteIf) -> Result<u64, Exception> {
+    match context.queues.delete(name, condition).await {
+        Err(ClientError::NoQueue(_)) => Ok(0),
+        deleted => Ok(deleted?),
     }
 }

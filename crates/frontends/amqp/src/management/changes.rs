@@ -1,23 +1,22 @@
 //! Answers the requests that change something. They run the methods of an AMQP connection, with the same checks.
 
-use std::sync::Arc;
-
 use amqp_routing::Name;
+use security::Operation;
 use serde::de::DeserializeOwned;
 
-use crate::DefinitionMethod;
-use crate::management::cluster::{Cluster, ReportRequest};
+use crate::codec::DefinitionMethod;
+use crate::management::cluster::Cluster;
 use crate::management::definitions::{Declaration, File};
 use crate::management::request::{Error, Request, Response, Target, name};
+use crate::reports::ReportRequest;
 
-pub(crate) async fn answer(cluster: Arc<dyn Cluster>, request: &Request, target: &Target) -> Result<Response, Error> {
-    cluster.prepare(true).await?;
+pub(crate) async fn answer(cluster: &Cluster, request: &Request, target: &Target) -> Result<Response, Error> {
     let (path, if_unused, if_empty) = (target.path(), target.query.if_unused, target.query.if_empty);
     let (Name { vhost, .. }, method) = match (request.method.as_str(), &path[..]) {
         ("POST", ["definitions"] | ["definitions", _]) => {
             return parse::<File>(request)?.import(cluster, path.get(1).copied()).await;
         }
-        ("DELETE", ["connections", name]) => return close(&*cluster, name).await,
+        ("DELETE", ["connections", name]) => return close(cluster, name).await,
         ("PUT", ["vhosts", _]) => return Ok(Response::NO_CONTENT), // every virtual host exists
         ("PUT", ["queues", vhost, queue]) => parse::<Declaration>(request)?.queue(name(vhost, queue)?)?,
         ("PUT", ["exchanges", vhost, exchange]) => parse::<Declaration>(request)?.exchange(name(vhost, exchange)?)?,
@@ -32,7 +31,7 @@ pub(crate) async fn answer(cluster: Arc<dyn Cluster>, request: &Request, target:
         }
         _ => return Err(Error::unsupported()),
     };
-    crate::definitions::define(cluster.clone().backend(), cluster.user(), vhost, method).await?;
+    cluster.execute(vhost, method).await?;
     Ok(Response::NO_CONTENT)
 }
 
@@ -45,10 +44,8 @@ fn parse<T: DeserializeOwned>(request: &Request) -> Result<T, Error> {
     serde_json::from_slice(body).map_err(|err| Error::Invalid(format!("the content is invalid: {err}")))
 }
 
-async fn close(cluster: &dyn Cluster, name: &str) -> Result<Response, Error> {
-    if !cluster.may_close_connections() {
-        return Err(Error::needs_cluster_acl("Alter"));
-    }
+async fn close(cluster: &Cluster, name: &str) -> Result<Response, Error> {
+    cluster.queues.client().require_on_cluster(Operation::Alter).map_err(|_| Error::needs_cluster_acl("Alter"))?;
     let reports = cluster.ask_all(ReportRequest::Closed(name.to_owned())).await;
     if reports.iter().flatten().any(|report| !report.connections.is_empty()) {
         return Ok(Response::NO_CONTENT);

@@ -1,15 +1,13 @@
 //! The format of RabbitMQ's definitions file, and its import.
 
-use std::sync::Arc;
-
 use amqp_routing::{Fields, Name, Table, TableBuilder, Value};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::{Map, Value as Json, json};
 
+use crate::codec::{Bind, DeclareExchange, DeclareQueue, DefinitionMethod};
 use crate::management::cluster::Cluster;
 use crate::management::request::{Error, Response, name, short};
-use crate::{Bind, DeclareExchange, DeclareQueue, DefinitionMethod};
 
 const TYPE: &str = "x-queue-type";
 
@@ -84,7 +82,7 @@ struct Arguments(Json);
 
 impl File {
     /// Declares everything in the file. With `vhost`, the virtual hosts in the file are ignored.
-    pub(crate) async fn import(self, cluster: Arc<dyn Cluster>, vhost: Option<&str>) -> Result<Response, Error> {
+    pub(crate) async fn import(self, cluster: &Cluster, vhost: Option<&str>) -> Result<Response, Error> {
         self.check()?;
         let [mut exchanges, mut queues] = [self.exchanges, self.queues].map(Option::unwrap_or_default);
         let mut bindings = self.bindings.unwrap_or_default();
@@ -102,14 +100,12 @@ impl File {
             .collect::<Result<_, Error>>()?;
         let total = steps.len();
         for (done, (Name { vhost, .. }, method)) in steps.into_iter().enumerate() {
-            crate::definitions::define(cluster.clone().backend(), cluster.user(), vhost, method).await.map_err(
-                |err| {
-                    err.code.because(format!(
-                        "{} ({done} of {total} definitions are imported; fix this one and repeat)",
-                        err.reason
-                    ))
-                },
-            )?;
+            cluster.execute(vhost, method).await.map_err(|err| {
+                err.code.because(format!(
+                    "{} ({done} of {total} definitions are imported; fix this one and repeat)",
+                    err.reason
+                ))
+            })?;
         }
         let [exchanges, queues, bindings] = [exchanges.len(), queues.len(), bindings.len()];
         let has_other_default = |vhost: &&Json| {

@@ -7,7 +7,7 @@
 //! | module | job |
 //! |---|---|
 //! | `request` | requests, responses and errors |
-//! | `cluster` | the interface to the broker, and the reports of all brokers |
+//! | `cluster` | the cluster, as the user of a request sees it |
 //! | `reads` | answers GET requests |
 //! | `objects` | the JSON of a queue, an exchange, a binding, a connection and a consumer |
 //! | `changes` | answers all other requests |
@@ -22,17 +22,28 @@ mod request;
 
 use std::sync::Arc;
 
-use request::Target;
-
-pub(crate) use cluster::{Cluster, ConnectionReport, QueueReport, Report, ReportRequest};
+use access::Peer;
+use cluster::Cluster;
+use request::{Error, Target};
 pub use request::{Request, Response};
 
-/// Answers a request.
-pub(crate) async fn answer(cluster: Arc<dyn Cluster>, request: Request) -> Response {
-    let result = match Target::parse(&request.target) {
-        Ok(target) if request.method == "GET" => reads::answer(cluster, target).await,
-        Ok(target) => changes::answer(cluster, &request, &target).await,
-        Err(error) => Err(error),
-    };
-    result.unwrap_or_else(Response::from)
+use crate::exception::Exception;
+use crate::front_end::Amqp;
+
+impl Amqp {
+    /// Answers a request to the management API, with the permissions of a client of another protocol.
+    pub async fn manage(self: Arc<Self>, peer: Peer, client_id: Option<String>, request: Request) -> Response {
+        let answer = async {
+            let target = Target::parse(&request.target)?;
+            let (queues, _) = self.broker.queues.client_for_request(peer, client_id).await.map_err(Exception::from)?;
+            let cluster = Cluster { amqp: self.clone(), queues: Arc::new(queues) };
+            if request.method == "GET" {
+                reads::answer(cluster, target).await
+            } else {
+                cluster.queues.check_enabled().map_err(Exception::from)?;
+                changes::answer(&cluster, &request, &target).await
+            }
+        };
+        answer.await.unwrap_or_else(|error: Error| error.into())
+    }
 }

@@ -4,8 +4,7 @@ use amqp_routing::{Binding, Destination, Exchange, Name, QueueDefinition, Table,
 use model::BrokerId;
 use serde_json::{Value, json};
 
-use crate::ConsumerInfo;
-use crate::management::cluster::{ConnectionReport, QueueReport};
+use crate::reports::{ConnectionReport, ConsumerInfo, QueueReport};
 
 /// Returns the declaration of a queue, as in a definitions file.
 pub(crate) fn queue(queue: &QueueDefinition) -> Value {
@@ -114,5 +113,5 @@ fn node(broker: BrokerId) -> String {
 }
 
 fn table(table: &Table) -> Value {
-    serde_json::from_str(&crate::to_json(amqp_routing::Value::Table(table.fields()))).unwrap_or_default()
+    serde_json::from_str(&amqp_routing::to_json(amqp_routing::Value::Table(table.fields()))).unwrap_or_default()
 }

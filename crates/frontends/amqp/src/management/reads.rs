@@ -7,9 +7,10 @@ use amqp_routing::{BUILT_IN_EXCHANGES, Binding, Destination, Name, QueueDefiniti
 use push_queue::QueueId;
 use serde_json::{Value, json};
 
-use crate::management::cluster::{Cluster, ConnectionReport, QueueReport, ReportRequest};
+use crate::management::cluster::Cluster;
 use crate::management::objects;
 use crate::management::request::{Error, Query, Response, Target, name};
+use crate::reports::{ConnectionReport, QueueReport, ReportRequest};
 
 /// The default and the maximum size of a page, as in RabbitMQ.
 const PAGE_SIZE: usize = 100;
@@ -17,22 +18,22 @@ const MAX_PAGE_SIZE: usize = 500;
 
 /// The data for one response.
 struct View {
-    cluster: Arc<dyn Cluster>,
+    cluster: Cluster,
     topology: Arc<Topology>,
     queues: BTreeMap<QueueId, QueueReport>,
     connections: Vec<ConnectionReport>,
 }
 
-pub(crate) async fn answer(cluster: Arc<dyn Cluster>, target: Target) -> Result<Response, Error> {
-    cluster.prepare(false).await?;
-    let topology = cluster.clone().backend().topology();
-    let mut view = View { cluster: cluster.clone(), topology, queues: BTreeMap::new(), connections: Vec::new() };
+pub(crate) async fn answer(cluster: Cluster, target: Target) -> Result<Response, Error> {
+    let amqp = cluster.amqp.clone();
+    let topology = cluster.queues.topology();
+    let mut view = View { cluster, topology, queues: BTreeMap::new(), connections: Vec::new() };
     match target.path()[..] {
         ["queues", vhost, queue] => view.ask_for_queues(Some(view.queue(vhost, queue)?.id)).await,
         ["queues"] | ["queues", _] => view.ask_for_queues(None).await,
         ["overview"] => {
             view.ask_for_queues(None).await;
-            if cluster.may_see_connections() {
+            if view.cluster.may_see_connections() {
                 view.ask_for_connections().await?;
             }
         }
@@ -40,7 +41,7 @@ pub(crate) async fn answer(cluster: Arc<dyn Cluster>, target: Target) -> Result<
         _ => {}
     }
     let render = move || view.render(&target).map_or_else(Response::from, |body| Response::ok(&body));
-    Ok(cluster.blocking(Box::new(render)).await)
+    Ok(amqp.env.blocking(render).await)
 }
 
 impl View {
@@ -99,7 +100,7 @@ impl View {
                 let mut consumers: Vec<_> =
                     connections.flat_map(|of| of.consumers.iter().map(move |it| (of, it))).collect();
                 consumers.retain(|(of, it)| {
-                    self.cluster.may_see(&Name { vhost: of.client.vhost.clone(), name: it.queue.clone() })
+                    self.cluster.queues.may_see(&Name { vhost: of.client.vhost.clone(), name: it.queue.clone() })
                 });
                 list(query, consumers, |(_, it)| &it.queue, |(of, it)| Ok(objects::consumer(of, it)))
             }
@@ -108,13 +109,17 @@ impl View {
     }
 
     fn is_listed(&self, name: &Name, vhost: Option<&str>) -> bool {
-        vhost.is_none_or(|vhost| *vhost == *name.vhost) && self.cluster.may_see(name)
+        vhost.is_none_or(|vhost| *vhost == *name.vhost) && self.cluster.queues.may_see(name)
     }
 
     /// Returns the virtual hosts in which something is declared.
     fn vhosts(&self) -> BTreeSet<Arc<str>> {
         let names = self.topology.queues().map(|it| &it.name).chain(self.topology.exchanges().map(|(name, _)| name));
-        names.filter(|name| self.cluster.may_see(name)).map(|name| name.vhost.clone()).chain(["/".into()]).collect()
+        names
+            .filter(|name| self.cluster.queues.may_see(name))
+            .map(|name| name.vhost.clone())
+            .chain(["/".into()])
+            .collect()
     }
 
     fn queues(&self, vhost: Option<&str>) -> Vec<&QueueDefinition> {
@@ -132,12 +137,13 @@ impl View {
 
     fn check_visible(&self, kind: &str, name: &Name) -> Result<(), Error> {
         let reason = || format!("{kind} {name} needs an ACL for Describe on the topic {}", name.topic_name());
-        if self.cluster.may_see(name) { Ok(()) } else { Err(Error::Forbidden(reason())) }
+        if self.cluster.queues.may_see(name) { Ok(()) } else { Err(Error::Forbidden(reason())) }
     }
 
     fn live_queue(&self, queue: &QueueDefinition, needs_figures: bool) -> Result<Value, Error> {
         let report = if needs_figures { Some(self.report(queue)?) } else { self.queues.get(&queue.id) };
-        let topic = queue.partition().and_then(|partition| self.cluster.topic_name(partition.topic));
+        let image = self.cluster.amqp.image();
+        let topic = queue.partition().and_then(|partition| Some(image.topic_by_id(partition.topic)?.name.to_string()));
         Ok(objects::live_queue(queue, topic, report))
     }
 
@@ -165,7 +171,7 @@ impl View {
 
     fn bindings(&self, vhost: Option<&str>) -> Vec<&Binding> {
         let is_visible =
-            |it: &Binding| objects::destination(it, &self.topology).is_some_and(|to| self.cluster.may_see(to));
+            |it: &Binding| objects::destination(it, &self.topology).is_some_and(|to| self.cluster.queues.may_see(to));
         self.topology.bindings().filter(|it| self.is_listed(&it.source, vhost) && is_visible(it)).collect()
     }
 
@@ -176,7 +182,7 @@ impl View {
         Ok(json!({
             "product_name": "Tidelog",
             "product_version": env!("CARGO_PKG_VERSION"),
-            "cluster_name": self.cluster.cluster_id(),
+            "cluster_name": self.cluster.amqp.image().cluster_id(),
             "message_stats": objects::message_stats(&queues),
             "queue_totals": { "messages": sum(|it| it.stats.messages()), "messages_ready": ready, "messages_unacknowledged": held },
             "object_totals": {

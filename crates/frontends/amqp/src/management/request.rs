@@ -5,7 +5,7 @@ use percent_encoding::percent_decode_str;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::{Code, Exception};
+use crate::exception::{Code, Exception};
 
 /// The maximum length of a name or a routing key in AMQP.
 const MAX_NAME_BYTES: usize = 255;

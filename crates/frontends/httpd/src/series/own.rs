@@ -126,7 +126,7 @@ pub(super) const SERIES: &[Series] = &[
         now.clients.iter().for_each(|number| client(number, out));
     }),
     gauge("tidelog_memory_bytes", "Memory of this process without mapped files.", |now, out| {
-        now.process.iter().for_each(|process| out.one(process.own_bytes as f64));
+        now.process.iter().for_each(|process| out.one(process.anonymous_bytes as f64));
     }),
     gauge("process_resident_memory_bytes", "Memory of this process with mapped files, which the kernel can reclaim.", |now, out| {
         now.process.iter().for_each(|process| out.one(process.resident_bytes as f64));

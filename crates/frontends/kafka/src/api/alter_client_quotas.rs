@@ -15,6 +15,7 @@ use wire::messages::{AlterClientQuotasRequest, AlterClientQuotasResponse};
 use crate::guards::guard::Guard;
 use crate::guards::{Access, denial_message};
 use crate::request::context::Context;
+use crate::request::error::Close;
 use crate::request::hosts::look_up_hosts;
 use crate::request::text::{string, text};
 
@@ -27,8 +28,10 @@ pub(crate) fn guard(request: &mut AlterClientQuotasRequest, access: &Access) -> 
 }
 
 /// Sets and removes quotas. Each entity succeeds or fails by itself.
-pub(crate) async fn handle(context: Context, request: AlterClientQuotasRequest) -> AlterClientQuotasResponse {
-    let broker = &context.broker;
+pub(crate) async fn handle(
+    context: Context,
+    request: AlterClientQuotasRequest,
+) -> Result<AlterClientQuotasResponse, Close> {
     let mut seen = BTreeSet::new();
     let mut changes = Vec::new();
     let mut plan = |entry: &EntryData| {
@@ -47,25 +50,17 @@ pub(crate) async fn handle(context: Context, request: AlterClientQuotasRequest) 
     let done = if changes.is_empty() || request.validate_only {
         Ok(())
     } else {
-        broker.controller.change_quotas(changes.clone()).await
+        context.broker.metadata.change_quotas(context.client(), changes).await?
     };
-    if done.is_ok() && !request.validate_only {
-        changes.iter().for_each(|QuotaChange { entity, name, rate }| {
-            let rate = rate.map_or_else(|| "no limit".to_owned(), |rate| rate.to_string());
-            context.client().log_change(|| format!("set the quota {name} of {entity} to {rate}"));
-        });
-    }
-    broker.access.apply_quotas();
-    broker.spread_image().await; // the quotas count on all brokers at once
     let entries = request.entries.iter().zip(checked).map(|(entry, checked)| {
         let rejected = match (checked, &done) {
             (Err(err), _) => Some((ErrorCode::InvalidRequest, err.to_string())),
-            (Ok(()), Err(err)) => Some((err.code(), err.to_string())),
+            (Ok(()), Err(err)) => Some((err.code, err.message.clone())),
             (Ok(()), Ok(())) => None,
         };
         altered(entry, rejected)
     });
-    AlterClientQuotasResponse::default().with_entries(entries.collect())
+    Ok(AlterClientQuotasResponse::default().with_entries(entries.collect()))
 }
 
 /// Builds the result for one entity.

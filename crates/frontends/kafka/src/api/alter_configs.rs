@@ -13,6 +13,7 @@ use wire::messages::{AlterConfigsRequest, AlterConfigsResponse};
 use crate::guards::guard::Guard;
 use crate::guards::{Access, denial_message};
 use crate::request::context::Context;
+use crate::request::error::Close;
 use crate::request::text::{string, text};
 
 pub(crate) fn guard(request: &mut AlterConfigsRequest, access: &Access) -> Guard<AlterConfigsResponse> {
@@ -22,7 +23,7 @@ pub(crate) fn guard(request: &mut AlterConfigsRequest, access: &Access) -> Guard
 }
 
 /// Replaces settings. Each resource succeeds or fails by itself.
-pub(crate) async fn handle(context: Context, request: AlterConfigsRequest) -> AlterConfigsResponse {
+pub(crate) async fn handle(context: Context, request: AlterConfigsRequest) -> Result<AlterConfigsResponse, Close> {
     let change = |resource: &AlterConfigsResource| ConfigChange {
         kind: resource.resource_type,
         name: string(&resource.resource_name),
@@ -34,9 +35,9 @@ pub(crate) async fn handle(context: Context, request: AlterConfigsRequest) -> Al
             .collect(),
     };
     let changes: Vec<ConfigChange> = request.resources.iter().map(change).collect();
-    let results = context.broker.settings.alter(context.client(), &changes, request.validate_only).await;
+    let results = context.broker.settings.alter(context.client(), &changes, request.validate_only).await?;
     let responses = request.resources.into_iter().zip(results).map(|(resource, result)| answer(resource, result));
-    AlterConfigsResponse::default().with_responses(responses.collect())
+    Ok(AlterConfigsResponse::default().with_responses(responses.collect()))
 }
 
 fn answer(resource: AlterConfigsResource, result: Result<(), Rejection>) -> AlterConfigsResourceResponse {

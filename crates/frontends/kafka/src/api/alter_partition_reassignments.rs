@@ -35,37 +35,22 @@ pub(crate) async fn handle(
     context: Context,
     request: AlterPartitionReassignmentsRequest,
 ) -> AlterPartitionReassignmentsResponse {
-    if let Some(&[factor]) = request.unknown_tagged_fields.get(&MIN_REPLICAS_TAG).map(|field| &field[..]) {
-        if let Err(err) = context.broker.raise_replication_factor(factor.into()).await {
-            let response = AlterPartitionReassignmentsResponse::default().with_error_code(err.code.code());
-            return response.with_error_message(Some(text(err.message)));
-        }
-        context.client().log_change(|| format!("raised the replication factor of all topics to {factor}"));
+    let metadata = &context.broker.metadata;
+    if let Some(&[factor]) = request.unknown_tagged_fields.get(&MIN_REPLICAS_TAG).map(|field| &field[..])
+        && let Err(err) = metadata.raise_replicas(context.client(), factor.into()).await
+    {
+        let response = AlterPartitionReassignmentsResponse::default().with_error_code(err.code.code());
+        return response.with_error_message(Some(text(err.message)));
     }
     // A partition that this broker has not heard of may exist all the same.
-    let refreshed = context.broker.controller.refresh().await.map_err(Rejection::from);
-    let image = context.broker.image();
+    let image = metadata.current_image().await.map_err(Rejection::from);
     let may_change_factor = request.allow_replication_factor_change;
     let requested = request.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it)));
-    let checked = requested.map(|(topic, request)| match &refreshed {
-        Ok(()) => check(&image, &topic.name, request, may_change_factor),
-        Err(err) => Err(err.clone()),
-    });
-    let checked: Vec<Result<Reassignment, Rejection>> = checked.collect();
-    let started = begin(&context, &checked).await;
-    let mut results = checked.into_iter().zip(started).map(|(checked, started)| checked.and(started));
+    let checked = requested.map(|(topic, request)| check(&*image.clone()?, &topic.name, request, may_change_factor));
+    let mut results = metadata.reassign_partitions(context.client(), checked.collect()).await.into_iter();
     let topics = request.topics.into_iter().map(|topic| {
-        let indexes = topic.partitions.iter().map(|partition| partition.partition_index);
-        let partitions = indexes.map(|index| {
-            let result = results.next().unwrap_or(Ok(()));
-            if result.is_ok() {
-                context.client().log_change(|| {
-                    format!("accepted a reassignment of partition {}-{index}, or its cancellation", topic.name.as_str())
-                });
-            }
-            answer(index, result)
-        });
-        let partitions = partitions.collect();
+        let partitions = topic.partitions.iter().zip(&mut results);
+        let partitions = partitions.map(|(partition, result)| answer(partition.partition_index, result)).collect();
         ReassignableTopicResponse::default().with_name(topic.name).with_partitions(partitions)
     });
     let topics = topics.collect();
@@ -73,20 +58,6 @@ pub(crate) async fn handle(
         .with_allow_replication_factor_change(may_change_factor)
         .with_error_message(None)
         .with_responses(topics)
-}
-
-/// Starts the moves that passed their checks. Returns one result for each element of `checked`.
-async fn begin(context: &Context, checked: &[Result<Reassignment, Rejection>]) -> Vec<Result<(), Rejection>> {
-    let requested: Vec<Reassignment> = checked.iter().flatten().cloned().collect();
-    let mut done = match context.broker.controller.reassign(&requested).await {
-        Ok(done) => done.into_iter(),
-        Err(err) => vec![Err(err.into()); requested.len()].into_iter(),
-    };
-    let result = |checked: &Result<Reassignment, Rejection>| match checked {
-        Ok(_) => done.next().unwrap_or(Ok(())),
-        Err(_) => Ok(()), // the error of the check is reported
-    };
-    checked.iter().map(result).collect()
 }
 
 fn answer(index: i32, result: Result<(), Rejection>) -> ReassignablePartitionResponse {

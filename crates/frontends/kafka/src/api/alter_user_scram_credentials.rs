@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use controller::{ClusterImage, Rejection, SubmitError, UserChange};
+use controller::UserChange;
 use model::ErrorCode;
 use security::Operation::Alter;
 use security::{Credential, ENDS_TOKENS, Scram};
@@ -15,6 +15,7 @@ use wire::messages::{AlterUserScramCredentialsRequest, AlterUserScramCredentials
 use crate::guards::guard::Guard;
 use crate::guards::{Access, denial_message};
 use crate::request::context::Context;
+use crate::request::error::Close;
 use crate::request::text::{string, text};
 
 type Rejected = (ErrorCode, String);
@@ -35,7 +36,7 @@ pub(crate) fn guard(
 pub(crate) async fn handle(
     context: Context,
     request: AlterUserScramCredentialsRequest,
-) -> AlterUserScramCredentialsResponse {
+) -> Result<AlterUserScramCredentialsResponse, Close> {
     let deletions = request.deletions.iter().map(|it| (&it.name, it.mechanism, None));
     let upsertions = request.upsertions.iter().map(|it| (&it.name, it.mechanism, Some(it)));
     let (mut results, mut changes) = (BTreeMap::<StrBytes, Result<(), Rejected>>::new(), Vec::new());
@@ -57,22 +58,12 @@ pub(crate) async fn handle(
     changes.retain(|(user, _)| results.get(user).is_some_and(Result::is_ok));
     let (users, changes): (Vec<_>, Vec<_>) = changes.into_iter().unzip();
     if !changes.is_empty() {
-        let before = context.broker.image();
         let ends_tokens = request.unknown_tagged_fields.contains_key(&ENDS_TOKENS);
-        let done = match change(&context, changes.clone(), ends_tokens).await {
-            Ok(done) => done.into_iter().map(|it| it.map_err(|err| (err.code, err.message))).collect(),
-            Err(err) => vec![Err((err.code(), err.to_string())); users.len()],
-        };
-        context.broker.spread_image().await; // a user may log in at any broker at once, or at none any more
-        for ((user, done), change) in users.into_iter().zip(done).zip(&changes) {
-            if done.is_ok() {
-                context.client().log_change(|| in_words(change, &before, &context.broker.image()));
-            } else {
-                results.insert(user, done);
-            }
-        }
+        let changed = context.broker.metadata.change_users(context.client(), changes, ends_tokens).await?;
+        let changed = changed.unwrap_or_else(|rejection| vec![Err(rejection); users.len()]);
+        results.extend(users.into_iter().zip(changed.into_iter().map(|it| it.map_err(|err| (err.code, err.message)))));
     }
-    respond(results)
+    Ok(respond(results))
 }
 
 fn respond(results: BTreeMap<StrBytes, Result<(), Rejected>>) -> AlterUserScramCredentialsResponse {
@@ -84,43 +75,6 @@ fn respond(results: BTreeMap<StrBytes, Result<(), Rejected>>) -> AlterUserScramC
         }
     });
     AlterUserScramCredentialsResponse::default().with_results(results.collect())
-}
-
-/// Changes passwords. `ends_tokens` also removes the delegation tokens of users whose passwords are removed. The tokens go
-/// first: if that fails, the users are still there, and can be removed again.
-async fn change(
-    context: &Context,
-    changes: Vec<UserChange>,
-    ends_tokens: bool,
-) -> Result<Vec<Result<(), Rejection>>, SubmitError> {
-    let controller = &context.broker.controller;
-    if ends_tokens {
-        let removed = changes.iter().filter(|change| change.credential.is_none());
-        let removed: BTreeSet<String> = removed.map(|change| format!("User:{}", change.user)).collect();
-        controller.refresh().await?; // this broker may not have heard of a new token yet
-        let image = context.broker.image();
-        let tokens: Vec<_> = image.tokens().filter(|token| removed.contains(&token.owner)).collect();
-        if !tokens.is_empty() {
-            controller.change_tokens(Vec::new(), tokens.iter().map(|token| token.id.clone()).collect()).await?;
-        }
-        for token in tokens {
-            context.client().log_change(|| format!("removed delegation token {} of {}", token.id, token.owner));
-        }
-    }
-    controller.change_users(changes).await
-}
-
-/// Describes a change for the audit log, by the cluster images before and after it.
-fn in_words(change: &UserChange, before: &ClusterImage, after: &ClusterImage) -> String {
-    let UserChange { user, mechanism, credential, .. } = change;
-    let password = format!("the {} password of user {user}", mechanism.name());
-    match (credential, before.user(user), after.user(user)) {
-        (Some(_), None, _) => format!("created user {user}"),
-        (Some(_), Some(known), _) if !known.contains_key(mechanism) => format!("set {password}"),
-        (Some(_), ..) => format!("changed {password}"),
-        (None, _, None) => format!("removed user {user}"),
-        (None, ..) => format!("removed {password}"),
-    }
 }
 
 /// Checks a change. Errors have Kafka's words, except that Kafka allows a user named `*`. ACLs for that user would be

@@ -16,6 +16,7 @@ use crate::guards::acl_filters::NO_AUTHORIZER;
 use crate::guards::guard::Guard;
 use crate::guards::{Access, denial_message};
 use crate::request::context::Context;
+use crate::request::error::Close;
 use crate::request::text::{string, text};
 
 pub(crate) fn guard(request: &mut CreateAclsRequest, access: &Access) -> Guard<CreateAclsResponse> {
@@ -27,7 +28,7 @@ pub(crate) fn guard(request: &mut CreateAclsRequest, access: &Access) -> Guard<C
 
 /// Adds rules. A rule that exists already stays. An invalid rule fails alone. The valid ones are stored
 /// together, and fail together.
-pub(crate) async fn handle(context: Context, request: CreateAclsRequest) -> CreateAclsResponse {
+pub(crate) async fn handle(context: Context, request: CreateAclsRequest) -> Result<CreateAclsResponse, Close> {
     let broker = &context.broker;
     let parse = |creation| {
         if !broker.access.has_acls() {
@@ -37,20 +38,12 @@ pub(crate) async fn handle(context: Context, request: CreateAclsRequest) -> Crea
     };
     let acls: Vec<Result<Acl, _>> = request.creations.iter().map(parse).collect();
     let valid: Vec<Acl> = acls.iter().filter_map(|acl| acl.as_ref().ok().cloned()).collect();
-    let added = if valid.is_empty() {
-        Ok(())
-    } else {
-        broker.controller.change_acls(valid.clone(), Vec::new()).await.map_err(|err| (err.code(), err.to_string()))
-    };
-    if added.is_ok() {
-        valid.iter().for_each(|acl| context.client().log_change(|| format!("added the ACL: {acl}")));
-    }
-    broker.spread_image().await; // a client may use its new permissions on any broker at once
+    let added = broker.metadata.add_acls(context.client(), valid).await?.map_err(|err| (err.code, err.message));
     let results = acls.into_iter().map(|acl| match acl.and_then(|_| added.clone()) {
         Ok(()) => AclCreationResult::default().with_error_message(None),
         Err((error, err)) => rejected(error, err),
     });
-    CreateAclsResponse::default().with_results(results.collect())
+    Ok(CreateAclsResponse::default().with_results(results.collect()))
 }
 
 fn rejected(error: ErrorCode, reason: impl Into<String>) -> AclCreationResult {

@@ -8,9 +8,7 @@
 //! | 6 | a client over its quota gets THROTTLING_QUOTA_EXCEEDED; earlier versions only make it wait (KIP-599) |
 //! | 7 | the response has the topic's id (KIP-516) |
 
-use access::over_quota;
-use config::Owner;
-use controller::{Layout, NewTopic, Rejection, Settings, TopicImage, TopicSpec, check_name};
+use controller::{Layout, Rejection, Settings, TopicImage, TopicSpec, check_name};
 use model::{BrokerId, ErrorCode, TopicName};
 use security::Operation::{Create, DescribeConfigs};
 use wire::StrBytes;
@@ -22,6 +20,7 @@ use crate::guards::Access;
 use crate::guards::guard::Guard;
 use crate::request::context::Context;
 use crate::request::distinct::grouped;
+use crate::request::error::Close;
 use crate::request::text::text;
 
 /// The first version whose clients know THROTTLING_QUOTA_EXCEEDED (KIP-599). Earlier ones wait afterwards.
@@ -45,35 +44,27 @@ pub(crate) fn guard(request: &mut CreateTopicsRequest, access: &Access) -> Guard
 }
 
 /// Creates topics. Each topic succeeds or fails by itself. A topic that is named twice is rejected.
-pub(crate) async fn handle(context: Context, request: CreateTopicsRequest) -> CreateTopicsResponse {
+pub(crate) async fn handle(context: Context, request: CreateTopicsRequest) -> Result<CreateTopicsResponse, Close> {
     if request.timeout_ms <= 0 {
         let out_of_time = |topic: CreatableTopic| result(topic.name, ErrorCode::RequestTimedOut, None);
         let results = request.topics.into_iter().map(out_of_time).collect();
-        return CreateTopicsResponse::default().with_topics(results);
+        return Ok(CreateTopicsResponse::default().with_topics(results));
     }
-    let mut results = Vec::with_capacity(request.topics.len());
-    let mut specs = Vec::new();
-    let mut mutations = context.client().mutations(context.version >= QUOTA_ERROR_SINCE);
-    for (name, topics) in grouped(request.topics.into_iter().map(|topic| (topic.name.clone(), topic))) {
-        let spec = match &topics[..] {
-            [once] => spec(&context, once),
-            _ => Err(Rejection::new(ErrorCode::InvalidRequest, "Duplicate topic name.")),
-        };
-        // A topic whose name can't be used takes nothing from the client's quota. It is rejected below.
-        let mut is_within_quota = |spec: &TopicSpec| {
-            check_name(&context.broker.image(), &spec.name).is_err() || mutations.allow(spec.layout.partitions())
-        };
-        match spec.and_then(|spec| if is_within_quota(&spec) { Ok(spec) } else { Err(over_quota()) }) {
-            Err(rejection) => results.push(rejected(name, rejection)),
-            Ok(spec) => specs.push(spec),
-        }
-    }
-    results.extend(if request.validate_only { validate(&context, specs) } else { create(&context, specs).await });
-    CreateTopicsResponse::default().with_topics(results).with_throttle_time_ms(mutations.wait_ms)
+    let requested = grouped(request.topics.into_iter().map(|topic| (topic.name.clone(), topic)));
+    let specs = requested.iter().map(|(_, topics)| match &topics[..] {
+        [once] => spec(&context, once),
+        _ => Err(Rejection::invalid_request("Duplicate topic name.")),
+    });
+    let mut quota = context.client().mutations(context.version >= QUOTA_ERROR_SINCE);
+    let created = context.broker.metadata.create_topics(&mut quota, specs.collect(), request.validate_only).await?;
+    let results = requested.into_iter().zip(created).map(|((name, _), created)| match created {
+        Ok(topic) => described(&context, &topic),
+        Err(rejection) => rejected(name, rejection),
+    });
+    Ok(CreateTopicsResponse::default().with_topics(results.collect()).with_throttle_time_ms(quota.wait_ms))
 }
 
-/// Checks a requested topic. If the topic exists already, that error comes before all others, as in Kafka. Clients that
-/// create a topic only if it is missing rely on it.
+/// Reads a requested topic. If the topic exists already, that error comes before all others, as in Kafka.
 fn spec(context: &Context, topic: &CreatableTopic) -> Result<TopicSpec, Rejection> {
     let name = TopicName::parse(&topic.name)
         .map_err(|err| Rejection::new(ErrorCode::InvalidTopicException, err.to_string()))?;
@@ -89,12 +80,7 @@ fn layout_and_configs(context: &Context, topic: &CreatableTopic) -> Result<(Layo
     let assigned = assigned.map(|row| (row.partition_index, brokers(&row.broker_ids))).collect();
     let defaults = context.broker.layout_defaults();
     let layout = Layout::from_request(topic.num_partitions, topic.replication_factor, assigned, defaults)?;
-    let configs = configs(topic, context.broker.new_topic_settings())?;
-    let named = configs.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
-    Owner::Topic
-        .check_change(&configs, &named, &context.broker.config())
-        .map_err(|err| Rejection::new(err.code(), err.to_string()))?;
-    Ok((layout, configs))
+    Ok((layout, configs(topic, context.broker.new_topic_settings())?))
 }
 
 /// Adds the requested settings to `configs`. If a setting is named twice, the last value counts.
@@ -111,49 +97,6 @@ fn configs(topic: &CreatableTopic, mut configs: Settings) -> Result<Settings, Re
     }
     let reason = format!("Null value not supported for topic configs: {}", null.join(","));
     Err(Rejection::new(ErrorCode::InvalidConfig, reason))
-}
-
-async fn create(context: &Context, specs: Vec<TopicSpec>) -> Vec<CreatableTopicResult> {
-    let names: Vec<TopicName> = specs.iter().map(|spec| spec.name.clone()).collect();
-    if specs.is_empty() {
-        return Vec::new();
-    }
-    let kafka_name = |name: &TopicName| wire::messages::TopicName(StrBytes::from_string(name.to_string()));
-    match context.broker.create(specs).await {
-        Ok(created) => {
-            let results = names.iter().zip(created).map(|(name, result)| match result {
-                Ok(topic) => {
-                    context.client().log_change(|| format!("created topic {name}"));
-                    described(context, &topic)
-                }
-                Err(rejection) => rejected(kafka_name(name), rejection),
-            });
-            results.collect()
-        }
-        Err(err) => {
-            let rejection = Rejection::from(err);
-            names.iter().map(|name| rejected(kafka_name(name), rejection.clone())).collect()
-        }
-    }
-}
-
-/// Returns the results that creating the topics would have, without changing anything.
-fn validate(context: &Context, specs: Vec<TopicSpec>) -> Vec<CreatableTopicResult> {
-    let image = context.broker.image();
-    let results = specs.into_iter().map(|spec| {
-        let name = wire::messages::TopicName(StrBytes::from_string(spec.name.to_string()));
-        let planned = check_name(&image, &spec.name).and_then(|()| {
-            let id = model::TopicId::from_random(context.broker.env.random.bytes());
-            controller::placement::Planner::new(&image).plan_topic(&spec, id)
-        });
-        match planned {
-            Err(rejection) => rejected(name, rejection),
-            Ok(NewTopic { id, name, partitions, configs }) => {
-                described(context, &TopicImage { id, name, partitions, configs, mirror: None })
-            }
-        }
-    });
-    results.collect()
 }
 
 fn described(context: &Context, topic: &TopicImage) -> CreatableTopicResult {

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | 3 | the rules may be about users: who may create and see tokens for them (KIP-373) |
 
+use controller::Rejection;
 use model::ErrorCode;
 use security::Acl;
 use security::Operation::Alter;
@@ -15,6 +16,7 @@ use crate::guards::acl_filters::{NO_AUTHORIZER, RawFilter};
 use crate::guards::guard::Guard;
 use crate::guards::{Access, denial_message};
 use crate::request::context::Context;
+use crate::request::error::Close;
 use crate::request::text::text;
 
 pub(crate) fn guard(request: &mut DeleteAclsRequest, access: &Access) -> Guard<DeleteAclsResponse> {
@@ -25,40 +27,25 @@ pub(crate) fn guard(request: &mut DeleteAclsRequest, access: &Access) -> Guard<D
 }
 
 /// Removes the rules that each filter chooses, and returns them.
-pub(crate) async fn handle(context: Context, request: DeleteAclsRequest) -> DeleteAclsResponse {
+pub(crate) async fn handle(context: Context, request: DeleteAclsRequest) -> Result<DeleteAclsResponse, Close> {
     let broker = &context.broker;
-    // This broker may not have heard of a new rule yet, which would then stay.
-    let ready = if broker.access.has_acls() {
-        broker.controller.refresh().await.map_err(|err| (err.code(), err.to_string()))
-    } else {
-        Err((ErrorCode::SecurityDisabled, NO_AUTHORIZER.to_owned()))
-    };
-    let image = broker.image();
-    let chosen = request.filters.into_iter().map(|filter| {
-        ready.clone()?;
-        let filter = raw(filter).read().map_err(|err| (ErrorCode::InvalidRequest, err))?;
-        Ok(image.acls().iter().filter(|acl| filter.matches(acl)).collect::<Vec<Acl>>())
-    });
-    let chosen: Vec<Result<Vec<Acl>, (ErrorCode, String)>> = chosen.collect();
-    let all: Vec<Acl> = chosen.iter().flatten().flatten().cloned().collect();
-    let removed = if all.is_empty() {
-        Ok(())
-    } else {
-        let removed = broker.controller.change_acls(Vec::new(), all.clone()).await;
-        removed.map_err(|err| (err.code(), err.to_string()))
-    };
-    if removed.is_ok() {
-        all.iter().for_each(|acl| context.client().log_change(|| format!("removed the ACL: {acl}")));
-    }
-    broker.spread_image().await; // what was revoked must be revoked everywhere
-    let results = chosen.into_iter().map(|acls| match acls.and_then(|acls| removed.clone().map(|()| acls)) {
-        Ok(acls) => {
-            let result = DeleteAclsFilterResult::default().with_error_message(None);
-            result.with_matching_acls(acls.into_iter().map(matching).collect())
+    let read = |filter| {
+        if !broker.access.has_acls() {
+            return Err(Rejection::new(ErrorCode::SecurityDisabled, NO_AUTHORIZER));
         }
-        Err((error, err)) => rejected(error, err),
+        raw(filter).read().map_err(Rejection::invalid_request)
+    };
+    let filters: Vec<_> = request.filters.into_iter().map(read).collect();
+    let valid: Vec<_> = filters.iter().flatten().collect();
+    let removed = broker.metadata.remove_acls(context.client(), &valid).await?;
+    let results = filters.iter().map(|filter| match (filter, &removed) {
+        (Ok(filter), Ok(removed)) => {
+            let matched = removed.iter().filter(|acl| filter.matches(acl)).cloned().map(matching);
+            DeleteAclsFilterResult::default().with_error_message(None).with_matching_acls(matched.collect())
+        }
+        (Err(rejection), _) | (_, Err(rejection)) => rejected(rejection.code, &rejection.message),
     });
-    DeleteAclsResponse::default().with_filter_results(results.collect())
+    Ok(DeleteAclsResponse::default().with_filter_results(results.collect()))
 }
 
 fn rejected(error: ErrorCode, reason: impl Into<String>) -> DeleteAclsFilterResult {

@@ -11,6 +11,7 @@ use wire::messages::{DeletableGroupResult, DeleteGroupsRequest, DeleteGroupsResp
 use crate::guards::Access;
 use crate::guards::guard::Guard;
 use crate::request::context::Context;
+use crate::request::error::Close;
 use crate::request::text::text;
 
 pub(crate) fn guard(request: &mut DeleteGroupsRequest, access: &Access) -> Guard<DeleteGroupsResponse> {
@@ -20,18 +21,17 @@ pub(crate) fn guard(request: &mut DeleteGroupsRequest, access: &Access) -> Guard
 
 /// Deletes groups that have no members, with their offsets. Each group succeeds or fails by itself, and has one result
 /// even if it is named twice.
-pub(crate) async fn handle(context: Context, request: DeleteGroupsRequest) -> DeleteGroupsResponse {
+pub(crate) async fn handle(context: Context, request: DeleteGroupsRequest) -> Result<DeleteGroupsResponse, Close> {
     let mut seen = BTreeSet::new();
-    let mut results = Vec::with_capacity(request.groups_names.len());
-    for group_id in request.groups_names {
-        if !seen.insert(group_id.clone()) {
-            continue;
-        }
-        let deleted = context.broker.queues.delete_group(context.client(), &group_id).await;
+    let mut groups = request.groups_names;
+    groups.retain(|group| seen.insert(group.clone()));
+    let names: Vec<&str> = groups.iter().map(|group| group.as_str()).collect();
+    let deleted = context.broker.queues.delete_groups(context.client(), &names).await?;
+    let results = groups.into_iter().zip(deleted).map(|(group, deleted)| {
         let (error, message) = deleted.err().unwrap_or((ErrorCode::None, None));
-        results.push(DeletableGroupResult { error_message: message.map(text), ..result(group_id, error) });
-    }
-    DeleteGroupsResponse { throttle_time_ms: 0, results }
+        DeletableGroupResult { error_message: message.map(text), ..result(group, error) }
+    });
+    Ok(DeleteGroupsResponse { throttle_time_ms: 0, results: results.collect() })
 }
 
 fn result(group_id: GroupId, error: ErrorCode) -> DeletableGroupResult {

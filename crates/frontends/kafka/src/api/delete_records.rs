@@ -16,6 +16,7 @@ use crate::guards::Access;
 use crate::guards::guard::Guard;
 use crate::request::context::Context;
 use crate::request::distinct::{grouped, last_of_each};
+use crate::request::error::Close;
 
 pub(crate) fn guard(request: &mut DeleteRecordsRequest, access: &Access) -> Guard<DeleteRecordsResponse> {
     let right = |topic: &DeleteRecordsTopic| access.topic(Delete, &topic.name);
@@ -27,7 +28,7 @@ pub(crate) fn guard(request: &mut DeleteRecordsRequest, access: &Access) -> Guar
 }
 
 /// Raises the log start offset of each partition.
-pub(crate) async fn handle(context: Context, request: DeleteRecordsRequest) -> DeleteRecordsResponse {
+pub(crate) async fn handle(context: Context, request: DeleteRecordsRequest) -> Result<DeleteRecordsResponse, Close> {
     let deadline = Deadline::new(request.timeout_ms);
     let requested = request.topics.into_iter().flat_map(|topic| {
         let name = topic.name;
@@ -35,13 +36,13 @@ pub(crate) async fn handle(context: Context, request: DeleteRecordsRequest) -> D
     });
     let requested = last_of_each(requested);
     let offsets: Vec<_> = requested.iter().map(|((topic, index), offset)| (topic.as_str(), *index, *offset)).collect();
-    let log_starts = context.broker.partitions.delete_records(context.client(), &offsets, deadline).await;
+    let log_starts = context.broker.partitions.delete_records(context.client(), &offsets, deadline).await?;
     let results = requested.into_iter().zip(log_starts);
     let results = results.map(|(((topic, index), _), log_start)| (topic, result(index, log_start)));
     let topics = grouped(results)
         .into_iter()
         .map(|(name, partitions)| DeleteRecordsTopicResult::default().with_name(name).with_partitions(partitions));
-    DeleteRecordsResponse::default().with_topics(topics.collect())
+    Ok(DeleteRecordsResponse::default().with_topics(topics.collect()))
 }
 
 fn result(index: i32, log_start: Result<i64, ErrorCode>) -> DeleteRecordsPartitionResult {

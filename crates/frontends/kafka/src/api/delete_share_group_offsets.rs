@@ -2,7 +2,7 @@
 //! some topics.
 
 use controller::Rejection;
-use model::{ErrorCode, PartitionId, TopicId};
+use model::{ErrorCode, TopicId};
 use security::Operation::{Delete, Read};
 use wire::messages::delete_share_group_offsets_request::DeleteShareGroupOffsetsRequestTopic;
 use wire::messages::delete_share_group_offsets_response::DeleteShareGroupOffsetsResponseTopic;
@@ -11,7 +11,8 @@ use wire::messages::{DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResp
 use crate::guards::guard::Guard;
 use crate::guards::{Access, denial_message};
 use crate::request::context::Context;
-use crate::request::shares::UNKNOWN_PARTITION;
+use crate::request::error::Close;
+use crate::request::shares::partition_message;
 use crate::request::text::text;
 
 /// Kafka's words for a topic that the group has never read.
@@ -35,11 +36,18 @@ pub(crate) fn guard(
 pub(crate) async fn handle(
     context: Context,
     request: DeleteShareGroupOffsetsRequest,
-) -> DeleteShareGroupOffsetsResponse {
-    match delete(&context, request).await {
-        Ok(topics) => DeleteShareGroupOffsetsResponse::default().with_responses(topics),
-        Err(rejection) => failed(rejection),
-    }
+) -> Result<DeleteShareGroupOffsetsResponse, Close> {
+    let names: Vec<&str> = request.topics.iter().map(|topic| topic.topic_name.as_str()).collect();
+    let deleted = match context.broker.queues.delete_share_offsets(context.client(), &request.group_id, &names).await? {
+        Ok(deleted) => deleted,
+        Err(rejection) => return Ok(failed(rejection)),
+    };
+    let topics = request.topics.into_iter().zip(deleted).map(|(topic, deleted)| match deleted {
+        Ok(Some(id)) => result(topic.topic_name, Some(id), ErrorCode::None, None),
+        Ok(None) => result(topic.topic_name, None, ErrorCode::UnknownTopicOrPartition, Some(NEVER_READ)),
+        Err(error) => result(topic.topic_name, None, error, partition_message(error)),
+    });
+    Ok(DeleteShareGroupOffsetsResponse::default().with_responses(topics.collect()))
 }
 
 fn failed(rejection: Rejection) -> DeleteShareGroupOffsetsResponse {
@@ -59,30 +67,4 @@ fn result(
         .with_topic_id(id.unwrap_or(TopicId::NIL).0)
         .with_error_code(error.code())
         .with_error_message(reason.map(text))
-}
-
-async fn delete(
-    context: &Context,
-    request: DeleteShareGroupOffsetsRequest,
-) -> Result<Vec<DeleteShareGroupOffsetsResponseTopic>, Rejection> {
-    let broker = &context.broker;
-    let deletion = broker.queues.begin_deletion(&request.group_id).await?;
-    let states = broker.queues.share_states(&request.group_id).await?;
-    let image = broker.image();
-    let mut deleted: Vec<PartitionId> = Vec::new();
-    let mut topics = Vec::with_capacity(request.topics.len());
-    for requested in request.topics {
-        let topic = image.topic(&requested.topic_name).map(|topic| topic.id);
-        let before = deleted.len();
-        deleted.extend(states.iter().map(|(id, _)| *id).filter(|id| Some(id.topic) == topic));
-        topics.push(match topic {
-            None => result(requested.topic_name, None, UNKNOWN_PARTITION.0, UNKNOWN_PARTITION.1),
-            Some(_) if deleted.len() == before => {
-                result(requested.topic_name, None, ErrorCode::UnknownTopicOrPartition, Some(NEVER_READ))
-            }
-            Some(_) => result(requested.topic_name, topic, ErrorCode::None, None),
-        });
-    }
-    deletion.remove_states(&deleted).await?;
-    Ok(topics)
 }

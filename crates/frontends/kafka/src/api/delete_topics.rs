@@ -9,7 +9,6 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use access::over_quota;
 use controller::{ClusterImage, TopicImage};
 use model::{ErrorCode, TopicId};
 use security::Operation::Delete;
@@ -21,6 +20,7 @@ use crate::guards::guard::Guard;
 use crate::guards::{Access, denial_message};
 use crate::request::context::Context;
 use crate::request::distinct::grouped;
+use crate::request::error::Close;
 use crate::request::text::text;
 
 /// The first version whose clients know TOPIC_DELETION_DISABLED (KIP-322).
@@ -45,12 +45,12 @@ pub(crate) fn guard(request: &mut DeleteTopicsRequest, access: &Access) -> Guard
 
 /// Deletes topics. Each topic succeeds or fails by itself. A topic that is named twice is rejected. The files are
 /// deleted after `file.delete.delay.ms`.
-pub(crate) async fn handle(context: Context, request: DeleteTopicsRequest) -> DeleteTopicsResponse {
+pub(crate) async fn handle(context: Context, request: DeleteTopicsRequest) -> Result<DeleteTopicsResponse, Close> {
     let broker = &context.broker;
     let reject_all = |error: ErrorCode| {
         let results =
             request.topics.iter().map(|topic| result(topic.name.clone(), TopicId(topic.topic_id), error, None));
-        DeleteTopicsResponse::default().with_responses(results.collect())
+        Ok(DeleteTopicsResponse::default().with_responses(results.collect()))
     };
     if !broker.config().delete_topic_enable() {
         let knows_it = context.version >= DISABLED_SINCE;
@@ -60,22 +60,20 @@ pub(crate) async fn handle(context: Context, request: DeleteTopicsRequest) -> De
         return reject_all(ErrorCode::RequestTimedOut);
     }
     // This broker's image may lack a new topic, or may still have an old topic with the same name.
-    if let Err(err) = broker.controller.refresh().await {
-        return reject_all(err.code());
-    }
-    let (mut found, mut results) = select(&broker.image(), request.topics);
-    let mut mutations = context.client().mutations(context.version >= QUOTA_ERROR_SINCE);
-    results.extend(found.extract_if(.., |topic| !mutations.allow(topic.partitions.len())).map(|topic| {
-        let rejection = over_quota();
-        result(kafka_name(&topic), topic.id, rejection.code, Some(&rejection.message))
+    let (found, mut results) = match broker.metadata.current_image().await {
+        Ok(image) => select(&image, request.topics),
+        Err(err) => return reject_all(err.code()),
+    };
+    let mut quota = context.client().mutations(context.version >= QUOTA_ERROR_SINCE);
+    let deleted = broker.metadata.delete_topics(&mut quota, &found).await?;
+    results.extend(found.iter().zip(deleted).map(|(topic, deleted)| match deleted {
+        Ok(()) => result(kafka_name(topic), topic.id, ErrorCode::None, None),
+        Err(rejection) => result(kafka_name(topic), topic.id, rejection.code, Some(&rejection.message)),
     }));
-    if !found.is_empty() {
-        results.extend(delete(&context, found).await);
-    }
-    DeleteTopicsResponse::default().with_responses(results).with_throttle_time_ms(mutations.wait_ms)
+    Ok(DeleteTopicsResponse::default().with_responses(results).with_throttle_time_ms(quota.wait_ms))
 }
 
-/// Returns the topics that may be deleted, and the results of all others.
+/// Returns the existing topics that a request names once, and the results of all others.
 fn select(image: &ClusterImage, requested: Vec<DeleteTopicState>) -> (Vec<Arc<TopicImage>>, Vec<DeletableTopicResult>) {
     let mut names = Vec::new();
     let mut ids = Vec::new();
@@ -129,33 +127,7 @@ fn select(image: &ClusterImage, requested: Vec<DeleteTopicState>) -> (Vec<Arc<To
             found.push(topic.clone());
         }
     }
-    // Without `__consumer_offsets` every group would lose its committed offsets.
-    let (internal, found): (Vec<_>, _) = found.into_iter().partition(|topic| topic.is_internal());
-    rejected.extend(internal.iter().map(|topic| {
-        result(kafka_name(topic), topic.id, ErrorCode::InvalidTopicException, Some("Internal topics can't be deleted."))
-    }));
     (found, rejected)
-}
-
-async fn delete(context: &Context, topics: Vec<Arc<TopicImage>>) -> Vec<DeletableTopicResult> {
-    let broker = &context.broker;
-    let outcome = broker.controller.delete_topics(topics.iter().map(|topic| topic.id).collect()).await;
-    broker.spread_image().await; // coordinators must not use offsets of deleted topics
-    let mut results = Vec::with_capacity(topics.len());
-    for (place, topic) in topics.iter().enumerate() {
-        let rejected = match &outcome {
-            Ok(deleted) => deleted[place].as_ref().err().map(|rejection| (rejection.code, rejection.message.clone())),
-            Err(err) => Some((err.code(), err.to_string())),
-        };
-        results.push(match rejected {
-            Some((error, err)) => result(kafka_name(topic), topic.id, error, Some(&err)),
-            None => {
-                context.client().log_change(|| format!("deleted topic {}", topic.name));
-                result(kafka_name(topic), topic.id, ErrorCode::None, None)
-            }
-        });
-    }
-    results
 }
 
 fn kafka_name(topic: &TopicImage) -> Option<TopicName> {

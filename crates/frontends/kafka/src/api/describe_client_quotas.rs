@@ -74,7 +74,7 @@ fn filter(components: &[ComponentData]) -> Result<Filter, (ErrorCode, String)> {
         if !QuotaEntity::TYPES.contains(&kind.as_str()) {
             return Err((ErrorCode::UnsupportedVersion, format!("Unsupported entity type {kind}")));
         }
-        let wanted = match (component.match_type, &component._match) {
+        let requested = match (component.match_type, &component._match) {
             (EXACT, Some(name)) => Some(Named::One(string(name))),
             (EXACT, None) => {
                 return Err(invalid("Request specified MATCH_TYPE_EXACT, but set match string to null.".to_owned()));
@@ -89,7 +89,7 @@ fn filter(components: &[ComponentData]) -> Result<Filter, (ErrorCode, String)> {
             }
             (unknown, _) => return Err(invalid(format!("Unknown match type {unknown}"))),
         };
-        filter.insert(kind, wanted);
+        filter.insert(kind, requested);
     }
     if filter.contains_key("ip") && filter.len() > 1 {
         let reason = "Invalid entity filter component combination. IP filter component should not be used with user or \
@@ -101,9 +101,9 @@ fn filter(components: &[ComponentData]) -> Result<Filter, (ErrorCode, String)> {
 
 /// Returns true if an entity has all parts of the filter, and with `strict` no others.
 fn matches(entity: &QuotaEntity, filter: &Filter, strict: bool) -> bool {
-    let has = |(kind, wanted): (&String, &Option<Named>)| {
+    let has = |(kind, requested): (&String, &Option<Named>)| {
         let part = entity.part(kind).and_then(Option::as_ref);
-        part.is_some_and(|part| wanted.as_ref().is_none_or(|wanted| wanted == part))
+        part.is_some_and(|part| requested.as_ref().is_none_or(|requested| requested == part))
     };
     filter.iter().all(has) && (!strict || entity.parts().count() == filter.len())
 }

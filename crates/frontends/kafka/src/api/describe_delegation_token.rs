@@ -27,7 +27,7 @@ pub(crate) async fn handle(
         Err(error) => return DescribeDelegationTokenResponse::default().with_error_code(error.code()),
     };
     // This broker may not have heard of a new token yet.
-    if let Err(err) = context.broker.controller.refresh().await {
+    if let Err(err) = context.broker.metadata.current_image().await {
         return DescribeDelegationTokenResponse::default().with_error_code(err.code().code());
     }
     let image = context.broker.image();

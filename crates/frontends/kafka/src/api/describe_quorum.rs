@@ -6,20 +6,12 @@
 //! | 1 | the response says when each replica was last heard of, and when it last had all entries (KIP-836) |
 //! | 2 | the response has the brokers' addresses, the ids of their directories, and error messages (KIP-853) |
 //!
-//! Kafka has one such log, `__cluster_metadata`. Here that name means the controller's group. The topic `__shard`
-//! represents the shards: its partition numbers are the shards' ids, and an empty list of partitions requests all
-//! shards. A shard whose replicas are all lost has an error that names its partitions.
+//! Kafka has one such log, `__cluster_metadata`, which here is the controller's group. Other topic names stand for the
+//! variants of [`AdminRequest`]. For shards, the partition numbers are their ids. A shard whose replicas are all lost has
+//! an error that names its partitions. Any broker answers, with the reports of the groups' leaders.
 //!
-//! The topic `__broker` represents the brokers: its partition numbers are their ids, and the error messages are their
-//! problems, one per partition. The first line is the problem, and the second one its fix. Partition -1 has what is
-//! about several brokers. A notice, which is no problem yet, has no error code.
-//!
-//! Any broker answers, with the reports of the groups' leaders
-//! (docs/architecture/decisions/0012-operators-steer-over-the-kafka-port.md).
-//!
-//! The topics `__connections` and `__storage` describe only the broker that receives the request
-//! ([`wire::messages::broker_status`]). The topic `__amqp` carries a request of RabbitMQ's management API
-//! ([`wire::messages::management`]), and the topic `__mirror` a request about mirrors ([`wire::messages::mirror`]).
+//! For problems, the partition numbers are the brokers' ids, and -1 stands for several brokers. Each error message is a
+//! problem, with its fix in a second line. A notice, which is no problem yet, has no error code.
 
 use std::collections::BTreeSet;
 
@@ -28,11 +20,10 @@ use model::{ErrorCode, RaftGroupId};
 use node::{Effect, MemberReport, Problem, Report};
 use security::Operation::Describe;
 use tokio::time::Instant;
-use wire::messages::broker_status::{BrokerStatus, Connections, StorageStatus};
+use wire::messages::admin::{AdminRequest, wrap_mirror_response};
+use wire::messages::broker_status::BrokerStatus;
 use wire::messages::describe_quorum_response::{Listener, Node, PartitionData, ReplicaState, TopicData};
-use wire::messages::management::ManagementRequest;
-use wire::messages::mirror::{request_body, wrap_response};
-use wire::messages::{BrokerId, DescribeQuorumRequest, DescribeQuorumResponse, TopicName, describe_quorum_request};
+use wire::messages::{BrokerId, DescribeQuorumRequest, DescribeQuorumResponse, describe_quorum_request};
 
 use crate::guards::Access;
 use crate::guards::guard::Guard;
@@ -40,103 +31,74 @@ use crate::request::context::Context;
 use crate::request::status;
 use crate::request::text::text;
 
-/// Kafka's name for the metadata log, which has one partition.
-const CLUSTER_METADATA: &str = "__cluster_metadata";
-
 /// The name under which the response lists the cluster port.
 const CLUSTER: &str = "CLUSTER";
 
-/// Tidelog's name for the logs of the shards.
-const SHARDS: &str = "__shard";
-
-/// Tidelog's name for the brokers with their problems.
-const BROKERS: &str = "__broker";
-
 pub(crate) fn guard(request: &mut DescribeQuorumRequest, access: &Access) -> Guard<DescribeQuorumResponse> {
-    if ManagementRequest::of(request).is_some() {
+    if matches!(AdminRequest::decode(request), Some(AdminRequest::Management(_))) {
         return Guard::Pass; // the management API checks each queue and exchange
     }
     Guard::require(access.cluster(Describe), |error| DescribeQuorumResponse::default().with_error_code(error.code()))
 }
 
-/// Describes the requested groups. Other topics are unknown.
+/// Answers an admin request. Other topics are unknown.
 pub(crate) async fn handle(context: Context, request: DescribeQuorumRequest) -> DescribeQuorumResponse {
-    if let Some(request) = ManagementRequest::of(&request) {
-        let client_id = context.client_id.as_ref().map(ToString::to_string);
-        return (context.peer.kafka.management)(context.peer.peer.clone(), client_id, request).await.wrap();
-    }
-    if let Some(body) = request_body(&request) {
-        let denied = |error: ErrorCode| DescribeQuorumResponse::default().with_error_code(error.code());
-        let response = mirror::answer(&context.broker.mirrors, context.client(), body).await;
-        return response.map_or_else(denied, |body| wrap_response(body.into()));
-    }
-    if let Some(response) = local_status(&context, &request.topics).await {
-        return response;
-    }
-    let response = DescribeQuorumResponse::default().with_error_message(Some(text("")));
-    let image = context.broker.image();
-    if let [topic] = &request.topics[..]
-        && topic.topic_name.as_str() == BROKERS
-    {
-        let problems = context.broker.health.problems_of_all().await.into_iter().map(problem).collect();
-        let topic = TopicData::default().with_topic_name(topic.topic_name.clone()).with_partitions(problems);
-        return response.with_topics(vec![topic]);
-    }
-    let Some((topic, groups)) = requested_groups(&request.topics, &image) else {
-        return response.with_topics(request.topics.into_iter().map(unknown).collect());
+    let broker = context.broker.clone();
+    let env = &context.broker.env;
+    let image = broker.image();
+    let shard = |id: &i32| RaftGroupId(id.cast_unsigned());
+    let groups: Vec<RaftGroupId> = match AdminRequest::decode(&request) {
+        Some(AdminRequest::Controller) => vec![RaftGroupId::CONTROLLER],
+        Some(AdminRequest::Shards(ids)) if ids.is_empty() => image.shards().map(|shard| shard.id).collect(),
+        Some(AdminRequest::Shards(ids)) if ids.iter().all(|id| image.shard(shard(id)).is_some()) => {
+            ids.iter().map(shard).collect()
+        }
+        Some(AdminRequest::Problems) => {
+            return with_partitions(&request, broker.health.problems_of_all().await.into_iter().map(problem).collect());
+        }
+        // Thousands of connections or partitions take milliseconds, so these two run on a blocking thread.
+        Some(AdminRequest::Connections) => {
+            let now = Instant::now();
+            return env.blocking(move || status::connections(&broker, now).to_response()).await;
+        }
+        Some(AdminRequest::Storage) => return env.blocking(move || status::storage(&broker).to_response()).await,
+        Some(AdminRequest::Management(request)) => {
+            let client_id = context.client_id.as_ref().map(ToString::to_string);
+            return (context.peer.kafka.management)(context.peer.peer.clone(), client_id, request).await.wrap();
+        }
+        Some(AdminRequest::Mirror(body)) => {
+            return match mirror::answer(&broker.mirrors, context.client(), &body).await {
+                Ok(body) => wrap_mirror_response(body.into()),
+                Err(error) => DescribeQuorumResponse::default().with_error_code(error.code()),
+            };
+        }
+        Some(AdminRequest::Shards(_)) | None => return with_topics(request.topics.into_iter().map(unknown).collect()),
     };
-    let reports = context.broker.reports(groups.iter().copied()).await;
+    let reports = broker.reports(groups.iter().copied()).await;
     if groups == [RaftGroupId::CONTROLLER] && reports.is_empty() {
         return DescribeQuorumResponse::default().with_error_code(ErrorCode::NotLeaderOrFollower.code());
     }
-    let lost = if reports.len() < groups.len() { context.broker.lost_shards(&image).await } else { BTreeSet::new() };
-    let now_ms = context.broker.env.clock.now_ms();
+    let lost = if reports.len() < groups.len() { broker.lost_shards(&image).await } else { BTreeSet::new() };
+    let now_ms = env.clock.now_ms();
     let partitions = groups.iter().map(|group| {
-        let index = if topic == CLUSTER_METADATA { 0 } else { group.0.cast_signed() };
+        let index = if *group == RaftGroupId::CONTROLLER { 0 } else { group.0.cast_signed() };
         let partition = PartitionData::default().with_partition_index(index);
         match reports.iter().find(|(of, _)| of == group) {
             Some((_, report)) => described(partition, report, now_ms),
             None => leaderless(partition, &image, *group, lost.contains(group)),
         }
     });
-    let name = TopicName(text(topic));
-    let topic = TopicData::default().with_topic_name(name).with_partitions(partitions.collect());
-    response.with_topics(vec![topic]).with_nodes(nodes(&context, &image))
+    with_partitions(&request, partitions.collect()).with_nodes(nodes(&context, &image))
 }
 
-/// Returns the requested status of this broker, or `None` if the request is for something else. Runs on a blocking
-/// thread, because thousands of connections or partitions take milliseconds.
-async fn local_status(
-    context: &Context,
-    topics: &[describe_quorum_request::TopicData],
-) -> Option<DescribeQuorumResponse> {
-    let [topic] = topics else { return None };
-    let env = &context.broker.env;
-    let broker = context.broker.clone();
-    let now = Instant::now();
-    match topic.topic_name.as_str() {
-        Connections::TOPIC => Some(env.blocking(move || status::connections(&broker, now).to_response()).await),
-        StorageStatus::TOPIC => Some(env.blocking(move || status::storage(&broker).to_response()).await),
-        _ => None,
-    }
+/// Returns the response for a request with one topic.
+fn with_partitions(request: &DescribeQuorumRequest, partitions: Vec<PartitionData>) -> DescribeQuorumResponse {
+    let name = request.topics[0].topic_name.clone();
+    with_topics(vec![TopicData::default().with_topic_name(name).with_partitions(partitions)])
 }
 
-/// Returns the requested groups, or `None` if the request names any other log.
-fn requested_groups(
-    topics: &[describe_quorum_request::TopicData],
-    image: &ClusterImage,
-) -> Option<(&'static str, Vec<RaftGroupId>)> {
-    let [topic] = topics else { return None };
-    let requested: Vec<i32> = topic.partitions.iter().map(|partition| partition.partition_index).collect();
-    match topic.topic_name.as_str() {
-        CLUSTER_METADATA if requested == [0] => Some((CLUSTER_METADATA, vec![RaftGroupId::CONTROLLER])),
-        SHARDS if requested.is_empty() => Some((SHARDS, image.shards().map(|shard| shard.id).collect())),
-        SHARDS => {
-            let groups: Vec<RaftGroupId> = requested.iter().map(|index| RaftGroupId(index.cast_unsigned())).collect();
-            groups.iter().all(|group| image.shard(*group).is_some()).then_some((SHARDS, groups))
-        }
-        _ => None,
-    }
+fn with_topics(topics: Vec<TopicData>) -> DescribeQuorumResponse {
+    DescribeQuorumResponse::default().with_error_message(Some(text(""))).with_topics(topics)
 }
 
 fn unknown(topic: describe_quorum_request::TopicData) -> TopicData {

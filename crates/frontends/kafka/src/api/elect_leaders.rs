@@ -100,7 +100,7 @@ async fn hold(
         Election::Unclean(_) => None,
     });
     let preferred = preferred.map(async |(election, shard, leader)| {
-        let is_elected = broker.have_lead(shard, leader, within).await;
+        let is_elected = broker.metadata.elect(context.client(), shard, leader, within).await;
         (election, if is_elected { Ok(()) } else { Err(not_available()) })
     });
     let mut held: BTreeMap<Election, Result<(), Rejection>> = join_all(preferred).await.into_iter().collect();
@@ -110,14 +110,9 @@ async fn hold(
     });
     let unclean: Vec<PartitionId> = unclean.collect();
     if !unclean.is_empty() {
-        let results = broker.begin_anew(&unclean, lost, within).await;
-        let results = results.unwrap_or_else(|err| vec![Err(Rejection::from(err)); unclean.len()]);
-        for (partition, result) in unclean.into_iter().zip(results) {
-            if result.is_ok() {
-                context.client().log_change(|| format!("accepted the loss of all records of partition {partition}"));
-            }
-            held.insert(Election::Unclean(partition), result);
-        }
+        let results = broker.metadata.accept_loss(context.client(), &unclean, lost, within).await;
+        let results = results.unwrap_or_else(|rejection| vec![Err(rejection); unclean.len()]);
+        held.extend(unclean.into_iter().map(Election::Unclean).zip(results));
     }
     held
 }

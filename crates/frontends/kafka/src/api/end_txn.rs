@@ -51,7 +51,7 @@ async fn end_transaction(context: &Context, request: &EndTxnRequest) -> Result<P
     // Each transaction has its own epoch. When those of a producer id are used up, the producer continues with a new id.
     let needs_id =
         client_version >= EPOCH_PER_TRANSACTION && needs_producer_id(broker.transactions.transaction(id)?.as_ref());
-    let new_id = if needs_id { broker.controller.allocate_producer_id().await.map_err(|err| err.code())? } else { -1 };
+    let new_id = if needs_id { broker.transactions.new_producer_id().await? } else { -1 };
     let ended = broker
         .transactions
         .change_transaction(id, move |current, now_ms| end(current, producer, commits, client_version, new_id, now_ms));

@@ -64,29 +64,30 @@ pub(crate) async fn handle(context: Context, request: FetchRequest) -> FetchRepl
     let forgotten = forgotten(&request);
     let (id, epoch) = (request.session_id, request.session_epoch);
     let now_ms = broker.env.clock.now_ms();
-    let planned = match context.peer.kafka.fetch_sessions.plan(now_ms, id, epoch, by_id, wanted(&request), &forgotten) {
-        Ok(planned) => planned,
-        Err(error) => return FetchReply { error_code: error.code(), ..FetchReply::default() },
-    };
+    let planned =
+        match context.peer.kafka.fetch_sessions.plan(now_ms, id, epoch, by_id, requested(&request), &forgotten) {
+            Ok(planned) => planned,
+            Err(error) => return FetchReply { error_code: error.code(), ..FetchReply::default() },
+        };
     let max_bytes = request.max_bytes.min(broker.config().fetch_max_bytes());
     let max_bytes = usize::try_from(max_bytes).unwrap_or(0).min(context.client().max_fetched());
     let reader = reader(&context, &request, max_bytes);
     // A queue is a topic whose partitions deliver the records of another topic, each record to one consumer at a time.
-    if !planned.wanted.is_empty() && broker.queues.reads_queue(&planned.wanted, &reader) {
+    if !planned.requested.is_empty() && broker.queues.reads_queue(&planned.requested, &reader) {
         return read_queue(&context, planned, &reader, arrived, deadline).await;
     }
     let min_bytes = usize::try_from(request.min_bytes).unwrap_or(0).min(max_bytes);
-    let read = if planned.wanted.is_empty() {
+    let read = if planned.requested.is_empty() {
         Vec::new()
     } else {
-        read_enough(&broker.partitions, &planned.wanted, &reader, min_bytes, deadline).await
+        read_enough(&broker.partitions, &planned.requested, &reader, min_bytes, deadline).await
     };
     let bytes: usize = if broker.access.has_quotas() { read.iter().map(Read::bytes).sum() } else { 0 };
     if let Err(throttle_time_ms) = context.client().charge_within(QuotaKind::Fetched, bytes as f64) {
-        count_fetched(broker, &planned.wanted, &[], arrived);
+        count_fetched(broker, &planned.requested, &[], arrived);
         return withhold(&context, &planned, throttle_time_ms);
     }
-    count_fetched(broker, &planned.wanted, &read, arrived);
+    count_fetched(broker, &planned.requested, &read, arrived);
     reply(&context, planned, read, reader.only_committed)
 }
 
@@ -104,8 +105,8 @@ async fn read_queue(
     }
     let consumer =
         LaneConsumer { client: context.client(), has_committed: context.peer.has_committed.load(Ordering::Relaxed) };
-    let read = context.broker.queues.read_queue(&planned.wanted, reader, consumer, deadline).await;
-    count_fetched(&context.broker, &planned.wanted, &read, arrived);
+    let read = context.broker.queues.read_queue(&planned.requested, reader, consumer, deadline).await;
+    count_fetched(&context.broker, &planned.requested, &read, arrived);
     let throttle_time_ms = context.client().charge_locked(read.iter().map(Read::bytes).sum());
     FetchReply { throttle_time_ms, ..reply(context, planned, read, reader.only_committed) }
 }
@@ -143,11 +144,11 @@ fn nearness(context: &Context, request: &FetchRequest) -> Nearness {
     }
 }
 
-fn wanted(request: &FetchRequest) -> Vec<PartitionRead> {
+fn requested(request: &FetchRequest) -> Vec<PartitionRead> {
     let partitions = request.topics.iter().flat_map(|topic| {
         let first = key(&topic.topic, topic.topic_id, 0);
         topic.partitions.iter().map(move |partition| {
-            let wanted = PartitionRead {
+            let requested = PartitionRead {
                 key: Key { partition: partition.partition, ..first.clone() },
                 offset: partition.fetch_offset,
                 max_bytes: usize::try_from(partition.partition_max_bytes).unwrap_or(0),
@@ -155,10 +156,10 @@ fn wanted(request: &FetchRequest) -> Vec<PartitionRead> {
                 current_leader_epoch: partition.current_leader_epoch.max(-1),
                 last_fetched_epoch: partition.last_fetched_epoch,
             };
-            (wanted.key.clone(), wanted)
+            (requested.key.clone(), requested)
         })
     });
-    last_of_each(partitions).into_iter().map(|(_, wanted)| wanted).collect()
+    last_of_each(partitions).into_iter().map(|(_, requested)| requested).collect()
 }
 
 fn forgotten(request: &FetchRequest) -> Vec<Key> {
@@ -177,9 +178,10 @@ fn reply(context: &Context, planned: Planned, read: Vec<Read>, read_committed: b
     let is_included = context.peer.kafka.fetch_sessions.take_changed(&planned, &read);
     let mut topics: Vec<FetchReplyTopic> = Vec::new();
     let mut hints = CurrentLeaders::new(context, LEADERS_FROM);
-    for ((wanted, read), _) in planned.wanted.iter().zip(read).zip(is_included).filter(|(_, is_included)| *is_included)
+    for ((requested, read), _) in
+        planned.requested.iter().zip(read).zip(is_included).filter(|(_, is_included)| *is_included)
     {
-        let Key { name, id, partition } = &wanted.key;
+        let Key { name, id, partition } = &requested.key;
         let leader = read.error.and_then(|error| hints.leader(error, name, *id, *partition));
         let mut partition = partition_reply(*partition, read, read_committed);
         partition.current_leader = leader.map(|(leader, epoch)| (leader.0, epoch));

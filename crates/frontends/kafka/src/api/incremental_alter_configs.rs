@@ -13,6 +13,7 @@ use wire::messages::{IncrementalAlterConfigsRequest, IncrementalAlterConfigsResp
 use crate::guards::guard::Guard;
 use crate::guards::{Access, denial_message};
 use crate::request::context::Context;
+use crate::request::error::Close;
 use crate::request::text::{string, text};
 
 pub(crate) fn guard(
@@ -28,11 +29,11 @@ pub(crate) fn guard(
 pub(crate) async fn handle(
     context: Context,
     request: IncrementalAlterConfigsRequest,
-) -> IncrementalAlterConfigsResponse {
+) -> Result<IncrementalAlterConfigsResponse, Close> {
     let changes: Vec<ConfigChange> = request.resources.iter().map(change).collect();
-    let results = context.broker.settings.alter(context.client(), &changes, request.validate_only).await;
+    let results = context.broker.settings.alter(context.client(), &changes, request.validate_only).await?;
     let responses = request.resources.into_iter().zip(results).map(|(resource, result)| answer(resource, result));
-    IncrementalAlterConfigsResponse::default().with_responses(responses.collect())
+    Ok(IncrementalAlterConfigsResponse::default().with_responses(responses.collect()))
 }
 
 fn answer(resource: AlterConfigsResource, result: Result<(), Rejection>) -> AlterConfigsResourceResponse {

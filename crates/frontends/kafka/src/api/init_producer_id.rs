@@ -60,7 +60,7 @@ pub(crate) async fn handle(context: Context, request: InitProducerIdRequest) -> 
 async fn new_producer_id(context: &Context) -> Result<i64, ErrorCode> {
     tokio::select! {
         biased;
-        id = context.broker.controller.allocate_producer_id() => id.map_err(|err| err.code()),
+        id = context.broker.transactions.new_producer_id() => id,
         () = context.broker.until_stale() => Err(ErrorCode::CoordinatorLoadInProgress),
     }
 }

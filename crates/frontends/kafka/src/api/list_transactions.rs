@@ -40,7 +40,7 @@ pub(crate) async fn handle(context: Context, request: ListTransactionsRequest) -
         let states = &request.state_filters;
         let producers = &request.producer_id_filters;
         (states.is_empty() || states.iter().any(|state| state.as_str() == status.name()))
-            && (producers.is_empty() || producers.iter().any(|wanted| wanted.0 == producer.id))
+            && (producers.is_empty() || producers.iter().any(|requested| requested.0 == producer.id))
             // As in Kafka, a finished transaction counts from its start, too, and an id without one since ever.
             && (request.duration_filter < 0 || now_ms - started_ms > request.duration_filter)
             && pattern.as_ref().is_none_or(|pattern| pattern.is_match(id.as_bytes()))

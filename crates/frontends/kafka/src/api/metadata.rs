@@ -38,9 +38,6 @@ const EPOCHS_SINCE: i16 = 7;
 /// The first version in which topics may be requested by id.
 const IDS_SINCE: i16 = 12;
 
-/// In all versions, no topic is created beyond the client's quota. The client finds the topic missing and asks again.
-const QUOTA_ERROR_SINCE: i16 = 0;
-
 /// Clients see only topics that they may describe. A missing topic is only created for a client that may do that.
 pub(crate) fn guard(request: &mut MetadataRequest, access: &Access) -> Guard<MetadataResponse> {
     let creates = request.allow_auto_topic_creation && access.broker.config().auto_create_topics_enable();
@@ -156,18 +153,10 @@ fn prefer_ids(requested: &mut Vec<MetadataRequestTopic>) {
 }
 
 async fn create_missing(context: &Context, topics: &[MetadataRequestTopic]) {
-    let broker = &context.broker;
-    if !broker.config().auto_create_topics_enable() {
-        return;
-    }
-    let image = broker.image();
-    let names = topics.iter().filter_map(|topic| TopicName::parse(topic.name.as_ref()?).ok());
-    let mut missing: Vec<TopicName> = names.filter(|name| image.topic(name.as_str()).is_none()).collect();
-    let mut mutations = context.client().mutations(context.version >= QUOTA_ERROR_SINCE);
-    missing.retain(|_| mutations.allow(broker.layout_defaults().partitions));
-    if !missing.is_empty() {
-        broker.create_automatically(missing).await;
-    }
+    let names = topics.iter().filter_map(|topic| TopicName::parse(topic.name.as_ref()?).ok()).collect();
+    // No topic is created beyond the client's quota. The client finds the topic missing, and asks again.
+    let mut quota = context.client().mutations(true);
+    context.broker.metadata.create_missing_topics(&mut quota, names).await;
 }
 
 fn answer(

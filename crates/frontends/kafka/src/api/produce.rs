@@ -21,7 +21,9 @@
 
 use bytes::Bytes;
 use model::{ErrorCode, TopicId};
-use partitions::{Admitted, Deadline, Rejected, TopicRef, TransactionOptions, Writable, Write, wait_for_disk};
+use partitions::{
+    Admitted, Deadline, DiskTurn, Rejected, TopicRef, TransactionOptions, Writable, Write, wait_for_disk,
+};
 use record::{BatchView, Compression};
 use security::QuotaKind;
 use tokio::time::Instant;
@@ -60,11 +62,11 @@ pub(crate) async fn begin(context: Context, header: &RequestHeader, body: Bytes)
     let mut request: ProduceRequest = wire::decode(header.version, body)?;
     let mut parts = parts(std::mem::take(&mut request.topic_data));
     let partitions = &context.broker.partitions;
-    let delay = wait_for_disk(partitions).await;
+    let turn = wait_for_disk(partitions).await;
     // As in Kafka, the request's timeout limits only the wait for other replicas, so it does not count with `acks=1`.
     let deadline = if request.acks == -1 { Deadline::new(request.timeout_ms) } else { Deadline::without_timeout() };
-    let batches = admit_all(&context, &request, &mut parts);
-    let used = context.broker.access.has_quotas().then(|| (body_bytes, arrived.elapsed().saturating_sub(delay)));
+    let batches = admit_all(&context, &turn, &request, &mut parts);
+    let used = context.broker.access.has_quotas().then(|| (body_bytes, arrived.elapsed().saturating_sub(turn.delay())));
     let id = request.transactional_id.as_ref().map(|id| id.as_str());
     let transaction = TransactionOptions { id, adds_partitions: context.version >= ADDS_SINCE };
     let mut reject = |position: usize, rejected: Rejected| {
@@ -132,7 +134,7 @@ fn parts(topics: Vec<TopicProduceData>) -> Vec<Part> {
 }
 
 /// Checks each part of the request. Returns the batches that passed.
-fn admit_all(context: &Context, request: &ProduceRequest, parts: &mut [Part]) -> Vec<Admitted> {
+fn admit_all(context: &Context, turn: &DiskTurn, request: &ProduceRequest, parts: &mut [Part]) -> Vec<Admitted> {
     let image = context.broker.image();
     let mut batches = Vec::with_capacity(parts.len());
     let mut max_listed = MAX_RECORDS_NAMED;
@@ -153,7 +155,7 @@ fn admit_all(context: &Context, request: &ProduceRequest, parts: &mut [Part]) ->
             let transactional_id = request.transactional_id.as_ref().map(|id| id.as_str());
             let write =
                 Write { position, batch, needs_in_sync_replicas: request.acks == -1, transactional_id, max_listed };
-            context.broker.partitions.admit(partition, write)
+            context.broker.partitions.admit(turn, partition, write)
         };
         // A batch after a rejected one of the same producer is rejected, too, or records would change their order.
         let admitted = match rejected_batches.before(topic, data) {

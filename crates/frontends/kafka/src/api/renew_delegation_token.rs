@@ -2,34 +2,25 @@
 //!
 //! The versions differ only in their encoding.
 
-use model::ErrorCode;
 use wire::messages::{RenewDelegationTokenRequest, RenewDelegationTokenResponse};
 
+use crate::guards::Access;
+use crate::guards::guard::Guard;
 use crate::request::context::Context;
-use crate::request::tokens::{code_and_time, lifetime_ms};
+use crate::request::error::Close;
+use crate::request::tokens::code_and_time;
 
-/// The handler checks if the token is the client's own.
-pub(crate) use crate::guards::guard::everybody as guard;
-
-/// Lets a token expire later, but not after its end.
-pub(crate) async fn handle(context: Context, request: RenewDelegationTokenRequest) -> RenewDelegationTokenResponse {
-    let (code, expires_ms) = code_and_time(renew(&context, &request).await);
-    RenewDelegationTokenResponse::default().with_error_code(code).with_expiry_timestamp_ms(expires_ms)
+/// The service checks if the token is the client's own.
+pub(crate) fn guard(_: &mut RenewDelegationTokenRequest, _: &Access) -> Guard<RenewDelegationTokenResponse> {
+    Guard::Pass
 }
 
-async fn renew(context: &Context, request: &RenewDelegationTokenRequest) -> Result<i64, ErrorCode> {
-    let broker = &context.broker;
-    let mut token = context.client().own_token(&request.hmac).await?;
-    let now_ms = broker.env.clock.now_ms();
-    if !token.is_valid(now_ms) {
-        return Err(ErrorCode::DelegationTokenExpired);
-    }
-    let lifetime_ms = lifetime_ms(request.renew_period_ms, broker.config().delegation_token_expiry_time_ms());
-    token.expires_ms = token.renewed_until(now_ms, lifetime_ms);
-    let expires_ms = token.expires_ms;
-    let id = token.id.clone();
-    broker.controller.change_tokens(vec![token], Vec::new()).await.map_err(|err| err.code())?;
-    broker.spread_image().await; // the new end of the token must count on all brokers at once
-    context.client().log_change(|| format!("renewed delegation token {id}"));
-    Ok(expires_ms)
+/// Lets a token expire later, but not after its end.
+pub(crate) async fn handle(
+    context: Context,
+    request: RenewDelegationTokenRequest,
+) -> Result<RenewDelegationTokenResponse, Close> {
+    let changed = context.broker.metadata.renew_token(context.client(), &request.hmac, request.renew_period_ms).await?;
+    let (code, expires_ms) = code_and_time(changed);
+    Ok(RenewDelegationTokenResponse::default().with_error_code(code).with_expiry_timestamp_ms(expires_ms))
 }

@@ -6,7 +6,7 @@
 //! | 2 | the member may renew its locks, and the response says how long they hold (KIP-1222) |
 
 use model::{ErrorCode, PartitionId, TopicId};
-use queues::{Acknowledgements, FINAL_EPOCH, INITIAL_EPOCH, acknowledged};
+use queues::{Acknowledgements, FINAL_EPOCH, INITIAL_EPOCH, NextStep, ShareMember, acknowledged};
 use security::Operation::Read;
 use wire::messages::share_acknowledge_response::{LeaderIdAndEpoch, PartitionData, ShareAcknowledgeTopicResponse};
 use wire::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
@@ -16,38 +16,27 @@ use crate::guards::guard::Guard;
 use crate::request::context::Context;
 use crate::request::current_leaders::CurrentLeaders;
 use crate::request::distinct::grouped;
+use crate::request::error::Close;
 use crate::request::shares::member_of;
 
-/// The topics are checked by the handler, since the member's session knows more of them than the request names.
+/// The topics are checked by the service, since the member's session knows more of them than the request names.
 pub(crate) fn guard(request: &mut ShareAcknowledgeRequest, access: &Access) -> Guard<ShareAcknowledgeResponse> {
     Guard::require(access.group(Read, request.group_id.as_deref().unwrap_or_default()), failed)
 }
 
 /// Acknowledges records. Each partition succeeds or fails by itself.
-pub(crate) async fn handle(context: Context, request: ShareAcknowledgeRequest) -> ShareAcknowledgeResponse {
-    answer(&context, request).await.unwrap_or_else(failed)
-}
-
-fn failed(error: ErrorCode) -> ShareAcknowledgeResponse {
-    ShareAcknowledgeResponse { error_code: error.code(), ..ShareAcknowledgeResponse::default() }
-}
-
-async fn answer(context: &Context, request: ShareAcknowledgeRequest) -> Result<ShareAcknowledgeResponse, ErrorCode> {
-    let broker = &context.broker;
-    let member = member_of(context, request.group_id.as_ref(), request.member_id.as_ref())?;
+pub(crate) async fn handle(
+    context: Context,
+    request: ShareAcknowledgeRequest,
+) -> Result<ShareAcknowledgeResponse, Close> {
     let epoch = request.share_session_epoch;
-    if epoch == INITIAL_EPOCH {
-        return Err(ErrorCode::InvalidShareSessionEpoch);
-    }
-    // The member's session continues. Only ShareFetch opens one.
-    broker.queues.shares.session(&member, &context.peer, epoch, &[], &[], 0)?;
-    let settings = broker.queues.shares.settings_of(broker, &member.group);
-    let acknowledgements = context.only_readable(acknowledgements(&request));
-    let results = broker.queues.acknowledge(&member, &settings, acknowledgements).await;
-    if epoch == FINAL_EPOCH {
-        broker.queues.close_share_session(&member);
-    }
-    let mut leaders = CurrentLeaders::new(context, 0);
+    let member = match member_in_session(&context, &request) {
+        Ok(member) => member,
+        Err(error) => return Ok(failed(error)),
+    };
+    let next = if epoch == FINAL_EPOCH { NextStep::Close } else { NextStep::Nothing };
+    let results = member.request(acknowledgements(&request), next).await?.acknowledged;
+    let mut leaders = CurrentLeaders::new(&context, 0);
     let partitions: Vec<(TopicId, PartitionData)> =
         results.into_iter().map(|(id, result)| (id.topic, partition(&mut leaders, id, result.err()))).collect();
     let responses = grouped(partitions).into_iter().map(|(topic, partitions)| {
@@ -55,11 +44,27 @@ async fn answer(context: &Context, request: ShareAcknowledgeRequest) -> Result<S
     });
     let responses = responses.collect();
     Ok(ShareAcknowledgeResponse {
-        acquisition_lock_timeout_ms: i32::try_from(settings.limits.lock_ms).unwrap_or(i32::MAX),
+        acquisition_lock_timeout_ms: i32::try_from(member.settings.limits.lock_ms).unwrap_or(i32::MAX),
         responses,
         node_endpoints: leaders.nodes(),
         ..ShareAcknowledgeResponse::default()
     })
+}
+
+fn failed(error: ErrorCode) -> ShareAcknowledgeResponse {
+    ShareAcknowledgeResponse { error_code: error.code(), ..ShareAcknowledgeResponse::default() }
+}
+
+/// Returns the member, whose session continues. Only ShareFetch opens one.
+fn member_in_session<'a>(
+    context: &'a Context,
+    request: &ShareAcknowledgeRequest,
+) -> Result<ShareMember<'a>, ErrorCode> {
+    let member = member_of(context, request.group_id.as_ref(), request.member_id.as_ref())?;
+    if request.share_session_epoch == INITIAL_EPOCH {
+        return Err(ErrorCode::InvalidShareSessionEpoch);
+    }
+    member.session(request.share_session_epoch, &[], &[]).map(|_| member)
 }
 
 fn acknowledgements(request: &ShareAcknowledgeRequest) -> Acknowledgements {

@@ -8,7 +8,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use model::{ErrorCode, PartitionId, TopicId};
-use queues::{Acknowledgements, FINAL_EPOCH, INITIAL_EPOCH, ShareFetch, ShareSettings, Taken, Worker, acknowledged};
+use queues::{
+    Acknowledgements, FINAL_EPOCH, INITIAL_EPOCH, NextStep, ShareFetch, ShareMember, ShareSettings, Taken, Worker,
+    acknowledged,
+};
 use security::Operation::Read;
 use share::Acquired;
 use tokio::time::{Instant, timeout};
@@ -21,6 +24,7 @@ use crate::guards::guard::Guard;
 use crate::request::context::Context;
 use crate::request::current_leaders::CurrentLeaders;
 use crate::request::distinct::grouped;
+use crate::request::error::Close;
 use crate::request::shares::member_of;
 
 /// The `share_acquire_mode` that takes no more records than `max_records`.
@@ -33,94 +37,83 @@ struct Answer {
     taken: Option<Result<Taken, ErrorCode>>,
 }
 
-/// The topics are checked by the handler, since the member's session knows more of them than the request names.
+/// The topics are checked by the service, since the member's session knows more of them than the request names.
 pub(crate) fn guard(request: &mut ShareFetchRequest, access: &Access) -> Guard<ShareFetchResponse> {
     Guard::require(access.group(Read, request.group_id.as_deref().unwrap_or_default()), failed)
 }
 
 /// Acknowledges records, and then gives the member others.
-pub(crate) async fn handle(context: Context, request: ShareFetchRequest) -> ShareFetchResponse {
-    answer(&context, request).await.unwrap_or_else(failed)
+pub(crate) async fn handle(context: Context, request: ShareFetchRequest) -> Result<ShareFetchResponse, Close> {
+    let acknowledgements = acknowledgements(&request);
+    let epoch = request.share_session_epoch;
+    let max_wait = Duration::from_millis(request.max_wait_ms.max(0) as u64);
+    let (member, partitions) = match member_in_session(&context, &request, &acknowledgements) {
+        Ok(session) => session,
+        Err(error) => {
+            if error == ErrorCode::ShareSessionLimitReached {
+                // The client retries immediately, so without this wait it would spin.
+                timeout(max_wait, context.peer.disconnected.requested()).await.ok();
+            }
+            return Ok(failed(error));
+        }
+    };
+    let next = if epoch == FINAL_EPOCH {
+        NextStep::Close
+    } else if request.is_renew_ack {
+        NextStep::Nothing
+    } else {
+        let wait = if acknowledgements.is_empty() { max_wait } else { Duration::ZERO };
+        let fetch = ShareFetch {
+            partitions,
+            max_bytes: usize::try_from(request.max_bytes.min(context.broker.config().fetch_max_bytes())).unwrap_or(0),
+            min_bytes: if wait.is_zero() { 0 } else { usize::try_from(request.min_bytes).unwrap_or(0) },
+            max_records: i64::from(request.max_records),
+            whole_batches: request.share_acquire_mode != RECORD_LIMIT,
+            deadline: Instant::now() + wait,
+            worker: Worker::new(context.client_id.as_deref(), context.peer.address.ip()),
+            disconnected: Some(context.peer.disconnected.clone()),
+        };
+        NextStep::Fetch(fetch)
+    };
+    let results = member.request(acknowledgements, next).await?;
+    let mut answers: BTreeMap<PartitionId, Answer> = BTreeMap::new();
+    for (id, result) in results.acknowledged {
+        answers.entry(id).or_default().acknowledged = Some(result);
+    }
+    for (id, taken) in results.taken {
+        let join = |taken: Taken| Taken { acquired: joined(&taken.acquired, request.batch_size.into()), ..taken };
+        answers.entry(id).or_default().taken = Some(taken.map(join));
+    }
+    let response = respond(&context, &member.settings, answers, epoch == INITIAL_EPOCH);
+    Ok(ShareFetchResponse { throttle_time_ms: results.throttle_time_ms, ..response })
 }
 
 fn failed(error: ErrorCode) -> ShareFetchResponse {
     ShareFetchResponse { error_code: error.code(), ..ShareFetchResponse::default() }
 }
 
-async fn answer(context: &Context, request: ShareFetchRequest) -> Result<ShareFetchResponse, ErrorCode> {
-    let broker = &context.broker;
+/// Checks a request, and returns its member with the partitions of its session.
+fn member_in_session<'a>(
+    context: &'a Context,
+    request: &ShareFetchRequest,
+    acknowledgements: &Acknowledgements,
+) -> Result<(ShareMember<'a>, Vec<PartitionId>), ErrorCode> {
     let member = member_of(context, request.group_id.as_ref(), request.member_id.as_ref())?;
-    let settings = broker.queues.shares.settings_of(broker, &member.group);
-    let acknowledgements = context.only_readable(acknowledgements(&request));
     let fetches_nothing =
         [request.max_wait_ms, request.min_bytes, request.max_bytes, request.max_records].iter().all(|&it| it == 0);
     let epoch = request.share_session_epoch;
     if (epoch == INITIAL_EPOCH && !acknowledgements.is_empty()) || (request.is_renew_ack && !fetches_nothing) {
         return Err(ErrorCode::InvalidRequest);
     }
-    let max_sessions = usize::try_from(broker.config().group_share_max_share_sessions()).unwrap_or(usize::MAX);
-    let wanted = wanted(&request);
-    let forgotten = forgotten(&request);
-    let session = broker.queues.shares.session(&member, &context.peer, epoch, &wanted, &forgotten, max_sessions);
-    if session == Err(ErrorCode::ShareSessionLimitReached) {
-        // The client asks again at once.
-        let wait = Duration::from_millis(request.max_wait_ms.max(0) as u64);
-        timeout(wait, context.peer.disconnected.requested()).await.ok();
-    }
-    let mut partitions = session?;
-    let mut answers: BTreeMap<PartitionId, Answer> = BTreeMap::new();
-    for id in partitions.extract_if(.., |id| context.check_read(id.topic).is_err()) {
-        answers.entry(id).or_default().taken = Some(Err(ErrorCode::TopicAuthorizationFailed));
-    }
-    for (id, result) in broker.queues.acknowledge(&member, &settings, acknowledgements).await {
-        answers.entry(id).or_default().acknowledged = Some(result);
-    }
-    let mut throttle_time_ms = 0;
-    if epoch == FINAL_EPOCH {
-        broker.queues.close_share_session(&member);
-    } else if let Err(wait_ms) = context.client().may_lock() {
-        throttle_time_ms = wait_ms;
-    } else if !request.is_renew_ack {
-        let may_wait = answers.values().all(|answer| answer.acknowledged.is_none());
-        let wait_ms = if may_wait { request.max_wait_ms.max(0) as u64 } else { 0 };
-        let max_bytes = usize::try_from(request.max_bytes.min(broker.config().fetch_max_bytes()));
-        let fetch = ShareFetch {
-            partitions,
-            max_bytes: max_bytes.unwrap_or(0).min(context.client().max_fetched()),
-            max_records: i64::from(request.max_records),
-            whole_batches: request.share_acquire_mode != RECORD_LIMIT,
-            deadline: Instant::now() + Duration::from_millis(wait_ms),
-            worker: Worker::new(context.client_id.as_deref(), context.peer.address.ip()),
-            disconnected: Some(context.peer.disconnected.clone()),
-        };
-        let min_bytes = usize::try_from(request.min_bytes).unwrap_or(0).min(fetch.max_bytes);
-        if min_bytes > 1 && wait_ms > 0 {
-            broker.queues.wait_for_share_bytes(&member, &settings, &fetch, min_bytes).await;
-        }
-        let taken = broker.queues.share_fetch(&member, &settings, &fetch).await;
-        let bytes: usize = taken.iter().filter_map(|(_, taken)| taken.as_ref().ok()).map(Taken::bytes).sum();
-        throttle_time_ms = context.client().charge_locked(bytes);
-        for (id, taken) in taken {
-            answers.entry(id).or_default().taken = Some(taken);
-        }
-    }
-    for answer in answers.values_mut() {
-        if let Some(Ok(taken)) = &mut answer.taken {
-            taken.acquired = joined(&taken.acquired, i64::from(request.batch_size));
-        }
-    }
-    Ok(ShareFetchResponse { throttle_time_ms, ..respond(context, &settings, answers, epoch == INITIAL_EPOCH) })
+    let added: Vec<PartitionId> = listed_partitions(&request.topics).map(|(id, _)| id).collect();
+    member.session(epoch, &added, &forgotten(request)).map(|partitions| (member, partitions))
 }
 
-fn partitions(topics: &[FetchTopic]) -> impl Iterator<Item = (PartitionId, &FetchPartition)> {
+fn listed_partitions(topics: &[FetchTopic]) -> impl Iterator<Item = (PartitionId, &FetchPartition)> {
     topics.iter().flat_map(|topic| {
         let id = |index| PartitionId { topic: TopicId(topic.topic_id), index };
         topic.partitions.iter().map(move |partition| (id(partition.partition_index), partition))
     })
-}
-
-fn wanted(request: &ShareFetchRequest) -> Vec<PartitionId> {
-    partitions(&request.topics).map(|(id, _)| id).collect()
 }
 
 fn forgotten(request: &ShareFetchRequest) -> Vec<PartitionId> {
@@ -130,7 +123,8 @@ fn forgotten(request: &ShareFetchRequest) -> Vec<PartitionId> {
 }
 
 fn acknowledgements(request: &ShareFetchRequest) -> Acknowledgements {
-    let non_empty = partitions(&request.topics).filter(|(_, partition)| !partition.acknowledgement_batches.is_empty());
+    let non_empty =
+        listed_partitions(&request.topics).filter(|(_, partition)| !partition.acknowledgement_batches.is_empty());
     let batches = non_empty.map(|(id, partition)| {
         let batches = partition.acknowledgement_batches.iter();
         let batches = batches.map(|batch| {

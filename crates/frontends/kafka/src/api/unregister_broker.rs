@@ -3,7 +3,6 @@
 //! A broker that still has replicas of a shard, or votes in the controller's group, is rejected. Kafka would accept it
 //! and leave its replicas behind. Here these would be members that never answer.
 
-use controller::{Command, UnregisterBroker};
 use model::{BrokerId, ErrorCode};
 use security::Operation::Alter;
 use wire::messages::{UnregisterBrokerRequest, UnregisterBrokerResponse};
@@ -19,14 +18,10 @@ pub(crate) fn guard(_: &mut UnregisterBrokerRequest, access: &Access) -> Guard<U
 
 /// Asks the controller to remove a broker.
 pub(crate) async fn handle(context: Context, request: UnregisterBrokerRequest) -> UnregisterBrokerResponse {
-    let command = Command::UnregisterBroker(UnregisterBroker { id: BrokerId(request.broker_id.0) });
-    let (code, message) = match context.broker.controller.submit(command).await {
-        Ok(_) => {
-            context.client().log_change(|| format!("removed broker {}", request.broker_id.0));
-            (ErrorCode::None, None)
-        }
-        Err(controller::SubmitError::Rejected(rejection)) => (rejection.code, Some(text(rejection.message))),
-        Err(err) => (err.code(), Some(text(err.to_string()))),
-    };
+    let (code, message) =
+        match context.broker.metadata.unregister_broker(context.client(), BrokerId(request.broker_id.0)).await {
+            Ok(()) => (ErrorCode::None, None),
+            Err(rejection) => (rejection.code, Some(text(rejection.message))),
+        };
     UnregisterBrokerResponse::default().with_error_code(code.code()).with_error_message(message)
 }

@@ -61,8 +61,8 @@ async fn end(context: &Context, marker: &WritableTxnMarker, topic: &str, index: 
     let topic = image.topic(topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
     let led = broker.led(&image, topic, index)?;
     let Some(open) = led.partition.open_transaction(marker.producer_id.0) else { return Ok(()) };
-    let wanted = HasOpenRequest { producer_id: marker.producer_id.0, topic: topic.name.to_string(), partition: index };
-    if broker.transactions.is_transaction_open(wanted).await {
+    let query = HasOpenRequest { producer_id: marker.producer_id.0, topic: topic.name.to_string(), partition: index };
+    if broker.transactions.is_transaction_open(query).await {
         return Err(ErrorCode::InvalidTxnState);
     }
     let end = EndTransaction {

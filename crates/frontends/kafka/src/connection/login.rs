@@ -134,8 +134,8 @@ where
             continue;
         }
         let (header, body) = request(frame, ApiKey::SaslHandshake)?;
-        let wanted: SaslHandshakeRequest = wire::decode(header.version, body)?;
-        let known = security.mechanisms.iter().find(|name| **name == wanted.mechanism.as_str());
+        let requested: SaslHandshakeRequest = wire::decode(header.version, body)?;
+        let known = security.mechanisms.iter().find(|name| **name == requested.mechanism.as_str());
         let chosen = known.and_then(|name| Mechanism::from_name(name));
         let error = if chosen.is_some() { ErrorCode::None } else { ErrorCode::UnsupportedSaslMechanism };
         let mechanisms = security.mechanisms.iter().map(|name| text(*name)).collect();

@@ -74,7 +74,7 @@ impl Kafka {
 fn serve_plain(mut connection: Connection, stream: TcpStream, thread: ThreadAssignment) {
     spawn_on(thread, stream, |mut stream, mut thread| async move {
         if let End::Moves = connection.serve(&mut stream, &thread).await {
-            thread.change();
+            thread.reassign();
             serve_plain(connection, stream, thread);
         }
     });

@@ -88,10 +88,11 @@ impl ClientThreads {
     /// Assigns a new connection to the thread with the fewest connections.
     pub(crate) fn assign(self: &Arc<Self>) -> ThreadAssignment {
         let emptiest = self.threads.iter().enumerate().min_by_key(|(_, thread)| Arc::strong_count(thread));
-        let (own, counted) = emptiest.expect("there is one at least");
-        let place = AssignedThread { threads: self.clone(), own, _counted: counted.clone(), on: None, stays: false };
-        let mut thread = ThreadAssignment(Some(place));
-        thread.change();
+        let (home, counted) = emptiest.expect("there is at least one thread");
+        let assigned =
+            AssignedThread { threads: self.clone(), home, _counted: counted.clone(), current: None, is_pinned: false };
+        let mut thread = ThreadAssignment(Some(assigned));
+        thread.reassign();
         thread
     }
 
@@ -101,7 +102,7 @@ impl ClientThreads {
     }
 
     /// Returns the index of `first` in `threads`, or `None` if it is not one of them.
-    fn place_of_first(&self) -> Option<usize> {
+    fn index_of_first(&self) -> Option<usize> {
         Arc::ptr_eq(&self.first, &self.threads[0]).then_some(0)
     }
 
@@ -110,7 +111,7 @@ impl ClientThreads {
     async fn watch(self: Arc<Self>, broker: Arc<Broker>) {
         let others = || self.threads.iter().filter(|thread| !Arc::ptr_eq(thread, &self.first));
         let busy = || -> Vec<Duration> {
-            others().map(|thread| thread.metrics().worker_total_busy_duration(0)).chain([own_time()]).collect()
+            others().map(|thread| thread.metrics().worker_total_busy_duration(0)).chain([thread_cpu_time()]).collect()
         };
         let mut busy_before = busy();
         let mut then = Instant::now();
@@ -126,15 +127,15 @@ impl ClientThreads {
             let load: f64 = loads.iter().sum();
             broker.access.idle.note(1.0 - load / self.threads.len() as f64, now - then);
             let in_use = self.in_use.load(Ordering::Relaxed);
-            let wanted = self.thresholds.threads(in_use, &loads).min(self.threads.len());
+            let target = self.thresholds.threads(in_use, &loads).min(self.threads.len());
             // The window starts below the threshold for spreading, so that a short dip in the load does not end it.
             if self.thresholds.needs_idle_core && in_use == 0 && load > self.thresholds.gather_below {
                 if self.threads.len() > 1 && idle_cores.has_one(now, machine_idle_seconds(&*broker.env.disk)) {
-                    self.spread(wanted);
+                    self.spread(target);
                 }
             } else {
                 idle_cores = IdleCores::default();
-                self.spread(wanted);
+                self.spread(target);
             }
             (busy_before, then) = (busy, now);
         }
@@ -142,7 +143,7 @@ impl ClientThreads {
 }
 
 /// Returns the CPU time of this thread.
-fn own_time() -> Duration {
+fn thread_cpu_time() -> Duration {
     let time = clock_gettime(ClockId::ThreadCPUTime);
     Duration::new(time.tv_sec.cast_unsigned(), time.tv_nsec as u32)
 }
@@ -171,13 +172,13 @@ pub(crate) struct ThreadAssignment(Option<AssignedThread>);
 struct AssignedThread {
     threads: Arc<ClientThreads>,
     /// The index of the connection's thread when all threads are in use.
-    own: usize,
-    /// The handle of thread `own`. Its reference count is used to count that thread's connections.
+    home: usize,
+    /// The handle of thread `home`. Its reference count is used to count that thread's connections.
     _counted: Arc<Handle>,
     /// The index of the thread that the connection is on now. `None` means `first`, if that is not in `threads`.
-    on: Option<usize>,
+    current: Option<usize>,
     /// True if the connection never moves.
-    stays: bool,
+    is_pinned: bool,
 }
 
 impl ThreadAssignment {
@@ -186,23 +187,23 @@ impl ThreadAssignment {
         ThreadAssignment(None)
     }
 
-    /// Pins the connection to thread `own` permanently. Call it before the connection is served.
+    /// Pins the connection to thread `home` permanently. Call it before the connection is served.
     pub(crate) fn pin(&mut self) {
-        if let Some(place) = &mut self.0 {
-            (place.on, place.stays) = (Some(place.own), true);
+        if let Some(assigned) = &mut self.0 {
+            (assigned.current, assigned.is_pinned) = (Some(assigned.home), true);
         }
     }
 
     /// Returns true if the connection should move to another thread.
     pub(crate) fn must_move(&self) -> bool {
-        self.0.as_ref().is_some_and(|place| place.on != place.wanted())
+        self.0.as_ref().is_some_and(|assigned| assigned.current != assigned.target())
     }
 
     /// Assigns the connection to the thread where it should be. The caller must then [register](Self::register) the
     /// socket there.
-    pub(crate) fn change(&mut self) {
-        if let Some(place) = &mut self.0 {
-            place.on = place.wanted();
+    pub(crate) fn reassign(&mut self) {
+        if let Some(assigned) = &mut self.0 {
+            assigned.current = assigned.target();
         }
     }
 
@@ -217,8 +218,8 @@ impl ThreadAssignment {
 
     pub(crate) fn runtime(&self) -> Handle {
         match &self.0 {
-            Some(AssignedThread { threads, on, .. }) => {
-                Handle::clone(on.map_or(&threads.first, |on| &threads.threads[on]))
+            Some(AssignedThread { threads, current, .. }) => {
+                Handle::clone(current.map_or(&threads.first, |current| &threads.threads[current]))
             }
             None => Handle::current(),
         }
@@ -227,11 +228,11 @@ impl ThreadAssignment {
 
 impl AssignedThread {
     /// Returns the index of the thread that the connection should be on.
-    fn wanted(&self) -> Option<usize> {
+    fn target(&self) -> Option<usize> {
         match self.threads.in_use.load(Ordering::Relaxed) {
-            _ if self.stays => self.on,
-            0 => self.threads.place_of_first(),
-            in_use => Some(self.own % in_use),
+            _ if self.is_pinned => self.current,
+            0 => self.threads.index_of_first(),
+            in_use => Some(self.home % in_use),
         }
     }
 }

@@ -8,7 +8,7 @@ fn key(partition: i32) -> Key {
     Key { name: "t".into(), id: model::TopicId::NIL, partition }
 }
 
-fn wanted(partition: i32, offset: i64) -> PartitionRead {
+fn requested(partition: i32, offset: i64) -> PartitionRead {
     PartitionRead { key: key(partition), offset, max_bytes: 100, current_leader_epoch: -1, last_fetched_epoch: -1 }
 }
 
@@ -21,21 +21,21 @@ fn sessions() -> Sessions {
     Sessions::new(Arc::new(SystemRandom), 20)
 }
 
-fn plan(sessions: &Sessions, id: i32, epoch: i32, wanted: Vec<PartitionRead>) -> Result<Planned, ErrorCode> {
-    sessions.plan(0, id, epoch, false, wanted, &[])
+fn plan(sessions: &Sessions, id: i32, epoch: i32, requested: Vec<PartitionRead>) -> Result<Planned, ErrorCode> {
+    sessions.plan(0, id, epoch, false, requested, &[])
 }
 
 /// A session over partitions 0 and 1, told of end offset 5 in both.
 fn open(sessions: &Sessions) -> i32 {
-    let planned = plan(sessions, 0, 0, vec![wanted(0, 5), wanted(1, 5)]).unwrap();
+    let planned = plan(sessions, 0, 0, vec![requested(0, 5), requested(1, 5)]).unwrap();
     sessions.take_changed(&planned, &[read(5, b""), read(5, b"")]);
     planned.session_id
 }
 
 #[test]
 fn a_request_without_a_session_reads_what_it_names() {
-    let planned = plan(&sessions(), 0, -1, vec![wanted(0, 5)]).unwrap();
-    assert_eq!((planned.session_id, planned.wanted.len()), (0, 1));
+    let planned = plan(&sessions(), 0, -1, vec![requested(0, 5)]).unwrap();
+    assert_eq!((planned.session_id, planned.requested.len()), (0, 1));
 }
 
 #[test]
@@ -43,19 +43,19 @@ fn a_session_remembers_its_partitions() {
     let sessions = sessions();
     let id = open(&sessions);
     assert_ne!(id, 0);
-    let planned = plan(&sessions, id, 1, vec![wanted(1, 6)]).unwrap();
-    assert_eq!(*planned.wanted, [wanted(0, 5), wanted(1, 6)]);
+    let planned = plan(&sessions, id, 1, vec![requested(1, 6)]).unwrap();
+    assert_eq!(*planned.requested, [requested(0, 5), requested(1, 6)]);
 }
 
 #[test]
 fn a_session_outlives_a_response_without_records_but_for_a_new_one() {
     let sessions = sessions();
-    let planned = plan(&sessions, 0, 0, vec![wanted(0, 5)]).unwrap();
+    let planned = plan(&sessions, 0, 0, vec![requested(0, 5)]).unwrap();
     assert_eq!(sessions.keep(&planned), 0);
     assert_eq!(plan(&sessions, planned.session_id, 1, vec![]).err(), Some(ErrorCode::FetchSessionIdNotFound));
     let id = open(&sessions);
     assert_eq!(sessions.keep(&plan(&sessions, id, 1, vec![]).unwrap()), id);
-    assert_eq!(plan(&sessions, id, 2, vec![]).unwrap().wanted.len(), 2);
+    assert_eq!(plan(&sessions, id, 2, vec![]).unwrap().requested.len(), 2);
 }
 
 #[test]
@@ -82,7 +82,7 @@ fn a_forgotten_partition_is_read_no_more() {
     let sessions = sessions();
     let id = open(&sessions);
     let planned = sessions.plan(0, id, 1, false, vec![], &[key(0)]).unwrap();
-    assert_eq!(*planned.wanted, [wanted(1, 5)]);
+    assert_eq!(*planned.requested, [requested(1, 5)]);
 }
 
 #[test]
@@ -121,7 +121,7 @@ fn a_full_partition_goes_behind_the_others() {
     let planned = plan(&sessions, id, 1, vec![]).unwrap();
     sessions.take_changed(&planned, &[read(6, b"x"), read(5, b"")]);
     let planned = plan(&sessions, id, 2, vec![]).unwrap();
-    assert_eq!(planned.wanted[0].key, key(1));
+    assert_eq!(planned.requested[0].key, key(1));
 }
 
 #[test]
@@ -131,6 +131,6 @@ fn sessions_are_bounded_and_idle_ones_make_room() {
         open(&sessions);
     }
     assert_eq!(open(&sessions), 0);
-    let planned = sessions.plan(EVICTION_MS, 0, 0, false, vec![wanted(0, 0)], &[]).unwrap();
+    let planned = sessions.plan(EVICTION_MS, 0, 0, false, vec![requested(0, 0)], &[]).unwrap();
     assert_ne!(planned.session_id, 0);
 }

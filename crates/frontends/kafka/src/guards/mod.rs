@@ -6,8 +6,11 @@
 //! knows what there is. So most handlers know nothing of ACLs. Permissions and errors are Kafka's: the scenarios in
 //! `crates/broker/tests/api/access.rs` run on Apache Kafka, too.
 //!
-//! Some requests do not list all the resources they use, so their handlers check the rest. For Produce and Fetch, the
-//! crate `partitions` checks the topic of each partition. ShareFetch and ShareAcknowledge do it themselves.
+//! A service that changes something checks the permission again, for all protocols. The guard then only gives the error
+//! the form that Kafka's clients expect.
+//!
+//! Some requests do not list all the resources they use, so their handlers check the rest. For Produce, Fetch,
+//! ShareFetch and ShareAcknowledge, the services check the topic of each partition.
 //! DescribeTopicPartitions checks the topics that it returns.
 //! Streams group heartbeats check the topics to create. Delegation token requests check each token.
 //!
@@ -23,12 +26,11 @@ pub(crate) mod operations;
 use std::cell::RefCell;
 use std::sync::Arc;
 
-use access::{CLUSTER, Caller};
+use access::{CLUSTER, Caller, denial_code};
 use broker_core::Broker;
 use controller::ClusterImage;
 use coordinator::VisibleTopics;
-use model::{ErrorCode, PartitionId, TopicId};
-use queues::Acknowledgements;
+use model::{ErrorCode, TopicId};
 use security::{Operation, ResourceType};
 use settings::resource_type;
 
@@ -47,26 +49,6 @@ impl Context {
         VisibleTopics::new(move |topic| {
             broker.access.allows(&caller.requester(), &broker.image(), Operation::Describe, ResourceType::Topic, topic)
         })
-    }
-
-    /// Returns an error if the client may not read a topic. An unknown topic is for the handler to reject.
-    pub(crate) fn check_read(&self, topic: TopicId) -> Result<(), ErrorCode> {
-        if !self.broker.access.has_acls() {
-            return Ok(());
-        }
-        let image = self.broker.image();
-        let may = |name| self.client().authorize(&image, Operation::Read, ResourceType::Topic, name);
-        if image.topic_by_id(topic).is_none_or(|topic| may(topic.name.as_str())) {
-            Ok(())
-        } else {
-            Err(ErrorCode::TopicAuthorizationFailed)
-        }
-    }
-
-    /// Rejects the acknowledgements of records in topics that the client may not read.
-    pub(crate) fn only_readable(&self, acknowledgements: Acknowledgements) -> Acknowledgements {
-        let check = |(id, batches): (PartitionId, _)| (id, self.check_read(id.topic).and(batches));
-        acknowledgements.into_iter().map(check).collect()
     }
 }
 
@@ -99,12 +81,7 @@ impl Access {
             return Ok(());
         }
         self.denied.replace(Some((operation, resource, name.to_owned())));
-        Err(match resource {
-            ResourceType::Topic => ErrorCode::TopicAuthorizationFailed,
-            ResourceType::Group => ErrorCode::GroupAuthorizationFailed,
-            ResourceType::TransactionalId => ErrorCode::TransactionalIdAuthorizationFailed,
-            _ => ErrorCode::ClusterAuthorizationFailed,
-        })
+        Err(denial_code(resource))
     }
 
     /// Logs the last missing permission as a denial. Call it only when the client is rejected. A failed check is not
@@ -156,11 +133,8 @@ impl Access {
 
     /// Checks a permission on the settings of a resource. `kind` is Kafka's code for the resource type.
     pub(crate) fn settings(&self, operation: Operation, kind: i8, name: &str) -> Result<(), ErrorCode> {
-        match kind {
-            resource_type::TOPIC => self.topic(operation, name),
-            resource_type::GROUP => self.group(operation, name),
-            _ => self.cluster(operation),
-        }
+        let (resource, name) = resource_type::for_acls(kind, name);
+        self.check(operation, resource, name)
     }
 
     /// Checks the permissions of a member that sends a heartbeat: Read on its group, and Describe on each subscribed

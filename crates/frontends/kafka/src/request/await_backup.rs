@@ -1,5 +1,6 @@
-//! Says which APIs confirm a change. A fenced broker rejects them by closing the connection, and with `remote.sync.ms=0`
-//! their responses wait for the backup. Produce is not among them: `partitions` does both for it.
+//! Applies the backup's rules to the requests that change the state of a group's or a transaction's coordinator. A fenced
+//! broker closes the connection, and with `remote.sync.ms=0` the response waits for the backup. Only Kafka has these
+//! requests. For all other changes, the services apply the rules.
 
 use std::sync::Arc;
 
@@ -34,13 +35,6 @@ pub(super) fn confirmed(
 
 fn confirms_change(api: ApiKey) -> bool {
     use ApiKey::*;
-    let of_clients = matches!(api, OffsetCommit | TxnOffsetCommit | EndTxn | ShareFetch | ShareAcknowledge);
-    // A restored broker must not give out the same producer id again.
-    let of_clients = of_clients || api == InitProducerId;
-    let of_topics = matches!(api, CreateTopics | CreatePartitions | DeleteTopics | DeleteRecords);
-    let of_groups = matches!(api, DeleteGroups | OffsetDelete | AlterShareGroupOffsets | DeleteShareGroupOffsets);
-    let of_settings = matches!(api, AlterConfigs | IncrementalAlterConfigs | AlterClientQuotas | UpdateFeatures);
-    let of_users = matches!(api, AlterUserScramCredentials | CreateAcls | DeleteAcls);
-    let of_tokens = matches!(api, CreateDelegationToken | RenewDelegationToken | ExpireDelegationToken);
-    of_clients || of_topics || of_groups || of_settings || of_users || of_tokens
+    // InitProducerId is among them because a restored broker must not give out the same id again.
+    matches!(api, OffsetCommit | OffsetDelete | TxnOffsetCommit | EndTxn | InitProducerId)
 }

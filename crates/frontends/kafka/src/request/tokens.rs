@@ -15,11 +15,6 @@ pub(crate) fn code_and_time(changed: Result<i64, ErrorCode>) -> (i16, i64) {
     }
 }
 
-/// Returns the lifetime that a client requests, capped at `max_ms`. Returns `max_ms` if the client specifies none.
-pub(crate) fn lifetime_ms(asked_ms: i64, max_ms: i64) -> i64 {
-    if asked_ms > 0 { asked_ms.min(max_ms) } else { max_ms }
-}
-
 /// Splits a principal into Kafka's type and name.
 pub(crate) fn parts(principal: &str) -> (&str, &str) {
     principal.split_once(':').unwrap_or(("User", principal))

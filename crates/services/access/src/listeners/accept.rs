@@ -1,5 +1,4 @@
-//! The accept loop of all listeners; only the HTTP port has its own. It enforces the limits on connections, and does the
-//! TLS handshake.
+//! The accept loop. It enforces the limits on connections, and does the TLS handshake.
 
 use std::io;
 use std::net::SocketAddr;
@@ -7,25 +6,16 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use rustix::net::sockopt;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::time::sleep;
 use tokio_rustls::server::TlsStream;
 
+use crate::listeners::acceptor::Acceptor;
 use crate::listeners::closed::TOO_MANY_CONNECTIONS;
 use crate::listeners::connections::Counted;
 use crate::listeners::listener::Listener;
 use crate::peer::Peer;
 use crate::service::AccessControl;
-
-/// The backoff after a failed accept, for example if the process has no file descriptors left.
-const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
-
-/// TCP keepalive: a connection whose client has vanished ends after two minutes of silence.
-const KEEPALIVE_IDLE: Duration = Duration::from_secs(60);
-const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(15);
-const KEEPALIVE_PROBES: u32 = 4;
 
 /// A connection that is within the limits. It counts towards them until this value is dropped.
 pub struct Accepted {
@@ -42,9 +32,7 @@ impl AccessControl {
         socket: TcpListener,
         serve: impl Fn(Accepted, TcpStream),
     ) {
-        if let Err(err) = keep_alive(&socket) {
-            tracing::warn!(%err, "TCP keepalive is off, so the connections of vanished clients may stay open");
-        }
+        let socket = Acceptor::new(socket);
         loop {
             let (stream, address) = tokio::select! {
                 biased;
@@ -62,17 +50,8 @@ impl AccessControl {
     }
 
     /// Waits for a connection, and then for its turn under `max.connection.creation.rate`.
-    async fn next_connection(&self, listener: &Listener, socket: &TcpListener) -> (TcpStream, SocketAddr) {
-        let (stream, address) = loop {
-            match socket.accept().await {
-                Ok((stream, address)) if stream.set_nodelay(true).is_ok() => break (stream, address),
-                Ok(_) => tracing::debug!("a client closed its connection immediately"),
-                Err(err) => {
-                    tracing::warn!(%err, "a connection could not be accepted");
-                    sleep(ACCEPT_BACKOFF).await;
-                }
-            }
-        };
+    async fn next_connection(&self, listener: &Listener, socket: &Acceptor) -> (TcpStream, SocketAddr) {
+        let (stream, address) = socket.accept().await;
         listener.accept_rate.wait_for_turn(|| self.limit(listener, |it| it.max_connection_creation_rate)).await;
         self.accept_rate.wait_for_turn(|| self.config().max_connection_creation_rate()).await;
         (stream, address)
@@ -109,14 +88,6 @@ impl AccessControl {
             });
         }
     }
-}
-
-/// Turns TCP keepalive on. Accepted connections inherit it from the listening socket.
-fn keep_alive(socket: &TcpListener) -> io::Result<()> {
-    sockopt::set_socket_keepalive(socket, true)?;
-    sockopt::set_tcp_keepidle(socket, KEEPALIVE_IDLE)?;
-    sockopt::set_tcp_keepintvl(socket, KEEPALIVE_INTERVAL)?;
-    Ok(sockopt::set_tcp_keepcnt(socket, KEEPALIVE_PROBES)?)
 }
 
 impl Accepted {

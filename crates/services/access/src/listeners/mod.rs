@@ -2,7 +2,7 @@
 //!
 //! | module | job |
 //! |---|---|
-//! | `listener`, `accept` | the addresses for clients; the accept loop of all protocols |
+//! | `listener`, `acceptor`, `accept` | the addresses for clients; their sockets; the accept loop of all protocols |
 //! | `connections`, `accept_rate` | limit connections: their number, and the rate of new ones |
 //! | `tls`, `https` | encryption, and the certificates of listeners; the same for the HTTP port |
 //! | `closed` | logs why the broker has closed a connection |
@@ -10,6 +10,7 @@
 
 pub(crate) mod accept;
 pub(crate) mod accept_rate;
+pub(crate) mod acceptor;
 pub(crate) mod closed;
 pub(crate) mod connections;
 pub(crate) mod https;

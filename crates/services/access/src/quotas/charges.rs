@@ -75,7 +75,7 @@ impl<'a> Client<'a> {
         let quotas = &self.access.quotas;
         let now_ms = quotas.now_ms();
         let mut used = quotas.used();
-        (used.rate(quotas.window, now_ms, key).left(quotas.window, now_ms, rate) as usize).max(1)
+        (used.rate(quotas.window, now_ms, key).remaining(quotas.window, now_ms, rate) as usize).max(1)
     }
 
     /// Returns an error while the client is over its quota, and may not lock records. Members of share groups and
@@ -99,7 +99,8 @@ impl<'a> Client<'a> {
 
 /// The quota for the partitions that a request creates and deletes (KIP-599).
 pub struct Mutations<'a> {
-    client: Client<'a>,
+    /// The client.
+    pub client: Client<'a>,
     quota: Option<ClientQuota>,
     /// True if a client over its quota is rejected, false if it only has to wait afterwards.
     is_strict: bool,

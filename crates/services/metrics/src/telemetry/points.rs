@@ -194,8 +194,8 @@ mod tests {
         let node = message(7, &[message(1, b"node"), message(2, &[3 << 3, 12])].concat());
         let named = [attribute("topic", "a"), attribute("b", "two\nlines"), node, double.clone()].concat();
         let metrics = [data(5, "some.rate", &[double, named]), data(7, "some.total", &[int])].concat();
-        let wanted = ["some.rate=2.5", "some.rate{topic=a,b=two\\nlines,node=12}=2.5", "some.total=-7"];
-        assert_eq!(shown(&metrics).unwrap(), wanted);
+        let expected = ["some.rate=2.5", "some.rate{topic=a,b=two\\nlines,node=12}=2.5", "some.total=-7"];
+        assert_eq!(shown(&metrics).unwrap(), expected);
         assert_eq!(shown(&data(9, "a.histogram", &[vec![]])).unwrap(), [""; 0]);
         assert_eq!(shown(b"no metrics"), Err(Malformed));
         assert_eq!(shown(&metrics[..metrics.len() - 1]), Err(Malformed));

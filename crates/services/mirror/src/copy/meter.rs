@@ -99,8 +99,8 @@ impl Meter {
         }
         let (lag, mut state) = (lag(), self.state.lock());
         // The estimate starts at the peak: the lag is unknown at first, and jumps when partitions are added.
-        let kept = if state.samples.iter().all(|sample| sample.lag < lag) { 1 } else { SAMPLES - 1 };
-        let (dropped, copied_bytes) = (state.samples.len().saturating_sub(kept), state.copied_bytes);
+        let retained = if state.samples.iter().all(|sample| sample.lag < lag) { 1 } else { SAMPLES - 1 };
+        let (dropped, copied_bytes) = (state.samples.len().saturating_sub(retained), state.copied_bytes);
         state.samples.drain(..dropped);
         state.samples.push_back(Sample { at, copied_bytes, lag });
     }

@@ -19,7 +19,7 @@ use controller::{MirrorChange, SubmitError, TopicImage};
 use mirror_api::{Definition, Request, Response};
 use model::{ErrorCode, PartitionId};
 use node::Node;
-use security::{Operation, ResourceType};
+use security::Operation;
 
 use crate::calls::{Call, ask};
 use crate::link::Link;
@@ -35,9 +35,7 @@ pub async fn answer(service: &MirrorService, client: access::Client<'_>, body: &
     };
     let is_status = matches!(request, Request::Status { .. });
     let operation = if is_status { Operation::Describe } else { Operation::Alter };
-    if !client.authorize(&service.image(), operation, ResourceType::Cluster, access::CLUSTER) {
-        return Err(ErrorCode::ClusterAuthorizationFailed);
-    }
+    client.require_on_cluster(operation)?;
     let change = request.change();
     let response = try_answer(service, request).await.unwrap_or_else(Response::Failed);
     if let Some(change) = change.filter(|_| !matches!(response, Response::Failed(_) | Response::Lagging(_))) {

@@ -15,6 +15,7 @@ use record::{BatchHeader, Recompression};
 use security::{Operation, ResourceType};
 use shard::{Partition, Shard};
 
+use crate::append::backpressure::DiskTurn;
 use crate::append::rejected::Rejected;
 use crate::append::schemas::NeedsSchema;
 use crate::append::validation::check_batch;
@@ -107,7 +108,7 @@ pub struct Admitted {
 
 impl Partitions {
     /// Checks a batch, and returns the first error.
-    pub fn admit(&self, to: Writable<'_>, write: Write<'_>) -> Result<Admitted, Rejected> {
+    pub fn admit(&self, _: &DiskTurn, to: Writable<'_>, write: Write<'_>) -> Result<Admitted, Rejected> {
         let Writable { client, image, topic, index } = to;
         check_takes_records(topic)?;
         let replica = self.led(image, topic, index)?;

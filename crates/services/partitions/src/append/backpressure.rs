@@ -44,10 +44,22 @@ impl Backpressure {
     }
 }
 
-/// Waits until the disk has caught up, and returns the delay.
-pub async fn wait_for_disk(service: &Partitions) -> Duration {
+/// The proof that a request has waited for the disk.
+pub struct DiskTurn {
+    delay: Duration,
+}
+
+impl DiskTurn {
+    /// Returns the time for which the request has waited.
+    pub fn delay(&self) -> Duration {
+        self.delay
+    }
+}
+
+/// Waits until the disk has caught up.
+pub async fn wait_for_disk(service: &Partitions) -> DiskTurn {
     if !is_disk_behind(service) {
-        return Duration::ZERO;
+        return DiskTurn { delay: Duration::ZERO };
     }
     let begun = Instant::now();
     let caught_up = async {
@@ -60,7 +72,7 @@ pub async fn wait_for_disk(service: &Partitions) -> Duration {
         }
     };
     Box::pin(timeout(MAX_DELAY, caught_up)).await.unwrap_or_default(); // boxed, so that a request's future stays small
-    begun.elapsed()
+    DiskTurn { delay: begun.elapsed() }
 }
 
 fn is_disk_behind(service: &Partitions) -> bool {

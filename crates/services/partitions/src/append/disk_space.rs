@@ -93,7 +93,7 @@ impl DiskSpace {
 
     /// Counts bytes that will be written. If they do not fit, the disk is treated as full until the next measurement.
     fn reserve(&self, bytes: u64) -> bool {
-        let less = |left: u64| left.checked_sub(bytes);
+        let less = |remaining: u64| remaining.checked_sub(bytes);
         let taken = self.left_bytes.fetch_update(Ordering::Relaxed, Ordering::Relaxed, less).is_ok();
         if !taken {
             self.set_full(true);

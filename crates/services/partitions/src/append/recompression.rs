@@ -38,14 +38,14 @@ impl Recompressions {
         let permit = self.at_once.clone().acquire_owned().await.ok(); // the semaphore is never closed
         let done = env.blocking(move || {
             let mut left_bytes = max_bytes;
-            let anew = |(batch, how): &(Bytes, Recompression)| {
+            let recompress = |(batch, how): &(Bytes, Recompression)| {
                 let how = Recompression { max_batch_bytes: how.max_batch_bytes.min(left_bytes), ..*how };
                 let batch = BatchView::new(batch).map_err(RecompressError::from);
                 let done = batch.and_then(|batch| record::recompress(&batch, &how));
                 left_bytes -= done.as_ref().map_or(0, Bytes::len);
                 done.map_err(rejected)
             };
-            batches.iter().map(anew).collect()
+            batches.iter().map(recompress).collect()
         });
         (permit, done.await)
     }

@@ -38,18 +38,18 @@ pub struct Reader {
 impl Partitions {
     /// Returns true if a reader may read a topic. Logs a denial.
     pub fn may_read(&self, reader: &Reader, image: &ClusterImage, topic: &str) -> bool {
-        self.access.authorize(&reader.caller.requester(), image, Operation::Read, ResourceType::Topic, topic)
+        reader.caller.authorize(&self.access, image, Operation::Read, ResourceType::Topic, topic)
     }
 }
 
 /// Returns true if a read may have to wait for the disk.
-pub(crate) fn is_cold(service: &Partitions, wanted: &[PartitionRead], reader: &Reader) -> bool {
+pub(crate) fn is_cold(service: &Partitions, requested: &[PartitionRead], reader: &Reader) -> bool {
     let image = service.image();
-    wanted.iter().any(|wanted| {
-        let replica = find_replica(service, &image, &wanted.key, reader);
+    requested.iter().any(|requested| {
+        let replica = find_replica(service, &image, &requested.key, reader);
         replica.is_ok_and(|Replica { partition, .. }| {
-            partition.log.is_cold(wanted.offset, wanted.max_bytes.min(reader.max_bytes))
-                && !is_remote(service, &partition, wanted.offset)
+            partition.log.is_cold(requested.offset, requested.max_bytes.min(reader.max_bytes))
+                && !is_remote(service, &partition, requested.offset)
         })
     })
 }
@@ -58,19 +58,24 @@ fn is_remote(service: &Partitions, partition: &Partition, offset: i64) -> bool {
     service.bucket.is_some() && partition.log.is_remote(offset)
 }
 
-/// Reads `wanted` in order, until a batch does not fit into the total size limit. The remaining partitions then return
+/// Reads `requested` in order, until a batch does not fit into the total size limit. The remaining partitions then return
 /// no records: filling the last few bytes would cost as many lookups as a full response. `may_wait` is true on a thread
 /// that may block on the disk.
-pub(crate) fn read_all(service: &Partitions, wanted: &[PartitionRead], reader: &Reader, may_wait: bool) -> Vec<Read> {
+pub(crate) fn read_all(
+    service: &Partitions,
+    requested: &[PartitionRead],
+    reader: &Reader,
+    may_wait: bool,
+) -> Vec<Read> {
     let image = service.image();
     let mut bytes_left = reader.max_bytes;
     let mut nothing_yet = true;
-    let read = wanted.iter().map(|wanted| {
-        let max_bytes = wanted.max_bytes.min(bytes_left) as u64;
-        let range = ReadRange { from: wanted.offset, to: i64::MAX, max_bytes, min_one_batch: nothing_yet, may_wait };
-        let read = read_one(service, &image, wanted, &range, reader);
+    let read = requested.iter().map(|requested| {
+        let max_bytes = requested.max_bytes.min(bytes_left) as u64;
+        let range = ReadRange { from: requested.offset, to: i64::MAX, max_bytes, min_one_batch: nothing_yet, may_wait };
+        let read = read_one(service, &image, requested, &range, reader);
         // The response is full if a batch was omitted because of the total limit, and not just the partition's limit.
-        let is_full = read.is_cut && wanted.max_bytes >= bytes_left;
+        let is_full = read.is_cut && requested.max_bytes >= bytes_left;
         bytes_left = if is_full { 0 } else { bytes_left.saturating_sub(read.bytes()) };
         nothing_yet &= read.records.is_empty();
         read
@@ -81,15 +86,15 @@ pub(crate) fn read_all(service: &Partitions, wanted: &[PartitionRead], reader: &
 fn read_one(
     service: &Partitions,
     image: &ClusterImage,
-    wanted: &PartitionRead,
+    requested: &PartitionRead,
     range: &ReadRange,
     reader: &Reader,
 ) -> Read {
-    let replica = match find_replica(service, image, &wanted.key, reader) {
+    let replica = match find_replica(service, image, &requested.key, reader) {
         Ok(replica) => replica,
         Err(error) => return Read::failed(error),
     };
-    if let Err(error) = check_epoch(wanted.current_leader_epoch, replica.leader_epoch) {
+    if let Err(error) = check_epoch(requested.current_leader_epoch, replica.leader_epoch) {
         return Read::failed(error);
     }
     let log = &replica.partition.log;
@@ -102,23 +107,23 @@ fn read_one(
     if let Nearness::Rack(rack, listener) = &reader.nearness
         && replica.leads
     {
-        read.preferred = service.preferred_replica(image, &replica, wanted.offset, (rack, listener));
+        read.preferred = service.preferred_replica(image, &replica, requested.offset, (rack, listener));
     }
-    read.is_ahead = !replica.leads && wanted.offset > read.high_watermark;
+    read.is_ahead = !replica.leads && requested.offset > read.high_watermark;
     if read.preferred.is_some() {
         return read;
     }
     if !read.is_ahead {
-        read.diverging = match diverging(&replica, wanted) {
+        read.diverging = match diverging(&replica, requested) {
             Ok(diverging) => diverging,
             Err(error) => return Read::failed(error),
         };
     }
     if read.diverging.is_none() && !read.is_ahead {
         let partition = &replica.partition;
-        let fetched = if is_remote(service, partition, wanted.offset) {
-            let max_bytes = wanted.max_bytes.min(reader.max_bytes) as u64;
-            let request = RemoteRequest { offset: wanted.offset, max_bytes, only_committed: reader.only_committed };
+        let fetched = if is_remote(service, partition, requested.offset) {
+            let max_bytes = requested.max_bytes.min(reader.max_bytes) as u64;
+            let request = RemoteRequest { offset: requested.offset, max_bytes, only_committed: reader.only_committed };
             service.remote_reads.poll(&*service.env.executor, (reader.connection, partition), request, range, || {})
         } else {
             Some(fetch(partition, range, reader.only_committed))
@@ -126,7 +131,7 @@ fn read_one(
         match fetched {
             None => read.is_pending = true,
             Some(Ok(Committed { fetched, last_stable, aborted })) => {
-                service.failed_reads.remove(partition.id, wanted.offset);
+                service.failed_reads.remove(partition.id, requested.offset);
                 (read.records, read.is_cut) = (fetched.chunks, fetched.is_cut);
                 // The log may have grown since. The high watermark must not be below the end of the records sent.
                 read.high_watermark = log.log_end();
@@ -134,7 +139,7 @@ fn read_one(
                 read.aborted = aborted;
             }
             Some(Err(LogError::OffsetOutOfRange { .. })) => return Read::failed(ErrorCode::OffsetOutOfRange),
-            Some(Err(err)) => read.error = Some(service.report_failed_read(partition, wanted.offset, &err)),
+            Some(Err(err)) => read.error = Some(service.report_failed_read(partition, requested.offset, &err)),
         }
     }
     read.partition = Some(replica.partition);
@@ -168,10 +173,10 @@ pub fn check_epoch(believed: i32, current: i32) -> Result<(), ErrorCode> {
 
 /// Returns the end of the client's last epoch in this log, if the client's log continues beyond it (KIP-595). Fails
 /// with `OFFSET_OUT_OF_RANGE` if this log does not know the epoch.
-fn diverging(replica: &Replica<'_>, wanted: &PartitionRead) -> Result<Option<(i32, i64)>, ErrorCode> {
-    if wanted.last_fetched_epoch < 0 {
+fn diverging(replica: &Replica<'_>, requested: &PartitionRead) -> Result<Option<(i32, i64)>, ErrorCode> {
+    if requested.last_fetched_epoch < 0 {
         return Ok(None);
     }
-    let (epoch, end) = replica.end_of_epoch(wanted.last_fetched_epoch).ok_or(ErrorCode::OffsetOutOfRange)?;
-    Ok((epoch < wanted.last_fetched_epoch || end < wanted.offset).then_some((epoch, end)))
+    let (epoch, end) = replica.end_of_epoch(requested.last_fetched_epoch).ok_or(ErrorCode::OffsetOutOfRange)?;
+    Ok((epoch < requested.last_fetched_epoch || end < requested.offset).then_some((epoch, end)))
 }

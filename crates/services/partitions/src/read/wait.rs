@@ -16,12 +16,12 @@ use crate::service::Partitions;
 /// has no records yet, and is waiting for tiered storage, waits at least `remote.fetch.max.wait.ms`.
 pub async fn read_enough(
     service: &Arc<Partitions>,
-    wanted: &Arc<[PartitionRead]>,
+    requested: &Arc<[PartitionRead]>,
     reader: &Reader,
     min_bytes: usize,
     deadline: Instant,
 ) -> Vec<Read> {
-    let mut read = read_once(service, wanted, reader).await;
+    let mut read = read_once(service, requested, reader).await;
     if !is_enough(&read, min_bytes) && (Instant::now() < deadline || is_pending(&read)) {
         let partitions: Vec<Arc<Partition>> = read.iter().filter_map(|read| read.partition.clone()).collect();
         let wait = Wait::on(partitions);
@@ -29,7 +29,7 @@ pub async fn read_enough(
         // A record that was appended after the first read and before the wait began wakes nobody, so read again.
         loop {
             let finished = is_pending(&read).then(|| Box::pin(service.remote_reads.finished()));
-            read = read_once(service, wanted, reader).await;
+            read = read_once(service, requested, reader).await;
             if is_enough(&read, min_bytes) {
                 break;
             }
@@ -55,11 +55,11 @@ pub async fn read_enough(
 }
 
 /// Reads on this thread if all records are in memory, and otherwise on a thread for blocking work.
-pub async fn read_once(service: &Arc<Partitions>, wanted: &Arc<[PartitionRead]>, reader: &Reader) -> Vec<Read> {
-    if !is_cold(service, wanted, reader) {
-        return read_all(service, wanted, reader, false);
+pub async fn read_once(service: &Arc<Partitions>, requested: &Arc<[PartitionRead]>, reader: &Reader) -> Vec<Read> {
+    if !is_cold(service, requested, reader) {
+        return read_all(service, requested, reader, false);
     }
-    let (at, cold, reader) = (service.clone(), wanted.clone(), reader.clone());
+    let (at, cold, reader) = (service.clone(), requested.clone(), reader.clone());
     service.env.blocking(move || read_all(&at, &cold, &reader, true)).await
 }
 

@@ -11,10 +11,10 @@ use std::sync::atomic::Ordering;
 
 use controller::TopicImage;
 use futures::future::join_all;
+use model::Verdict;
 use model::{ErrorCode, PartitionId};
 use shard::entry;
 use shard::entry::{AdvanceStart, LogStart};
-use share::Verdict;
 use tokio::time::Instant;
 
 use crate::lanes::deliveries::Delivery;
@@ -65,7 +65,7 @@ impl Queues {
 
     /// Removes all references from the lanes of a queue whose share group was moved. Otherwise a later commit would
     /// acknowledge records that must be delivered again.
-    pub async fn clear_lanes(self: &Arc<Self>, queue: &TopicImage) {
+    pub(crate) async fn clear_lanes(self: &Arc<Self>, queue: &TopicImage) {
         let cleared = queue.ids().map(async |lane| self.send_order(self.leader_at(lane)?, Order::Clear { lane }).await);
         if let Some(error) = join_all(cleared).await.into_iter().find_map(Result::err) {
             tracing::warn!(

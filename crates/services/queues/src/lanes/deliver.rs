@@ -7,10 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use model::Verdict;
 use model::{ErrorCode, PartitionId};
 use node::PartitionBatch;
 use record::{BatchBuilder, Header};
-use share::Verdict;
 use tokio::time::Instant;
 
 use crate::lanes::lane::Lane;

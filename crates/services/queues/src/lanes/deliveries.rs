@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use log::{LogError, ReadRange};
 use model::ErrorCode;
+use model::Verdict;
 use record::{BatchView, MAX_DECOMPRESSED_BATCH_BYTES, Records};
-use share::Verdict;
 
 use crate::lanes::lane::Lane;
 use crate::lanes::reference::{ClientTag, Reference};
@@ -45,7 +45,7 @@ impl Lane {
     /// Reads the references in a range of lane offsets. Omits records that were released before the consumer got later
     /// ones, because a commit of a later offset must not acknowledge them.
     pub(super) async fn deliveries(&self, service: &Queues, from: i64, to: i64) -> Result<Vec<Delivery>, ErrorCode> {
-        let mut kept: Vec<Delivery> = Vec::new();
+        let mut retained: Vec<Delivery> = Vec::new();
         let mut next = from;
         while next < to {
             // Retention may delete the oldest references at any time.
@@ -74,10 +74,10 @@ impl Lane {
                     // offset were released.
                     let position = record.key.and_then(|key| Some(i64::from_be_bytes(key.try_into().ok()?)));
                     if let Some(position) = position {
-                        kept.truncate(kept.partition_point(|delivery| delivery.offset < position));
+                        retained.truncate(retained.partition_point(|delivery| delivery.offset < position));
                     }
                     if let Some(reference) = record.value.and_then(Reference::decode) {
-                        kept.push(Delivery { offset: record.offset, reference, client });
+                        retained.push(Delivery { offset: record.offset, reference, client });
                     }
                 }
             }
@@ -85,6 +85,6 @@ impl Lane {
                 return Err(ErrorCode::UnknownServerError); // nothing may count as done that was not read
             }
         }
-        Ok(kept)
+        Ok(retained)
     }
 }

@@ -43,16 +43,16 @@ enum Part {
 
 impl Queues {
     /// Returns true if a fetch request is about a queue.
-    pub fn reads_queue(&self, wanted: &[PartitionRead], reader: &Reader) -> bool {
+    pub fn reads_queue(&self, requested: &[PartitionRead], reader: &Reader) -> bool {
         let image = self.image();
-        self.lanes.exist(&image) && wanted.iter().any(|wanted| queue_of(&image, wanted, reader).is_some())
+        self.lanes.exist(&image) && requested.iter().any(|requested| queue_of(&image, requested, reader).is_some())
     }
 
     /// Reads until there are records, an error occurs, or the deadline is reached. Any records of a queue in the result
     /// are already locked for the client, so the response must contain them.
     pub async fn read_queue(
         self: &Arc<Self>,
-        wanted: &Arc<[PartitionRead]>,
+        requested: &Arc<[PartitionRead]>,
         reader: &Reader,
         consumer: LaneConsumer<'_>,
         deadline: Instant,
@@ -64,20 +64,20 @@ impl Queues {
         }
         loop {
             if reader.disconnected.is_requested() {
-                return wanted.iter().map(|_| Read::default()).collect(); // nobody would get the records
+                return requested.iter().map(|_| Read::default()).collect(); // nobody would get the records
             }
-            let parts = self.parts(wanted, reader, viewer);
+            let parts = self.parts(requested, reader, viewer);
             let mut limits = self.limits(&parts, consumer.client);
-            let mut read = Vec::with_capacity(wanted.len());
-            for (part, wanted) in parts.iter().zip(&**wanted) {
+            let mut read = Vec::with_capacity(requested.len());
+            for (part, requested) in parts.iter().zip(&**requested) {
                 read.push(match part {
                     Part::Lane(Ok(lane)) => {
                         let limit = limits.get_mut(&lane.partition.id.topic).expect("there is one for each queue");
-                        self.read_lane(lane, wanted, limit).await
+                        self.read_lane(lane, requested, limit).await
                     }
                     Part::Lane(Err(error)) => Read::failed(*error),
                     Part::Plain => {
-                        let plain: Arc<[PartitionRead]> = Arc::new([wanted.clone()]);
+                        let plain: Arc<[PartitionRead]> = Arc::new([requested.clone()]);
                         read_once(&self.partitions, &plain, reader).await.swap_remove(0)
                     }
                 });
@@ -97,9 +97,9 @@ impl Queues {
         }
     }
 
-    fn parts(&self, wanted: &[PartitionRead], reader: &Reader, viewer: Option<Viewer>) -> Vec<Part> {
+    fn parts(&self, requested: &[PartitionRead], reader: &Reader, viewer: Option<Viewer>) -> Vec<Part> {
         let image = self.image();
-        let part = |wanted: &PartitionRead| match queue_of(&image, wanted, reader) {
+        let part = |requested: &PartitionRead| match queue_of(&image, requested, reader) {
             // Java consumers throw this error from `poll`. After an empty response, a viewer would keep polling.
             Some(_) if viewer.is_some() => Part::Lane(Err(ErrorCode::TopicAuthorizationFailed)),
             Some(topic) => {
@@ -108,11 +108,11 @@ impl Queues {
                 if !names.iter().all(|name| self.partitions.may_read(reader, &image, name)) {
                     return Part::Lane(Err(ErrorCode::TopicAuthorizationFailed));
                 }
-                Part::Lane(self.lane(PartitionId { topic: topic.id, index: wanted.key.partition }))
+                Part::Lane(self.lane(PartitionId { topic: topic.id, index: requested.key.partition }))
             }
             None => Part::Plain,
         };
-        wanted.iter().map(part).collect()
+        requested.iter().map(part).collect()
     }
 
     /// Returns the consumer's prefetch limit for each queue in the request.
@@ -126,8 +126,8 @@ impl Queues {
         limits
     }
 
-    async fn read_lane(self: &Arc<Self>, lane: &Lane, wanted: &PartitionRead, limit: &mut PrefetchLimit) -> Read {
-        let batch = match lane.deliver(self, wanted.offset, limit).await {
+    async fn read_lane(self: &Arc<Self>, lane: &Lane, requested: &PartitionRead, limit: &mut PrefetchLimit) -> Read {
+        let batch = match lane.deliver(self, requested.offset, limit).await {
             Ok(batch) => batch,
             Err(error) => return Read::failed(error),
         };
@@ -169,7 +169,7 @@ impl Queues {
 }
 
 /// Returns the queue that a partition belongs to.
-fn queue_of<'a>(image: &'a ClusterImage, wanted: &PartitionRead, reader: &Reader) -> Option<&'a Arc<TopicImage>> {
-    let topic = if reader.by_id { image.topic_by_id(wanted.key.id) } else { image.topic(&wanted.key.name) };
+fn queue_of<'a>(image: &'a ClusterImage, requested: &PartitionRead, reader: &Reader) -> Option<&'a Arc<TopicImage>> {
+    let topic = if reader.by_id { image.topic_by_id(requested.key.id) } else { image.topic(&requested.key.name) };
     topic.filter(|topic| is_queue(topic))
 }

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{join_all, select_all};
+use model::Verdict;
 use model::{BrokerId, ErrorCode, PartitionId};
 use node::{ByLeader, Outcome, PeerRequest, kinds, source_of};
 use peer::BoxFuture;
 use serde::{Deserialize, Serialize};
 use shard::Wait;
-use share::Verdict;
 use tokio::time::{Instant, timeout_at};
 
 use crate::lanes::reference::{ClientTag, Reference};

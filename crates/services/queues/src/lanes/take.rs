@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use model::Verdict;
 use model::{ErrorCode, PartitionId};
 use record::{BatchError, BatchView, Header, MAX_DECOMPRESSED_BATCH_BYTES, Records};
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
-use share::Verdict;
 use tokio::time::Instant;
 
 use crate::lanes::reference::Reference;
@@ -73,7 +73,8 @@ impl Queues {
         worker: Worker,
     ) -> Result<Vec<Message>, ErrorCode> {
         let settings = self.shares.settings_of(self, &member.group);
-        let wanted = ShareFetch {
+        let fetch = ShareFetch {
+            min_bytes: 0,
             partitions,
             max_bytes: TAKE_BYTES,
             max_records: i64::try_from(max_records).unwrap_or(i64::MAX),
@@ -87,7 +88,7 @@ impl Queues {
             let mut messages = Vec::new();
             let mut last_error = Ok(());
             let mut has_gaps = false;
-            for (partition, taken) in self.share_fetch(&member, &settings, &wanted).await {
+            for (partition, taken) in self.share_fetch(&member, &settings, &fetch).await {
                 let taken = match taken {
                     Ok(taken) => taken,
                     Err(reason) => {

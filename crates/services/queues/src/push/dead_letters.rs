@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use amqp_routing::QueueDefinition;
+use amqp_routing::{QueueDefinition, route_dead_letter};
 use push_queue::{DeadLetter, Message, Notice, QueueError, QueueId};
 use tokio::sync::mpsc;
 use tokio::time::sleep;
@@ -62,7 +62,7 @@ pub(super) async fn forward(
         (attempt, failed.bytes, failed.retry_ms) = (std::mem::take(&mut failed.letters), 0, None);
     }
     for letter in letters {
-        let copies = (service.push.route_dead_letter)(image.topology(), &queue, &letter, now_ms);
+        let copies = route_dead_letter(image.topology(), &queue, &letter, now_ms);
         attempt.push((letter, copies));
     }
     let error = publish(&service, &mut attempt).await;
@@ -106,7 +106,7 @@ async fn publish(service: &Queues, letters: &mut [Unstored]) -> Option<QueueErro
     let (inbox, mut notices) = mpsc::unbounded_channel();
     let mut errors = Vec::new();
     for (queue, message) in letters.iter().flat_map(|(_, copies)| copies) {
-        service.push.client.publish(*queue, message.clone(), &inbox, errors.len() as u64);
+        service.push.gateway.publish(*queue, message.clone(), &inbox, errors.len() as u64);
         errors.push(Some(QueueError::Unavailable));
     }
     drop(inbox); // the channel closes with the last result

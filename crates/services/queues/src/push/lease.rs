@@ -2,7 +2,7 @@
 //!
 //! A change of the bindings waits only for brokers that are not gone. So a broker that wakes up from a long pause may
 //! have old bindings, and its connections may already have new messages to route. A timer can't close them in time,
-//! because their tasks may run first. So each connection checks the lease after it has read its input.
+//! because their tasks may run first. So each operation of a connection checks the lease.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -20,7 +20,7 @@ pub(super) struct Lease {
 
 /// The epoch of the lease in which a connection was opened.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub struct LeaseEpoch(u64);
+pub(crate) struct LeaseEpoch(u64);
 
 impl Lease {
     pub(super) fn new() -> Self {

@@ -5,7 +5,6 @@
 //!
 //! | module | job |
 //! |---|---|
-//! | `definitions` | creates queues, and changes exchanges and bindings for a client |
 //! | `tasks`, `owner` | starts the task of a queue; that task |
 //! | `log`, `progress` | a durable queue's messages; its progress in `__share_group_state` |
 //! | `meter` | the figures and rates of a queue |
@@ -14,11 +13,10 @@
 //! | `lease` | detects that this broker was paused for so long that the others may have given up on it |
 //! | `presence` | decides which brokers are gone, and whether this one is isolated |
 //! | `supervisor` | starts and ends the tasks of queues, and deletes abandoned queues |
-//! | `relay` | lets AMQP clients consume the queues for Kafka clients |
+//! | `relay` | pushes the records of a share group |
 //! | `share_view` | shows a queue to the tools for share groups |
 
 pub(crate) mod dead_letters;
-pub(crate) mod definitions;
 pub(crate) mod lease;
 pub(crate) mod log;
 pub(crate) mod meter;
@@ -37,12 +35,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use amqp_routing::{QueueDefinition, Topology};
 use controller::{ClusterImage, TopicImage};
 use meter::Meter;
 use model::{BrokerId, Mutex, RwLock, TopicId};
 use node::{Env, source_of};
-use push_queue::{Client, Command, DeadLetter, Message, QueueId, Transport};
+use push_queue::{Command, Gateway, QueueId, Transport};
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::{Instant, timeout};
 
@@ -53,20 +50,16 @@ use crate::push::streams::Streams;
 /// progress.
 const STOP_TIMEOUT: Duration = Duration::from_millis(200);
 
-/// Returns the copies of a queue's dead letter at a time in milliseconds, each with its target queue. The front end decides,
-/// because a dead letter's history is in the format of its protocol.
-pub type RouteDeadLetter = fn(&Topology, &QueueDefinition, &DeadLetter, i64) -> Vec<(QueueId, Message)>;
-
 /// The push queues of a broker.
 pub struct PushQueues {
-    /// The interface for clients of this broker.
-    pub client: Client,
+    /// The side of all queues that serves this broker's clients.
+    pub(crate) gateway: Gateway,
     /// A random number that identifies this process.
     pub(crate) process: u64,
     /// The numbers of the open connections, which may own exclusive queues.
-    pub connections: watch::Sender<BTreeSet<u64>>,
+    pub(crate) connections: watch::Sender<BTreeSet<u64>>,
     /// The reason why this broker serves no connections now.
-    pub unavailable: watch::Sender<Option<Unavailable>>,
+    pub(crate) unavailable: watch::Sender<Option<Unavailable>>,
     /// False if this broker may have missed changes of the cluster image.
     is_current: AtomicBool,
     owned: RwLock<BTreeMap<QueueId, Arc<Owned>>>,
@@ -79,15 +72,16 @@ pub struct PushQueues {
     /// The last time at which this broker did not reach a majority.
     cut_off_at: Mutex<Instant>,
     lease: Lease,
-    route_dead_letter: RouteDeadLetter,
 }
 
 /// The reason why a broker serves no connections.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unavailable {
     /// The broker does not reach a majority, or the others may have given up on it.
+    #[error("this broker can't reach a majority of its cluster; connect to another broker")]
     Isolated,
     /// The broker stops.
+    #[error("broker forced connection closure with reason 'shutdown'")]
     Stopping,
 }
 
@@ -101,10 +95,10 @@ struct Owned {
 }
 
 impl PushQueues {
-    pub(crate) fn new(transport: Box<dyn Transport>, route_dead_letter: RouteDeadLetter, env: &Env) -> Self {
+    pub(crate) fn new(transport: Box<dyn Transport>, env: &Env) -> Self {
         let process = env.random.number();
         PushQueues {
-            client: Client::new(transport, process),
+            gateway: Gateway::new(transport, process),
             process,
             connections: watch::Sender::default(),
             unavailable: watch::Sender::new(None),
@@ -116,22 +110,26 @@ impl PushQueues {
             streams: Streams::default(),
             cut_off_at: Mutex::new(Instant::now()),
             lease: Lease::new(),
-            route_dead_letter,
         }
     }
 
     /// Registers a connection, and returns its number.
-    pub fn add_connection(&self) -> u64 {
-        let number = self.client.unique_number();
+    pub(crate) fn add_connection(&self) -> u64 {
+        let number = self.gateway.unique_number();
         self.connections.send_if_modified(|connections| connections.insert(number));
         self.wake_supervisor.notify_one();
         number
     }
 
     /// Removes a connection. With `has_queues`, the supervisor looks for exclusive queues that it has left behind.
-    pub fn remove_connection(&self, number: u64, has_queues: bool) {
+    pub(crate) fn remove_connection(&self, number: u64, has_queues: bool) {
         self.connections.send_if_modified(|connections| connections.remove(&number));
         self.needs_scan.fetch_or(has_queues, Ordering::Relaxed);
+    }
+
+    /// Returns the number of open connections.
+    pub fn connection_count(&self) -> usize {
+        self.connections.borrow().len()
     }
 
     /// Returns the figures of the open queues: all, or only one.
@@ -147,7 +145,7 @@ impl PushQueues {
     }
 
     pub(crate) fn object_counts(&self) -> [(&'static str, usize); 2] {
-        [("owned queues", self.owned.read().len()), ("queue links", self.client.queues().len())]
+        [("owned queues", self.owned.read().len()), ("queue links", self.gateway.queues().len())]
     }
 
     /// Closes the connections, and stores the progress of all queues.
@@ -184,7 +182,7 @@ const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 const RELAY_BIT: u64 = 1 << 63;
 
 /// Returns the id under which clients use the queue with this topic.
-pub fn relay_id(topic: TopicId) -> QueueId {
+pub(crate) fn relay_id(topic: TopicId) -> QueueId {
     QueueId(topic.0.as_u64_pair().1 | RELAY_BIT)
 }
 

@@ -6,8 +6,9 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use amqp_routing::{Change, ChangeError};
 use bytes::Bytes;
-use controller::SubmitError;
+use controller::{SubmitError, TopicSpec};
 use futures::future::join_all;
 use model::{BrokerId, RaftGroupId};
 use node::kinds;
@@ -56,35 +57,43 @@ impl Queues {
             2 * voters.iter().filter(|voter| self.reached_within(ISOLATED_AFTER, voter.broker())).count()
                 <= voters.len()
         };
-        let wanted = is_isolated.then_some(Unavailable::Isolated);
+        let reason = is_isolated.then_some(Unavailable::Isolated);
         push.unavailable.send_if_modified(|current| {
-            *current != Some(Unavailable::Stopping) && std::mem::replace(current, wanted) != wanted
+            *current != Some(Unavailable::Stopping) && std::mem::replace(current, reason) != reason
         });
     }
 
     /// After a long pause, this broker may have missed changes, and the silence of the others means nothing.
     fn renew_lease(&self) {
-        // Without queues and without AMQP the supervisor sleeps, which is no pause.
-        let is_in_use = self.config().amqp().is_some() || self.image().topology().queues().next().is_some();
-        if self.links.peers().is_none() || !is_in_use {
-            return;
+        if !self.watches_cluster() {
+            return; // the supervisor may sleep, which is no pause
         }
         self.push.lease.renew(ISOLATED_AFTER, || {
             *self.push.cut_off_at.lock() = Instant::now();
             self.push.is_current.store(false, Ordering::Relaxed);
+            self.push.unavailable.send_modify(|_| {}); // makes connections check their lease
         });
+    }
+
+    /// Returns true if this broker has to notice a pause or a lost majority, because it may serve queues in a cluster.
+    pub(super) fn watches_cluster(&self) -> bool {
+        self.links.peers().is_some() && (self.config().amqp().is_some() || self.uses_push_queues())
+    }
+
+    pub(super) fn uses_push_queues(&self) -> bool {
+        self.image().topology().queues().next().is_some() || !self.push.connections.borrow().is_empty()
     }
 
     /// Returns an error if the others may have given up on this broker since a connection was opened. The connection must
     /// then end, without routing another message.
-    pub fn check_lease(&self, opened: LeaseEpoch) -> Result<(), Unavailable> {
+    pub(crate) fn check_lease(&self, opened: LeaseEpoch) -> Result<(), Unavailable> {
         let is_valid = self.links.peers().is_none() || self.push.lease.has_held(opened, ISOLATED_AFTER);
         if is_valid { Ok(()) } else { Err(Unavailable::Isolated) }
     }
 
     /// Brings the definitions up to date after a start, a pause or a loss of contact, so that no message is routed by old
     /// ones. They stay up to date while the lease holds.
-    pub async fn refresh_topology(&self) -> Result<LeaseEpoch, SubmitError> {
+    pub(crate) async fn refresh_topology(&self) -> Result<LeaseEpoch, SubmitError> {
         self.renew_lease();
         let epoch = self.push.lease.epoch();
         if !self.push.is_current.load(Ordering::Relaxed) {
@@ -95,8 +104,19 @@ impl Queues {
         Ok(epoch)
     }
 
+    /// Applies a change of the definitions, and returns when all live brokers know it.
+    pub(crate) async fn apply_change(
+        &self,
+        change: Change,
+        topic: Option<TopicSpec>,
+    ) -> Result<Result<(), ChangeError>, SubmitError> {
+        let result = self.controller.change_topology(change, topic).await?;
+        self.spread_to_present().await;
+        Ok(result)
+    }
+
     /// Waits until all brokers that may have connections have this broker's cluster image.
-    pub async fn spread_to_present(&self) {
+    pub(crate) async fn spread_to_present(&self) {
         let version = Bytes::copy_from_slice(&self.image().version().to_le_bytes());
         let version = &version;
         let spread = |id: BrokerId| async move {

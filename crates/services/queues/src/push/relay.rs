@@ -10,9 +10,9 @@ use std::time::Duration;
 
 use controller::TopicImage;
 use futures::future::join_all;
+use model::Verdict;
 use node::source_of;
 use push_queue::{Command, Consumer, ConsumerId, Delivery, Envelope, Event, QueueError, QueueId, Reply, Request};
-use share::Verdict;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{Instant, sleep};
 
@@ -105,12 +105,6 @@ impl Relay {
             Command::Attach { consumers, held } => self.attach(session, consumers, held.into_iter().collect()),
             _ if session != self.session => {}
             Command::Settle { id, offsets, verdict } => {
-                let verdict = match verdict {
-                    push_queue::Verdict::Accept => Verdict::Accept,
-                    push_queue::Verdict::Reject => Verdict::Reject,
-                    push_queue::Verdict::Release => Verdict::Release,
-                    push_queue::Verdict::Undelivered => Verdict::Undelivered,
-                };
                 offsets.into_iter().for_each(|offset| self.settle(offset, verdict));
                 self.last_settlement = Some(id);
             }
@@ -149,7 +143,7 @@ impl Relay {
             Request::Unsubscribe(consumer) => drop(self.members.remove(&consumer)),
             Request::Take => {
                 reply.ready = self.count().await?;
-                let member = ConsumerId(self.service.push.client.unique_number());
+                let member = ConsumerId(self.service.push.gateway.unique_number());
                 reply.delivery = self.take(member, 1, &Worker::default()).await?.pop();
                 reply.ready = reply.ready.saturating_sub(reply.delivery.is_some().into());
             }

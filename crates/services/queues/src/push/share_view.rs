@@ -24,7 +24,7 @@ pub(crate) struct OwnedShare {
 
 impl Queues {
     /// Returns the queue whose progress is stored under this group's name, with its partition.
-    pub fn queue_of_group(&self, group: &str) -> Option<(QueueId, PartitionId)> {
+    pub(crate) fn queue_of_group(&self, group: &str) -> Option<(QueueId, PartitionId)> {
         let topic = group.strip_prefix(AMQP_GROUP_PREFIX)?;
         let image = self.image();
         let queue = image.topology().queue_of_topic(image.topic(topic)?.id)?;
@@ -43,9 +43,9 @@ impl Queues {
     }
 
     /// Makes a queue continue at an offset, and returns when that is durable.
-    pub async fn seek_queue(&self, queue: QueueId, offset: i64) -> Result<(), ErrorCode> {
+    pub(crate) async fn seek_queue(&self, queue: QueueId, offset: i64) -> Result<(), ErrorCode> {
         let (inbox, _notices) = mpsc::unbounded_channel();
-        let replies = [Request::Seek(offset), Request::Flush].map(|it| self.push.client.request(queue, it, &inbox));
+        let replies = [Request::Seek(offset), Request::Flush].map(|it| self.push.gateway.request(queue, it, &inbox));
         for reply in replies {
             reply.await.map_err(|error| match error {
                 QueueError::Deleted => ErrorCode::UnknownTopicOrPartition,

@@ -34,7 +34,7 @@ pub async fn supervise_queues(service: Arc<Queues>) {
     let mut presences = BTreeMap::new();
     let mut deletion: Option<BoxFuture<'_, Result<(), SubmitError>>> = None;
     loop {
-        let has_queues = images.borrow_and_update().topology().queues().next().is_some();
+        images.mark_unchanged();
         service.check_isolation();
         let has_lost_broker = service.check_presences(&mut presences);
         let leadership = service.leadership_of_queues();
@@ -46,9 +46,8 @@ pub async fn supervise_queues(service: Arc<Queues>) {
                 Some(_) => push.needs_scan.store(true, Ordering::Relaxed),
             }
         }
-        push.client.tick();
-        let may_be_isolated = service.links.peers().is_some() && service.config().amqp().is_some();
-        let is_in_use = has_queues || may_be_isolated || !push.connections.borrow().is_empty();
+        push.gateway.tick();
+        let is_in_use = service.uses_push_queues() || service.watches_cluster();
         let mut pause = std::pin::pin!(sleep(INTERVAL));
         loop {
             tokio::select! {
@@ -85,7 +84,7 @@ impl Queues {
             }
         }
         image.topology().queues().for_each(|queue| drop(self.owned_queue(queue.id)));
-        self.push.client.forget_deleted();
+        self.push.gateway.forget_deleted();
     }
 
     /// Ends the sessions with brokers that are gone or have restarted. Returns true if there was one.
@@ -112,7 +111,7 @@ impl Queues {
 
     fn lose(&self, id: BrokerId) {
         self.push.streams.clear(id);
-        self.push.client.lose_owner(id);
+        self.push.gateway.lose_owner(id);
         self.push.owned.read().values().for_each(|owned| drop(owned.mailbox.send(Input::Lose(id))));
     }
 

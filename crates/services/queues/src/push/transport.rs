@@ -6,7 +6,6 @@
 use std::sync::{Arc, Weak};
 
 use amqp_routing::Storage;
-use backup_sync::Unconfirmed;
 use model::BrokerId;
 use node::{PeerRequest, encode, kinds};
 use peer::BoxFuture;
@@ -62,8 +61,8 @@ impl Queues {
                 let input = Input::Command(from, session, command);
                 return self.owned_queue(queue).is_some_and(|owned| owned.mailbox.send(input).is_ok());
             }
-            Envelope::Event(queue, session, event) => self.push.client.receive(from, queue, session, event),
-            Envelope::Direct(address, message) => self.push.client.receive_direct(address, message),
+            Envelope::Event(queue, session, event) => self.push.gateway.receive(from, queue, session, event),
+            Envelope::Direct(address, message) => self.push.gateway.receive_direct(address, message),
         }
         true
     }
@@ -96,9 +95,9 @@ impl PeerRequest for Envelopes {
     }
 }
 
-/// The broker, as its [`push_queue::Client`] sees it.
+/// The broker, as its [`push_queue::Gateway`] sees it.
 pub(crate) struct BrokerTransport {
-    /// Weak, because the broker owns the client.
+    /// Weak, because the broker owns the gateway.
     service: Weak<Queues>,
     started: Instant,
 }
@@ -130,20 +129,7 @@ impl Transport for BrokerTransport {
         self.service.upgrade().is_some_and(|service| service.send_envelope(to, envelope))
     }
 
-    fn check_change(&self) -> Result<(), QueueError> {
-        self.service.upgrade().ok_or(QueueError::Unavailable)?.backups.check_fence().map_err(not_stored)
-    }
-
-    fn confirm_change(&self) -> BoxFuture<Result<(), QueueError>> {
-        let service = self.service.upgrade();
-        Box::pin(async move { service.ok_or(QueueError::Unavailable)?.backups.confirm().await.map_err(not_stored) })
-    }
-
     fn steady_ms(&self) -> i64 {
         i64::try_from(self.started.elapsed().as_millis()).unwrap_or(i64::MAX)
     }
-}
-
-fn not_stored(reason: Unconfirmed) -> QueueError {
-    QueueError::NotStored(reason.to_string())
 }

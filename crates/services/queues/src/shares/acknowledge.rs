@@ -28,7 +28,7 @@ pub fn acknowledged(first: i64, last: i64, types: &[i8], may_renew: bool) -> Res
 
 impl Queues {
     /// Acknowledges records, and returns the result of each partition.
-    pub async fn acknowledge(
+    pub(crate) async fn acknowledge(
         self: &Arc<Self>,
         member: &Member,
         settings: &ShareSettings,

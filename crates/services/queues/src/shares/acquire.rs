@@ -186,7 +186,7 @@ impl SharePartition {
     ) -> Result<Taken, LogError> {
         let mut taken = Taken::default();
         // Keep reading until the member has acquired something. A read may find only aborted records, for example.
-        while to.left > 0 && taken.acquired.is_empty() {
+        while to.remaining > 0 && taken.acquired.is_empty() {
             let Some(from) = records.next(to.now, &to.limits) else { break };
             let (chunks, aborted) = self.read(from, max_bytes, only_committed)?;
             if chunks.is_empty() {
@@ -216,7 +216,7 @@ impl SharePartition {
         let mut batches: BTreeMap<i64, Bytes> = BTreeMap::new();
         let mut acquired = Vec::new();
         let mut bytes = 0;
-        for offset in records.choose(settings.order, usize::try_from(to.left).unwrap_or(0)) {
+        for offset in records.choose(settings.order, usize::try_from(to.remaining).unwrap_or(0)) {
             let is_read = batches.range(..=offset).next_back().is_some_and(|(_, batch)| has(batch, offset));
             let batch = match if is_read { Ok(None) } else { self.batch_at(offset) } {
                 Err(_) if !acquired.is_empty() => break, // the next request gets the error
@@ -228,7 +228,7 @@ impl SharePartition {
             }
             let more = batch.as_ref().map_or(0, Bytes::len);
             // The first batch may exceed `max_bytes`, so that the member always makes progress.
-            if to.left <= 0 || (bytes > 0 && bytes + more > max_bytes) {
+            if to.remaining <= 0 || (bytes > 0 && bytes + more > max_bytes) {
                 break;
             }
             if let Some(one) = records.acquire_one(offset, to) {
@@ -254,10 +254,10 @@ impl SharePartition {
     /// Reads new records, and registers each one's due time and its key or priority in `records`. Stops when the group
     /// reaches its limit of records in flight, or when there are too many unsaved changes.
     fn read_ahead(&self, records: &mut InFlight, now: Now, settings: &ShareSettings) -> Result<(), LogError> {
-        let mut left = AHEAD_BYTES;
-        while left > 0 && records.has_space(&settings.limits) && records.unsaved() < MAX_UNSAVED_CHANGES {
+        let mut remaining = AHEAD_BYTES;
+        while remaining > 0 && records.has_space(&settings.limits) && records.unsaved() < MAX_UNSAVED_CHANGES {
             let from = records.known();
-            let (chunks, aborted) = self.read(from, left, settings.only_committed)?;
+            let (chunks, aborted) = self.read(from, remaining, settings.only_committed)?;
             if chunks.is_empty() {
                 break;
             }
@@ -272,7 +272,7 @@ impl SharePartition {
                     }
                     let Ok(batch) = BatchView::new(reader.get(at, head.size_bytes()).map_err(failed)?) else { break };
                     at += head.size_bytes();
-                    left = left.saturating_sub(head.size_bytes());
+                    remaining = remaining.saturating_sub(head.size_bytes());
                     let first = head.base_offset().max(records.known());
                     let last = head.last_offset();
                     records.skip(records.known(), first - 1); // compaction has removed them
@@ -353,7 +353,7 @@ impl Taken {
         let mut reader = ChunkReader::new(chunk);
         let mut at = 0;
         let mut result = Ok(());
-        while to.left > 0 {
+        while to.remaining > 0 {
             let head = match head_at(&mut reader, at, chunk.len()) {
                 Ok(Some(head)) => head,
                 end => {
@@ -374,13 +374,13 @@ impl Taken {
             if head.attributes().is_control() || aborted.iter().any(|aborted| aborted.has(&head)) {
                 records.skip(first, last);
             } else {
-                let left = to.left;
-                to.left = if whole_batches { i64::MAX } else { left };
+                let remaining = to.remaining;
+                to.remaining = if whole_batches { i64::MAX } else { remaining };
                 let acquired = records.acquire(first, last, to);
                 let count: i64 = acquired.iter().map(|run| run.last - run.first + 1).sum();
-                // `acquire` sets `left` to 0 to end the fetch: a record that has failed often is delivered without
+                // `acquire` sets `remaining` to 0 to end the fetch: a record that has failed often is delivered without
                 // others.
-                to.left = if to.left == 0 { 0 } else { (left - count).max(0) };
+                to.remaining = if to.remaining == 0 { 0 } else { (remaining - count).max(0) };
                 if !acquired.is_empty() {
                     if slice.end != at {
                         self.add_slice(chunk, slice);

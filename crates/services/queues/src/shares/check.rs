@@ -23,7 +23,7 @@ impl Queues {
     ///
     /// # Errors
     /// NON_EMPTY_GROUP if the group has members, and GROUP_ID_NOT_FOUND if it is of another type.
-    pub async fn idle_share_group_exists(self: &Arc<Self>, group: &str) -> Result<bool, Rejection> {
+    pub(crate) async fn idle_share_group_exists(self: &Arc<Self>, group: &str) -> Result<bool, Rejection> {
         self.check_share_version()?;
         let known = self.groups.describe_consumer_group(group).await?;
         let is_other_type = match &known {

@@ -38,7 +38,7 @@ impl Queues {
     /// Makes the leaders of these partitions drop their in-memory state of a group. Call this before reading the stored
     /// states, so that no leader changes them. Call it again after writing them, because a leader may have reopened the
     /// group meanwhile.
-    pub async fn close_shares(self: &Arc<Self>, group: &str, partitions: impl Iterator<Item = PartitionId>) {
+    pub(crate) async fn close_shares(self: &Arc<Self>, group: &str, partitions: impl Iterator<Item = PartitionId>) {
         let leaders: BTreeSet<BrokerId> = partitions.filter_map(|id| self.leader_at(id).ok()).collect();
         let told = leaders.into_iter().map(|leader| async move {
             let close = CloseShares { group: group.to_owned() };

@@ -106,7 +106,7 @@ impl SharePartition {
         let letters = match &settings.dead_letters {
             // The group has no dead-letter topic any more, so its records are only archived.
             None => DeadLetterBatch { records, unwritten: None },
-            Some(wanted) => self.dead_letter_batch(service, wanted, records).await?,
+            Some(target) => self.dead_letter_batch(service, target, records).await?,
         };
         let (this, service) = (self.clone(), service.clone());
         let saved = model::spawn(async move { this.save_up_to(&service, 0, Some(letters)).await });
@@ -119,14 +119,14 @@ impl SharePartition {
     async fn dead_letter_batch(
         self: &Arc<Self>,
         service: &Arc<Queues>,
-        wanted: &DeadLetters,
+        target: &DeadLetters,
         mut records: Vec<Undeliverable>,
     ) -> Result<DeadLetterBatch, String> {
-        let (partition, topic) = service.partition_for_dead_letters(wanted, &self.partition).await?;
-        let (this, wanted) = (self.clone(), wanted.clone());
+        let (partition, topic) = service.partition_for_dead_letters(target, &self.partition).await?;
+        let (this, target) = (self.clone(), target.clone());
         let now_ms = service.env.stable_clock.now_ms();
         let built = service.env.blocking(move || {
-            let (batch, count) = this.build(&wanted, &records, &topic, now_ms)?;
+            let (batch, count) = this.build(&target, &records, &topic, now_ms)?;
             records.truncate(count);
             Ok::<_, String>((batch, records))
         });
@@ -137,7 +137,7 @@ impl SharePartition {
     /// Builds a batch of dead letters. Returns the batch, and how many of the `undeliverable` records fit into it.
     fn build(
         &self,
-        wanted: &DeadLetters,
+        target: &DeadLetters,
         undeliverable: &[Undeliverable],
         topic: &TopicConfig,
         now_ms: i64,
@@ -147,7 +147,7 @@ impl SharePartition {
         let mut letters = BatchBuilder::new();
         let mut source: Option<Bytes> = None;
         for one in undeliverable {
-            let copies = wanted.copies_record || wanted.copies_headers;
+            let copies = target.copies_record || target.copies_headers;
             if copies && !source.as_ref().is_some_and(|batch| super::acquire::has(batch, one.offset)) {
                 source = self.batch_at(one.offset).map_err(|err| err.to_string())?;
             }
@@ -161,9 +161,9 @@ impl SharePartition {
             }
             // A record that is too large for the topic gets a dead letter without its content, as in Kafka.
             let record = record.filter(|_| bytes < max_bytes);
-            let copied_ms = record.filter(|_| wanted.copies_headers).map(|record| record.timestamp);
+            let copied_ms = record.filter(|_| target.copies_headers).map(|record| record.timestamp);
             let timestamp = copied_ms.filter(|copied_ms| keeps(topic, *copied_ms, now_ms)).unwrap_or(now_ms);
-            self.push(&mut letters, wanted, one, record, timestamp);
+            self.push(&mut letters, target, one, record, timestamp);
         }
         let count = usize::try_from(letters.count()).unwrap_or(0);
         letters.build().map(|batch| (batch, count)).map_err(|err| err.to_string())
@@ -172,7 +172,7 @@ impl SharePartition {
     fn push(
         &self,
         letters: &mut BatchBuilder,
-        wanted: &DeadLetters,
+        target: &DeadLetters,
         one: &Undeliverable,
         record: Option<RecordView<'_>>,
         timestamp: i64,
@@ -190,12 +190,12 @@ impl SharePartition {
             ("__dlq.errors.message", message.to_owned()),
         ];
         let own = texts.iter().map(|(key, value)| Header { key: key.as_bytes(), value: Some(value.as_bytes()) });
-        let with_headers = record.filter(|_| wanted.copies_headers);
+        let with_headers = record.filter(|_| target.copies_headers);
         // If a redriven record has failed again, drop the `__dlq.` headers of its earlier failure.
         let copied = with_headers.iter().flat_map(|record| record.headers.iter());
         let copied = copied.filter(|header| !header.key.starts_with(HEADER_PREFIX.as_bytes()));
         let headers: Vec<Header<'_>> = copied.chain(own).collect();
-        let content = record.filter(|_| wanted.copies_record);
+        let content = record.filter(|_| target.copies_record);
         let (key, value) = content.map_or((None, None), |record| (record.key, record.value));
         letters.push(timestamp, key, value, &headers);
     }
@@ -221,11 +221,11 @@ impl Queues {
     /// the broker's settings allow that.
     async fn partition_for_dead_letters(
         self: &Arc<Self>,
-        wanted: &DeadLetters,
+        target: &DeadLetters,
         source: &Partition,
     ) -> Result<(PartitionId, TopicConfig), String> {
-        if self.image().topic(&wanted.topic).is_none() && self.config().dead_letter_topics_are_created() {
-            let name = TopicName::parse(&wanted.topic).map_err(|err| err.to_string())?;
+        if self.image().topic(&target.topic).is_none() && self.config().dead_letter_topics_are_created() {
+            let name = TopicName::parse(&target.topic).map_err(|err| err.to_string())?;
             let Defaults { partitions, replication_factor } = self.layout_defaults();
             let configs: Settings = DEAD_LETTER_TOPIC.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
             let layout = Layout::Spread { partitions, replication_factor };
@@ -233,8 +233,8 @@ impl Queues {
             created.map_err(|err| err.to_string())?.into_iter().next().transpose().map_err(|err| err.message)?;
         }
         let image = self.image();
-        check_topic(&image, &self.config(), wanted, Some(source.topic.as_str()))?;
-        let topic = image.topic(&wanted.topic).ok_or("the topic is being created")?;
+        check_topic(&image, &self.config(), target, Some(source.topic.as_str()))?;
+        let topic = image.topic(&target.topic).ok_or("the topic is being created")?;
         let partitions = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
         let id = PartitionId { topic: topic.id, index: source.id.index % partitions };
         Ok((id, self.topics.settings(topic).config))
@@ -247,10 +247,10 @@ impl Queues {
 pub fn check_topic(
     image: &ClusterImage,
     config: &BrokerConfig,
-    wanted: &DeadLetters,
+    target: &DeadLetters,
     source: Option<&str>,
 ) -> Result<(), String> {
-    let name = &wanted.topic;
+    let name = &target.topic;
     TopicName::parse(name).map_err(|err| format!("the dead-letter topic can't be {name}: {err}"))?;
     let Some(topic) = image.topic(name) else {
         let prefix = config.dead_letter_topic_prefix();

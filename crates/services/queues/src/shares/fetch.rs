@@ -21,6 +21,8 @@ pub struct ShareFetch {
     pub partitions: Vec<PartitionId>,
     /// The limit for the size of all records. The first batch may be larger.
     pub max_bytes: usize,
+    /// The size for which a member of a share group waits until the deadline, before it locks any record.
+    pub min_bytes: usize,
     /// The limit for the number of records.
     pub max_records: i64,
     /// True if the member gets all records of a batch, even if they are more than `max_records`.
@@ -76,21 +78,21 @@ type Opened = Vec<(PartitionId, Result<Arc<SharePartition>, ErrorCode>)>;
 
 impl Queues {
     /// Returns as soon as there are records for a member or a partition has an error, and otherwise at the deadline.
-    pub async fn share_fetch(
+    pub(crate) async fn share_fetch(
         self: &Arc<Self>,
         member: &Member,
         settings: &ShareSettings,
-        wanted: &ShareFetch,
+        fetch: &ShareFetch,
     ) -> Vec<(PartitionId, Result<Taken, ErrorCode>)> {
         let mut waited = WaitedFor::default();
-        let is_gone = || wanted.disconnected.as_ref().is_some_and(|signal| signal.is_requested());
+        let is_gone = || fetch.disconnected.as_ref().is_some_and(|signal| signal.is_requested());
         loop {
             if is_gone() {
                 return Vec::new(); // nobody would get the records
             }
             // Look the partitions up again in each round, because their leaders may have changed.
             let opened = join_all(
-                wanted
+                fetch
                     .partitions
                     .iter()
                     .map(|&id| async move { (id, self.share_partition(&member.group, id, settings).await) }),
@@ -98,12 +100,12 @@ impl Queues {
             let opened: Opened = opened.await;
             let partitions: Vec<Arc<SharePartition>> =
                 opened.iter().filter_map(|(_, opened)| opened.clone().ok()).collect();
-            let taken = self.acquire_from_all(member, settings, wanted, opened).await;
+            let taken = self.acquire_from_all(member, settings, fetch, opened).await;
             waited.end_after_looking_at(&partitions);
             let has_error = taken.iter().any(|(_, taken)| taken.is_err());
             let has_some = taken.iter().flat_map(|(_, taken)| taken).any(|taken| !taken.acquired.is_empty());
-            let takes_none = wanted.max_records <= 0 || wanted.max_bytes == 0;
-            if has_error || has_some || takes_none || Instant::now() >= wanted.deadline {
+            let takes_none = fetch.max_records <= 0 || fetch.max_bytes == 0;
+            if has_error || has_some || takes_none || Instant::now() >= fetch.deadline {
                 let now = self.shares.now();
                 // This member stops waiting. Wake another member to take the remaining records, and to watch for the
                 // next delayed record that becomes due.
@@ -113,11 +115,11 @@ impl Queues {
                 others.for_each(|partition| partition.changes.pass_on());
                 return taken;
             }
-            let until = self.shares.next_expiry(&partitions, wanted.deadline);
+            let until = self.shares.next_expiry(&partitions, fetch.deadline);
             waited = WaitedFor(partitions);
             tokio::select! {
                 biased;
-                () = wanted.disconnects() => {}
+                () = fetch.disconnects() => {}
                 _ = timeout_at(until, waited.changed()) => {}
             }
         }
@@ -127,23 +129,23 @@ impl Queues {
         self: &Arc<Self>,
         member: &Member,
         settings: &ShareSettings,
-        wanted: &ShareFetch,
+        fetch: &ShareFetch,
         opened: Opened,
     ) -> Vec<(PartitionId, Result<Taken, ErrorCode>)> {
         let mut acquirer = Acquirer {
             member: member.id.clone(),
             now: self.shares.now(),
             limits: settings.limits,
-            left: wanted.max_records,
+            remaining: fetch.max_records,
             has_some: false,
         };
-        let mut max_bytes = wanted.max_bytes;
+        let mut max_bytes = fetch.max_bytes;
         let mut all = Vec::with_capacity(opened.len());
         for (id, opened) in opened {
             let taken = match opened {
-                Ok(partition) if acquirer.left > 0 && max_bytes > 0 => {
+                Ok(partition) if acquirer.remaining > 0 && max_bytes > 0 => {
                     let (after, taken) =
-                        partition.acquire(self, acquirer, max_bytes, wanted.whole_batches, settings).await;
+                        partition.acquire(self, acquirer, max_bytes, fetch.whole_batches, settings).await;
                     acquirer = after;
                     taken
                 }
@@ -156,7 +158,7 @@ impl Queues {
             all.push((id, taken));
         }
         if acquirer.has_some {
-            self.shares.workers.note(member, &wanted.worker);
+            self.shares.workers.note(member, &fetch.worker);
         }
         all
     }

@@ -12,7 +12,7 @@ use crate::shares::settings::ShareSettings;
 /// record's timestamp, and may have a unit. `queue.due.ms` is an absolute time, and takes precedence.
 const DELAY_MS: &[u8] = b"queue.delay.ms";
 const DUE_MS: &[u8] = b"queue.due.ms";
-const PRIORITY: &[u8] = b"queue.priority";
+const PRIORITY: &[u8] = push_queue::PRIORITY_HEADER;
 
 /// The highest priority. A record without one has the lowest: 0.
 const MAX_PRIORITY: i64 = 9;

@@ -19,19 +19,19 @@ use crate::shares::settings::ShareSettings;
 impl Queues {
     /// Waits until the partitions together have `min_bytes`, counted from each partition's first available record, or
     /// until the deadline. Returns immediately if a partition has an error, which the fetch then reports.
-    pub async fn wait_for_share_bytes(
+    pub(crate) async fn wait_for_share_bytes(
         self: &Arc<Self>,
         member: &Member,
         settings: &ShareSettings,
-        wanted: &ShareFetch,
+        fetch: &ShareFetch,
         min_bytes: usize,
     ) {
-        let opened = wanted.partitions.iter().map(|&id| self.share_partition(&member.group, id, settings));
+        let opened = fetch.partitions.iter().map(|&id| self.share_partition(&member.group, id, settings));
         let Ok(partitions) = try_join_all(opened).await else { return };
         let wait = Wait::on(partitions.iter().map(|it| it.partition.replica.clone()));
         let is_enough = || {
             let now = self.shares.now();
-            let each = partitions.iter().map(|it| it.free_bytes(now, wanted.max_bytes, settings));
+            let each = partitions.iter().map(|it| it.free_bytes(now, fetch.max_bytes, settings));
             each.sum::<Option<usize>>().is_none_or(|bytes| bytes >= min_bytes)
         };
         let gathers = async {
@@ -41,8 +41,8 @@ impl Queues {
         };
         tokio::select! {
             biased;
-            () = wanted.disconnects() => {}
-            _ = timeout_at(wanted.deadline, gathers) => {}
+            () = fetch.disconnects() => {}
+            _ = timeout_at(fetch.deadline, gathers) => {}
         }
     }
 }

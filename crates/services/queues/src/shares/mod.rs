@@ -7,6 +7,7 @@
 //!
 //! | module | job |
 //! |---|---|
+//! | `member` | the interface for front ends |
 //! | `sessions` | the partitions that each member reads |
 //! | `fetch`, `min_bytes` | waits for records, and delivers them to a member; waits for `fetch.min.bytes` |
 //! | `acknowledge` | the acknowledgements of a request |
@@ -20,7 +21,8 @@
 //! | `settings`, `check` | the settings of a group; checks of requests |
 //! | `describe` | counts a group's records by state, and lists which member holds which records |
 //! | `workers` | the client id and host of each member |
-//! | `deletion` | deletes groups, and the offsets of share groups |
+//! | `deletion` | deletes groups |
+//! | `offsets` | resets and deletes the offsets of a group |
 //! | `close` | makes leaders forget a group that an administrator has changed |
 
 pub(crate) mod acknowledge;
@@ -33,7 +35,9 @@ pub(crate) mod describe;
 pub(crate) mod failures;
 pub(crate) mod fetch;
 pub(crate) mod headers;
+pub(crate) mod member;
 pub(crate) mod min_bytes;
+pub(crate) mod offsets;
 pub(crate) mod open;
 pub(crate) mod partition;
 pub(crate) mod save;
@@ -47,8 +51,7 @@ use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
-use access::Peer;
-use model::{Clock, ErrorCode, Mutex, PartitionId, RwLock, TopicId};
+use model::{Clock, Mutex, RwLock, TopicId};
 use node::{Env, Node};
 use partition::SharePartition;
 use sessions::Sessions;
@@ -147,19 +150,5 @@ impl Shares {
 
     fn partitions(&self) -> MutexGuard<'_, BTreeMap<ShareKey, Arc<SharePartition>>> {
         self.partitions.lock()
-    }
-
-    /// Updates a member's session with a request, and returns the session's partitions in the order in which to read
-    /// them. A request for a new session is rejected if the broker already has `most` sessions.
-    pub fn session(
-        &self,
-        member: &Member,
-        peer: &Peer,
-        epoch: i32,
-        wanted: &[PartitionId],
-        forgotten: &[PartitionId],
-        most: usize,
-    ) -> Result<Vec<PartitionId>, ErrorCode> {
-        self.sessions().request(member, peer.connection, epoch, wanted, forgotten, most)
     }
 }

@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use access::Peer;
+use model::Verdict;
 use model::{ErrorCode, PartitionId};
-use share::{ShareKey, Verdict};
+use share::ShareKey;
 
 use crate::service::Queues;
 use crate::shares::partition::SharePartition;
@@ -14,7 +15,7 @@ use crate::shares::settings::ShareSettings;
 
 impl Queues {
     /// Ends a member's session, and releases its records.
-    pub fn close_share_session(self: &Arc<Self>, member: &Member) {
+    pub(crate) fn close_share_session(self: &Arc<Self>, member: &Member) {
         self.shares.sessions().close(member);
         self.release_shares(member);
     }

@@ -7,13 +7,12 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
+use model::Verdict;
 use model::{ErrorCode, Mutex};
 use node::{LedPartition, PartitionBatch};
 use partitions::log_error_code;
 use shard::{Partition, Wait};
-use share::{
-    AcknowledgedBatch, Acknowledgement, InFlight, Order, ShareKey, ShareState, Stored, Undeliverable, Verdict,
-};
+use share::{AcknowledgedBatch, Acknowledgement, InFlight, Order, ShareKey, ShareState, Stored, Undeliverable};
 
 use crate::service::Queues;
 use crate::shares::partition::{Flight, Saved, SharePartition};

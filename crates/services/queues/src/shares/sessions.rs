@@ -7,11 +7,11 @@ use model::{ErrorCode, PartitionId};
 
 /// A member of a share group.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Member {
+pub(crate) struct Member {
     /// The name of the group.
-    pub group: Arc<str>,
+    pub(crate) group: Arc<str>,
     /// The member id.
-    pub id: Arc<str>,
+    pub(crate) id: Arc<str>,
 }
 
 /// The epoch of a request that begins a session.
@@ -37,23 +37,23 @@ impl Sessions {
         self.0.len()
     }
 
-    /// Begins a session, or continues with one, and returns its partitions. `most` limits the number of sessions.
+    /// Begins a session, or continues with one, and returns its partitions. `max_sessions` limits the number of sessions.
     pub(super) fn request(
         &mut self,
         member: &Member,
         connection: u64,
         epoch: i32,
-        wanted: &[PartitionId],
+        added: &[PartitionId],
         forgotten: &[PartitionId],
-        most: usize,
+        max_sessions: usize,
     ) -> Result<Vec<PartitionId>, ErrorCode> {
         if epoch == INITIAL_EPOCH {
-            if self.0.len() >= most && !self.0.contains_key(member) {
+            if self.0.len() >= max_sessions && !self.0.contains_key(member) {
                 return Err(ErrorCode::ShareSessionLimitReached);
             }
-            let session = Session { epoch: INITIAL_EPOCH + 1, connection, partitions: wanted.to_vec() };
+            let session = Session { epoch: INITIAL_EPOCH + 1, connection, partitions: added.to_vec() };
             self.0.insert(member.clone(), session);
-            return Ok(wanted.to_vec());
+            return Ok(added.to_vec());
         }
         let session = self.0.get_mut(member).ok_or(ErrorCode::ShareSessionNotFound)?;
         if epoch != FINAL_EPOCH {
@@ -63,7 +63,7 @@ impl Sessions {
             session.epoch = session.epoch.checked_add(1).unwrap_or(1); // 0 would begin a new session
         }
         session.partitions.retain(|known| !forgotten.contains(known));
-        let new = wanted.iter().filter(|new| !session.partitions.contains(new)).copied().collect::<Vec<_>>();
+        let new = added.iter().filter(|new| !session.partitions.contains(new)).copied().collect::<Vec<_>>();
         session.partitions.extend(new);
         let partitions = session.partitions.clone();
         if !session.partitions.is_empty() {
@@ -99,8 +99,8 @@ mod tests {
     fn a_session_remembers_its_partitions_and_rejects_a_request_that_comes_twice() {
         let mut sessions = Sessions::default();
         let member = Member { group: "g".into(), id: "m".into() };
-        let mut ask = |epoch, wanted: &[PartitionId], forgotten: &[PartitionId]| {
-            sessions.request(&member, 1, epoch, wanted, forgotten, 1)
+        let mut ask = |epoch, added: &[PartitionId], forgotten: &[PartitionId]| {
+            sessions.request(&member, 1, epoch, added, forgotten, 1)
         };
         assert_eq!(ask(1, &[], &[]), Err(ErrorCode::ShareSessionNotFound));
         assert_eq!(ask(0, &[partition(0), partition(1)], &[]), Ok(vec![partition(0), partition(1)]));

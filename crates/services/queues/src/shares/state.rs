@@ -179,7 +179,7 @@ impl Queues {
     }
 
     /// Writes states of a group, and returns the states that are stored afterwards. `None` removes a state.
-    pub async fn put_share_states(
+    pub(crate) async fn put_share_states(
         self: &Arc<Self>,
         group: &str,
         states: impl IntoIterator<Item = (PartitionId, Option<&ShareState>)>,

@@ -138,8 +138,8 @@ impl Rewrite {
 /// grow when it gets a delete horizon, or when another version of its codec compresses it.
 fn push(rewrite: &mut Rewrite, head: BatchHeader, batch: &[u8], has_tombstones: bool) -> Result<(), LogError> {
     let size = batch.len() as u64;
-    let most = rewrite.settings.segment_bytes;
-    if rewrite.output.as_ref().is_some_and(|output| output.log_bytes() + size > most) {
+    let max = rewrite.settings.segment_bytes;
+    if rewrite.output.as_ref().is_some_and(|output| output.log_bytes() + size > max) {
         rewrite.finish_output()?;
     }
     if rewrite.output.is_none() {

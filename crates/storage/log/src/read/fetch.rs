@@ -59,11 +59,11 @@ impl PartitionLog {
     /// verified. Blocks.
     pub fn read_checked(&self, from: i64, max_bytes: usize) -> Result<Vec<Bytes>, LogError> {
         let mut batches: Vec<Bytes> = Vec::new();
-        let mut left = max_bytes;
+        let mut remaining = max_bytes;
         let (segments, files_end) = self.segments_from(from, max_bytes as u64)?;
         for segment in segments {
             let from = from.max(segment.info.base_offset);
-            match self.shared.read_checked(&segment, from, &mut left, &mut batches) {
+            match self.shared.read_checked(&segment, from, &mut remaining, &mut batches) {
                 Ok(true) => {}
                 Ok(false) => return Ok(batches),
                 // The batches before the corruption are good. The next read, which starts at the corruption, returns the error.
@@ -76,7 +76,7 @@ impl PartitionLog {
         let rest = ReadRange {
             from: files_end.max(from),
             to: i64::MAX,
-            max_bytes: left as u64,
+            max_bytes: remaining as u64,
             min_one_batch: batches.is_empty(),
             may_wait: true,
         };
@@ -105,16 +105,17 @@ impl PartitionLog {
             return Ok(Fetched { chunks: Vec::from_iter((!bytes.is_empty()).then(|| bytes.into())), is_cut: !to_end });
         }
         let mut chunks: Vec<Chunk> = Vec::new();
-        let mut left = max_bytes;
-        let (segments, files_end) = self.segments_from(from, left)?;
+        let mut remaining = max_bytes;
+        let (segments, files_end) = self.segments_from(from, remaining)?;
         for segment in segments.iter().take_while(|segment| segment.info.base_offset < to) {
             let from = from.max(segment.info.base_offset);
-            let rest = ReadRange { from, max_bytes: left, min_one_batch: min_one_batch && chunks.is_empty(), ..*range };
+            let rest =
+                ReadRange { from, max_bytes: remaining, min_one_batch: min_one_batch && chunks.is_empty(), ..*range };
             match self.shared.read_segment(segment, &rest) {
                 Ok(SegmentRead { bytes, to_end }) => {
-                    left = left.saturating_sub(bytes.len() as u64);
+                    remaining = remaining.saturating_sub(bytes.len() as u64);
                     chunks.extend((!bytes.is_empty()).then_some(bytes));
-                    if !to_end || (left == 0 && !chunks.is_empty()) {
+                    if !to_end || (remaining == 0 && !chunks.is_empty()) {
                         return Ok(Fetched { chunks, is_cut: true });
                     }
                 }
@@ -133,7 +134,7 @@ impl PartitionLog {
         let min_one_batch = min_one_batch && chunks.is_empty();
         match self.shared.read_buffer(&ReadRange {
             from: files_end.max(from),
-            max_bytes: left,
+            max_bytes: remaining,
             min_one_batch,
             ..*range
         }) {
@@ -276,13 +277,13 @@ impl SharedLog {
         }
     }
 
-    /// Adds batches of one segment to `batches`, and subtracts their size from `left`. Returns true if more batches may
+    /// Adds batches of one segment to `batches`, and subtracts their size from `remaining`. Returns true if more batches may
     /// fit.
     fn read_checked(
         &self,
         segment: &Segment,
         from: i64,
-        left: &mut usize,
+        remaining: &mut usize,
         batches: &mut Vec<Bytes>,
     ) -> Result<bool, LogError> {
         if segment.info.log_bytes == 0 {
@@ -292,14 +293,14 @@ impl SharedLog {
         let Some(mut position) = self.position_of(segment, &open, from)? else { return Ok(true) };
         while position < segment.info.log_bytes {
             let Some(found) = self.batch_at(segment, &open, position)? else { break };
-            if found.head.size_bytes() > *left && !batches.is_empty() {
+            if found.head.size_bytes() > *remaining && !batches.is_empty() {
                 return Ok(false);
             }
             batches.push(self.checked_batch(segment, &open, &found)?);
-            *left = left.saturating_sub(found.head.size_bytes());
+            *remaining = remaining.saturating_sub(found.head.size_bytes());
             position = found.end();
         }
-        Ok(*left > 0)
+        Ok(*remaining > 0)
     }
 
     /// Returns the end of the last whole batch before the position at which a read has failed. Returns `None` if the

@@ -90,8 +90,9 @@ impl SegmentReader {
         self.last = (position, self.next_offset);
         self.fill(shared, HEADER_BYTES)?;
         let head = BatchHeader::copy_of(&self.buffer[self.at..]);
-        let left = self.segment.info.log_bytes - position;
-        let Some(head) = head.filter(|head| (HEADER_BYTES as u64..=left).contains(&(head.size_bytes() as u64))) else {
+        let remaining = self.segment.info.log_bytes - position;
+        let Some(head) = head.filter(|head| (HEADER_BYTES as u64..=remaining).contains(&(head.size_bytes() as u64)))
+        else {
             return Err(self.corrupt(shared, "no header of a batch".to_owned()));
         };
         let size = head.size_bytes();
@@ -122,9 +123,9 @@ impl SegmentReader {
         self.buffer.drain(..self.at);
         self.at = 0;
         let have = self.buffer.len();
-        let left = self.segment.info.log_bytes - self.position - have as u64;
+        let remaining = self.segment.info.log_bytes - self.position - have as u64;
         let want = bytes.max(CHUNK_BYTES) - have;
-        let want = usize::try_from(left).map_or(want, |left| left.min(want));
+        let want = usize::try_from(remaining).map_or(want, |remaining| remaining.min(want));
         self.buffer.resize(have + want, 0);
         self.file
             .read_exact_at(&mut self.buffer[have..], self.position + have as u64)

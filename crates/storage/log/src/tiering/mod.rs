@@ -56,24 +56,24 @@ pub struct Tiers {
 
 impl PartitionLog {
     /// Returns true if [`releasable`](Self::releasable) may return something. Does not block.
-    pub fn has_files_to_release(&self, now_ms: i64, kept: LocalRetention) -> bool {
+    pub fn has_files_to_release(&self, now_ms: i64, retained: LocalRetention) -> bool {
         let state = self.shared.state();
         let mut here = state.here();
         let Some(oldest) = here.next().filter(|oldest| oldest.info.object.is_some()) else { return false };
-        is_beyond(&oldest.info, now_ms, here.map(|segment| segment.info.log_bytes).sum(), kept)
+        is_beyond(&oldest.info, now_ms, here.map(|segment| segment.info.log_bytes).sum(), retained)
     }
 
-    /// Returns the objects of the uploaded segments whose local files are beyond the local retention `kept`. Blocks.
+    /// Returns the objects of the uploaded segments whose local files are beyond the local retention `retained`. Blocks.
     ///
     /// # Errors
     /// Errors of the disk.
-    pub fn releasable(&self, now_ms: i64, kept: LocalRetention) -> Result<Vec<SegmentObject>, LogError> {
+    pub fn releasable(&self, now_ms: i64, retained: LocalRetention) -> Result<Vec<SegmentObject>, LogError> {
         self.shared.prepare_once()?;
         let state = self.shared.state();
         let mut newer_bytes: u64 = state.here().map(|segment| segment.info.log_bytes).sum();
         let due = state.here().map_while(|segment| {
             newer_bytes -= segment.info.log_bytes;
-            segment.info.object_in(&self.shared.dir).filter(|_| is_beyond(&segment.info, now_ms, newer_bytes, kept))
+            segment.info.object_in(&self.shared.dir).filter(|_| is_beyond(&segment.info, now_ms, newer_bytes, retained))
         });
         Ok(due.collect())
     }
@@ -171,10 +171,10 @@ impl PartitionLog {
     }
 }
 
-/// Returns true if a segment exceeds `kept` by age or by size. `newer_bytes` is the size of the segments after it.
-fn is_beyond(info: &SegmentInfo, now_ms: i64, newer_bytes: u64, kept: LocalRetention) -> bool {
-    let is_old = kept.ms == 0 || kept.ms > 0 && now_ms.saturating_sub(info.newest_ms()) > kept.ms;
-    is_old || u64::try_from(kept.bytes).is_ok_and(|most| newer_bytes >= most)
+/// Returns true if a segment exceeds `retained` by age or by size. `newer_bytes` is the size of the segments after it.
+fn is_beyond(info: &SegmentInfo, now_ms: i64, newer_bytes: u64, retained: LocalRetention) -> bool {
+    let is_old = retained.ms == 0 || retained.ms > 0 && now_ms.saturating_sub(info.newest_ms()) > retained.ms;
+    is_old || u64::try_from(retained.bytes).is_ok_and(|max| newer_bytes >= max)
 }
 
 /// Returns the name of a segment's object. It begins with the name of the partition's directory, so that users find it.

@@ -27,22 +27,22 @@ const MIN_BUFFER_BYTES: usize = 1 << 10;
 /// The memory for the write buffers of all logs of a broker.
 pub(crate) struct BufferMemory {
     /// Bytes that no buffer has reserved.
-    left: AtomicUsize,
+    remaining: AtomicUsize,
 }
 
 impl BufferMemory {
     pub(crate) fn new(bytes: usize) -> Self {
-        BufferMemory { left: AtomicUsize::new(bytes) }
+        BufferMemory { remaining: AtomicUsize::new(bytes) }
     }
 
     /// Reserves `bytes`. Returns false if not enough memory is left.
     fn reserve(&self, bytes: usize) -> bool {
-        let subtract = |left: usize| left.checked_sub(bytes);
-        self.left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, subtract).is_ok()
+        let subtract = |remaining: usize| remaining.checked_sub(bytes);
+        self.remaining.fetch_update(Ordering::Relaxed, Ordering::Relaxed, subtract).is_ok()
     }
 
     fn release(&self, bytes: usize) {
-        self.left.fetch_add(bytes, Ordering::Relaxed);
+        self.remaining.fetch_add(bytes, Ordering::Relaxed);
     }
 }
 

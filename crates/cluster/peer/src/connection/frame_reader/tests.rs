@@ -71,10 +71,11 @@ fn request(lane: Urgency, call: u64, body: &[u8]) -> Vec<u8> {
 /// Returns a bulk message in pieces, with urgent calls between them.
 fn in_pieces(call: u64, body: &[u8], piece_bytes: usize, between: &[u8]) -> Vec<u8> {
     let mut bytes = Vec::new();
-    let mut left = body.len();
+    let mut remaining = body.len();
     for piece in body.chunks(piece_bytes) {
-        left -= piece.len();
-        let head = Head { left: left as u32, ..Head::whole(FrameType::Request, Urgency::Bulk, call, piece.len()) };
+        remaining -= piece.len();
+        let head =
+            Head { remaining: remaining as u32, ..Head::whole(FrameType::Request, Urgency::Bulk, call, piece.len()) };
         bytes.extend(frame(head, piece));
         bytes.extend_from_slice(between);
     }
@@ -100,8 +101,8 @@ fn a_bulk_message_leaves_in_one_buffer_of_its_length_whatever_comes_between() {
 
 #[test]
 fn pieces_that_do_not_fit_together_break_the_connection() {
-    let piece = |frame_type, call, kind, length: usize, left| {
-        frame(Head { kind, left, ..Head::whole(frame_type, Urgency::Bulk, call, length) }, &pattern(length))
+    let piece = |frame_type, call, kind, length: usize, remaining| {
+        frame(Head { kind, remaining, ..Head::whole(frame_type, Urgency::Bulk, call, length) }, &pattern(length))
     };
     let first = piece(FrameType::Request, 1, 0, 100, 200);
     for next in [
@@ -119,7 +120,7 @@ fn pieces_that_do_not_fit_together_break_the_connection() {
 
 #[test]
 fn messages_that_are_too_long_are_rejected_by_their_head() {
-    let head = |lane, length: u32, left| Head { length, left, ..Head::whole(FrameType::Request, lane, 1, 0) };
+    let head = |lane, length: u32, remaining| Head { length, remaining, ..Head::whole(FrameType::Request, lane, 1, 0) };
     for (head, bytes) in [
         (head(Urgency::Urgent, MAX_URGENT_BYTES as u32 + 1, 0), MAX_URGENT_BYTES + 1),
         (head(Urgency::Bulk, MAX_MESSAGE_BYTES as u32 + 1, 0), MAX_MESSAGE_BYTES + 1),

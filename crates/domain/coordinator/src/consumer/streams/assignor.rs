@@ -41,9 +41,9 @@ pub(super) fn assign(
     assignment.assign_active(&all);
     let stateful = all.iter().filter(|task| subtopologies[&task.subtopology].is_stateful);
     let copies: Vec<Task> = stateful.map(|task| task.in_role(Role::Standby)).collect();
-    let most = (all.len() + copies.len() * standbys).div_ceil(workers.len().max(1));
+    let max = (all.len() + copies.len() * standbys).div_ceil(workers.len().max(1));
     for _ in 0..standbys {
-        copies.iter().for_each(|copy| assignment.assign_copy(copy, most));
+        copies.iter().for_each(|copy| assignment.assign_copy(copy, max));
     }
     assignment.assigned
 }
@@ -104,8 +104,8 @@ impl<'a> Assignment<'a> {
     }
 
     /// Assigns a standby task to a member whose process does not have the task yet. A member that had the task before
-    /// is preferred while it has fewer than `most` tasks. If every process has the task, the standby is not assigned.
-    fn assign_copy(&mut self, copy: &Task, most: usize) {
+    /// is preferred while it has fewer than `max` tasks. If every process has the task, the standby is not assigned.
+    fn assign_copy(&mut self, copy: &Task, max: usize) {
         let has = |at: &usize| self.assigned[*at].iter().any(|task| task.is_twin_of(copy));
         let holders: Vec<usize> = (0..self.workers.len()).filter(has).collect();
         let is_free =
@@ -119,7 +119,7 @@ impl<'a> Assignment<'a> {
             let has_state = worker.previous.iter().any(|task| task.is_twin_of(copy))
                 || worker.on_disk.contains(&(copy.subtopology.clone(), copy.partition));
             let tasks = self.assigned[at].len();
-            (holders.iter().map(alike).sum::<usize>(), Reverse(has_state && tasks < most), self.load(at), tasks)
+            (holders.iter().map(alike).sum::<usize>(), Reverse(has_state && tasks < max), self.load(at), tasks)
         });
         if let Some(at) = best {
             self.give(at, copy.clone());

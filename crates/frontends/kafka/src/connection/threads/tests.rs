@@ -34,7 +34,7 @@ async fn start() -> (Running, Arc<ClientThreads>, SocketAddr) {
     let advertised = [(listener.name.clone(), listener.advertised.clone())].into();
     let workers = Workers::apart(env.executor.clone());
     let (node, _lock) = Node::open(config, env, workers, advertised, None, None).await.unwrap();
-    let broker = Broker::new(node, vec![listener.clone()], |_, _, _, _| Vec::new());
+    let broker = Broker::new(node, vec![listener.clone()]);
     broker.node().start_shards().await.unwrap();
     let threads = ClientThreads::start_some(&broker, 2).await;
     let socket = sockets.remove(0);

@@ -1,12 +1,16 @@
-//! Routes the messages that a queue has discarded, and the delayed messages that are due.
+//! Routes the messages that a queue has discarded, and the delayed messages that are due. The protocol that has sent
+//! a message does not matter. Its history is kept in the header `x-death`, in RabbitMQ's format.
 
 use std::sync::Arc;
 
-use amqp_routing::{DELAY_HEADER, Fields, Name, QueueDefinition, Table, TableBuilder, Topology, Value};
 use push_queue::{DeadLetter, DeadReason, Message, QueueId};
 
-use crate::codec::{Property, Route};
-use crate::record::{Content, Stored, keys_in, without};
+use crate::definitions::{Name, QueueDefinition};
+use crate::properties::Property;
+use crate::record::{Content, Route, Stored, keys_in, without};
+use crate::routing::DELAY_HEADER;
+use crate::table::{Fields, Table, TableBuilder, Value};
+use crate::topology::Topology;
 
 const DEATHS: &str = "x-death";
 
@@ -45,22 +49,9 @@ pub fn route_dead_letter(
     copies
 }
 
-/// Routes a message, and returns its copies.
-pub(crate) fn copies(
-    topology: &Topology,
-    exchange: &Name,
-    content: Content<'_>,
-    now_ms: i64,
-) -> Vec<(QueueId, Message)> {
-    let headers = content.properties.headers();
+fn copies(topology: &Topology, exchange: &Name, content: Content<'_>, now_ms: i64) -> Vec<(QueueId, Message)> {
     let keys: Vec<Arc<str>> = content.keys().map(Arc::from).collect();
-    let mut shared = None;
-    let targets = topology.route(exchange, &keys, headers).into_iter();
-    let copy = |target: amqp_routing::Target| match target.delay_ms {
-        None => (target.queue, shared.get_or_insert_with(|| content.to_message(now_ms, None)).clone()),
-        delay_ms => (target.queue, content.to_message(now_ms, delay_ms)),
-    };
-    targets.map(copy).collect()
+    topology.copies(exchange, &keys, content.properties.headers(), |delay_ms| content.to_message(now_ms, delay_ms))
 }
 
 /// Negates the delay, as RabbitMQ's plug-in does, so that the exchange now routes the message.

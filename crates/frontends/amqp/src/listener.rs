@@ -9,9 +9,9 @@ use model::Stream;
 use node::{StartError, bind_sockets};
 use tokio::net::TcpListener;
 
-use crate::Code;
-use crate::server::backend::Connection;
-use crate::server::front_end::Amqp;
+use crate::connection;
+use crate::exception::Code;
+use crate::front_end::Amqp;
 
 /// The bound AMQP port, before connections are accepted.
 pub struct AmqpPort {
@@ -90,7 +90,7 @@ impl Amqp {
             }
         }
         let address = accepted.peer().address;
-        match crate::serve(stream, Arc::new(Connection::new(self.clone(), accepted.peer().clone()))).await {
+        match connection::serve(self, accepted.peer().clone(), stream).await {
             Some(err) if err.code == Code::AccessRefused => accepted.log_rejection(&err.reason),
             Some(err) if self.stop.is_requested() => {
                 tracing::info!(client = %address, err = ?err.to_string(), "AMQP connection closed")

@@ -1,4 +1,4 @@
-//! The gateway's side of all queues: the interface for client protocols.
+//! The gateway's side of all queues. It checks no permission, so front ends use it only through `queues::QueueClient`.
 //!
 //! No call blocks. Results and deliveries arrive in the caller's [`Inbox`]. The callers bound all memory here: they
 //! limit their unconfirmed publishes, and grant credit only for what they can take.
@@ -6,21 +6,18 @@
 mod link;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::future::ready;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use link::Link;
-use model::{BrokerId, Mutex, RwLock};
+use model::{BoxFuture, BrokerId, Mutex, RwLock};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::message::Message;
-use crate::protocol::{
-    Command, ConsumerId, Credit, Delivery, Envelope, Event, QueueError, QueueId, Reply, Request, Verdict,
-};
+use crate::protocol::{Command, ConsumerId, Credit, Delivery, Envelope, Event, QueueError, QueueId, Reply, Request};
+use model::Verdict;
 
-/// The services that a [`Client`] needs from its broker.
+/// The services that a [`Gateway`] needs from its broker.
 pub trait Transport: Send + Sync {
     /// Returns the broker that probably owns a queue.
     ///
@@ -29,20 +26,12 @@ pub trait Transport: Send + Sync {
     fn owner_of(&self, queue: QueueId) -> Result<BrokerId, QueueError>;
 
     /// Sends an envelope without waiting. Returns false if it is for a queue that this broker does not run. It must not
-    /// call the client for a command.
+    /// call the gateway for a command.
     fn send(&self, to: BrokerId, envelope: Envelope) -> bool;
-
-    /// Returns an error if this broker may not change a queue.
-    fn check_change(&self) -> Result<(), QueueError>;
-
-    /// Returns a future that resolves when all changes before its first poll may be confirmed to a client.
-    fn confirm_change(&self) -> BoxFuture<Result<(), QueueError>>;
 
     /// Returns the milliseconds on a monotonic clock.
     fn steady_ms(&self) -> i64;
 }
-
-type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 /// The channel on which a connection gets its notices.
 pub type Inbox = mpsc::UnboundedSender<Notice>;
@@ -51,7 +40,7 @@ pub type Inbox = mpsc::UnboundedSender<Notice>;
 #[derive(Debug)]
 pub enum Notice {
     /// A message for a consumer. The connection must settle it, even if the consumer has left.
-    Delivery(QueueId, ConsumerId, Delivery),
+    Delivery(ConsumerId, Held),
     /// The result of the publish with this ticket.
     Published(u64, Result<(), QueueError>),
     /// A publish waits for free disk space.
@@ -64,27 +53,43 @@ pub enum Notice {
     Direct(u64, Message),
 }
 
+/// A message that is held for a consumer. Only a [`Gateway`] can open it, so a front end gets the content only after the
+/// broker has checked the consumer's permission.
+#[derive(Debug)]
+pub struct Held {
+    /// The message's queue.
+    pub queue: QueueId,
+    delivery: Delivery,
+}
+
+impl Held {
+    /// Returns the message's offset.
+    pub fn offset(&self) -> i64 {
+        self.delivery.offset
+    }
+}
+
 /// The reply to a request that was sent already.
 pub type Pending = BoxFuture<Result<Reply, QueueError>>;
 
 /// The gateway's side of all queues. Operations on one queue reach its owner in the order of the calls.
-pub struct Client {
+pub struct Gateway {
     transport: Box<dyn Transport>,
     links: RwLock<BTreeMap<QueueId, Arc<Mutex<Link>>>>,
-    /// The links that wait for an owner or a response. [`Client::tick`] looks only at these.
+    /// The links that wait for an owner or a response. [`Gateway::tick`] looks only at these.
     watched: Mutex<BTreeSet<QueueId>>,
     listeners: Mutex<BTreeMap<u64, Inbox>>,
     next_number: AtomicU64,
 }
 
-impl Client {
-    /// Creates a client. `seed` must be random, so that the sessions of a restarted broker get other numbers.
+impl Gateway {
+    /// Creates a gateway. `seed` must be random, so that the sessions of a restarted broker get other numbers.
     pub fn new(transport: Box<dyn Transport>, seed: u64) -> Self {
         let (links, watched, listeners) = Default::default();
-        Client { transport, links, watched, listeners, next_number: AtomicU64::new(seed >> 1) }
+        Gateway { transport, links, watched, listeners, next_number: AtomicU64::new(seed >> 1) }
     }
 
-    /// Returns a number that this client has not returned before, such as for a [`ConsumerId`].
+    /// Returns a number that this gateway has not returned before, such as for a [`ConsumerId`].
     pub fn unique_number(&self) -> u64 {
         self.next_number.fetch_add(1, Ordering::Relaxed)
     }
@@ -97,20 +102,14 @@ impl Client {
 
     /// Sends a request. A consumer or a held message that results from it belongs to `inbox`.
     pub fn request(&self, queue: QueueId, request: Request, inbox: &Inbox) -> Pending {
-        let is_change = matches!(request, Request::Purge | Request::Seek(_) | Request::Delete { .. } | Request::Flush);
-        if is_change && let Err(error) = self.transport.check_change() {
-            return Box::pin(ready(Err(error)));
-        }
-        let confirmation = is_change.then(|| self.transport.confirm_change());
         let (reply, pending) = oneshot::channel();
         self.with_link(queue, |link| link.request(self, request, inbox, reply));
-        Box::pin(async move {
-            let reply = pending.await.unwrap_or(Err(QueueError::Unavailable))?;
-            if let Some(confirmation) = confirmation {
-                confirmation.await?;
-            }
-            Ok(reply)
-        })
+        Box::pin(async { pending.await.unwrap_or(Err(QueueError::Unavailable)) })
+    }
+
+    /// Returns the content of a held message.
+    pub fn open<'a>(&self, held: &'a Held) -> &'a Delivery {
+        &held.delivery
     }
 
     /// Sets the totals up to which a consumer gets messages.
@@ -121,6 +120,15 @@ impl Client {
     /// Ends the hold on messages. Offsets that `inbox` does not hold are ignored.
     pub fn settle(&self, queue: QueueId, offsets: Vec<i64>, verdict: Verdict, inbox: &Inbox) {
         self.with_link(queue, |link| link.settle(self, offsets, verdict, inbox));
+    }
+
+    /// Releases the messages of an inbox, and removes its consumers and addresses.
+    pub fn leave(&self, inbox: &Inbox) {
+        // Each of them has a clone of the inbox, so a client that has cleaned up costs no search.
+        if inbox.strong_count() > 1 {
+            self.listeners.lock().retain(|_, listener| !listener.same_channel(inbox));
+            self.queues().into_iter().for_each(|queue| self.with_link(queue, |link| link.leave(self, inbox)));
+        }
     }
 
     /// Starts or stops passing the direct messages for an address to an inbox.

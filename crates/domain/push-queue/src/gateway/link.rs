@@ -5,11 +5,12 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use model::BrokerId;
 use tokio::sync::oneshot;
 
-use super::{Client, Inbox, Notice};
+use super::{Gateway, Held, Inbox, Notice};
 use crate::message::Message;
 use crate::protocol::{
-    Command, Consumer, ConsumerId, Credit, Delivery, Envelope, Event, QueueError, QueueId, Reply, Request, Verdict,
+    Command, Consumer, ConsumerId, Credit, Delivery, Envelope, Event, QueueError, QueueId, Reply, Request,
 };
+use model::Verdict;
 
 /// The time after which an operation fails. An election takes about a second, and a new owner waits a few seconds for
 /// an unreachable gateway.
@@ -88,7 +89,7 @@ impl Link {
         }
     }
 
-    pub(super) fn publish(&mut self, client: &Client, message: Message, inbox: &Inbox, ticket: u64) {
+    pub(super) fn publish(&mut self, gateway: &Gateway, message: Message, inbox: &Inbox, ticket: u64) {
         if self.is_blocked {
             if self.publish_bytes > MAX_BLOCKED_BYTES {
                 let error = QueueError::NotStored("the disk of the queue's leader is full".to_owned());
@@ -97,70 +98,79 @@ impl Link {
             inbox.send(Notice::Blocked).ok();
         }
         self.publish_bytes += message.size_bytes();
-        self.begin(client, OperationKind::Publish(message, ticket), inbox);
+        self.begin(gateway, OperationKind::Publish(message, ticket), inbox);
     }
 
-    pub(super) fn request(&mut self, client: &Client, request: Request, inbox: &Inbox, reply: Replier) {
-        self.begin(client, OperationKind::Request(request, reply), inbox);
+    pub(super) fn request(&mut self, gateway: &Gateway, request: Request, inbox: &Inbox, reply: Replier) {
+        self.begin(gateway, OperationKind::Request(request, reply), inbox);
     }
 
-    fn begin(&mut self, client: &Client, kind: OperationKind, inbox: &Inbox) {
+    fn begin(&mut self, gateway: &Gateway, kind: OperationKind, inbox: &Inbox) {
         self.last_id += 1;
         let operation =
-            Operation { kind, inbox: inbox.clone(), deadline_ms: client.transport.steady_ms() + TIMEOUT_MS };
+            Operation { kind, inbox: inbox.clone(), deadline_ms: gateway.transport.steady_ms() + TIMEOUT_MS };
         let command = operation.command(self.last_id);
         self.operations.insert(self.last_id, operation);
         match self.session {
-            Some(_) => self.send(client, command),
+            Some(_) => self.send(gateway, command),
             // A link that is watched has tried recently. Each attempt sends all operations.
             None if self.is_watched && self.operations.len() > 1 => {}
-            None => self.look_for_owner(client),
+            None => self.look_for_owner(gateway),
         }
     }
 
-    pub(super) fn grant(&mut self, client: &Client, id: ConsumerId, limit: Credit) {
+    pub(super) fn grant(&mut self, gateway: &Gateway, id: ConsumerId, limit: Credit) {
         if let Some((consumer, _)) = self.consumers.get_mut(&id) {
             consumer.limit = limit;
-            self.send(client, Command::Grant { consumer: id, limit });
+            self.send(gateway, Command::Grant { consumer: id, limit });
         }
     }
 
-    pub(super) fn settle(&mut self, client: &Client, mut offsets: Vec<i64>, verdict: Verdict, inbox: &Inbox) {
+    pub(super) fn settle(&mut self, gateway: &Gateway, mut offsets: Vec<i64>, verdict: Verdict, inbox: &Inbox) {
         offsets.retain(|offset| {
             self.held.get(offset).is_some_and(|holder| holder.same_channel(inbox)) && self.held.remove(offset).is_some()
         });
         if !offsets.is_empty() {
-            self.send_verdict(client, offsets, verdict);
+            self.send_verdict(gateway, offsets, verdict);
         }
     }
 
-    fn send_verdict(&mut self, client: &Client, offsets: Vec<i64>, verdict: Verdict) {
+    pub(super) fn leave(&mut self, gateway: &Gateway, inbox: &Inbox) {
+        let consumers = self.consumers.extract_if(.., |_, (_, owner)| owner.same_channel(inbox));
+        for id in consumers.map(|(id, _)| id).collect::<Vec<ConsumerId>>() {
+            self.request(gateway, Request::Unsubscribe(id), inbox, oneshot::channel().0);
+        }
+        let held = self.held.iter().filter(|(_, holder)| holder.same_channel(inbox));
+        self.settle(gateway, held.map(|(offset, _)| *offset).collect(), Verdict::Release, inbox);
+    }
+
+    fn send_verdict(&mut self, gateway: &Gateway, offsets: Vec<i64>, verdict: Verdict) {
         self.last_id += 1;
         // A new session releases all offsets that it does not list, so other verdicts need not be kept.
-        if matches!(verdict, Verdict::Accept | Verdict::Reject) {
+        if !matches!(verdict, Verdict::Release | Verdict::Undelivered) {
             self.unsaved.push_back((self.last_id, offsets.clone(), verdict));
         }
-        self.send(client, Command::Settle { id: self.last_id, offsets, verdict });
+        self.send(gateway, Command::Settle { id: self.last_id, offsets, verdict });
     }
 
-    fn send(&mut self, client: &Client, command: Command) {
+    fn send(&mut self, gateway: &Gateway, command: Command) {
         if let Some(Session { owner, number, .. }) = self.session
-            && !client.transport.send(owner, Envelope::Command(self.queue, number, command))
+            && !gateway.transport.send(owner, Envelope::Command(self.queue, number, command))
         {
             self.session = None;
         }
     }
 
-    fn look_for_owner(&mut self, client: &Client) {
-        match client.transport.owner_of(self.queue) {
-            Ok(owner) => self.attach(client, owner),
+    fn look_for_owner(&mut self, gateway: &Gateway) {
+        match gateway.transport.owner_of(self.queue) {
+            Ok(owner) => self.attach(gateway, owner),
             Err(error) => self.is_deleted = error == QueueError::Deleted,
         }
     }
 
     /// Begins a new session, and sends everything again that has no response.
-    fn attach(&mut self, client: &Client, owner: BrokerId) {
-        self.session = Some(Session { owner, number: client.unique_number(), is_confirmed: false });
+    fn attach(&mut self, gateway: &Gateway, owner: BrokerId) {
+        self.session = Some(Session { owner, number: gateway.unique_number(), is_confirmed: false });
         self.is_blocked = false;
         let consumers = self.consumers.values().map(|(consumer, _)| consumer.clone()).collect();
         let unsaved = self.unsaved.iter().flat_map(|(_, offsets, _)| offsets);
@@ -169,15 +179,15 @@ impl Link {
         let settle = |(id, offsets, verdict)| Command::Settle { id, offsets, verdict };
         commands.extend(self.unsaved.iter().cloned().map(settle));
         commands.extend(self.operations.iter().map(|(id, operation)| operation.command(*id)));
-        commands.into_iter().for_each(|command| self.send(client, command));
+        commands.into_iter().for_each(|command| self.send(gateway, command));
     }
 
-    pub(super) fn receive(&mut self, client: &Client, owner: BrokerId, number: u64, event: Event) {
+    pub(super) fn receive(&mut self, gateway: &Gateway, owner: BrokerId, number: u64, event: Event) {
         let session = self.session.as_mut().filter(|session| session.owner == owner);
         if let Event::Recover { epoch } = event {
             // If an attach is on its way to this owner, a second one would only duplicate publishes.
             if epoch >= self.epoch && session.is_none_or(|session| session.is_confirmed) {
-                self.attach(client, owner);
+                self.attach(gateway, owner);
             }
             self.epoch = self.epoch.max(epoch);
             return;
@@ -194,9 +204,9 @@ impl Link {
             }
             Event::Detached => self.lose_owner(owner),
             Event::Deleted => self.is_deleted = true,
-            Event::Deliver { consumer, delivery } => self.deliver(client, consumer, delivery),
-            Event::Published { id, result } => self.complete(client, id, result.map(|()| Reply::default())),
-            Event::Reply { id, result } => self.complete(client, id, result),
+            Event::Deliver { consumer, delivery } => self.deliver(gateway, consumer, delivery),
+            Event::Published { id, result } => self.complete(gateway, id, result.map(|()| Reply::default())),
+            Event::Reply { id, result } => self.complete(gateway, id, result),
             Event::Saved { through } => while self.unsaved.pop_front_if(|(id, _, _)| *id <= through).is_some() {},
             Event::Blocked(is_blocked) => {
                 self.is_blocked = is_blocked;
@@ -207,23 +217,23 @@ impl Link {
         }
     }
 
-    fn deliver(&mut self, client: &Client, id: ConsumerId, delivery: Delivery) {
+    fn deliver(&mut self, gateway: &Gateway, id: ConsumerId, delivery: Delivery) {
         let offset = delivery.offset;
         if let Some((consumer, inbox)) = self.consumers.get_mut(&id) {
             consumer.delivered.add(&delivery.message);
-            if inbox.send(Notice::Delivery(self.queue, id, delivery)).is_ok() {
+            if inbox.send(Notice::Delivery(id, Held { queue: self.queue, delivery })).is_ok() {
                 return drop(self.held.insert(offset, inbox.clone()));
             }
         }
-        self.send_verdict(client, vec![offset], Verdict::Undelivered);
+        self.send_verdict(gateway, vec![offset], Verdict::Undelivered);
     }
 
-    fn complete(&mut self, client: &Client, id: u64, result: Result<Reply, QueueError>) {
+    fn complete(&mut self, gateway: &Gateway, id: u64, result: Result<Reply, QueueError>) {
         let taken = result.as_ref().ok().and_then(|reply| Some(reply.delivery.as_ref()?.offset));
         let holder = self.operations.remove(&id).and_then(|operation| self.answer(operation, result));
         match (taken, holder) {
             (Some(offset), Some(inbox)) => drop(self.held.insert(offset, inbox)),
-            (Some(offset), None) => self.send_verdict(client, vec![offset], Verdict::Undelivered),
+            (Some(offset), None) => self.send_verdict(gateway, vec![offset], Verdict::Undelivered),
             (None, _) => {}
         }
     }
@@ -257,9 +267,9 @@ impl Link {
         }
     }
 
-    pub(super) fn tick(&mut self, client: &Client) {
+    pub(super) fn tick(&mut self, gateway: &Gateway) {
         self.is_watched = false;
-        let now_ms = client.transport.steady_ms();
+        let now_ms = gateway.transport.steady_ms();
         let mut expired = Vec::new();
         for (id, operation) in &mut self.operations {
             match operation.kind {
@@ -269,11 +279,11 @@ impl Link {
             }
         }
         if !expired.is_empty() {
-            expired.into_iter().for_each(|id| self.complete(client, id, Err(QueueError::Unavailable)));
+            expired.into_iter().for_each(|id| self.complete(gateway, id, Err(QueueError::Unavailable)));
             self.session = None; // a new session withdraws them at the owner
         }
         if self.session.is_none() {
-            self.look_for_owner(client);
+            self.look_for_owner(gateway);
         }
     }
 

@@ -7,11 +7,13 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use amqp_routing::{Fields, Table, TableBuilder, Value};
 use push_queue::{Message, PRIORITY_HEADER, TTL_HEADER};
 
-use crate::codec::{Properties, Property, Route};
-use crate::limits::MAX_PROPERTY_BYTES;
+use crate::properties::{Properties, Property};
+use crate::table::{Fields, Table, TableBuilder, Value};
+
+/// The maximum size of the properties of a delivered message, which must fit into a frame of 128 KiB.
+const MAX_PROPERTY_BYTES: usize = (128 << 10) - 20;
 
 const EXCHANGE: &[u8] = b"amqp.exchange";
 const ROUTING_KEY: &[u8] = b"amqp.routing-key";
@@ -46,25 +48,39 @@ const FIELD_BYTES: usize = 6;
 
 const PERSISTENT: u8 = 2;
 
+/// The exchange and the routing key with which a message was published.
+#[derive(Clone, Copy)]
+pub struct Route<'a> {
+    /// The exchange's name.
+    pub exchange: &'a str,
+    /// The routing key.
+    pub key: &'a str,
+}
+
 /// A message in AMQP's terms, ready to be stored.
 #[derive(Clone, Copy)]
-pub(crate) struct Content<'a> {
-    pub(crate) route: Route<'a>,
-    pub(crate) blind_keys: &'a [Arc<str>],
-    pub(crate) properties: Properties<'a>,
-    pub(crate) body: &'a [u8],
-    pub(crate) is_dead_letter: bool,
+pub struct Content<'a> {
+    /// The exchange and the routing key.
+    pub route: Route<'a>,
+    /// The routing keys from the header `BCC`.
+    pub blind_keys: &'a [Arc<str>],
+    /// The properties, without that header.
+    pub properties: Properties<'a>,
+    /// The body.
+    pub body: &'a [u8],
+    /// True if the header `x-death` comes from the broker.
+    pub is_dead_letter: bool,
 }
 
 impl<'a> Content<'a> {
     /// Returns all routing keys.
-    pub(crate) fn keys(self) -> impl Iterator<Item = &'a str> {
+    pub fn keys(self) -> impl Iterator<Item = &'a str> {
         let visible = [self.route.key].into_iter().chain(keys_in(self.properties.headers(), "CC"));
         visible.chain(self.blind_keys.iter().map(Arc::as_ref))
     }
 
     /// Returns the message to store. `delay_ms` replaces its expiration in the queue of a delayed exchange.
-    pub(crate) fn to_message(self, now_ms: i64, delay_ms: Option<i64>) -> Message {
+    pub fn to_message(self, now_ms: i64, delay_ms: Option<i64>) -> Message {
         let properties = &self.properties;
         let mut headers: Vec<(&[u8], Cow<'_, [u8]>)> = Vec::with_capacity(8);
         let own = properties.headers().filter(|field| !is_reserved(field.name));
@@ -87,16 +103,17 @@ impl<'a> Content<'a> {
 }
 
 /// A stored message in AMQP's terms.
-pub(crate) struct Stored<'a> {
+pub struct Stored<'a> {
     message: &'a Message,
-    pub(crate) route: Route<'a>,
+    /// The exchange and the routing key.
+    pub route: Route<'a>,
     /// The encoded properties, which are valid.
-    pub(crate) encoded: Cow<'a, [u8]>,
+    pub encoded: Cow<'a, [u8]>,
 }
 
 impl<'a> Stored<'a> {
     /// Reads a message of a queue. A record from a Kafka client looks as if it was published to the default exchange.
-    pub(crate) fn read(message: &'a Message, queue: &'a str) -> Self {
+    pub fn read(message: &'a Message, queue: &'a str) -> Self {
         let (mut route, mut encoded) = (Route { exchange: "", key: queue }, None);
         for (name, value) in message.headers() {
             match name {
@@ -117,7 +134,7 @@ impl<'a> Stored<'a> {
     }
 
     /// Sets one header.
-    pub(crate) fn set_header(&mut self, name: &str, value: Value<'_>) {
+    pub fn set_header(&mut self, name: &str, value: Value<'_>) {
         let mut properties = self.properties();
         let headers = without(properties.headers(), |other| other == name.as_bytes()).put(name, value).build();
         properties.set_headers(headers.fields());
@@ -135,12 +152,12 @@ impl<'a> Stored<'a> {
 }
 
 /// Returns a builder with all headers except some.
-pub(crate) fn without(headers: Fields<'_>, is_removed: impl Fn(&[u8]) -> bool) -> TableBuilder {
+pub fn without(headers: Fields<'_>, is_removed: impl Fn(&[u8]) -> bool) -> TableBuilder {
     headers.filter(|field| !is_removed(field.name)).fold(TableBuilder::default(), TableBuilder::copy)
 }
 
 /// Returns the routing keys in the header `CC` or `BCC`.
-pub(crate) fn keys_in<'a>(headers: Fields<'a>, name: &str) -> impl Iterator<Item = &'a str> + use<'a> {
+pub fn keys_in<'a>(headers: Fields<'a>, name: &str) -> impl Iterator<Item = &'a str> + use<'a> {
     let keys = headers.get(name).and_then(|value| if let Value::Array(keys) = value { Some(keys) } else { None });
     keys.into_iter().flatten().filter_map(Value::as_str)
 }
@@ -154,10 +171,12 @@ fn properties_of_record(message: &Message) -> Vec<u8> {
     let typed = |bytes| if std::str::from_utf8(bytes).is_ok() { Value::Text(bytes) } else { Value::Binary(bytes) };
     let key = Some((KEY_HEADER.as_bytes(), message.key())).filter(|(_, key)| !key.is_empty());
     let headers = message.headers().filter(|(name, _)| !is_reserved(name)).chain(key);
-    let (mut table, mut room, mut omitted) = (TableBuilder::default(), MAX_PROPERTY_BYTES - RESERVED_BYTES, 0);
+    let mut table = TableBuilder::default();
+    let mut free_bytes = MAX_PROPERTY_BYTES - RESERVED_BYTES;
+    let mut omitted = 0;
     for (name, value) in headers {
-        match room.checked_sub(FIELD_BYTES + name.len() + value.len()) {
-            Some(left) => (table, room) = (table.put(name, typed(value)), left),
+        match free_bytes.checked_sub(FIELD_BYTES + name.len() + value.len()) {
+            Some(remaining) => (table, free_bytes) = (table.put(name, typed(value)), remaining),
             None => omitted += 1,
         }
     }
@@ -174,7 +193,7 @@ fn properties_of_record(message: &Message) -> Vec<u8> {
 }
 
 /// Returns strings and bytes as they are, and other values as JSON.
-pub(crate) fn to_text(value: Value<'_>) -> Cow<'_, [u8]> {
+pub fn to_text(value: Value<'_>) -> Cow<'_, [u8]> {
     match value {
         Value::Text(bytes) | Value::Binary(bytes) => bytes.into(),
         Value::Void => Cow::default(),

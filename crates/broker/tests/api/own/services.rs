@@ -1,0 +1,218 @@
+//! The services enforce their rules themselves. These tests call them like a front end that checks nothing.
+
+use std::sync::Arc;
+
+use access::{Client, Peer};
+use amqp_routing::{Exchange, ExchangeKind, Fields, Name, QueueDefinition, Table};
+use broker::Running;
+use broker_core::Broker;
+use bucket::SimStore;
+use controller::{Growth, Layout, TopicSpec, UserChange};
+use disk::SimDisk;
+use model::{SystemClock, TopicName};
+use partitions::Deadline;
+use push_queue::{Consumer, Credit, Message, Notice};
+use queues::{ClientError, DeleteIf, NextStep, QueueClient};
+use security::{Acl, Credential, Operation, Pattern, Permission, ResourceType, Scram};
+use settings::{ConfigChange, resource_type};
+
+use crate::audit::Log;
+use crate::own::{SETTINGS, in_process, start};
+
+fn name(name: &str) -> Name {
+    Name { vhost: "/".into(), name: name.into() }
+}
+
+fn spec(name: &str) -> TopicSpec {
+    let layout = Layout::Spread { partitions: 1, replication_factor: 1 };
+    TopicSpec { name: TopicName::parse(name).unwrap(), layout, configs: Default::default() }
+}
+
+fn message(_delay_ms: Option<i64>) -> Message {
+    Message::new(0, b"", b"job", std::iter::empty())
+}
+
+fn read_acl(topic: &str) -> Acl {
+    Acl {
+        resource: ResourceType::Topic,
+        name: topic.to_owned(),
+        pattern: Pattern::Literal,
+        principal: "User:stranger".to_owned(),
+        host: "*".to_owned(),
+        operation: Operation::Read,
+        permission: Permission::Allow,
+    }
+}
+
+/// Returns a new client of a listener. The first listener has no logins, and its clients are super users.
+fn peer(broker: &Broker, listener: usize) -> Peer {
+    broker.access.admit(&broker.listeners()[listener], ([127, 0, 0, 1], 1).into()).unwrap().peer().clone()
+}
+
+/// Returns a user who has logged in, and has no ACL.
+async fn stranger(broker: &Broker) -> Peer {
+    broker.access.create_user("stranger", "secret").await.unwrap();
+    let mut peer = peer(broker, 1);
+    let login = broker.access.log_in_with_password(&peer, "stranger", "secret").await.unwrap();
+    peer.log_in(login);
+    peer
+}
+
+/// Creates what [`changes`] and [`uses`] need, and returns the super user's client.
+async fn prepare(running: &Running) -> QueueClient {
+    let broker = &running.broker;
+    broker.create(vec![spec("orders"), spec("old")]).await.unwrap();
+    broker.ensure_internal(TopicName::CONSUMER_OFFSETS).await;
+    let (queues, _) = broker.queues.connect(peer(broker, 0)).await.unwrap();
+    for queue in ["jobs", "unused"] {
+        queues.create(QueueDefinition::durable(name(queue))).await.unwrap();
+    }
+    queues
+}
+
+/// Returns the source text and the printed result of each call.
+macro_rules! results {
+    ($($call:expr),* $(,)?) => {
+        vec![$((stringify!($call), format!("{:?}", Box::pin(async { $call }).await))),*]
+    };
+}
+
+type Results = Vec<(&'static str, String)>;
+
+/// Tries each kind of change.
+async fn changes(broker: &Broker, peer: Peer) -> Results {
+    let (queues, _notices) = broker.queues.connect(peer.clone()).await.unwrap();
+    let client = Client { access: &broker.access, peer: &peer, id: None };
+    let metadata = &broker.metadata;
+    let growth = Growth { topic: TopicName::parse("orders").unwrap(), count: 2, assignments: None };
+    let old = [broker.image().topic("old").unwrap().clone()];
+    let credential = Some(Credential::new(Scram::Sha256, "secret", vec![1], Scram::MIN_ITERATIONS));
+    let user = UserChange { user: "new".to_owned(), mechanism: Scram::Sha256, credential, only_new: false };
+    let settings = vec![("retention.ms".to_owned(), settings::Operation::Set(Some("1000".to_owned())))];
+    let change = [ConfigChange { kind: resource_type::TOPIC, name: "orders".to_owned(), replace: false, settings }];
+    let bind =
+        async || queues.bind(queues.bindable_queue(name("amq.fanout"), &name("jobs"))?, "".into(), &Table::EMPTY).await;
+    let acknowledge = async || match broker.queues.share_member(client, "workers", "1") {
+        Ok(member) => Ok(member.request(Vec::new(), NextStep::Nothing).await.map(drop)),
+        Err(code) => Err(code),
+    };
+    results![
+        metadata.create_topics(&mut client.mutations(true), vec![Ok(spec("new"))], false).await,
+        metadata.grow_topics(&mut client.mutations(true), vec![Ok(growth)], false).await,
+        metadata.delete_topics(&mut client.mutations(true), &old).await,
+        metadata.change_users(client, vec![user], false).await,
+        metadata.add_acls(client, vec![read_acl("other")]).await,
+        metadata.remove_acls(client, &[]).await,
+        metadata.change_quotas(client, Vec::new()).await,
+        metadata.set_features(client, &[], false).await,
+        broker.settings.alter(client, &change, false).await,
+        broker.partitions.delete_records(client, &[("orders", 0, 0)], Deadline::new(1000)).await,
+        acknowledge().await,
+        broker.queues.reset_share_offsets(client, "workers", &[("orders", 0, 0)]).await,
+        broker.queues.delete_share_offsets(client, "workers", &["orders"]).await,
+        broker.queues.delete_groups(client, &["workers"]).await,
+        queues.create(QueueDefinition::durable(name("more"))).await,
+        queues.create_exchange(name("events"), Exchange::plain(ExchangeKind::Fanout), false).await,
+        queues.delete_exchange(name("events"), false).await,
+        bind().await,
+        queues.purge(&name("jobs")).await,
+        queues.delete(&name("unused"), DeleteIf { unused: false, empty: false }).await,
+    ]
+}
+
+/// Tries the calls that change no definition.
+async fn uses(broker: &Broker, peer: Peer) -> Results {
+    let (queues, _notices) = broker.queues.connect(peer).await.unwrap();
+    results![
+        queues.find(&name("jobs")).map(drop),
+        queues.find_exchange(&name("amq.fanout")).map(drop),
+        queues.find_readable(&name("jobs")).map(drop),
+        queues.route(&name(""), &["jobs".into()], Fields::default(), message).map(drop),
+        queues.route(&name("amq.fanout"), &[], Fields::default(), message).map(drop),
+        broker.metadata.raise_replicas(queues.client(), 1).await,
+    ]
+}
+
+#[track_caller]
+fn assert_all(mut results: Results, is_expected: impl Fn(&str) -> bool) {
+    results.retain(|(_, result)| !is_expected(result));
+    assert!(results.is_empty(), "{results:#?}");
+}
+
+fn is_denied(result: &str) -> bool {
+    result.contains("Denied") || result.contains("AuthorizationFailed")
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_user_without_acls_is_denied_everything_that_a_super_user_may_do() {
+    let running = start(&SimDisk::new(0), &[]).await;
+    let broker = &running.broker;
+    prepare(&running).await;
+    let stranger = stranger(broker).await;
+    let version = broker.image().version();
+    assert_all([changes(broker, stranger.clone()).await, uses(broker, stranger).await].concat(), is_denied);
+    assert_eq!(broker.image().version(), version);
+    let allowed = [changes(broker, peer(broker, 0)).await, uses(broker, peer(broker, 0)).await];
+    assert_all(allowed.concat(), |result| !result.contains("Err("));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_that_has_not_logged_in_is_denied_everything_even_without_acls() {
+    let listeners = "listeners=PLAINTEXT://localhost:9092,SASL_PLAINTEXT://localhost:9093";
+    let running = in_process::start(&SimDisk::new(0), &[listeners, "sasl.enabled.mechanisms=SCRAM-SHA-512"]).await;
+    let broker = &running.broker;
+    prepare(&running).await;
+    assert_all([changes(broker, peer(broker, 1)).await, uses(broker, peer(broker, 1)).await].concat(), is_denied);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_fenced_broker_rejects_every_change() {
+    let running = start(&SimDisk::new(0), &[]).await;
+    let broker = &running.broker;
+    prepare(&running).await;
+    broker.fence();
+    let version = broker.image().version();
+    assert_all(changes(broker, peer(broker, 0)).await, |result| result.contains("Fenced"));
+    assert_eq!(broker.image().version(), version);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_change_that_the_backup_lacks_is_not_confirmed_but_audited() {
+    let (log, _guard) = Log::record();
+    let store = Arc::new(SimStore::default());
+    let mut env = in_process::env(Arc::new(SimDisk::new(0)), Arc::new(SystemClock));
+    env.store = Some(store.clone());
+    let backup = ["remote.storage.url=file:///simulated", "remote.sync.ms=0"];
+    let running = in_process::start_in(env, &[SETTINGS, &backup].concat()).await;
+    let broker = &running.broker;
+    prepare(&running).await;
+    broker.backups.confirm().await.unwrap();
+    store.set_unreachable(true);
+    assert_all(changes(broker, peer(broker, 0)).await, |result| result.contains("NotInBucket"));
+    for change in ["created topic new", "declared queue 'more'", "purged queue 'jobs'", "deleted queue 'unused'"] {
+        log.wait_for(change).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_that_has_lost_its_acl_opens_no_message_and_releases_it_when_it_is_dropped() {
+    let running = start(&SimDisk::new(0), &[]).await;
+    let broker = &running.broker;
+    let owner = prepare(&running).await;
+    broker.metadata.add_acls(owner.client(), vec![read_acl("jobs")]).await.unwrap().unwrap();
+    let (worker, mut notices) = broker.queues.connect(stranger(broker).await).await.unwrap();
+    let jobs = worker.find_readable(&name("jobs")).unwrap();
+    let consumer = worker.new_consumer_id();
+    worker.subscribe(&jobs, Consumer::new(consumer, 0, false)).await.unwrap();
+    worker.grant(jobs.queue().id(), consumer, Credit { messages: 1, bytes: 1000 });
+    owner.send(owner.route(&name(""), &["jobs".into()], Fields::default(), message).unwrap(), 0);
+    let Some(Notice::Delivery(_, held)) = notices.recv().await else { panic!("no delivery") };
+
+    broker.controller.change_acls(Vec::new(), vec![read_acl("jobs")]).await.unwrap();
+    assert!(matches!(worker.receive(&jobs, &held), Err(ClientError::Denied { .. })));
+    assert!(matches!(worker.take(&jobs).await, Err(ClientError::Denied { .. })));
+    drop(worker);
+    let again = owner.take(&owner.find_readable(&name("jobs")).unwrap()).await.unwrap().delivery.unwrap();
+    assert_eq!(again.message.body(), b"job");
+    assert_eq!(owner.describe(&owner.find(&name("jobs")).unwrap()).await.unwrap().consumers, 0);
+}

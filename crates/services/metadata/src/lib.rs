@@ -1,0 +1,25 @@
+//! Changes the cluster's metadata for clients, for every protocol. Settings have their own crate.
+//!
+//! Each change checks the client's ACLs, and writes an explicit change to the audit log. A call that returns a
+//! [`Confirmed`](backup_sync::Confirmed) is rejected on a fenced broker, and waits for the backup. Moves of replicas and
+//! leaders do neither, because a backup has none.
+//!
+//! | module | job |
+//! |---|---|
+//! | `service` | the state that all modules share |
+//! | `topics` | creates, grows and deletes topics |
+//! | `permissions` | users, ACLs and quotas |
+//! | `tokens` | delegation tokens |
+//! | `features` | feature levels |
+//! | `replicas` | reassignments, elections, and the removal of brokers |
+
+mod features;
+mod permissions;
+mod replicas;
+mod service;
+mod tokens;
+mod topics;
+
+pub use features::{FeatureUpdate, UpgradeType};
+pub use service::{MetadataService, Results};
+pub use tokens::NewToken;

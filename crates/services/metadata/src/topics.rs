@@ -1,0 +1,150 @@
+//! Creates, grows and deletes topics. Each topic succeeds or fails by itself, and its partitions count towards the client's
+//! quota.
+
+use std::sync::Arc;
+
+use access::{CLUSTER, Mutations, over_quota};
+use backup_sync::Confirmed;
+use config::Owner;
+use controller::placement::Planner;
+use controller::{Growth, NewTopic, Rejection, TopicImage, TopicSpec, check_name};
+use model::{ErrorCode, TopicId, TopicName};
+use node::read_only_reason;
+use security::{Operation, ResourceType};
+
+use crate::service::{MetadataService, Results, apply_valid};
+
+impl MetadataService {
+    /// Creates topics, and waits until their partitions have leaders. With `validate_only`, only returns the topics that
+    /// would be created.
+    pub async fn create_topics(
+        &self,
+        quota: &mut Mutations<'_>,
+        specs: Results<TopicSpec>,
+        validate_only: bool,
+    ) -> Confirmed<Results<Arc<TopicImage>>> {
+        let client = quota.client;
+        let checked: Results<TopicSpec> = specs.into_iter().map(|spec| self.check_new(quota, spec?)).collect();
+        if validate_only {
+            return Ok(checked.into_iter().map(|spec| self.plan(&spec?)).collect());
+        }
+        let create = async {
+            let created = apply_valid(checked, |specs| self.create(specs)).await;
+            for topic in created.iter().flatten() {
+                client.log_change(|| format!("created topic {}", topic.name));
+            }
+            created
+        };
+        self.backups.confirmed(create).await
+    }
+
+    /// Creates the missing topics that a client has asked for by name, if `auto.create.topics.enable` allows it. A failure
+    /// is only logged: the client sees that the topic is still missing.
+    pub async fn create_missing_topics(&self, quota: &mut Mutations<'_>, mut names: Vec<TopicName>) {
+        if !self.config().auto_create_topics_enable() || self.backups.check_fence().is_err() {
+            return;
+        }
+        let image = self.image();
+        names.retain(|name| {
+            image.topic(name.as_str()).is_none()
+                && self.check_may_create(quota, name).is_ok()
+                && quota.allow(self.layout_defaults().partitions)
+        });
+        if !names.is_empty() {
+            self.create_automatically(names).await;
+        }
+    }
+
+    /// Adds partitions to topics, and waits until they have leaders. With `validate_only`, changes nothing.
+    pub async fn grow_topics(
+        &self,
+        quota: &mut Mutations<'_>,
+        growths: Results<Growth>,
+        validate_only: bool,
+    ) -> Confirmed<Results<()>> {
+        let client = quota.client;
+        let checked: Results<Growth> = growths.into_iter().map(|growth| self.check_growth(quota, growth?)).collect();
+        if validate_only {
+            let image = self.image();
+            let mut planner = Planner::new(&image);
+            return Ok(checked.into_iter().map(|growth| planner.plan_growth(&growth?).map(drop)).collect());
+        }
+        let log = |topic: Arc<TopicImage>| {
+            client.log_change(|| format!("increased topic {} to {} partitions", topic.name, topic.partitions.len()));
+        };
+        let grow = async {
+            let grown = apply_valid(checked, |growths| self.grow(growths)).await;
+            grown.into_iter().map(|topic| topic.map(log)).collect()
+        };
+        self.backups.confirmed(grow).await
+    }
+
+    /// Deletes topics of the [current image](Self::current_image). Their files are deleted after `file.delete.delay.ms`.
+    pub async fn delete_topics(&self, quota: &mut Mutations<'_>, topics: &[Arc<TopicImage>]) -> Confirmed<Results<()>> {
+        let client = quota.client;
+        let checked = topics.iter().map(|topic| self.check_deletion(quota, topic)).collect();
+        let delete = async {
+            let deleted = apply_valid(checked, |ids| self.controller.delete_topics(ids)).await;
+            let log = |topic: &Arc<TopicImage>| client.log_change(|| format!("deleted topic {}", topic.name));
+            topics.iter().zip(deleted).map(|(topic, deleted)| deleted.map(|_| log(topic))).collect()
+        };
+        self.change_everywhere(delete).await // coordinators must not use offsets of deleted topics
+    }
+
+    fn check_may_create(&self, quota: &Mutations<'_>, name: &TopicName) -> Result<(), ErrorCode> {
+        if quota.client.may(&self.image(), Operation::Create, ResourceType::Cluster, CLUSTER) {
+            return Ok(());
+        }
+        quota.client.require(Operation::Create, ResourceType::Topic, name.as_str())
+    }
+
+    /// If the topic exists already, that error comes before all others, as in Kafka. Clients that create a topic only if
+    /// it is missing rely on it.
+    fn check_new(&self, quota: &mut Mutations<'_>, spec: TopicSpec) -> Result<TopicSpec, Rejection> {
+        self.check_may_create(quota, &spec.name)?;
+        let name = check_name(&self.image(), &spec.name);
+        let named = spec.configs.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
+        if let Err(err) = Owner::Topic.check_change(&spec.configs, &named, &self.config()) {
+            return name.and(Err(Rejection::new(err.code(), err.to_string())));
+        }
+        // A name that can't be used takes nothing from the quota. The controller rejects it, because this broker's image
+        // may be out of date.
+        if name.is_err() || quota.allow(spec.layout.partitions()) { Ok(spec) } else { Err(over_quota()) }
+    }
+
+    fn plan(&self, spec: &TopicSpec) -> Result<Arc<TopicImage>, Rejection> {
+        let image = self.image();
+        check_name(&image, &spec.name)?;
+        let id = TopicId::from_random(self.env.random.bytes());
+        let NewTopic { id, name, partitions, configs } = Planner::new(&image).plan_topic(spec, id)?;
+        Ok(Arc::new(TopicImage { id, name, partitions, configs, mirror: None }))
+    }
+
+    fn check_growth(&self, quota: &mut Mutations<'_>, growth: Growth) -> Result<Growth, Rejection> {
+        quota.client.require(Operation::Alter, ResourceType::Topic, growth.topic.as_str())?;
+        if growth.topic.is_internal() {
+            // The number of partitions decides which partition has a group's state, so it must not change.
+            let message = "The number of partitions of an internal topic can't be changed.";
+            return Err(Rejection::new(ErrorCode::InvalidTopicException, message));
+        }
+        let image = self.image();
+        let Some(topic) = image.topic(growth.topic.as_str()) else { return Ok(growth) };
+        if let Some(reason) = read_only_reason(topic) {
+            return Err(Rejection::new(ErrorCode::PolicyViolation, reason));
+        }
+        let added = usize::try_from(growth.count).unwrap_or(0).saturating_sub(topic.partitions.len());
+        if added == 0 || quota.allow(added) { Ok(growth) } else { Err(over_quota()) }
+    }
+
+    fn check_deletion(&self, quota: &mut Mutations<'_>, topic: &TopicImage) -> Result<TopicId, Rejection> {
+        quota.client.require(Operation::Delete, ResourceType::Topic, topic.name.as_str())?;
+        if !self.config().delete_topic_enable() {
+            return Err(ErrorCode::TopicDeletionDisabled.into());
+        }
+        if topic.is_internal() {
+            // Without `__consumer_offsets` every group would lose its committed offsets.
+            return Err(Rejection::new(ErrorCode::InvalidTopicException, "Internal topics can't be deleted."));
+        }
+        if quota.allow(topic.partitions.len()) { Ok(topic.id) } else { Err(over_quota()) }
+    }
+}

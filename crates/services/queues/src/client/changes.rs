@@ -1,0 +1,143 @@
+//! Applies a client's change of the definitions, and gives a new queue its storage.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use amqp_routing::{Change, Definition, Destination, Name, QueueDefinition, Storage};
+use controller::{Layout, SubmitError, TopicImage, TopicSpec};
+use model::{ErrorCode, TopicName};
+use node::is_queue;
+use security::{Operation, ResourceType};
+use tokio::time::sleep;
+
+use super::QueueClient;
+use super::error::ClientError;
+
+/// The size of the largest record in a queue's own topic: a body of 16 MiB, and its properties both encoded and as text.
+const MAX_RECORD_BYTES: usize = 18 << 20;
+
+/// The number of attempts while other clients create and delete the same topic.
+const MAX_ATTEMPTS: usize = 5;
+
+impl QueueClient {
+    /// Applies a change, which may need a new topic. Returns when all live brokers route by it.
+    pub(super) async fn apply(&self, change: Change, topic: Option<TopicSpec>) -> Result<(), ClientError> {
+        self.check_enabled()?;
+        let apply = async {
+            self.service.apply_change(change.clone(), topic).await??;
+            self.client().log_change(|| self.describe_change(&change));
+            Ok(())
+        };
+        self.service.backups.confirmed(apply).await?
+    }
+
+    /// Confirms a change that is applied already. Another client may have made it a moment ago, and still wait for it.
+    pub(super) async fn confirm_applied(&self) -> Result<(), ClientError> {
+        Ok(self.service.backups.confirmed(self.service.spread_to_present()).await?)
+    }
+
+    /// Creates a queue in this broker's memory, unless its name is taken.
+    pub(super) async fn create_in_memory(&self, queue: QueueDefinition) -> Result<(), ClientError> {
+        if let Some(connection) = self.connection.as_ref().filter(|_| queue.exclusive_to.is_some()) {
+            connection.has_exclusive_queues.store(true, Ordering::Relaxed);
+        }
+        let storage = Storage::Memory { broker: self.service.id(), process: self.service.push.process };
+        self.apply(declare(QueueDefinition { storage, ..queue }), None).await
+    }
+
+    /// Creates a queue on the topic that has its name, or on a new one. Does nothing if the queue's name is taken.
+    pub(super) async fn create_on_topic(&self, mut queue: QueueDefinition) -> Result<(), ClientError> {
+        let mut mutations = self.client().mutations(false);
+        mutations.allow(1);
+        if mutations.wait_ms > 0 {
+            sleep(Duration::from_millis(mutations.wait_ms.unsigned_abs().into())).await;
+        }
+        for _ in 0..MAX_ATTEMPTS {
+            let image = self.service.image();
+            if image.topology().queue(&queue.name).is_some() {
+                return self.confirm_applied().await;
+            }
+            let mut name = queue.name.topic_name();
+            let is_taken =
+                image.topic(name.as_str()).is_some_and(|it| image.topology().queue_of_topic(it.id).is_some());
+            if is_taken || image.colliding_topic(&name).is_some() {
+                name = queue.name.suffixed_topic_name();
+            }
+            let new_topic = match image.topic(name.as_str()) {
+                Some(topic) => {
+                    self.check_existing(&queue.name, topic)?;
+                    queue.storage = Storage::Topic { id: topic.id, is_owned: false };
+                    None
+                }
+                None => Some(self.topic_spec(name)),
+            };
+            match self.apply(declare(queue.clone()), new_topic).await {
+                Err(ClientError::Controller(SubmitError::Rejected(rejection))) => {
+                    let is_race =
+                        matches!(rejection.code, ErrorCode::TopicAlreadyExists | ErrorCode::InvalidTopicException);
+                    if !is_race && !rejection.is_stale() {
+                        return Err(ClientError::NoTopic(queue.name, rejection.message));
+                    }
+                }
+                result => return result,
+            }
+        }
+        Err(ClientError::NoTopic(queue.name, "the name of its topic is taken; choose another name".to_owned()))
+    }
+
+    /// Checks that a queue can deliver the records of an existing topic.
+    fn check_existing(&self, queue: &Name, topic: &Arc<TopicImage>) -> Result<(), ClientError> {
+        let name = &topic.name;
+        let partitions = topic.partitions.len();
+        if !self.client().authorize(&self.service.image(), Operation::Read, ResourceType::Topic, name.as_str()) {
+            return Err(ClientError::TopicDenied(queue.clone(), name.clone()));
+        }
+        let problem = if is_queue(topic) {
+            "is a queue for Kafka's clients".to_owned()
+        } else if partitions != 1 {
+            format!("has {partitions} partitions, and a queue needs one")
+        } else if self.service.topics.settings(topic).config.cleanup_policy.compact {
+            "is compacted, which would delete messages".to_owned()
+        } else {
+            return Ok(());
+        };
+        Err(ClientError::NoTopic(queue.clone(), format!("the topic {name} {problem}; choose another name")))
+    }
+
+    fn topic_spec(&self, name: TopicName) -> TopicSpec {
+        let mut configs = self.service.new_topic_settings();
+        configs.insert("cleanup.policy".to_owned(), "delete".to_owned());
+        configs.insert("max.message.bytes".to_owned(), MAX_RECORD_BYTES.to_string());
+        let replication_factor = self.service.layout_defaults().replication_factor;
+        TopicSpec { name, layout: Layout::Spread { partitions: 1, replication_factor }, configs }
+    }
+
+    /// Describes a change for the audit log.
+    fn describe_change(&self, change: &Change) -> String {
+        let (verb, binding) = match change {
+            Change::Declare(Definition::Exchange(name, _)) => return format!("declared exchange {name}"),
+            Change::Declare(Definition::Queue(queue)) => return format!("declared queue {}", queue.name),
+            Change::DeleteExchange { name, .. } => return format!("deleted exchange {name}"),
+            Change::DeleteQueues(ids) => return format!("deleted {} queues", ids.len()),
+            Change::Declare(Definition::Binding(binding)) => ("bound", binding),
+            Change::Unbind(binding) => ("unbound", binding),
+        };
+        let destination = match &binding.destination {
+            Destination::Queue(id) => {
+                self.service.image().topology().queue_by_id(*id).map(|queue| queue.name.name.clone())
+            }
+            Destination::Exchange(name) => Some(name.name.clone()),
+        };
+        format!(
+            "{verb} '{}' and exchange {} with key '{}'",
+            destination.unwrap_or_default(),
+            binding.source,
+            binding.key
+        )
+    }
+}
+
+fn declare(queue: QueueDefinition) -> Change {
+    Change::Declare(Definition::Queue(Arc::new(queue)))
+}

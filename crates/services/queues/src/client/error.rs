@@ -1,0 +1,65 @@
+//! The reasons why an operation on queues fails.
+
+use amqp_routing::{ChangeError, Name};
+use backup_sync::Unconfirmed;
+use controller::SubmitError;
+use model::TopicName;
+use push_queue::QueueError;
+use security::Operation;
+
+use crate::push::Unavailable;
+
+/// The reason why an operation has failed. Where RabbitMQ has the same error, the message begins with its words, because
+/// frameworks search for them.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages describe the variants")]
+pub enum ClientError {
+    #[error(
+        "access to {kind} {name} refused for user '{user}': it needs an ACL for {operation:?} on the topic {topic}"
+    )]
+    Denied { kind: &'static str, name: Name, user: String, operation: Operation, topic: String },
+    #[error("access to server-named queues refused for user '{0}': it needs an ACL for Read or Write on some topic")]
+    NoAcl(String),
+    #[error("access to queue {0} refused: it needs an ACL for Read on the existing topic {1}")]
+    TopicDenied(Name, TopicName),
+    #[error("cannot publish to internal exchange {0}")]
+    InternalExchange(Name),
+    #[error(
+        "cannot obtain exclusive access to locked queue {0}. It could be originally declared on another connection or \
+         the exclusive property value does not match that of the original declaration."
+    )]
+    Locked(Name),
+    #[error("no queue {0}")]
+    NoQueue(Name),
+    #[error("queue {0} failed: {1}")]
+    Queue(Name, QueueError),
+    #[error(
+        "queue {name} is a queue for Kafka clients, which AMQP can only consume; write to the topic {topic} with a Kafka \
+         client, and manage it with `tidelog queue`"
+    )]
+    OnlyConsumable { name: Name, topic: String },
+    #[error("queue {0} is a queue for Kafka clients, which can't have an exclusive consumer")]
+    NoExclusiveConsumer(Name),
+    #[error("cannot create queue {0}: {1}")]
+    NoTopic(Name, String),
+    #[error(transparent)]
+    Invalid(#[from] ChangeError),
+    #[error("AMQP is not enabled for this cluster's data yet: run `tidelog cluster upgrade`")]
+    NotEnabled,
+    #[error("{0}; see `tidelog cluster status`")]
+    Controller(#[from] SubmitError),
+    #[error(transparent)]
+    Unconfirmed(#[from] Unconfirmed),
+    #[error(transparent)]
+    Unavailable(#[from] Unavailable),
+}
+
+impl ClientError {
+    /// Returns the error for a failed request to a queue.
+    pub(super) fn of_queue(name: &Name, error: QueueError) -> Self {
+        match error {
+            QueueError::Deleted => ClientError::NoQueue(name.clone()),
+            other => ClientError::Queue(name.clone(), other),
+        }
+    }
+}

@@ -1,0 +1,174 @@
+//! The interface to all queues, for any protocol.
+//!
+//! A [`QueueClient`] acts for one client. It checks that client's ACLs and this broker's lease whenever a name is looked
+//! up or a message is opened. A change is rejected on a fenced broker, is written to the audit log, and returns when the
+//! backup allows its confirmation. Dropping the client releases its messages.
+//!
+//! A name may stand for a push queue, or for a share group that `tidelog queue create` has made a queue.
+//!
+//! | module | job |
+//! |---|---|
+//! | `queues` | finds, creates, describes, purges and deletes queues |
+//! | `exchanges` | creates and deletes exchanges and bindings |
+//! | `send` | routes and sends messages |
+//! | `receive` | consumers, their messages, and verdicts |
+//! | `permissions`, `changes` | the ACLs of each operation; applies a change of the definitions |
+//! | `error` | the reasons why an operation fails |
+
+mod changes;
+pub(crate) mod error;
+pub(crate) mod exchanges;
+mod permissions;
+pub(crate) mod queues;
+pub(crate) mod receive;
+pub(crate) mod send;
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
+
+use access::{Client, Peer};
+use amqp_routing::{Change, Topology};
+use controller::AMQP_VERSION;
+use error::ClientError;
+use push_queue::{Inbox, Notice, Pending, QueueId, Request};
+use security::QuotaKind;
+use tokio::sync::mpsc;
+use tokio::time::Instant;
+
+use crate::push::Unavailable;
+use crate::push::lease::LeaseEpoch;
+use crate::service::Queues;
+
+/// The results of a connection's sends, and the messages for its consumers.
+pub type Notices = mpsc::UnboundedReceiver<Notice>;
+
+/// A client's access to all queues.
+pub struct QueueClient {
+    service: Arc<Queues>,
+    peer: Peer,
+    /// The name that the client has given itself.
+    client_id: Option<String>,
+    inbox: Inbox,
+    /// These two are `None` for the client of a single request.
+    connection: Option<Connection>,
+    lease: Option<LeaseEpoch>,
+    /// The last version of the cluster image in which the client had an ACL for some topic.
+    permitted_version: AtomicU64,
+}
+
+/// The state of a client that stays connected.
+struct Connection {
+    /// The number that identifies it as the owner of exclusive queues.
+    number: u64,
+    has_exclusive_queues: AtomicBool,
+}
+
+impl Queues {
+    /// Returns the client of a connection. Close the connection when [`QueueClient::revoked`] returns.
+    pub async fn connect(self: &Arc<Self>, peer: Peer) -> Result<(QueueClient, Notices), ClientError> {
+        let number = self.push.add_connection(); // from now on, the lease is renewed
+        let connection = Connection { number, has_exclusive_queues: AtomicBool::new(false) };
+        let (mut client, notices) = QueueClient::new(self.clone(), peer, None, Some(connection));
+        if let Some(reason) = *self.push.unavailable.borrow() {
+            return Err(reason.into());
+        }
+        client.lease = Some(self.refresh_topology().await?);
+        client.check_enabled()?;
+        Ok((client, notices))
+    }
+
+    /// Returns the client of one short request. The definitions are current when it returns.
+    pub async fn client_for_request(
+        self: &Arc<Self>,
+        peer: Peer,
+        client_id: Option<String>,
+    ) -> Result<(QueueClient, Notices), ClientError> {
+        self.refresh_topology().await?;
+        Ok(QueueClient::new(self.clone(), peer, client_id, None))
+    }
+}
+
+impl QueueClient {
+    fn new(
+        service: Arc<Queues>,
+        peer: Peer,
+        client_id: Option<String>,
+        connection: Option<Connection>,
+    ) -> (Self, Notices) {
+        let (inbox, notices) = mpsc::unbounded_channel();
+        let permitted_version = AtomicU64::new(u64::MAX);
+        (QueueClient { service, peer, client_id, inbox, connection, lease: None, permitted_version }, notices)
+    }
+
+    /// Returns the subject of ACLs, quotas and the audit log.
+    pub fn client(&self) -> Client<'_> {
+        Client { access: &self.service.access, peer: &self.peer, id: self.client_id.as_deref() }
+    }
+
+    /// Returns the number that identifies the connection as the owner of exclusive queues.
+    pub fn connection_number(&self) -> Option<u64> {
+        self.connection.as_ref().map(|connection| connection.number)
+    }
+
+    /// Returns all exchanges, queues and bindings. Show the client only those that it [may see](Self::may_see).
+    pub fn topology(&self) -> Arc<Topology> {
+        self.service.image().topology().clone()
+    }
+
+    /// Counts the bytes that the client has sent or received, and returns the time for which its quota throttles it.
+    pub fn charge(&self, kind: QuotaKind, bytes: usize) -> Duration {
+        let stats = &self.peer.stats;
+        if kind == QuotaKind::Produced {
+            stats.count_request(bytes);
+        } else {
+            stats.count_response(bytes);
+        }
+        stats.mark_active(Instant::now(), None);
+        Duration::from_millis(self.client().charge(kind, bytes as f64).unsigned_abs().into())
+    }
+
+    /// Returns when this broker may no longer serve the connection.
+    pub async fn revoked(&self) -> Unavailable {
+        let mut unavailable = self.service.push.unavailable.subscribe();
+        let reason = unavailable.wait_for(|reason| reason.is_some() || self.check_lease().is_err()).await;
+        reason.map_or(Unavailable::Stopping, |reason| reason.unwrap_or(Unavailable::Isolated))
+    }
+
+    /// Deletes the exclusive queues of a connection that ends. Without this call, or if it fails, they are deleted soon
+    /// after the client is dropped.
+    pub async fn delete_exclusive_queues(&self) {
+        let Some(connection) = self.connection.as_ref().filter(|it| it.has_exclusive_queues.load(Ordering::Relaxed))
+        else {
+            return;
+        };
+        let topology = self.topology();
+        let own = topology.queues().filter(|queue| queue.exclusive_to == Some(connection.number));
+        let deleted = self.service.apply_change(Change::DeleteQueues(own.map(|queue| queue.id).collect()), None).await;
+        connection.has_exclusive_queues.store(deleted.is_err(), Ordering::Relaxed);
+    }
+
+    /// Returns an error if the other brokers may have given up on this one since the connection was opened. They may then
+    /// have released its messages.
+    pub fn check_lease(&self) -> Result<(), ClientError> {
+        Ok(self.lease.map_or(Ok(()), |lease| self.service.check_lease(lease))?)
+    }
+
+    /// Returns an error if the cluster's feature level allows no push queues yet.
+    pub fn check_enabled(&self) -> Result<(), ClientError> {
+        if self.service.image().features().level(AMQP_VERSION) < 1 { Err(ClientError::NotEnabled) } else { Ok(()) }
+    }
+
+    fn request(&self, queue: QueueId, request: Request) -> Pending {
+        self.service.push.gateway.request(queue, request, &self.inbox)
+    }
+}
+
+impl Drop for QueueClient {
+    fn drop(&mut self) {
+        self.service.push.gateway.leave(&self.inbox);
+        if let Some(Connection { number, has_exclusive_queues, .. }) = &self.connection {
+            self.service.push.remove_connection(*number, has_exclusive_queues.load(Ordering::Relaxed));
+        }
+    }
+}

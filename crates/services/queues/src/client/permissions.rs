@@ -1,0 +1,99 @@
+//! Checks the ACLs for queues and exchanges. Both have the ACLs of the topic that [`Name::topic_name`] returns.
+//!
+//! | operation | needed to |
+//! |---|---|
+//! | Create, Delete | create or delete it |
+//! | Describe | look it up |
+//! | Read | receive from a queue or purge it; bind to an exchange |
+//! | Write | send to it, or make it the destination of a binding |
+
+use std::sync::atomic::Ordering;
+
+use access::CLUSTER;
+use amqp_routing::{GENERATED_PREFIX, Name};
+use security::{Operation, ResourceType};
+
+use super::QueueClient;
+use super::error::ClientError;
+
+impl QueueClient {
+    /// Returns true if the client may see that a queue or an exchange exists. Logs nothing.
+    pub fn may_see(&self, name: &Name) -> bool {
+        if self.client().may_do_everything() {
+            return true;
+        }
+        // Whoever knows a generated name can use its queue.
+        let needed: &[Operation] = if name.name.starts_with(GENERATED_PREFIX) {
+            &[Operation::Read, Operation::Write, Operation::Delete]
+        } else {
+            &[Operation::Describe]
+        };
+        let image = self.service.image();
+        let topic = name.topic_name();
+        needed.iter().all(|operation| self.client().may(&image, *operation, ResourceType::Topic, topic.as_str()))
+    }
+
+    /// Checks an operation on a queue. A generated name is a secret, so it needs no ACL of its own.
+    pub(super) fn check_queue(&self, operation: Operation, name: &Name) -> Result<(), ClientError> {
+        if !name.name.starts_with(GENERATED_PREFIX) {
+            return self.check(operation, "queue", name);
+        }
+        self.check_lease()?;
+        if self.may_use_any_topic() { Ok(()) } else { Err(ClientError::NoAcl(self.user())) }
+    }
+
+    pub(super) fn check_exchange(&self, operation: Operation, name: &Name) -> Result<(), ClientError> {
+        self.check(operation, "exchange", name)
+    }
+
+    /// Checks the lease, and an operation on the topic for a name.
+    pub(super) fn check(&self, operation: Operation, kind: &'static str, name: &Name) -> Result<(), ClientError> {
+        self.check_lease()?;
+        let client = self.client();
+        if client.may_do_everything() {
+            return Ok(());
+        }
+        let image = self.service.image();
+        let topic = name.topic_name();
+        // A client that may create a queue declares it again at each start.
+        let may_create = || {
+            client.may(&image, Operation::Create, ResourceType::Cluster, CLUSTER)
+                || client.may(&image, Operation::Create, ResourceType::Topic, topic.as_str())
+        };
+        if matches!(operation, Operation::Create | Operation::Describe) && may_create() {
+            return Ok(());
+        }
+        self.check_topic(operation, kind, name, topic.as_str())
+    }
+
+    /// Checks an operation on a topic that a queue or an exchange needs. Logs a denial.
+    pub(super) fn check_topic(
+        &self,
+        operation: Operation,
+        kind: &'static str,
+        name: &Name,
+        topic: &str,
+    ) -> Result<(), ClientError> {
+        if self.client().authorize(&self.service.image(), operation, ResourceType::Topic, topic) {
+            return Ok(());
+        }
+        Err(ClientError::Denied { kind, name: name.clone(), user: self.user(), operation, topic: topic.to_owned() })
+    }
+
+    /// Returns true if the client may read or write at least one topic, which a removed user may not.
+    fn may_use_any_topic(&self) -> bool {
+        let image = self.service.image();
+        let may = self.permitted_version.load(Ordering::Relaxed) == image.version()
+            || self.client().may_any_topic(&image, Operation::Read)
+            || self.client().may_any_topic(&image, Operation::Write);
+        if may {
+            self.permitted_version.store(image.version(), Ordering::Relaxed);
+        }
+        may
+    }
+
+    /// Returns the user whose ACLs apply.
+    pub fn user(&self) -> String {
+        self.peer.principal().trim_start_matches("User:").to_owned()
+    }
+}

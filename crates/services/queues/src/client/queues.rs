@@ -1,0 +1,156 @@
+//! Finds, creates, describes, purges and deletes queues.
+
+use std::sync::Arc;
+
+use amqp_routing::{Name, QueueDefinition};
+use node::source_of;
+use push_queue::{QueueId, Request};
+use security::Operation;
+
+use super::QueueClient;
+use super::error::ClientError;
+use crate::push::relay_id;
+
+/// A queue that the client may describe.
+pub struct Queue {
+    pub(super) id: QueueId,
+    pub(super) name: Name,
+    pub(super) engine: Engine,
+}
+
+/// The implementation of a queue.
+pub(super) enum Engine {
+    Push(Arc<QueueDefinition>),
+    /// A share group that reads this topic.
+    ShareGroup(String),
+}
+
+/// The current figures of a queue.
+pub struct QueueCounts {
+    /// The number of messages that wait for a consumer.
+    pub ready: u64,
+    /// The number of consumers.
+    pub consumers: u64,
+}
+
+/// The conditions for deleting a queue.
+#[derive(Clone, Copy)]
+pub struct DeleteIf {
+    /// True if the queue must have no consumers.
+    pub unused: bool,
+    /// True if the queue must have no ready messages.
+    pub empty: bool,
+}
+
+impl Queue {
+    /// Returns the queue's id.
+    pub fn id(&self) -> QueueId {
+        self.id
+    }
+
+    /// Returns the queue's name.
+    pub fn name(&self) -> &Name {
+        &self.name
+    }
+
+    /// Returns the definition of a push queue. A share group has settings instead.
+    pub fn definition(&self) -> Option<&QueueDefinition> {
+        match &self.engine {
+            Engine::Push(definition) => Some(definition),
+            Engine::ShareGroup(_) => None,
+        }
+    }
+}
+
+impl QueueClient {
+    /// Looks a queue up.
+    pub fn find(&self, name: &Name) -> Result<Queue, ClientError> {
+        match self.share_queue(name) {
+            Some(queue) => self.check(Operation::Describe, "queue", name).map(|()| queue),
+            None => self.push_queue(name, Operation::Describe),
+        }
+    }
+
+    /// Creates a push queue, unless its name is taken. The service sets its id and its storage: memory for a queue that is
+    /// exclusive, or transient and auto-delete, and otherwise a topic.
+    pub async fn create(&self, queue: QueueDefinition) -> Result<(), ClientError> {
+        let name = &queue.name;
+        let is_in_memory = queue.exclusive_to.is_some() || (queue.options.is_auto_delete && !queue.is_durable);
+        if is_in_memory {
+            self.check_queue(Operation::Create, name)?;
+        } else {
+            self.check(Operation::Create, "queue", name)?; // a topic needs an ACL, whatever its name
+        }
+        if let Some(exchange) = &queue.dead_letter_exchange {
+            self.check_queue(Operation::Read, name)?;
+            match &queue.dead_letter_key {
+                Some(key) if exchange.is_empty() => self.check_queue(Operation::Write, &name.sibling(key.clone()))?,
+                _ => self.check_exchange(Operation::Write, &name.sibling(exchange.clone()))?,
+            }
+        }
+        if is_in_memory { self.create_in_memory(queue).await } else { self.create_on_topic(queue).await }
+    }
+
+    /// Counts the messages and consumers of a queue. This restarts its idle timeout.
+    pub async fn describe(&self, queue: &Queue) -> Result<QueueCounts, ClientError> {
+        let reply = self.request(queue.id, Request::Count { is_use: true }).await;
+        let reply = reply.map_err(|error| ClientError::of_queue(&queue.name, error))?;
+        Ok(QueueCounts { ready: reply.ready, consumers: reply.consumers })
+    }
+
+    /// Discards the ready messages of a push queue, and returns their number.
+    pub async fn purge(&self, name: &Name) -> Result<u64, ClientError> {
+        let queue = self.push_queue(name, Operation::Read)?;
+        let failed = |error| ClientError::of_queue(name, error);
+        let purge = async {
+            let [purged, saved] = [Request::Purge, Request::Flush].map(|request| self.request(queue.id, request));
+            let count = purged.await.map_err(failed)?.ready;
+            self.client().log_change(|| format!("purged queue {name}"));
+            saved.await.map(|_| count).map_err(failed)
+        };
+        self.service.backups.confirmed(purge).await?
+    }
+
+    /// Deletes a push queue, and returns the number of its ready messages.
+    pub async fn delete(&self, name: &Name, condition: DeleteIf) -> Result<u64, ClientError> {
+        let queue = self.push_queue(name, Operation::Delete)?;
+        let delete = async {
+            let request = Request::Delete { if_unused: condition.unused, if_empty: condition.empty };
+            let reply = self.request(queue.id, request).await.map_err(|error| ClientError::of_queue(name, error))?;
+            self.client().log_change(|| format!("deleted queue {name}"));
+            Ok(reply.ready)
+        };
+        self.service.backups.confirmed(delete).await?
+    }
+
+    /// Returns a push queue on which the client may do an operation.
+    pub(super) fn push_queue(&self, name: &Name, operation: Operation) -> Result<Queue, ClientError> {
+        self.check_queue(operation, name)?;
+        let Some(queue) = self.topology().queue(name).cloned() else {
+            self.check_not_share_queue(name)?;
+            return Err(ClientError::NoQueue(name.clone()));
+        };
+        if queue.exclusive_to.is_some() && queue.exclusive_to != self.connection_number() {
+            return Err(ClientError::Locked(name.clone()));
+        }
+        Ok(Queue { id: queue.id, name: name.clone(), engine: Engine::Push(queue) })
+    }
+
+    /// Returns the share group's queue with this name, unless a push queue hides it. Checks no ACL.
+    pub(super) fn share_queue(&self, name: &Name) -> Option<Queue> {
+        let image = self.service.image();
+        let topic =
+            image.topic(&name.name).filter(|_| &*name.vhost == "/" && image.topology().queue(name).is_none())?;
+        let engine = Engine::ShareGroup(source_of(topic)?.to_owned());
+        Some(Queue { id: relay_id(topic.id), name: name.clone(), engine })
+    }
+
+    pub(super) fn check_not_share_queue(&self, name: &Name) -> Result<(), ClientError> {
+        match self.share_queue(name) {
+            Some(Queue { name, engine: Engine::ShareGroup(topic), .. }) => {
+                Err(ClientError::OnlyConsumable { name, topic })
+            }
+            _ => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,129 @@
+//! Consumers, their messages, and verdicts. A received message is held until the client settles it.
+//!
+//! A function that returns a [`Pending`] has sent its request already. So requests reach a queue in the order of the calls.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use amqp_routing::{Destination, GENERATED_PREFIX, Name};
+use backup_sync::Unconfirmed;
+use model::Verdict;
+use push_queue::{Consumer, ConsumerId, Credit, Delivery, Held, Pending, QueueError, QueueId, Reply, Request};
+use security::Operation;
+
+use super::QueueClient;
+use super::error::ClientError;
+use super::queues::{Engine, Queue};
+
+/// A queue from which the client may receive messages.
+pub struct Readable {
+    queue: Queue,
+    /// The connection of the client that has looked it up.
+    connection: u64,
+    /// The last version of the cluster image in which the client had that permission.
+    permitted_version: AtomicU64,
+}
+
+impl Readable {
+    /// Returns the queue.
+    pub fn queue(&self) -> &Queue {
+        &self.queue
+    }
+}
+
+impl QueueClient {
+    /// Looks a queue up to receive from it.
+    pub fn find_readable(&self, name: &Name) -> Result<Readable, ClientError> {
+        let queue = self.share_queue(name).map_or_else(|| self.push_queue(name, Operation::Read), Ok)?;
+        let readable =
+            Readable { queue, connection: self.peer.connection, permitted_version: AtomicU64::new(u64::MAX) };
+        self.check_readable(&readable).map(|()| readable)
+    }
+
+    /// Returns the id for a new consumer.
+    pub fn new_consumer_id(&self) -> ConsumerId {
+        ConsumerId(self.service.push.gateway.unique_number())
+    }
+
+    /// Adds a consumer. It gets its messages as notices, as far as it is [granted](Self::grant) credit.
+    pub async fn subscribe(&self, Readable { queue, .. }: &Readable, consumer: Consumer) -> Result<(), ClientError> {
+        if consumer.is_exclusive && matches!(queue.engine, Engine::ShareGroup(_)) {
+            return Err(ClientError::NoExclusiveConsumer(queue.name.clone()));
+        }
+        let reply = self.request(queue.id, Request::Subscribe(consumer)).await;
+        reply.map(drop).map_err(|error| ClientError::of_queue(&queue.name, error))
+    }
+
+    /// Sets the totals up to which a consumer gets messages.
+    pub fn grant(&self, queue: QueueId, consumer: ConsumerId, limit: Credit) {
+        self.service.push.gateway.grant(queue, consumer, limit);
+    }
+
+    /// Opens a message that a consumer has got, unless the client has lost its permission.
+    pub fn receive<'a>(&self, from: &Readable, held: &'a Held) -> Result<&'a Delivery, ClientError> {
+        assert_eq!(held.queue, from.queue.id, "a permission covers only its own queue");
+        self.check_readable(from).map(|()| self.service.push.gateway.open(held))
+    }
+
+    /// Receives the next message without a consumer, if there is one.
+    pub async fn take(&self, from: &Readable) -> Result<Reply, ClientError> {
+        self.check_readable(from)?;
+        let reply = self.request(from.queue.id, Request::Take).await;
+        reply.map_err(|error| ClientError::of_queue(&from.queue.name, error))
+    }
+
+    /// Returns when the messages that a queue has sent to the client's consumers so far are among its notices.
+    pub fn await_deliveries(&self, from: &Readable) -> Pending {
+        self.request(from.queue.id, Request::Count { is_use: false })
+    }
+
+    /// Removes a consumer, even if its queue does not answer. Its messages stay held.
+    pub fn unsubscribe(&self, queue: QueueId, consumer: ConsumerId) -> Pending {
+        self.request(queue, Request::Unsubscribe(consumer))
+    }
+
+    /// Ends the hold on messages. Offsets that this client does not hold are ignored. To confirm that to the client,
+    /// [`flush`](Self::flush) first.
+    pub fn settle(&self, queue: QueueId, offsets: Vec<i64>, verdict: Verdict) {
+        self.service.push.gateway.settle(queue, offsets, verdict, &self.inbox);
+    }
+
+    /// Returns when all earlier verdicts for a queue are durable, and may be confirmed to the client.
+    pub fn flush(&self, queue: QueueId) -> Pending {
+        let not_stored = |reason: Unconfirmed| QueueError::NotStored(reason.to_string());
+        let backups = self.service.backups.clone();
+        let lease = self.check_lease();
+        let flushed = self.request(queue, Request::Flush);
+        Box::pin(async move {
+            lease.map_err(|_| QueueError::Unavailable)?;
+            backups.confirmed(flushed).await.map_err(not_stored)?
+        })
+    }
+
+    fn check_readable(&self, readable: &Readable) -> Result<(), ClientError> {
+        let Readable { queue, connection, permitted_version } = readable;
+        assert_eq!(*connection, self.peer.connection, "a permission covers only its own client");
+        self.check_lease()?;
+        if self.client().may_do_everything() {
+            return Ok(());
+        }
+        let image = self.service.image();
+        if permitted_version.load(Ordering::Relaxed) == image.version() {
+            return Ok(());
+        }
+        let name = &queue.name;
+        if let Engine::ShareGroup(source) = &queue.engine {
+            self.check_topic(Operation::Read, "queue", name, &name.name)?;
+            self.check_topic(Operation::Read, "queue", name, source)?;
+        } else {
+            self.check_queue(Operation::Read, name)?;
+        }
+        if name.name.starts_with(GENERATED_PREFIX) {
+            // Such a queue has no ACL that could be revoked, but the exchanges from which it gets messages do.
+            for exchange in image.topology().sources_of(Destination::Queue(queue.id)) {
+                self.check_exchange(Operation::Read, exchange)?;
+            }
+        }
+        permitted_version.store(image.version(), Ordering::Relaxed);
+        Ok(())
+    }
+}

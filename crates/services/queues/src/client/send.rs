@@ -1,0 +1,85 @@
+//! Routes and sends messages. The default exchange, whose name is empty, routes a message to the queues that its keys name.
+
+use std::sync::Arc;
+
+use amqp_routing::{ChangeError, Fields, Name, Topology};
+use model::BrokerId;
+use push_queue::{Message, QueueId};
+use security::Operation;
+
+use super::QueueClient;
+use super::error::ClientError;
+
+/// The copies of a message that the client may send, one for each queue.
+pub struct Routed(Vec<(QueueId, Message)>);
+
+impl Routed {
+    /// Returns the number of copies.
+    pub fn copies(&self) -> usize {
+        self.0.len()
+    }
+
+    /// Returns the size of one copy, or 0 if there is none.
+    pub fn size_bytes(&self) -> usize {
+        self.0.first().map_or(0, |(_, message)| message.size_bytes())
+    }
+}
+
+impl QueueClient {
+    /// Finds the queues for a message. `build` makes the message, with its delay if the exchange delays it.
+    pub fn route(
+        &self,
+        exchange: &Name,
+        keys: &[Arc<str>],
+        headers: Fields<'_>,
+        build: impl Fn(Option<i64>) -> Message,
+    ) -> Result<Routed, ClientError> {
+        let topology = self.topology();
+        self.check_route(&topology, exchange, keys)?;
+        let copies = topology.copies(exchange, keys, headers, build);
+        if let Some(queue) = keys.first().filter(|_| copies.is_empty() && exchange.name.is_empty()) {
+            self.check_not_share_queue(&exchange.sibling(queue.clone()))?;
+        }
+        Ok(Routed(copies))
+    }
+
+    /// Checks that the client may send to an exchange, as [`route`](Self::route) does.
+    pub fn check_route(&self, topology: &Topology, exchange: &Name, keys: &[Arc<str>]) -> Result<(), ClientError> {
+        if exchange.name.is_empty() {
+            // The default exchange reaches every queue, so it needs the same permission as a Kafka producer.
+            return keys.iter().try_for_each(|key| self.check_queue(Operation::Write, &exchange.sibling(key.clone())));
+        }
+        self.check_exchange(Operation::Write, exchange)?;
+        match topology.exchange(exchange) {
+            None => Err(ChangeError::NoExchange(exchange.clone()).into()),
+            Some(found) if found.is_internal => Err(ClientError::InternalExchange(exchange.clone())),
+            Some(_) => Ok(()),
+        }
+    }
+
+    /// Sends the copies. Each gets a [`Notice::Published`](push_queue::Notice::Published) with `ticket` when it is durable,
+    /// or has failed. The caller must limit the messages that wait for their notices.
+    pub fn send(&self, Routed(copies): Routed, ticket: u64) {
+        for (queue, message) in copies {
+            self.service.push.gateway.publish(queue, message, &self.inbox, ticket);
+        }
+    }
+
+    /// Sends a message to the client that [listens](Self::listen) at an address of a broker. The address is a secret, so it
+    /// needs no ACL. The message is not stored, and is lost if no client listens.
+    pub fn send_direct(&self, broker: BrokerId, address: u64, message: Message) {
+        self.service.push.gateway.send_direct(broker, address, message);
+    }
+
+    /// Returns a new address at this broker, whose direct messages the client gets as notices.
+    pub fn listen(&self) -> u64 {
+        let address = self.service.env.random.number();
+        self.service.push.gateway.listen(address, Some(&self.inbox));
+        address
+    }
+
+    /// Gives an address up.
+    pub fn stop_listening(&self, address: u64) {
+        self.service.push.gateway.listen(address, None);
+    }
+}
