@@ -130,6 +130,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AmqpClient<S> {
         self.call(1, (60, 20), &[&[0, 0], &short(queue), &short(""), &[flags], &long(&[])]).await.map(drop)
     }
 
+    /// Removes the next message from a queue with `basic.get`, and ignores its content. Returns false if there is none.
+    pub async fn discard_next(&mut self, queue: &str) -> io::Result<bool> {
+        // `get-empty` has only an empty string.
+        Ok(self.call(1, (60, 70), &[&[0, 0], &short(queue), &[1]]).await?.len() > 1)
+    }
+
     /// Acknowledges a message.
     pub async fn ack(&mut self, tag: u64) -> io::Result<()> {
         self.stream.write_all(&method(1, (60, 80), &[&tag.to_be_bytes(), &[0]])).await

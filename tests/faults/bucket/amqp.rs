@@ -26,7 +26,7 @@ async fn a_confirmed_queue_and_its_binding_are_in_the_backup() {
 }
 
 #[tokio::test]
-async fn a_fenced_broker_confirms_no_declaration_binding_or_commit() {
+async fn a_fenced_broker_confirms_no_declaration_binding_commit_or_close() {
     let nas = Nas::new();
     let mut old = with_amqp(nas.launch()).start().unwrap();
     let mut declaring = connect(&mut old).await;
@@ -38,6 +38,10 @@ async fn a_fenced_broker_confirms_no_declaration_binding_or_commit() {
     worker.enable_transactions().await.unwrap();
     worker.consume("jobs", 1, false).await.unwrap();
     let tag = worker.delivery().await.unwrap().tag;
+    assert!(publish_confirmed(&mut declaring, "", "jobs", b"another").await);
+    let mut closing = connect(&mut old).await;
+    closing.consume("jobs", 1, false).await.unwrap();
+    let other_tag = closing.delivery().await.unwrap().tag;
 
     old.process().signal(Signal::STOP).unwrap();
     let _standby = with_amqp(nas.restoring()).start().unwrap();
@@ -45,8 +49,13 @@ async fn a_fenced_broker_confirms_no_declaration_binding_or_commit() {
     wait_for_problem(&old, "another broker was restored");
 
     worker.ack(tag).await.unwrap();
-    let results =
-        [declaring.declare("more", &[]).await.map(drop), binding.bind_to_fanout("jobs").await, worker.commit().await];
+    closing.ack(other_tag).await.unwrap();
+    let results = [
+        declaring.declare("more", &[]).await.map(drop),
+        binding.bind_to_fanout("jobs").await,
+        worker.commit().await,
+        closing.close().await,
+    ];
     for result in results {
         assert!(result.unwrap_err().to_string().contains("taken over this one's backup"));
     }

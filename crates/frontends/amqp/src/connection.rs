@@ -152,6 +152,7 @@ impl Connection<'_> {
     fn poll(&mut self, task: &mut task::Context<'_>) -> Poll<()> {
         self.poll_timers(task);
         for _ in 0..MAX_ROUNDS {
+            let begun = self.queues.client().access.has_quotas().then(Instant::now);
             let mut has_progressed = self.poll_read(task);
             has_progressed |= self.session.receive(&mut self.input);
             while let Poll::Ready(Some(notice)) = self.notices.poll_recv(task) {
@@ -166,7 +167,7 @@ impl Connection<'_> {
             }
             has_progressed |= self.session.advance(self.throttles[Traffic::Delivered as usize].is_some());
             has_progressed |= self.poll_write(task);
-            has_progressed |= self.charge(task);
+            has_progressed |= self.charge(task, begun.filter(|_| has_progressed).map(|begun| begun.elapsed()));
             if self.session.has_ended() {
                 return Poll::Ready(());
             }
@@ -248,14 +249,17 @@ impl Connection<'_> {
         has_written
     }
 
-    /// Charges the traffic to the client's quotas. Returns true if a pause was so short that it is over.
-    fn charge(&mut self, task: &mut task::Context<'_>) -> bool {
+    /// Charges the traffic and the CPU time of a round to the client's quotas. Returns true if a pause was so short that it
+    /// is over.
+    fn charge(&mut self, task: &mut task::Context<'_>, cpu_time: Option<Duration>) -> bool {
+        let for_cpu_ms = cpu_time.map_or(0, |spent| self.queues.client().charge_time(spent));
         let mut is_over = false;
-        for (traffic, bytes) in self.session.take_traffic().into_iter().filter(|(_, bytes)| *bytes > 0) {
+        for (traffic, bytes) in self.session.take_traffic() {
             let quota = if traffic == Traffic::Published { QuotaKind::Produced } else { QuotaKind::Fetched };
-            let pause = self.queues.charge(quota, bytes);
-            if !pause.is_zero() {
-                let throttle = &mut self.throttles[traffic as usize];
+            let for_bytes = if bytes > 0 { self.queues.charge(quota, bytes) } else { Duration::ZERO };
+            let pause = for_bytes.max(Duration::from_millis(for_cpu_ms.unsigned_abs().into()));
+            let throttle = &mut self.throttles[traffic as usize];
+            if !pause.is_zero() && throttle.as_ref().is_none_or(|timer| timer.deadline() < Instant::now() + pause) {
                 *throttle = Some(Box::pin(sleep(pause)));
                 is_over |= throttle.take_if(|timer| timer.poll_unpin(task).is_ready()).is_some();
             }

@@ -9,7 +9,6 @@ use std::task::Poll;
 
 use bytes::{Buf, BytesMut};
 use futures::StreamExt;
-use model::Verdict;
 use push_queue::Notice;
 
 use crate::channel::{Channel, Completed, Done, Shared, Traffic, channel_of_ticket};
@@ -89,13 +88,6 @@ impl Session {
     /// Processes the complete frames of the input. Returns false if there were none.
     pub(crate) fn receive(&mut self, input: &mut BytesMut) -> bool {
         let before = input.len();
-        // Otherwise a channel could close without an error, although its acknowledgements come too late.
-        if before > 0
-            && self.phase == Phase::Open
-            && let Err(error) = self.shared.queues().check_lease()
-        {
-            self.fail(error.into(), MethodId::default());
-        }
         while self.phase == Phase::Open {
             match Frame::parse(input, self.max_payload_bytes) {
                 Ok(None) => break,
@@ -181,7 +173,7 @@ impl Session {
 
     fn return_delivery(&self, notice: Notice) {
         if let Notice::Delivery(_, held) = notice {
-            self.shared.queues().settle(held.queue, vec![held.offset()], Verdict::Undelivered);
+            self.shared.queues().return_unopened(held);
         }
     }
 
@@ -258,7 +250,7 @@ impl Session {
             let context = self.shared.context.clone();
             self.shared.start_job(0, async move {
                 context.queues.delete_exclusive_queues().await;
-                Ok(Done::Closed)
+                Ok(Done::Closed(None))
             });
             (self.phase, has_worked) = (Phase::DeletingQueues, true);
         }

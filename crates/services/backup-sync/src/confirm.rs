@@ -1,5 +1,6 @@
 //! Decides when a change may be confirmed to a client.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::time::timeout;
@@ -47,10 +48,19 @@ impl BackupSync {
         timeout(MAX_WAIT, self.confirm_without_timeout()).await.unwrap_or(Err(Unconfirmed::NotInBucket))
     }
 
+    /// Returns when the cluster image may be confirmed. Unlike [`confirm`](Self::confirm), it needs no upload while the
+    /// image has not changed since an earlier confirmation.
+    pub async fn confirm_image(&self) -> Result<(), Unconfirmed> {
+        self.check_fence()?;
+        let is_backed_up = self.image().version() <= self.confirmed_version.load(Ordering::Relaxed);
+        if is_backed_up { Ok(()) } else { self.confirm().await }
+    }
+
     /// Like [`confirm`](Self::confirm), for clients that wait as long as it takes. All callers that arrive during a step
     /// share the next step.
     pub async fn confirm_without_timeout(&self) -> Result<(), Unconfirmed> {
         let Some(active) = self.active.as_ref().filter(|active| active.is_awaited) else { return Ok(()) };
+        let version = self.image().version(); // read first, so that the journal has it
         let end = self.journal.end();
         let mut uploaded = active.uploaded_end.subscribe();
         while *uploaded.borrow_and_update() < end {
@@ -58,6 +68,7 @@ impl BackupSync {
             active.upload_requested.notify_one();
             uploaded.changed().await.expect("this service has the sender");
         }
+        self.confirmed_version.fetch_max(version, Ordering::Relaxed);
         Ok(())
     }
 }

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::ops::Deref;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::time::Duration;
 
 use backup::{Backup, BackupLocation, Heartbeat, Origin, Step};
@@ -24,6 +24,8 @@ pub(crate) const MAX_STEP_TIME: Duration = Duration::from_secs(600);
 pub struct BackupSync {
     node: Arc<Node>,
     pub(crate) active: Option<Active>,
+    /// The newest version of the cluster image that a confirmation has covered.
+    pub(crate) confirmed_version: AtomicU64,
     /// The bytes uploaded since the broker started, and the current failure, if any.
     pub done: Uploads,
 }
@@ -39,8 +41,8 @@ pub(crate) struct Active {
     /// The journal position up to which the bucket has all data.
     pub(crate) uploaded_end: watch::Sender<u64>,
     pub(crate) last_step: Mutex<Step>,
-    /// True with `remote.sync.ms=0`: responses wait until the bucket has their changes, and notify `upload_requested` to trigger
-    /// a step.
+    /// True with `remote.sync.ms=0`: responses wait until the bucket has their changes, and notify `upload_requested`
+    /// to trigger a step.
     pub(crate) is_awaited: bool,
     pub(crate) upload_requested: Notify,
 }
@@ -77,7 +79,7 @@ impl BackupSync {
                 upload_requested: Notify::new(),
             }
         });
-        Arc::new(BackupSync { node, active, done: Uploads::default() })
+        Arc::new(BackupSync { node, active, confirmed_version: AtomicU64::new(0), done: Uploads::default() })
     }
 
     /// Returns true if there is a backup, and no upload has completed since the start.

@@ -7,6 +7,9 @@ use crate::resource_type::{BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC};
 
 /// Logs the names of changed settings. The values may be secret.
 pub(crate) fn log_change(client: Client<'_>, change: &ConfigChange) {
+    if change.settings.is_empty() && !change.replace {
+        return;
+    }
     client.log_change(|| {
         let resource = resource_name(change.kind);
         let settings: Vec<&str> = change.settings.iter().map(|(name, _)| name.as_str()).collect();

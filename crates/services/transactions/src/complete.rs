@@ -78,8 +78,8 @@ impl Transactions {
         }
     }
 
-    /// Writes markers to the partitions in `remaining`, and removes each partition from `remaining` once it is done. Returns true
-    /// if none remains.
+    /// Writes markers to the partitions in `remaining`, and removes each one when it is done. Returns true if none
+    /// remains.
     async fn write_markers(
         self: &Arc<Self>,
         lead: &LedPartition,

@@ -9,7 +9,7 @@ use broker_core::Broker;
 use bucket::SimStore;
 use controller::{Growth, Layout, TopicSpec, UserChange};
 use disk::SimDisk;
-use model::{SystemClock, TopicName};
+use model::{SystemClock, TopicName, Verdict};
 use partitions::Deadline;
 use push_queue::{Consumer, Credit, Message, Notice};
 use queues::{ClientError, DeleteIf, NextStep, QueueClient};
@@ -65,7 +65,7 @@ async fn prepare(running: &Running) -> QueueClient {
     broker.ensure_internal(TopicName::CONSUMER_OFFSETS).await;
     let (queues, _) = broker.queues.connect(peer(broker, 0)).await.unwrap();
     for queue in ["jobs", "unused"] {
-        queues.create(QueueDefinition::durable(name(queue))).await.unwrap();
+        queues.declare(&QueueDefinition::durable(name(queue))).await.unwrap();
     }
     queues
 }
@@ -111,12 +111,15 @@ async fn changes(broker: &Broker, peer: Peer) -> Results {
         broker.queues.reset_share_offsets(client, "workers", &[("orders", 0, 0)]).await,
         broker.queues.delete_share_offsets(client, "workers", &["orders"]).await,
         broker.queues.delete_groups(client, &["workers"]).await,
-        queues.create(QueueDefinition::durable(name("more"))).await,
-        queues.create_exchange(name("events"), Exchange::plain(ExchangeKind::Fanout), false).await,
+        queues.declare(&QueueDefinition::durable(name("more"))).await.map(drop),
+        queues.declare(&QueueDefinition::durable(name("jobs"))).await.map(drop),
+        queues.declare_exchange(name("amq.fanout"), Exchange::plain(ExchangeKind::Fanout), false).await,
+        queues.declare_exchange(name("events"), Exchange::plain(ExchangeKind::Fanout), false).await,
         queues.delete_exchange(name("events"), false).await,
         bind().await,
         queues.purge(&name("jobs")).await,
         queues.delete(&name("unused"), DeleteIf { unused: false, empty: false }).await,
+        queues.delete(&name("missing"), DeleteIf { unused: false, empty: false }).await,
     ]
 }
 
@@ -185,11 +188,21 @@ async fn a_change_that_the_backup_lacks_is_not_confirmed_but_audited() {
     let backup = ["remote.storage.url=file:///simulated", "remote.sync.ms=0"];
     let running = in_process::start_in(env, &[SETTINGS, &backup].concat()).await;
     let broker = &running.broker;
-    prepare(&running).await;
+    let queues = prepare(&running).await;
     broker.backups.confirm().await.unwrap();
     store.set_unreachable(true);
+    queues.declare(&QueueDefinition::durable(name("jobs"))).await.expect("the backup has this queue");
     assert_all(changes(broker, peer(broker, 0)).await, |result| result.contains("NotInBucket"));
-    for change in ["created topic new", "declared queue 'more'", "purged queue 'jobs'", "deleted queue 'unused'"] {
+    let in_memory =
+        QueueDefinition { exclusive_to: queues.connection_number(), ..QueueDefinition::durable(name("mine")) };
+    queues.declare(&in_memory).await.expect("a queue in memory needs no backup");
+    for change in [
+        "created topic new",
+        "reset group workers",
+        "declared queue 'more'",
+        "purged queue 'jobs'",
+        "deleted queue 'unused'",
+    ] {
         log.wait_for(change).await;
     }
 }
@@ -215,4 +228,22 @@ async fn a_client_that_has_lost_its_acl_opens_no_message_and_releases_it_when_it
     let again = owner.take(&owner.find_readable(&name("jobs")).unwrap()).await.unwrap().delivery.unwrap();
     assert_eq!(again.message.body(), b"job");
     assert_eq!(owner.describe(&owner.find(&name("jobs")).unwrap()).await.unwrap().consumers, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_that_has_lost_its_acl_cannot_discard_the_message_that_it_holds() {
+    let running = start(&SimDisk::new(0), &[]).await;
+    let broker = &running.broker;
+    prepare(&running).await;
+    let (owner, mut notices) = broker.queues.connect(peer(broker, 0)).await.unwrap();
+    broker.metadata.add_acls(owner.client(), vec![read_acl("jobs")]).await.unwrap().unwrap();
+    owner.send(owner.route(&name(""), &["jobs".into()], Fields::default(), message).unwrap(), 0);
+    assert!(matches!(notices.recv().await, Some(Notice::Published(0, Ok(())))));
+    let (worker, _notices) = broker.queues.connect(stranger(broker).await).await.unwrap();
+    let jobs = worker.find_readable(&name("jobs")).unwrap();
+    let offset = worker.take(&jobs).await.unwrap().delivery.unwrap().offset;
+
+    broker.controller.change_acls(Vec::new(), vec![read_acl("jobs")]).await.unwrap();
+    assert!(matches!(worker.settle(&jobs, vec![offset], Verdict::Reject), Err(ClientError::Denied { .. })));
+    assert_eq!(owner.describe(&owner.find(&name("jobs")).unwrap()).await.unwrap().ready, 1);
 }

@@ -1,12 +1,13 @@
 //! Closes a channel. The client learns of it only when the channel's messages are stored, its acknowledgements are
 //! durable, and its unacknowledged messages are back in their queues.
 
-use push_queue::{ConsumerId, Pending};
+use push_queue::{ConsumerId, Pending, QueueError};
 
 use super::consume::Consumer;
+use super::settle::all_flushed;
 use super::{Channel, Done, Shared};
 use crate::codec::{Method, MethodId, Response};
-use crate::exception::Exception;
+use crate::exception::{Code, Exception};
 
 /// The error that closes a channel, with the method that caused it.
 type Failure = Option<(Exception, MethodId)>;
@@ -93,16 +94,26 @@ impl Channel {
         while let Some(id) = self.consumers.keys().next().copied() {
             consumers.extend(self.remove_consumer(shared, id).map(|consumer| (consumer.source.id(), id)));
         }
-        self.send_verdicts(shared);
+        self.send_verdicts(shared).ok(); // a release needs no permission
         let queues = shared.queues();
         let unsubscribe = |(queue, id): (_, ConsumerId)| queues.unsubscribe(queue, id);
-        let mut replies: Vec<Pending> = consumers.into_iter().map(unsubscribe).collect();
+        let replies: Vec<Pending> = consumers.into_iter().map(unsubscribe).collect();
         let unflushed = std::mem::take(&mut self.unflushed).into_iter().filter(|_| !shared.is_abandoned);
-        replies.extend(unflushed.map(|queue| queues.flush(queue)));
-        self.start(shared, MethodId::CHANNEL_CLOSE, false, after(replies, Done::Closed));
+        let flushes = unflushed.map(|queue| queues.flush(queue)).collect();
+        self.start(shared, MethodId::CHANNEL_CLOSE, false, async {
+            let flushed = all_flushed(flushes).await;
+            after(replies, Done::Closed(flushed.err())).await
+        });
     }
 
-    pub(super) fn closed(&mut self, shared: &mut Shared) {
+    pub(super) fn closed(&mut self, shared: &mut Shared, unflushed: Option<QueueError>) {
+        if let Some(error) = unflushed {
+            // The client may have closed the channel already, so only the connection can carry the error.
+            let reason = format!("the acknowledgements of channel {} may not be stored: {error}", self.number);
+            shared.connection_error.get_or_insert((Code::InternalError.because(reason), MethodId::CHANNEL_CLOSE));
+            self.phase = Phase::Finished;
+            return;
+        }
         if let Phase::Releasing(Some((exception, id))) = std::mem::replace(&mut self.phase, Phase::Finished) {
             shared.output.method(self.number, Response::Close(&exception, id));
             self.phase = Phase::AwaitingCloseOk;

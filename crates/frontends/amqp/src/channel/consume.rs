@@ -157,8 +157,11 @@ impl Channel {
         let consumer = self.consumers.remove(&id)?;
         shared.receivers.remove(&id.0);
         shared.listed.set_consumer(id, None);
-        let returned = self.verdicts.entry((consumer.source.id(), Verdict::Undelivered)).or_default();
-        returned.extend(self.waiting.iter().filter(|(of, _)| *of == id).map(|(_, held)| held.offset()));
+        let offsets: Vec<i64> =
+            self.waiting.iter().filter(|(of, _)| *of == id).map(|(_, held)| held.offset()).collect();
+        for offset in offsets {
+            self.add_verdict(consumer.source.readable.clone(), offset, Verdict::Undelivered);
+        }
         self.waiting.retain(|(of, _)| *of != id);
         Some(consumer)
     }
@@ -196,10 +199,10 @@ impl Channel {
     pub(super) fn got(&mut self, shared: &mut Shared, source: &Source, reply: Reply) {
         let Some(delivery) = reply.delivery else { return shared.output.method(self.number, Response::GotNothing) };
         if shared.output.is_closed {
-            return self.add_verdict(source.id(), delivery.offset, Verdict::Undelivered);
+            return self.add_verdict(source.readable.clone(), delivery.offset, Verdict::Undelivered);
         }
         let (tag, is_redelivered) =
-            (self.hold(source.id(), delivery.offset, source.no_ack, None), delivery.is_redelivered);
+            (self.hold(source.readable.clone(), delivery.offset, source.no_ack, None), delivery.is_redelivered);
         let stored = source.read(&delivery);
         let response = Response::Got { tag, is_redelivered, route: stored.route, ready: reply.ready };
         shared.send_message(self.number, response, &stored.encoded, delivery.message.body());

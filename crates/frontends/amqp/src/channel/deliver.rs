@@ -53,7 +53,7 @@ impl Channel {
             let may_send = |(id, _): &(ConsumerId, Held)| self.spare_prefetch() > 0 || self.consumers[id].source.no_ack;
             let next = self.waiting.iter().position(may_send);
             let Some((id, held)) = next.and_then(|position| self.waiting.remove(position)) else { break };
-            let (queue, source) = (held.queue, &self.consumers[&id].source);
+            let source = &self.consumers[&id].source;
             let delivery = match shared.queues().receive(&source.readable, &held) {
                 Ok(delivery) => delivery,
                 Err(error) => {
@@ -62,7 +62,7 @@ impl Channel {
                 }
             };
             let no_ack = source.no_ack;
-            let tag = self.hold(queue, delivery.offset, no_ack, Some(id));
+            let tag = self.hold(source.readable.clone(), delivery.offset, no_ack, Some(id));
             let is_redelivered = delivery.is_redelivered;
             let consumer = self.consumers.get_mut(&id).expect("a consumer takes its waiting deliveries along");
             consumer.delivered.add(&delivery.message);

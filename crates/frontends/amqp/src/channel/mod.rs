@@ -35,7 +35,8 @@ pub(crate) use consume::REPLY_QUEUE;
 use consume::{Consumer, ReplyConsumer, Source};
 use input::Incomplete;
 use model::Verdict;
-use push_queue::{ConsumerId, Held, Notice, QueueId, Reply};
+use push_queue::{ConsumerId, Held, Notice, QueueError, QueueId, Reply};
+use queues::Readable;
 use settle::Unacknowledged;
 pub(crate) use shared::{Completed, Shared, Traffic};
 use transaction::Transaction;
@@ -75,7 +76,7 @@ pub(crate) struct Channel {
     /// The number of deliveries to consumers that count for the channel's prefetch limit.
     prefetched: usize,
     /// The verdicts that are not sent to their queues yet.
-    verdicts: BTreeMap<(QueueId, Verdict), Vec<i64>>,
+    verdicts: BTreeMap<(QueueId, Verdict), (Arc<Readable>, Vec<i64>)>,
     /// The queues that may not have stored this channel's verdicts yet.
     unflushed: BTreeSet<QueueId>,
 }
@@ -92,7 +93,8 @@ pub(crate) enum Done {
     Committed,
     /// No further delivery will arrive for a closing channel.
     Quiet,
-    Closed,
+    /// A channel has closed, with the reason why its verdicts are not stored, if they are not.
+    Closed(Option<QueueError>),
 }
 
 impl Channel {
@@ -146,7 +148,9 @@ impl Channel {
             self.send_confirms(shared); // of messages without a queue
         }
         self.deliver(shared);
-        self.send_verdicts(shared);
+        if let Err(exception) = self.send_verdicts(shared) {
+            self.fail(shared, exception, MethodId::default());
+        }
         self.grant_credit(shared);
         self.continue_closing(shared);
     }
@@ -261,7 +265,7 @@ impl Channel {
             Ok(Done::Unsubscribed(consumer)) => self.unsubscribed(shared, consumer, (!no_wait).then_some(id)),
             Ok(Done::Got { source, reply }) => self.got(shared, &source, reply),
             Ok(Done::Quiet) => self.release(shared),
-            Ok(Done::Closed) => self.closed(shared),
+            Ok(Done::Closed(unflushed)) => self.closed(shared, unflushed),
             Err(exception) => self.fail(shared, exception, id),
         }
     }

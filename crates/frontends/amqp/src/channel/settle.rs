@@ -1,7 +1,11 @@
 //! The unacknowledged messages of a channel, and the client's verdicts on them.
 
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
 use model::Verdict;
-use push_queue::{ConsumerId, QueueId};
+use push_queue::{ConsumerId, Pending, QueueError};
+use queues::Readable;
 
 use super::{Channel, Shared};
 use crate::exception::{Code, Exception};
@@ -10,9 +14,8 @@ use crate::exception::{Code, Exception};
 const PRUNE_INTERVAL: usize = 1000;
 
 /// A message that the client holds.
-#[derive(Clone, Copy)]
 pub(super) struct Unacknowledged {
-    queue: QueueId,
+    queue: Arc<Readable>,
     offset: i64,
     /// `None` for `basic.get`.
     consumer: Option<ConsumerId>,
@@ -20,7 +23,13 @@ pub(super) struct Unacknowledged {
 
 impl Channel {
     /// Notes that the client gets a message, and returns its delivery tag.
-    pub(super) fn hold(&mut self, queue: QueueId, offset: i64, no_ack: bool, consumer: Option<ConsumerId>) -> u64 {
+    pub(super) fn hold(
+        &mut self,
+        queue: Arc<Readable>,
+        offset: i64,
+        no_ack: bool,
+        consumer: Option<ConsumerId>,
+    ) -> u64 {
         self.last_tag += 1;
         if no_ack {
             self.add_verdict(queue, offset, Verdict::Accept);
@@ -40,14 +49,17 @@ impl Channel {
             (_, true) => 0..=tag,
             (_, false) => tag..=tag,
         };
-        while let Some((&tag, &message)) = self.unacknowledged.range(tags.clone()).next() {
-            self.unacknowledged.remove(&tag);
+        while let Some((tag, message)) = self.take_unacknowledged(tags.clone()) {
             match &mut self.transaction {
                 Some(transaction) => transaction.verdicts.push((tag, message, verdict)),
                 None => self.end_hold(message, verdict),
             }
         }
         Ok(())
+    }
+
+    fn take_unacknowledged(&mut self, tags: RangeInclusive<u64>) -> Option<(u64, Unacknowledged)> {
+        self.unacknowledged.extract_if(tags, |_, _| true).next()
     }
 
     /// Returns all unacknowledged messages to their queues.
@@ -63,18 +75,32 @@ impl Channel {
         self.add_verdict(message.queue, message.offset, verdict);
     }
 
-    pub(super) fn add_verdict(&mut self, queue: QueueId, offset: i64, verdict: Verdict) {
-        self.verdicts.entry((queue, verdict)).or_default().push(offset);
+    pub(super) fn add_verdict(&mut self, queue: Arc<Readable>, offset: i64, verdict: Verdict) {
+        self.verdicts.entry((queue.queue().id(), verdict)).or_insert((queue, Vec::new())).1.push(offset);
     }
 
-    pub(super) fn send_verdicts(&mut self, shared: &Shared) {
-        while let Some(((queue, verdict), offsets)) = self.verdicts.pop_first() {
-            shared.queues().settle(queue, offsets, verdict);
+    /// Sends all verdicts. Fails if the client has lost the permission for one of them.
+    pub(super) fn send_verdicts(&mut self, shared: &Shared) -> Result<(), Exception> {
+        let mut result = Ok(());
+        while let Some(((queue, verdict), (readable, offsets))) = self.verdicts.pop_first() {
+            result = result.and(shared.queues().settle(&readable, offsets, verdict));
             let is_new = self.unflushed.insert(queue);
             if is_new && self.unflushed.len().is_multiple_of(PRUNE_INTERVAL) {
                 let topology = shared.queues().topology();
                 self.unflushed.retain(|queue| topology.queue_by_id(*queue).is_some());
             }
         }
+        Ok(result?)
     }
+}
+
+/// Waits for the flushes of queues. A deleted queue has nothing to store.
+pub(super) async fn all_flushed(flushes: Vec<Pending>) -> Result<(), QueueError> {
+    for flush in flushes {
+        match flush.await {
+            Ok(_) | Err(QueueError::Deleted) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(())
 }

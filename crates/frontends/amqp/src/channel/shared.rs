@@ -101,7 +101,8 @@ impl Shared {
 
     /// Returns true if channels may ask queues for more messages.
     pub(crate) fn has_space(&self) -> bool {
-        self.output.is_closed || (self.output.bytes.len() < CONGESTED_BYTES && self.gets < MAX_GETS)
+        self.output.is_closed
+            || (self.output.bytes.len() < CONGESTED_BYTES && self.gets < MAX_GETS && !self.is_throttled)
     }
 
     pub(crate) fn start_job(

@@ -4,7 +4,7 @@
 use model::Verdict;
 use push_queue::QueueError;
 
-use super::settle::Unacknowledged;
+use super::settle::{Unacknowledged, all_flushed};
 use super::{Channel, Done, Shared};
 use crate::codec::{MethodId, Publish};
 use crate::exception::{Code, Exception};
@@ -55,17 +55,13 @@ impl Channel {
         for (_, message, verdict) in std::mem::take(&mut transaction.verdicts) {
             self.end_hold(message, verdict);
         }
-        self.send_verdicts(shared);
+        if let Err(exception) = self.send_verdicts(shared) {
+            return self.fail(shared, exception, COMMIT);
+        }
         let flushes = std::mem::take(&mut self.unflushed).into_iter();
         let flushes: Vec<_> = flushes.map(|queue| shared.queues().flush(queue)).collect();
         self.start(shared, COMMIT, false, async move {
-            for flush in flushes {
-                match flush.await {
-                    Ok(_) | Err(QueueError::Deleted) => {}
-                    Err(error) => return Err(partial(&error)),
-                }
-            }
-            Ok(Done::Committed)
+            all_flushed(flushes).await.map(|()| Done::Committed).map_err(|error| partial(&error))
         });
     }
 

@@ -41,21 +41,14 @@ pub(super) async fn declare(context: &Context, declare: DeclareExchange) -> Resu
             Code::PreconditionFailed.because(reason)
         })
     }?;
-    let current = if existing().is_some() {
-        match context.queues.find_exchange(&name) {
-            Err(ClientError::Invalid(_)) => None,
-            found => Some(found?),
-        }
-    } else {
+    if existing().is_none() {
         check_not_reserved("exchange", &name)?;
-        let arguments = table.clone();
-        let new =
-            Exchange { is_durable, is_auto_delete, is_internal, alternate, arguments, ..Exchange::plain(routing) };
-        context.queues.create_exchange(name.clone(), new, is_delayed).await?;
-        existing()
-    };
+    }
+    let plain = Exchange::plain(routing);
+    let new = Exchange { is_durable, is_auto_delete, is_internal, alternate, arguments: table.clone(), ..plain };
+    context.queues.declare_exchange(name.clone(), new, is_delayed).await?;
     // Another client may have declared it first, or deleted it already.
-    let Some(current) = current else { return Ok(()) };
+    let Some(current) = existing() else { return Ok(()) };
     let current_kind = KINDS.iter().find(|(_, kind)| *kind == current.kind).filter(|_| current.delay_queue.is_none());
     arguments.check_same("type", kind, current_kind.map_or(DELAYED, |(name, _)| name))?;
     arguments.check_same("durable", is_durable, current.is_durable)?;

@@ -3,7 +3,7 @@
 //! | module | job |
 //! |---|---|
 //! | `exchanges` | declares and deletes exchanges; bindings |
-//! | `queues` | declares and deletes queues |
+//! | `queues` | declares queues |
 //! | `arguments` | checks and compares the arguments of declarations |
 
 mod arguments;
@@ -42,9 +42,8 @@ pub(crate) async fn execute(context: &Context, method: DefinitionMethod) -> Resu
         DefinitionMethod::DeclareQueue(declare) => queues::declare(context, declare).await,
         DefinitionMethod::PurgeQueue { name } => Ok(removed(context.queues.purge(&context.name(name)).await?)),
         DefinitionMethod::DeleteQueue { name, if_unused, if_empty } => {
-            queues::delete(context, &context.name(name), DeleteIf { unused: if_unused, empty: if_empty })
-                .await
-                .map(removed)
+            let condition = DeleteIf { unused: if_unused, empty: if_empty };
+            Ok(removed(context.queues.delete(&context.name(name), condition).await?))
         }
     }
 }

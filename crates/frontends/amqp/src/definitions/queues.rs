@@ -1,8 +1,8 @@
-//! Declares and deletes queues.
+//! Declares queues.
 
 use amqp_routing::{GENERATED_PREFIX, Name, QueueDefinition, Value};
 use push_queue::{Options, Order, Overflow};
-use queues::{ClientError, DeleteIf, QueueCounts};
+use queues::{ClientError, QueueCounts};
 
 use super::arguments::Arguments;
 use super::{Defined, check_not_reserved};
@@ -53,16 +53,16 @@ pub(super) async fn declare(context: &Context, declare: DeclareQueue) -> Result<
     let name =
         context.name(if is_generated { context.generate_name(GENERATED_PREFIX).into() } else { declare.name.clone() });
     let declared = if declare.is_passive { None } else { Some(define(context, &name, &declare)?) };
+    if declared.is_some() && !is_generated && context.queues.topology().queue(&name).is_none() {
+        check_not_reserved("queue", &name)?;
+    }
     for _ in 0..MAX_ATTEMPTS {
-        let queue = match (context.queues.find(&name), &declared) {
-            (Err(ClientError::NoQueue(_)), Some(declared)) => {
-                if !is_generated {
-                    check_not_reserved("queue", &name)?;
-                }
-                context.queues.create(declared.clone()).await?;
-                continue;
-            }
-            (queue, _) => queue?,
+        let queue = match &declared {
+            None => context.queues.find(&name)?,
+            Some(declared) => match context.queues.declare(declared).await {
+                Err(ClientError::NoQueue(_)) => continue,
+                queue => queue?,
+            },
         };
         if let Some((declared, current)) = declared.as_ref().zip(queue.definition()) {
             check_equivalent(declared, current)?;
@@ -132,11 +132,4 @@ fn check_equivalent(declared: &QueueDefinition, current: &QueueDefinition) -> Re
         .map(|it| it.arguments.fields().get(TYPE).and_then(Value::as_str).filter(|it| *it != NO_TYPE));
     declared_type.map_or(Ok(()), |declared| arguments.check_same(TYPE, declared, current_type.unwrap_or("classic")))?;
     arguments.check_same_arguments(&SUPPORTED[1..], &current.arguments)
-}
-
-pub(super) async fn delete(context: &Context, name: &Name, condition: DeleteIf) -> Result<u64, Exception> {
-    match context.queues.delete(name, condition).await {
-        Err(ClientError::NoQueue(_)) => Ok(0),
-        deleted => Ok(deleted?),
-    }
 }

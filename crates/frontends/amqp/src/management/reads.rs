@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use amqp_routing::{BUILT_IN_EXCHANGES, Binding, Destination, Name, QueueDefinition, Topology};
 use push_queue::QueueId;
+use security::Operation;
 use serde_json::{Value, json};
 
 use crate::management::cluster::Cluster;
@@ -52,9 +53,8 @@ impl View {
     }
 
     async fn ask_for_connections(&mut self) -> Result<(), Error> {
-        if !self.cluster.may_see_connections() {
-            return Err(Error::needs_cluster_acl("Describe"));
-        }
+        let client = self.cluster.queues.client();
+        client.require_on_cluster(Operation::Describe).map_err(|_| Error::needs_cluster_acl("Describe"))?;
         for report in self.cluster.ask_all(ReportRequest::Connections).await {
             self.connections.extend(report.map_err(Error::Unavailable)?.connections);
         }
@@ -137,7 +137,7 @@ impl View {
 
     fn check_visible(&self, kind: &str, name: &Name) -> Result<(), Error> {
         let reason = || format!("{kind} {name} needs an ACL for Describe on the topic {}", name.topic_name());
-        if self.cluster.queues.may_see(name) { Ok(()) } else { Err(Error::Forbidden(reason())) }
+        if self.cluster.queues.authorize_to_see(name) { Ok(()) } else { Err(Error::Forbidden(reason())) }
     }
 
     fn live_queue(&self, queue: &QueueDefinition, needs_figures: bool) -> Result<Value, Error> {

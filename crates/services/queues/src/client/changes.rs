@@ -5,9 +5,11 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use amqp_routing::{Change, Definition, Destination, Name, QueueDefinition, Storage};
+use backup_sync::{BackupSync, Confirmed};
 use controller::{Layout, SubmitError, TopicImage, TopicSpec};
 use model::{ErrorCode, TopicName};
 use node::is_queue;
+use push_queue::QueueId;
 use security::{Operation, ResourceType};
 use tokio::time::sleep;
 
@@ -20,6 +22,30 @@ const MAX_RECORD_BYTES: usize = 18 << 20;
 /// The number of attempts while other clients create and delete the same topic.
 const MAX_ATTEMPTS: usize = 5;
 
+/// The place that must have a change before it is confirmed.
+#[derive(Clone, Copy)]
+pub(super) enum Scope {
+    /// The change concerns a queue in memory, which no restore brings back.
+    Memory,
+    Backup,
+}
+
+impl Scope {
+    fn of(queue: &QueueDefinition) -> Self {
+        if queue.partition().is_some() { Scope::Backup } else { Scope::Memory }
+    }
+
+    pub(super) async fn confirmed<T>(self, backups: &BackupSync, change: impl Future<Output = T>) -> Confirmed<T> {
+        match self {
+            Scope::Memory => {
+                backups.check_fence()?;
+                Ok(change.await)
+            }
+            Scope::Backup => backups.confirmed(change).await,
+        }
+    }
+}
+
 impl QueueClient {
     /// Applies a change, which may need a new topic. Returns when all live brokers route by it.
     pub(super) async fn apply(&self, change: Change, topic: Option<TopicSpec>) -> Result<(), ClientError> {
@@ -29,12 +55,37 @@ impl QueueClient {
             self.client().log_change(|| self.describe_change(&change));
             Ok(())
         };
-        self.service.backups.confirmed(apply).await?
+        self.scope_of(&change).confirmed(&self.service.backups, apply).await?
     }
 
-    /// Confirms a change that is applied already. Another client may have made it a moment ago, and still wait for it.
-    pub(super) async fn confirm_applied(&self) -> Result<(), ClientError> {
-        Ok(self.service.backups.confirmed(self.service.spread_to_present()).await?)
+    /// Confirms a change of the routing that is applied already, and that other brokers may not know yet.
+    pub(super) async fn confirm_applied(&self, change: &Change) -> Result<(), ClientError> {
+        self.service.spread_to_present().await;
+        self.confirm_existing(self.scope_of(change)).await
+    }
+
+    /// Confirms definitions that need no change. Another client may have made them a moment ago, and still wait for the
+    /// backup.
+    pub(super) async fn confirm_existing(&self, scope: Scope) -> Result<(), ClientError> {
+        match scope {
+            Scope::Memory => Ok(self.service.backups.check_fence()?),
+            Scope::Backup => Ok(self.service.backups.confirm_image().await?),
+        }
+    }
+
+    fn scope_of(&self, change: &Change) -> Scope {
+        match change {
+            Change::Declare(Definition::Queue(queue)) => Scope::of(queue),
+            Change::Declare(Definition::Binding(binding)) | Change::Unbind(binding) => match binding.destination {
+                Destination::Queue(id) => self.scope_of_queue(id),
+                Destination::Exchange(_) => Scope::Backup,
+            },
+            _ => Scope::Backup,
+        }
+    }
+
+    pub(super) fn scope_of_queue(&self, id: QueueId) -> Scope {
+        self.topology().queue_by_id(id).map_or(Scope::Backup, |queue| Scope::of(queue))
     }
 
     /// Creates a queue in this broker's memory, unless its name is taken.
@@ -48,15 +99,11 @@ impl QueueClient {
 
     /// Creates a queue on the topic that has its name, or on a new one. Does nothing if the queue's name is taken.
     pub(super) async fn create_on_topic(&self, mut queue: QueueDefinition) -> Result<(), ClientError> {
-        let mut mutations = self.client().mutations(false);
-        mutations.allow(1);
-        if mutations.wait_ms > 0 {
-            sleep(Duration::from_millis(mutations.wait_ms.unsigned_abs().into())).await;
-        }
+        self.wait_for_mutation_quota().await;
         for _ in 0..MAX_ATTEMPTS {
             let image = self.service.image();
             if image.topology().queue(&queue.name).is_some() {
-                return self.confirm_applied().await;
+                return self.confirm_applied(&declare(queue)).await;
             }
             let mut name = queue.name.topic_name();
             let is_taken =
@@ -84,6 +131,15 @@ impl QueueClient {
             }
         }
         Err(ClientError::NoTopic(queue.name, "the name of its topic is taken; choose another name".to_owned()))
+    }
+
+    /// Charges the partition of a topic that is created or deleted to the client's quota.
+    pub(super) async fn wait_for_mutation_quota(&self) {
+        let mut mutations = self.client().mutations(false);
+        mutations.allow(1);
+        if mutations.wait_ms > 0 {
+            sleep(Duration::from_millis(mutations.wait_ms.unsigned_abs().into())).await;
+        }
     }
 
     /// Checks that a queue can deliver the records of an existing topic.

@@ -7,6 +7,7 @@ use push_queue::{Options, Order, QueueId};
 use security::Operation;
 
 use super::QueueClient;
+use super::changes::Scope;
 use super::error::ClientError;
 
 /// An exchange and a destination that the client may bind to each other.
@@ -23,7 +24,11 @@ impl QueueClient {
     }
 
     /// Creates an exchange, unless its name is taken. With `is_delayed`, it gets a queue for delayed messages.
-    pub async fn create_exchange(&self, name: Name, exchange: Exchange, is_delayed: bool) -> Result<(), ClientError> {
+    pub async fn declare_exchange(&self, name: Name, exchange: Exchange, is_delayed: bool) -> Result<(), ClientError> {
+        if self.topology().exchange(&name).is_some() {
+            self.check_exchange(Operation::Describe, &name)?;
+            return self.confirm_existing(Scope::Backup).await;
+        }
         self.check_exchange(Operation::Create, &name)?;
         if let Some(alternate) = &exchange.alternate {
             self.check_exchange(Operation::Read, &name)?;
@@ -50,10 +55,11 @@ impl QueueClient {
     /// Deletes an exchange with its bindings, if it exists. With `if_unused`, it must not be the source of a binding.
     pub async fn delete_exchange(&self, name: Name, if_unused: bool) -> Result<(), ClientError> {
         self.check_exchange(Operation::Delete, &name)?;
-        if self.topology().exchange(&name).is_none() {
-            return self.confirm_applied().await;
+        let existing = self.topology().exchange(&name).cloned();
+        if existing.as_ref().is_some_and(|exchange| exchange.delay_queue.is_some()) {
+            self.wait_for_mutation_quota().await;
         }
-        self.apply(Change::DeleteExchange { name, if_unused }, None).await
+        self.apply_if(existing.is_some(), Change::DeleteExchange { name, if_unused }).await
     }
 
     /// Checks that the client may bind a queue to an exchange.
@@ -72,19 +78,17 @@ impl QueueClient {
     /// Creates a binding, unless it exists.
     pub async fn bind(&self, ends: Bindable, key: Arc<str>, arguments: &Table) -> Result<(), ClientError> {
         let binding = ends.binding(key, arguments);
-        if self.topology().has_binding(&binding) {
-            return self.confirm_applied().await;
-        }
-        self.apply(Change::Declare(Definition::Binding(binding)), None).await
+        self.apply_if(!self.topology().has_binding(&binding), Change::Declare(Definition::Binding(binding))).await
     }
 
     /// Removes a binding, if it exists.
     pub async fn unbind(&self, ends: Bindable, key: Arc<str>, arguments: &Table) -> Result<(), ClientError> {
         let binding = ends.binding(key, arguments);
-        if !self.topology().has_binding(&binding) {
-            return self.confirm_applied().await;
-        }
-        self.apply(Change::Unbind(binding), None).await
+        self.apply_if(self.topology().has_binding(&binding), Change::Unbind(binding)).await
+    }
+
+    async fn apply_if(&self, is_needed: bool, change: Change) -> Result<(), ClientError> {
+        if is_needed { self.apply(change, None).await } else { self.confirm_applied(&change).await }
     }
 }
 

@@ -1,15 +1,15 @@
 //! The interface to all queues, for any protocol.
 //!
 //! A [`QueueClient`] acts for one client. It checks that client's ACLs and this broker's lease whenever a name is looked
-//! up or a message is opened. A change is rejected on a fenced broker, is written to the audit log, and returns when the
-//! backup allows its confirmation. Dropping the client releases its messages.
+//! up, and whenever a message is opened or settled. A change is rejected on a fenced broker, is written to the audit log,
+//! and returns when the backup allows its confirmation. Dropping the client releases its messages.
 //!
 //! A name may stand for a push queue, or for a share group that `tidelog queue create` has made a queue.
 //!
 //! | module | job |
 //! |---|---|
-//! | `queues` | finds, creates, describes, purges and deletes queues |
-//! | `exchanges` | creates and deletes exchanges and bindings |
+//! | `queues` | finds, declares, describes, purges and deletes queues |
+//! | `exchanges` | declares and deletes exchanges and bindings |
 //! | `send` | routes and sends messages |
 //! | `receive` | consumers, their messages, and verdicts |
 //! | `permissions`, `changes` | the ACLs of each operation; applies a change of the definitions |
@@ -55,6 +55,8 @@ pub struct QueueClient {
     lease: Option<LeaseEpoch>,
     /// The last version of the cluster image in which the client had an ACL for some topic.
     permitted_version: AtomicU64,
+    /// True once the client has accepted or rejected a message.
+    has_finished_messages: AtomicBool,
 }
 
 /// The state of a client that stays connected.
@@ -97,8 +99,17 @@ impl QueueClient {
         connection: Option<Connection>,
     ) -> (Self, Notices) {
         let (inbox, notices) = mpsc::unbounded_channel();
-        let permitted_version = AtomicU64::new(u64::MAX);
-        (QueueClient { service, peer, client_id, inbox, connection, lease: None, permitted_version }, notices)
+        let client = QueueClient {
+            service,
+            peer,
+            client_id,
+            inbox,
+            connection,
+            lease: None,
+            permitted_version: AtomicU64::new(u64::MAX),
+            has_finished_messages: AtomicBool::new(false),
+        };
+        (client, notices)
     }
 
     /// Returns the subject of ACLs, quotas and the audit log.
@@ -150,7 +161,7 @@ impl QueueClient {
 
     /// Returns an error if the other brokers may have given up on this one since the connection was opened. They may then
     /// have released its messages.
-    pub fn check_lease(&self) -> Result<(), ClientError> {
+    fn check_lease(&self) -> Result<(), ClientError> {
         Ok(self.lease.map_or(Ok(()), |lease| self.service.check_lease(lease))?)
     }
 

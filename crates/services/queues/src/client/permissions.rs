@@ -19,18 +19,18 @@ use super::error::ClientError;
 impl QueueClient {
     /// Returns true if the client may see that a queue or an exchange exists. Logs nothing.
     pub fn may_see(&self, name: &Name) -> bool {
-        if self.client().may_do_everything() {
-            return true;
+        let client = self.client();
+        client.may_do_everything() || {
+            let image = self.service.image();
+            let topic = name.topic_name();
+            needed_to_see(name).iter().all(|it| client.may(&image, *it, ResourceType::Topic, topic.as_str()))
         }
-        // Whoever knows a generated name can use its queue.
-        let needed: &[Operation] = if name.name.starts_with(GENERATED_PREFIX) {
-            &[Operation::Read, Operation::Write, Operation::Delete]
-        } else {
-            &[Operation::Describe]
-        };
-        let image = self.service.image();
+    }
+
+    /// Like [`may_see`](Self::may_see), but logs a denial.
+    pub fn authorize_to_see(&self, name: &Name) -> bool {
         let topic = name.topic_name();
-        needed.iter().all(|operation| self.client().may(&image, *operation, ResourceType::Topic, topic.as_str()))
+        needed_to_see(name).iter().all(|it| self.client().require(*it, ResourceType::Topic, topic.as_str()).is_ok())
     }
 
     /// Checks an operation on a queue. A generated name is a secret, so it needs no ACL of its own.
@@ -95,5 +95,14 @@ impl QueueClient {
     /// Returns the user whose ACLs apply.
     pub fn user(&self) -> String {
         self.peer.principal().trim_start_matches("User:").to_owned()
+    }
+}
+
+fn needed_to_see(name: &Name) -> &'static [Operation] {
+    // Whoever knows a generated name can use its queue.
+    if name.name.starts_with(GENERATED_PREFIX) {
+        &[Operation::Read, Operation::Write, Operation::Delete]
+    } else {
+        &[Operation::Describe]
     }
 }

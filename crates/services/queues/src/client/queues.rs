@@ -1,13 +1,14 @@
-//! Finds, creates, describes, purges and deletes queues.
+//! Finds, declares, describes, purges and deletes queues.
 
 use std::sync::Arc;
 
-use amqp_routing::{Name, QueueDefinition};
+use amqp_routing::{Name, QueueDefinition, Storage};
 use node::source_of;
-use push_queue::{QueueId, Request};
+use push_queue::{QueueError, QueueId, Request};
 use security::Operation;
 
 use super::QueueClient;
+use super::changes::Scope;
 use super::error::ClientError;
 use crate::push::relay_id;
 
@@ -71,9 +72,17 @@ impl QueueClient {
         }
     }
 
-    /// Creates a push queue, unless its name is taken. The service sets its id and its storage: memory for a queue that is
-    /// exclusive, or transient and auto-delete, and otherwise a topic.
-    pub async fn create(&self, queue: QueueDefinition) -> Result<(), ClientError> {
+    /// Returns the queue with the name of `queue`, and creates it if there is none. The service sets its id and its
+    /// storage: memory for a queue that is exclusive, or transient and auto-delete, and otherwise a topic.
+    pub async fn declare(&self, queue: &QueueDefinition) -> Result<Queue, ClientError> {
+        match self.find(&queue.name) {
+            Err(ClientError::NoQueue(_)) => self.create(queue.clone()).await.and_then(|()| self.find(&queue.name)),
+            Ok(found) => self.confirm_existing(self.scope_of_queue(found.id)).await.map(|()| found),
+            Err(error) => Err(error),
+        }
+    }
+
+    async fn create(&self, queue: QueueDefinition) -> Result<(), ClientError> {
         let name = &queue.name;
         let is_in_memory = queue.exclusive_to.is_some() || (queue.options.is_auto_delete && !queue.is_durable);
         if is_in_memory {
@@ -108,19 +117,32 @@ impl QueueClient {
             self.client().log_change(|| format!("purged queue {name}"));
             saved.await.map(|_| count).map_err(failed)
         };
-        self.service.backups.confirmed(purge).await?
+        self.scope_of_queue(queue.id).confirmed(&self.service.backups, purge).await?
     }
 
-    /// Deletes a push queue, and returns the number of its ready messages.
+    /// Deletes a push queue if it exists, and returns the number of its ready messages.
     pub async fn delete(&self, name: &Name, condition: DeleteIf) -> Result<u64, ClientError> {
-        let queue = self.push_queue(name, Operation::Delete)?;
-        let delete = async {
-            let request = Request::Delete { if_unused: condition.unused, if_empty: condition.empty };
-            let reply = self.request(queue.id, request).await.map_err(|error| ClientError::of_queue(name, error))?;
-            self.client().log_change(|| format!("deleted queue {name}"));
-            Ok(reply.ready)
+        let queue = match self.push_queue(name, Operation::Delete) {
+            Err(ClientError::NoQueue(_)) => return self.confirm_existing(Scope::Backup).await.map(|()| 0),
+            queue => queue?,
         };
-        self.service.backups.confirmed(delete).await?
+        if queue.definition().is_some_and(|it| matches!(it.storage, Storage::Topic { is_owned: true, .. })) {
+            self.wait_for_mutation_quota().await;
+        }
+        let delete = async {
+            match self
+                .request(queue.id, Request::Delete { if_unused: condition.unused, if_empty: condition.empty })
+                .await
+            {
+                Ok(reply) => {
+                    self.client().log_change(|| format!("deleted queue {name}"));
+                    Ok(reply.ready)
+                }
+                Err(QueueError::Deleted) => Ok(0),
+                Err(error) => Err(ClientError::of_queue(name, error)),
+            }
+        };
+        self.scope_of_queue(queue.id).confirmed(&self.service.backups, delete).await?
     }
 
     /// Returns a push queue on which the client may do an operation.

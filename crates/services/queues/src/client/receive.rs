@@ -81,21 +81,34 @@ impl QueueClient {
         self.request(queue, Request::Unsubscribe(consumer))
     }
 
-    /// Ends the hold on messages. Offsets that this client does not hold are ignored. To confirm that to the client,
-    /// [`flush`](Self::flush) first.
-    pub fn settle(&self, queue: QueueId, offsets: Vec<i64>, verdict: Verdict) {
-        self.service.push.gateway.settle(queue, offsets, verdict, &self.inbox);
+    /// Ends the hold on messages. Offsets that this client does not hold are ignored. If it has lost its permission, it
+    /// can only release them. To confirm a verdict to the client, [`flush`](Self::flush) first.
+    pub fn settle(&self, from: &Readable, offsets: Vec<i64>, verdict: Verdict) -> Result<(), ClientError> {
+        let is_release = matches!(verdict, Verdict::Release | Verdict::Undelivered);
+        self.has_finished_messages.fetch_or(!is_release, Ordering::Relaxed);
+        let permitted = if is_release { Ok(()) } else { self.check_readable(from) };
+        let verdict = if permitted.is_ok() { verdict } else { Verdict::Release };
+        self.service.push.gateway.settle(from.queue.id, offsets, verdict, &self.inbox);
+        permitted
+    }
+
+    /// Returns a message to its queue without opening it. That does not count as a delivery.
+    pub fn return_unopened(&self, held: Held) {
+        self.service.push.gateway.settle(held.queue, vec![held.offset()], Verdict::Undelivered, &self.inbox);
     }
 
     /// Returns when all earlier verdicts for a queue are durable, and may be confirmed to the client.
     pub fn flush(&self, queue: QueueId) -> Pending {
+        let flushed = self.request(queue, Request::Flush);
+        if !self.has_finished_messages.load(Ordering::Relaxed) {
+            return flushed; // a restore releases all messages anyway
+        }
         let not_stored = |reason: Unconfirmed| QueueError::NotStored(reason.to_string());
         let backups = self.service.backups.clone();
-        let lease = self.check_lease();
-        let flushed = self.request(queue, Request::Flush);
+        let scope = self.scope_of_queue(queue);
         Box::pin(async move {
-            lease.map_err(|_| QueueError::Unavailable)?;
-            backups.confirmed(flushed).await.map_err(not_stored)?
+            let reply = flushed.await?;
+            scope.confirmed(&backups, async { reply }).await.map_err(not_stored)
         })
     }
 

@@ -35,14 +35,22 @@ impl Queues {
                 self.image().partition(id).map(|_| (id, offset)).ok_or(ErrorCode::UnknownTopicOrPartition)
             };
             let found: Vec<Result<(PartitionId, i64), ErrorCode>> = offsets.iter().map(find).collect();
+            let log = |&(id, offset): &(PartitionId, i64)| {
+                client.log_change(|| {
+                    format!("reset group {group} to offset {offset} of {}-{}", self.topic_name(id.topic), id.index)
+                });
+            };
             let Some((queue, partition)) = self.queue_of_group(group) else {
                 self.reset_share_states(group, found.iter().flatten().copied().collect()).await?;
+                found.iter().flatten().for_each(log);
                 return Ok(found.into_iter().map(|found| found.map(drop)).collect());
             };
             let mut results = Vec::with_capacity(found.len());
             for found in found {
                 results.push(match found {
-                    Ok((id, offset)) if id == partition => self.seek_queue(queue, offset).await,
+                    Ok((id, offset)) if id == partition => {
+                        self.seek_queue(queue, offset).await.inspect(|()| log(&(id, offset)))
+                    }
                     Ok(_) => Err(ErrorCode::UnknownTopicOrPartition),
                     Err(code) => Err(code),
                 });
@@ -71,6 +79,9 @@ impl Queues {
             let results: Vec<_> = topics.iter().map(|topic| self.readable_topic(client, topic).map(if_read)).collect();
             read.retain(|id| results.contains(&Ok(Some(id.topic))));
             self.remove_share_states(group, &read).await?;
+            for topic in results.iter().flatten().flatten() {
+                client.log_change(|| format!("deleted the offsets of group {group} in {}", self.topic_name(*topic)));
+            }
             Ok(results)
         };
         self.backups.confirmed(delete).await
@@ -124,6 +135,10 @@ impl Queues {
         self.put_share_states(group, partitions().zip(new_states.iter().map(Some))).await?;
         self.close_shares(group, partitions()).await;
         Ok(())
+    }
+
+    fn topic_name(&self, id: TopicId) -> String {
+        self.image().topic_by_id(id).map(|topic| topic.name.to_string()).unwrap_or_default()
     }
 
     fn readable_topic(&self, client: Client<'_>, name: &str) -> Result<TopicId, ErrorCode> {
