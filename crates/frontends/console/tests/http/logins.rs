@@ -6,6 +6,7 @@ use console::Access;
 use futures::StreamExt;
 use futures::future::join_all;
 use futures::stream::FuturesUnordered;
+use record::BatchBuilder;
 use security::{Acl, Operation, Pattern, Permission, ResourceType};
 
 use crate::support::Site;
@@ -14,6 +15,19 @@ async fn site(access: Access) -> Site {
     let site = Site::start_with("SASL_PLAINTEXT", access).await;
     site.client.set_password("shop", "first").await.unwrap();
     site
+}
+
+/// Returns an ACL for the schemas. Once they have one, other users need their own.
+fn only_for_others() -> Acl {
+    Acl {
+        resource: ResourceType::Topic,
+        name: "_schemas".to_owned(),
+        pattern: Pattern::Literal,
+        principal: "User:other".to_owned(),
+        host: "*".to_owned(),
+        operation: Operation::Read,
+        permission: Permission::Allow,
+    }
 }
 
 fn write_as(credentials: impl AsRef<[u8]>) -> String {
@@ -103,18 +117,24 @@ async fn a_schema_in_memory_is_not_shown_after_its_deletion_or_without_permissio
     request("DELETE /subjects/int", "").await;
     request("DELETE /subjects/int?permanent=true", "").await;
     assert_eq!(request("GET /schemas/ids/1", "").await, 404);
-    let only_for_others = Acl {
-        resource: ResourceType::Topic,
-        name: "_schemas".to_owned(),
-        pattern: Pattern::Literal,
-        principal: "User:other".to_owned(),
-        host: "*".to_owned(),
-        operation: Operation::Read,
-        permission: Permission::Allow,
-    };
-    let may_describe =
-        Acl { principal: "User:shop".to_owned(), operation: Operation::Describe, ..only_for_others.clone() };
-    site.client.add_acls(&[only_for_others, may_describe]).await.unwrap();
+    let may_describe = Acl { principal: "User:shop".to_owned(), operation: Operation::Describe, ..only_for_others() };
+    site.client.add_acls(&[only_for_others(), may_describe]).await.unwrap();
     assert_eq!(request("GET /topics/_schemas/records", "").await, 403);
     assert_eq!(request("GET /schemas/ids/2", "").await, 403);
+}
+
+#[tokio::test]
+async fn a_download_needs_the_schemas_only_for_the_part_that_its_filter_reads() {
+    let site = site(Access::default()).await;
+    site.client.add_acls(&[only_for_others()]).await.unwrap();
+    // A number begins with zeros, like a schema id.
+    let batch = BatchBuilder::new().record(0, Some(&(1_i64 << 24).to_be_bytes()), Some(b"paid"));
+    site.client.append(&site.create_topic("numbers", 1).await, 0, batch.build().unwrap()).await.unwrap();
+    let login = site.send(0, "POST /login", "user=shop&password=first").await;
+    let cookie = login.headers()["set-cookie"].to_str().unwrap().split(';').next().unwrap();
+    let download = |query| format!("GET /topics/numbers/download?{query}\ncookie: {cookie}");
+
+    let (status, lines) = site.request(&download("value=paid"), "").await;
+    assert_eq!((status, lines.lines().count()), (200, 1));
+    assert_eq!(site.request(&download("key=7"), "").await.0, 403);
 }

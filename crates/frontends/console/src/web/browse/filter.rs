@@ -57,7 +57,7 @@ impl Filter {
     }
 
     /// Returns true if keys, values and headers don't matter.
-    pub(crate) fn ignores_content(&self) -> bool {
+    fn ignores_content(&self) -> bool {
         let terms = [&self.anywhere, &self.key, &self.value, &self.header.0, &self.header.1];
         terms.iter().all(|term| term.is_empty()) && self.exact_key.is_empty() && self.conditions.is_empty()
     }

@@ -99,6 +99,12 @@ impl<'a> Decoded<'a> {
         self.json[part as usize].get_or_init(decode).as_deref()
     }
 
+    /// Returns true if a key or a value was looked at that has a schema id, and was not decoded.
+    pub(crate) fn has_missed_a_schema(&self) -> bool {
+        let is_missed = |part: Part| self.json[part as usize].get() == Some(&None) && self.encoded(part).is_some();
+        is_missed(Part::Key) || is_missed(Part::Value)
+    }
+
     fn raw(&self, part: Part) -> Option<&[u8]> {
         [self.record.key, self.record.value][part as usize]
     }

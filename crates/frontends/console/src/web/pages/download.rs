@@ -71,8 +71,7 @@ impl Download {
             None => (self.start_after(partition, from).await?, Vec::new()),
         };
         self.remaining.0.insert(partition, (next, end));
-        // Without the schemas, the filter would miss records.
-        self.reader.schema_error.clone().filter(|_| !self.filter.ignores_content()).map_or(Ok(Some(lines)), Err)
+        Ok(Some(lines))
     }
 
     /// Returns the partition's start offset after retention has deleted the record at `from`. If that record is missing
@@ -87,6 +86,7 @@ impl Download {
     /// Returns the matching records as lines of JSON.
     fn lines(&self, fetched: &Fetched) -> Result<Vec<u8>, ClientError> {
         let mut lines = Vec::new();
+        let mut needs_schemas = false;
         self.reader.for_each(fetched, &mut |it| {
             let transaction = it.outcome.filter(|outcome| *outcome != Outcome::Committed).map(outcome_name);
             if (transaction.is_none() || self.includes_uncommitted) && self.filter.matches(it) {
@@ -94,7 +94,9 @@ impl Download {
                 serde_json::to_writer(&mut lines, &Line { record, transaction }).expect("any record can be serialized");
                 lines.push(b'\n');
             }
+            needs_schemas |= it.has_missed_a_schema();
         })?;
-        Ok(lines)
+        // Without the schemas, the filter may have missed records.
+        self.reader.schema_error.clone().filter(|_| needs_schemas).map_or(Ok(lines), Err)
     }
 }
