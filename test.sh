@@ -3,6 +3,7 @@
 #
 #   ./test.sh                  the crates, the simulation, crashes, kafkajs, Kafka's tools and librdkafka
 #   ./test.sh --extended       all other tests: more clients and crashes, faults, packages, Kubernetes, the manual
+#   ./test.sh --all            both of these in one run, which is faster than two
 #   ./test.sh --fast           only the crates and the simulation; installs nothing
 #   ./test.sh --clients        only the tests with real processes, the extended ones too
 #   ./test.sh --fuzz           the fuzz targets under libFuzzer; the other runs replay them with seeded input
@@ -21,10 +22,11 @@ for argument; do
   case $argument in
     --fast) parts+=(crates) ;;
     --extended) parts+=(extended validation) ;;
+    --all) parts+=(crates core extended validation) ;;
     --clients) parts+=(core extended) ;;
     --fuzz | --install) parts+=("${argument#--}") ;;
     --sudo) USE_SUDO=true ;;
-    --help | -h) sed -n '2,13s/^# \{0,1\}//p' "$0"; exit 0 ;;
+    --help | -h) sed -n '2,14s/^# \{0,1\}//p' "$0"; exit 0 ;;
     -*) echo "test.sh: unknown option $argument: see ./test.sh --help" >&2; exit 2 ;;
     *) names+=("$argument") ;;
   esac
@@ -68,7 +70,7 @@ if runs fuzz && ! has c++; then
 fi
 
 echo "The plan, with the minutes on two cores. A first run also compiles for about 25 minutes, into 10 GB in target/."
-! runs crates || echo "    9  the crates' own tests and the simulation; the first results come within 3 minutes"
+! runs crates || echo "    8  the crates' own tests and the simulation; the first results come within 3 minutes"
 ! runs core || echo "    5  crashes, kafkajs, Kafka's tools and librdkafka; installs Node.js and Java libraries into target/tools"
 ! runs extended || echo "   17  the extended tests; installs 2.5 GB of tools into target/tools"
 ! runs fuzz || echo "    2  fuzzing"
@@ -91,10 +93,23 @@ crate_tests() {
   # missing, and the simulation's are long.
   pool "$cores" < <(grep -v -e $'^journal/journal\t' -e $'^tidelog/cli\t' -e $'^testkit/testkit\t' "$BUILT" | as_programs)
   pool $((2 * cores)) < <(grep $'^tidelog/cli\t' "$BUILT" | as_tests)
-  step "The simulation"
-  pool "$cores" < <(grep $'^testkit/testkit\t' "$BUILT" | as_tests)
+  grep $'^testkit/testkit\t' "$BUILT" | as_tests >"$RUN/simulation"
   step "The examples in doc comments"
   count_tests "doc comments" cargo test --locked --quiet --no-fail-fast --workspace --doc -- "${names[@]}"
+}
+
+# The simulation needs no real time, so it takes the CPU time that other tests leave while they wait for their processes.
+start_simulation() {
+  simulate() { NICENESS=19 pool "$cores" <"$RUN/simulation"; }
+  [ ! -s "$RUN/simulation" ] || in_background simulation simulate
+}
+
+finish_simulation() {
+  [ -s "$RUN/simulation" ] || return 0
+  [ -v 'background_jobs[simulation]' ] || start_simulation
+  step "The simulation"
+  wait_for simulation
+  rm "$RUN/simulation"
 }
 
 install_tools() {
@@ -135,11 +150,13 @@ system_tests() {
   wait_for install
   if runs extended; then build_packages; fi
   build_tests --workspace "${programs[@]/#/--test=}" || return
+  start_simulation
   # Most of these tests wait for the processes that they start, so more run than there are cores.
   step "Crashes under load"
   run_programs $((2 * cores)) crashes
   step "Real clients and processes"
   run_programs $((2 * cores)) "${pooled[@]}"
+  finish_simulation
   if runs extended; then
     step "Startup, and the cost of a request"
     run_programs 1 "${quiet[@]}"
@@ -150,6 +167,7 @@ cargo fetch --locked --quiet || exit 1
 if runs core extended; then in_background install install_tools; fi
 if runs crates; then crate_tests; fi
 if runs core extended; then system_tests; fi
+finish_simulation
 if runs validation; then
   # The profile `test` turns these checks off for the simulation's sake.
   step "Raft's tests, with openraft's checks of its own state"

@@ -8,7 +8,7 @@ use broker::Running;
 use disk::SimDisk;
 use tokio::io::{AsyncWriteExt, copy, duplex, sink, split};
 use tokio::runtime::{Builder, Runtime};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use crate::in_process;
 
@@ -23,6 +23,9 @@ const OPENING: &[u8] = b"AMQP\0\0\x09\x01\
 /// The number of inputs that share a broker. A start takes much longer than a connection, but what the inputs leave behind
 /// must not grow without a limit.
 const INPUTS_PER_BROKER: usize = 500;
+
+/// The simulated time for which the client stays after its input, so that its consumers get their messages.
+const CONNECTED_TIME: Duration = Duration::from_millis(50);
 
 struct Broker {
     running: Running,
@@ -44,6 +47,7 @@ pub(crate) fn run(input: &[u8]) {
         let (mut from_broker, mut to_broker) = split(client);
         let connection = async {
             to_broker.write_all(&input).await?;
+            sleep(CONNECTED_TIME).await;
             to_broker.shutdown().await?;
             copy(&mut from_broker, &mut sink()).await
         };
