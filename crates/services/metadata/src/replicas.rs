@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use access::Client;
-use controller::{Command, Reassignment, Rejection, UnregisterBroker};
+use controller::{Command, Reassignment, Rejection, SubmitError, UnregisterBroker};
 use model::{BrokerId, PartitionId, RaftGroupId};
 use security::Operation::Alter;
 
@@ -59,7 +59,10 @@ impl MetadataService {
     /// Removes a broker that has no replicas from the cluster.
     pub async fn unregister_broker(&self, client: Client<'_>, id: BrokerId) -> Result<(), Rejection> {
         client.require_on_cluster(Alter)?;
-        self.controller.submit(Command::UnregisterBroker(UnregisterBroker { id })).await?;
+        match self.controller.submit(Command::UnregisterBroker(UnregisterBroker { id })).await {
+            Err(SubmitError::Rejected(rejection)) => return Err(rejection), // with Kafka's own message
+            submitted => submitted?,
+        };
         client.log_change(|| format!("removed broker {id}"));
         Ok(())
     }
