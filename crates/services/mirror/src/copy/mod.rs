@@ -21,7 +21,7 @@ use std::time::Duration;
 
 use client::{Catalog, OffsetAt};
 use mirror_api::{MirroredTopic, TopicState};
-use model::{BrokerId, PartitionId};
+use model::{BrokerId, PartitionId, TopicId};
 use node::Node;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -119,6 +119,12 @@ fn update_cursors(node: &Node, link: &Link, catalog: &Catalog, may_be_new: bool)
 
 fn is_copied(topic: &MirroredTopic, index: i32) -> bool {
     topic.state == TopicState::Copying && !topic.stopped.contains_key(&index)
+}
+
+/// Returns true if a topic or its whole mirror is paused.
+fn is_paused(node: &Node, link: &Link, topic: TopicId) -> bool {
+    let state = node.image().topic_by_id(topic).and_then(|topic| Some(topic.mirrored()?.state));
+    state == Some(TopicState::Paused) || link.is_paused(node)
 }
 
 /// Refreshes the source's metadata, and the lag of the partitions for which no fetch has reported it.

@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::checks::{Accepted, Halt};
 use super::meter::Window;
-use super::{Cursor, checks};
+use super::{Cursor, checks, is_paused};
 use crate::link::{Activity, Link};
 use crate::service::MirrorService;
 use crate::source::{explain, missing_permission};
@@ -249,6 +249,11 @@ impl Worker {
                 continue;
             };
             let cursor = slot.job.cursor.clone();
+            // The worker's jobs follow the cluster image with a delay, but a pause counts as soon as it is confirmed.
+            if is_paused(service.node(), &link, cursor.partition.id.topic) {
+                self.back_off(&part.key);
+                continue;
+            }
             let checked = match (part.error, ranges.get(&part.key)) {
                 (ErrorCode::None, _) => checks::check(service.node(), &link, &cursor, slot.end, part).await,
                 (ErrorCode::OffsetOutOfRange, Some(range)) => {
