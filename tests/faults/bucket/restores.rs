@@ -166,6 +166,11 @@ fn whichever_object_is_lost_an_accepted_loss_gives_a_working_broker_or_a_drill_w
     for round in 0..4 {
         produce(&broker, "local", round * 40..round * 40 + 40);
         command(&broker, "produce filler").input(filler.clone()).run();
+        // A stop uploads an object of its own. Checkpoints do too, but their number depends on the machine's speed.
+        if round < 2 {
+            broker.stop().unwrap();
+            broker.restart().unwrap();
+        }
     }
     broker.stop().unwrap();
     let mut restores = 0;
