@@ -94,22 +94,31 @@ crate_tests() {
   pool "$cores" < <(grep -v -e $'^journal/journal\t' -e $'^tidelog/cli\t' -e $'^testkit/testkit\t' "$BUILT" | as_programs)
   pool $((2 * cores)) < <(grep $'^tidelog/cli\t' "$BUILT" | as_tests)
   grep $'^testkit/testkit\t' "$BUILT" | as_tests >"$RUN/simulation"
-  step "The examples in doc comments"
-  count_tests "doc comments" cargo test --locked --quiet --no-fail-fast --workspace --doc -- "${names[@]}"
 }
 
-# The simulation needs no real time, so it takes the CPU time that other tests leave while they wait for their processes.
-start_simulation() {
-  simulate() { NICENESS=19 pool "$cores" <"$RUN/simulation"; }
-  [ ! -s "$RUN/simulation" ] || in_background simulation simulate
+# The tests that need no real time. They take the CPU time that other tests leave while they wait for their processes.
+untimed_tests() {
+  renice -n 19 -p $BASHPID >/dev/null
+  if [ -e "$RUN/simulation" ]; then
+    pool "$cores" <"$RUN/simulation"
+    count_tests "doc comments" cargo test --locked --quiet --no-fail-fast --workspace --doc -- "${names[@]}"
+  fi
+  if runs validation; then
+    # Raft's tests again, with openraft's checks of its own state. The profile `test` turns these off for the simulation's sake.
+    local BUILT=$RUN/built-with-validation
+    build_tests --quiet --profile dev -p raft --tests && pool "$cores" < <(as_programs <"$BUILT")
+  fi
 }
 
-finish_simulation() {
-  [ -s "$RUN/simulation" ] || return 0
-  [ -v 'background_jobs[simulation]' ] || start_simulation
-  step "The simulation"
-  wait_for simulation
-  rm "$RUN/simulation"
+start_untimed_tests() {
+  if runs crates validation && [ ! -e "$RUN/untimed.log" ]; then in_background untimed untimed_tests; fi
+}
+
+finish_untimed_tests() {
+  start_untimed_tests
+  [ -v 'background_jobs[untimed]' ] || return 0
+  step "The simulation, the examples in doc comments, and openraft's own checks"
+  wait_for untimed
 }
 
 install_tools() {
@@ -121,7 +130,8 @@ build_packages() {
   local kinds=(archive) image=amd64=target/release/tidelog
   ! has dh || kinds+=(deb)
   ! is_installed python || kinds+=(wheel)
-  PROFILE=release deploy/package.sh "${kinds[@]}" || fail "deploy/package.sh"
+  # Compressing the Debian package at the usual level would take a minute.
+  PROFILE=release DPKG_DEB_COMPRESSOR_LEVEL=0 deploy/package.sh "${kinds[@]}" || fail "deploy/package.sh"
   ! is_installed shells || image+=,$TOOLS/shells
   deploy/image.sh "$image" || fail "deploy/image.sh"
 }
@@ -148,15 +158,16 @@ system_tests() {
   step "The release build, and the test programs in tests/"
   cargo build --locked --release -p tidelog || { fail "the release build"; return; }
   wait_for install
-  if runs extended; then build_packages; fi
+  if runs extended; then in_background packages build_packages; fi
   build_tests --workspace "${programs[@]/#/--test=}" || return
-  start_simulation
+  start_untimed_tests
   # Most of these tests wait for the processes that they start, so more run than there are cores.
   step "Crashes under load"
   run_programs $((2 * cores)) crashes
   step "Real clients and processes"
+  if runs extended; then wait_for packages; fi
   run_programs $((2 * cores)) "${pooled[@]}"
-  finish_simulation
+  finish_untimed_tests
   if runs extended; then
     step "Startup, and the cost of a request"
     run_programs 1 "${quiet[@]}"
@@ -167,12 +178,7 @@ cargo fetch --locked --quiet || exit 1
 if runs core extended; then in_background install install_tools; fi
 if runs crates; then crate_tests; fi
 if runs core extended; then system_tests; fi
-finish_simulation
-if runs validation; then
-  # The profile `test` turns these checks off for the simulation's sake.
-  step "Raft's tests, with openraft's checks of its own state"
-  build_tests --profile dev -p raft --tests && pool "$cores" < <(as_programs <"$BUILT")
-fi
+finish_untimed_tests
 if runs fuzz; then
   step "Fuzzing"
   count_tests "fuzzing" tests/fuzz/run.sh "${names[@]}"

@@ -30,9 +30,9 @@ as_tests() {
   done
 }
 
-# pool WIDTH: runs the jobs on standard input, WIDTH at a time. $NICENESS lowers their priority.
+# pool WIDTH: runs the jobs on standard input, WIDTH at a time.
 pool() {
-  nice -n "${NICENESS:-0}" xargs --no-run-if-empty --delimiter='\n' --max-args=1 --max-procs="$1" bash -c 'run_job "$1"' job ||
+  xargs --no-run-if-empty --delimiter='\n' --max-args=1 --max-procs="$1" bash -c 'run_job "$1"' job ||
     fail "the pool of tests ended early"
 }
 
