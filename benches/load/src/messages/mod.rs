@@ -54,9 +54,9 @@ pub(crate) struct Messages {
     /// Measurements of each row; medians count
     #[arg(long, default_value_t = 3)]
     rounds: usize,
-    /// Executable of Tidelog [default: the one beside this program]
+    /// Executable of Tidelog; several take turns in each round [default: the one beside this program]
     #[arg(long, value_name = "PATH")]
-    binary: Option<PathBuf>,
+    binary: Vec<PathBuf>,
 }
 
 /// A load of messages of 1 KiB.
@@ -76,26 +76,39 @@ const LOADS: [Load; 6] =
 
 impl Messages {
     pub(crate) fn measure(&self, runtime: &Runtime) -> Result<(), Failure> {
-        let binary = match &self.binary {
-            Some(binary) => binary.clone(),
-            None => std::env::current_exe()?.with_file_name("tidelog"),
-        };
+        let beside = [std::env::current_exe()?.with_file_name("tidelog")];
+        let binaries = if self.binary.is_empty() { &beside[..] } else { &self.binary };
         let measured = Duration::from_secs_f64(self.seconds);
         table::machine();
         println!("\n{:<12} {:<38} {:>10} {:>9} {:>9} {:>8}", "load", "", "messages/s", "p50", "p99", "CPU s/M");
         for system in if self.systems.is_empty() { System::value_variants() } else { &self.systems } {
-            let Some(server) = system.start(&binary)? else {
+            let binaries = if system.is_tidelog() { binaries } else { &binaries[..1] };
+            let servers = binaries.iter().map(|binary| system.start(binary));
+            let Some(servers) = servers.collect::<Result<Option<Vec<Running>>, Failure>>()? else {
                 println!("{:<12} {system}: not installed", "");
                 continue;
             };
-            runtime.block_on(WARM_UP_LOAD.run(*system, &server, "warm-up", Duration::from_secs_f64(self.warm_up)))?;
+            for server in &servers {
+                runtime.block_on(WARM_UP_LOAD.run(
+                    *system,
+                    server,
+                    "warm-up",
+                    Duration::from_secs_f64(self.warm_up),
+                ))?;
+            }
             for load in LOADS.into_iter().filter(|load| system.speaks_amqp() || !matches!(load, Load::Prefetched)) {
-                let round = |round| {
+                let mut figures: Vec<Vec<Figures>> = servers.iter().map(|_| Vec::new()).collect();
+                for round in 0..self.rounds.max(1) {
                     let queue = format!("{}-{round}", load.name());
-                    runtime.block_on(load.run(*system, &server, &queue, measured))
-                };
-                let rounds = (0..self.rounds.max(1)).map(round).collect::<Result<Vec<Figures>, Failure>>()?;
-                table::message_row(&load.name(), &system.to_string(), &rounds);
+                    for (server, rounds) in servers.iter().zip(&mut figures) {
+                        rounds.push(runtime.block_on(load.run(*system, server, &queue, measured))?);
+                    }
+                }
+                for (number, rounds) in (1..).zip(&figures) {
+                    let name =
+                        if servers.len() > 1 { format!("{system}, binary {number}") } else { system.to_string() };
+                    table::message_row(&load.name(), &name, rounds);
+                }
             }
         }
         Ok(())

@@ -72,6 +72,10 @@ impl System {
         Ok(Some(Running::Kafka(started.into(), address)))
     }
 
+    pub(super) fn is_tidelog(self) -> bool {
+        matches!(self, System::Tidelog | System::TidelogRelaxed | System::TidelogAmqp)
+    }
+
     pub(super) fn speaks_amqp(self) -> bool {
         matches!(self, System::TidelogAmqp | System::RabbitmqQuorum | System::RabbitmqClassic)
     }
