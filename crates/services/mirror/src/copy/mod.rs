@@ -20,8 +20,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use client::{Catalog, OffsetAt};
-use mirror_api::{MirroredTopic, TopicState};
-use model::{BrokerId, PartitionId, TopicId};
+use mirror_api::TopicState;
+use model::{BrokerId, PartitionId};
 use node::Node;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -84,7 +84,7 @@ fn leadership(node: &Node) -> (u64, Vec<(Option<u64>, u64)>) {
 
 /// Creates a cursor for each read-only partition that this broker leads. Returns those to fetch, by the source's leader.
 fn update_cursors(node: &Node, link: &Link, catalog: &Catalog, may_be_new: bool) -> BTreeMap<BrokerId, Vec<Job>> {
-    let (image, shards, is_paused) = (node.image(), node.shards.load(), link.is_paused(node));
+    let (image, shards) = (node.image(), node.shards.load());
     let (mut cursors, mut jobs) = (link.cursors.lock(), BTreeMap::<BrokerId, Vec<Job>>::new());
     let mut old = std::mem::take(&mut *cursors);
     for (topic, mirrored) in image.mirrored_topics(&link.definition.name).filter(|(it, _)| it.mirrored().is_some()) {
@@ -96,7 +96,7 @@ fn update_cursors(node: &Node, link: &Link, catalog: &Catalog, may_be_new: bool)
             let Some((partition, term)) = partition.zip(here.leading_term(node.id())) else { continue };
             let cursor = old.remove(&id).filter(|it| it.term == term && Arc::ptr_eq(&it.partition, &partition));
             let cursor = cursor.unwrap_or_else(|| Arc::new(Cursor::new(partition, here.shard.clone(), term)));
-            let is_active = !is_paused && is_copied(mirrored, index);
+            let is_active = is_copied(node, link, id);
             cursor.set_active(is_active);
             let located = source.and_then(|topic| Some((topic.id, topic.partition(index).ok()?)));
             match located.and_then(|(topic_id, it)| Some((topic_id, it.leader?, it.leader_epoch))) {
@@ -117,14 +117,12 @@ fn update_cursors(node: &Node, link: &Link, catalog: &Catalog, may_be_new: bool)
     jobs
 }
 
-fn is_copied(topic: &MirroredTopic, index: i32) -> bool {
-    topic.state == TopicState::Copying && !topic.stopped.contains_key(&index)
-}
-
-/// Returns true if a topic or its whole mirror is paused.
-fn is_paused(node: &Node, link: &Link, topic: TopicId) -> bool {
-    let state = node.image().topic_by_id(topic).and_then(|topic| Some(topic.mirrored()?.state));
-    state == Some(TopicState::Paused) || link.is_paused(node)
+/// Returns true if a partition is copied now. It is not while it is stopped, or while its topic or its mirror is paused.
+fn is_copied(node: &Node, link: &Link, id: PartitionId) -> bool {
+    let image = node.image();
+    let topic = image.topic_by_id(id.topic).and_then(|topic| topic.mirrored());
+    topic.is_some_and(|it| it.state == TopicState::Copying && !it.stopped.contains_key(&id.index))
+        && !link.is_paused(node)
 }
 
 /// Refreshes the source's metadata, and the lag of the partitions for which no fetch has reported it.

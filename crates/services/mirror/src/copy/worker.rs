@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::checks::{Accepted, Halt};
 use super::meter::Window;
-use super::{Cursor, checks, is_paused};
+use super::{Cursor, checks, is_copied};
 use crate::link::{Activity, Link};
 use crate::service::MirrorService;
 use crate::source::{explain, missing_permission};
@@ -250,7 +250,7 @@ impl Worker {
             };
             let cursor = slot.job.cursor.clone();
             // The worker's jobs follow the cluster image with a delay, but a pause counts as soon as it is confirmed.
-            if is_paused(service.node(), &link, cursor.partition.id.topic) {
+            if !is_copied(service.node(), &link, cursor.partition.id) {
                 self.back_off(&part.key);
                 continue;
             }
