@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use support::Program;
 use support::amqp::{Client, connect, publish_confirmed};
+use support::{Program, jvm_of_tools};
 use testkit::amqp::{Argument, Event};
 use testkit::process::{Cluster, binary};
 
@@ -12,6 +12,23 @@ use crate::{launch, with_timeout};
 async fn next_number(client: &mut Client) -> (u64, u64) {
     let delivery = client.delivery().await.unwrap();
     (delivery.tag, std::str::from_utf8(&delivery.body).unwrap().trim().parse().unwrap())
+}
+
+/// Returns a command of `tidelog`, whose arguments are separated by spaces.
+fn tidelog(bootstrap: &str, command: &str) -> Program {
+    Program::new(binary()).args(command.split(' ')).args(["--bootstrap", bootstrap])
+}
+
+fn leader_of(cluster: &Cluster, topic: &str) -> usize {
+    let described = tidelog(&cluster.addresses(), &format!("topic describe {topic} --output json")).run();
+    serde_json::from_str::<serde_json::Value>(&described).unwrap()["partitions"][0]["leader"].as_u64().unwrap() as usize
+}
+
+/// Creates the queue for Kafka clients `work` with the records 1 to 3.
+fn create_work(bootstrap: &str) {
+    tidelog(bootstrap, "topic create orders --partitions 1").run();
+    tidelog(bootstrap, "queue create work --topic orders --backoff 1ms").run();
+    tidelog(bootstrap, "produce orders").input("1\n2\n3\n").run();
 }
 
 #[test]
@@ -64,9 +81,7 @@ fn a_consumer_keeps_its_connection_and_its_messages_when_the_leader_is_killed() 
         for number in 0..10 {
             assert!(publish_confirmed(&mut publisher, "", "jobs", number.to_string().as_bytes()).await);
         }
-        let describe = ["topic", "describe", "jobs", "--output", "json", "--bootstrap", &cluster.addresses()];
-        let topic: serde_json::Value = serde_json::from_str(&Program::new(binary()).args(describe).run()).unwrap();
-        let leader = topic["partitions"][0]["leader"].as_u64().unwrap() as usize;
+        let leader = leader_of(&cluster, "jobs");
         let [first, second] = [leader % 3 + 1, (leader + 1) % 3 + 1];
 
         // The consumer at the leader loses its messages, and the one at another broker keeps them.
@@ -123,7 +138,7 @@ fn consumers_of_a_queue_for_kafka_clients_get_every_record_although_a_broker_is_
         const COUNT: u64 = 300;
         let mut cluster = Cluster::start_as(&vec![launch(); 3]).unwrap();
         let bootstrap = cluster.addresses();
-        let tidelog = |command: &str| Program::new(binary()).args(command.split(' ')).args(["--bootstrap", &bootstrap]);
+        let tidelog = |command: &str| tidelog(&bootstrap, command);
         tidelog("topic create orders --partitions 6").run();
         tidelog("queue create work --topic orders --lock 15s --backoff 1ms").run();
         tidelog("produce orders").input((0..COUNT).map(|number| format!("{number}\n")).collect::<String>()).run();
@@ -150,5 +165,54 @@ fn consumers_of_a_queue_for_kafka_clients_get_every_record_although_a_broker_is_
         }
         survivor.close().await.unwrap();
         assert_eq!(connect(cluster.broker(3)).await.count("work").await.unwrap(), 0);
+    });
+}
+
+#[test]
+fn the_new_leader_of_a_queue_for_kafka_clients_stores_the_verdicts_on_records_of_the_old_one() {
+    with_timeout(async {
+        let mut cluster = Cluster::start_as(&vec![launch(); 3]).unwrap();
+        create_work(&cluster.addresses());
+        let leader = leader_of(&cluster, "orders");
+        let mut worker = connect(cluster.broker(leader % 3 + 1)).await;
+        worker.consume("work", 3, false).await.unwrap();
+        for number in 1..=3 {
+            assert_eq!(next_number(&mut worker).await, (number, number));
+        }
+        cluster.broker(leader).kill().unwrap();
+        worker.ack(1).await.unwrap();
+        worker.reject(2, false).await.unwrap();
+        worker.close().await.unwrap();
+
+        let mut next = connect(cluster.broker(leader % 3 + 1)).await;
+        next.consume("work", 1, false).await.unwrap();
+        assert_eq!(next_number(&mut next).await.1, 3);
+    });
+}
+
+#[test]
+fn an_acknowledgement_from_before_a_replay_skips_no_record() {
+    with_timeout(async {
+        let mut broker = launch().start().unwrap();
+        create_work(&broker.address());
+        let mut worker = connect(&mut broker).await;
+        worker.consume("work", 3, false).await.unwrap();
+        for number in 1..=3 {
+            assert_eq!(next_number(&mut worker).await, (number, number));
+        }
+        Program::from(jvm_of_tools())
+            .args(["org.apache.kafka.tools.consumer.group.ShareGroupCommand", "--bootstrap-server", &broker.address()])
+            .args("--reset-offsets --group work --topic orders --to-earliest --execute".split(' '))
+            .run();
+        worker.ack(2).await.unwrap();
+        worker.close().await.unwrap();
+
+        let mut next = connect(&mut broker).await;
+        next.consume("work", 3, false).await.unwrap();
+        let mut received = BTreeSet::new();
+        while received.len() < 3 {
+            received.insert(next_number(&mut next).await.1);
+        }
+        assert_eq!(received, [1, 2, 3].into());
     });
 }

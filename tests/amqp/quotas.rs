@@ -46,7 +46,7 @@ fn byte_rates_delay_publishers_and_consumers() {
 }
 
 #[test]
-fn a_byte_rate_delays_basic_get() {
+fn a_byte_rate_delays_basic_get_also_on_a_new_connection() {
     let mut broker = start_with_quotas("consumer_byte_rate=10000");
     with_timeout(async {
         let mut client = connect(&mut broker).await;
@@ -56,7 +56,7 @@ fn a_byte_rate_delays_basic_get() {
         }
         let start = Instant::now();
         for _ in 0..2 {
-            assert!(client.discard_next("jobs").await.unwrap());
+            assert!(connect(&mut broker).await.discard_next("jobs").await.unwrap());
         }
         assert!(start.elapsed() >= MIN_BACKOFF, "the client was not throttled");
     });

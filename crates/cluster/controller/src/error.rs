@@ -79,7 +79,10 @@ impl SubmitError {
 impl From<SubmitError> for Rejection {
     /// Converts the error for the client that asked for the change.
     fn from(reason: SubmitError) -> Self {
-        Rejection::new(reason.code(), reason.to_string())
+        match reason {
+            SubmitError::Rejected(rejection) => rejection,
+            reason => Rejection::new(reason.code(), reason.to_string()),
+        }
     }
 }
 

@@ -12,12 +12,10 @@ use bytes::{Buf, BytesMut};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use model::Stream;
-use queues::{ClientError, Notices, QueueClient};
-use security::QuotaKind;
+use queues::{ClientError, Notices, QueueClient, Traffic};
 use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::time::{Instant, Sleep, sleep, timeout};
 
-use crate::channel::Traffic;
 use crate::codec::{Frame, MethodId, Output, Payload, Response};
 use crate::exception::{Code, Exception};
 use crate::front_end::Amqp;
@@ -165,9 +163,9 @@ impl Connection<'_> {
                 }
                 self.session.complete(result);
             }
-            has_progressed |= self.session.advance(self.throttles[Traffic::Delivered as usize].is_some());
+            has_progressed |= self.session.advance(self.throttles[Traffic::Received as usize].is_some());
             has_progressed |= self.poll_write(task);
-            has_progressed |= self.charge(task, begun.filter(|_| has_progressed).map(|begun| begun.elapsed()));
+            has_progressed |= self.throttle(task, begun.filter(|_| has_progressed).map(|begun| begun.elapsed()));
             if self.session.has_ended() {
                 return Poll::Ready(());
             }
@@ -206,7 +204,7 @@ impl Connection<'_> {
     }
 
     fn may_read(&self) -> bool {
-        self.session.wants_input() && self.throttles[Traffic::Published as usize].is_none()
+        self.session.wants_input() && self.throttles[Traffic::Sent as usize].is_none()
     }
 
     fn poll_read(&mut self, task: &mut task::Context<'_>) -> bool {
@@ -249,14 +247,13 @@ impl Connection<'_> {
         has_written
     }
 
-    /// Charges the traffic and the CPU time of a round to the client's quotas. Returns true if a pause was so short that it
-    /// is over.
-    fn charge(&mut self, task: &mut task::Context<'_>, cpu_time: Option<Duration>) -> bool {
+    /// Charges the CPU time of a round, and begins the pauses that the client's quotas impose. Returns true if a pause was so
+    /// short that it is over.
+    fn throttle(&mut self, task: &mut task::Context<'_>, cpu_time: Option<Duration>) -> bool {
         let for_cpu_ms = cpu_time.map_or(0, |spent| self.queues.client().charge_time(spent));
         let mut is_over = false;
-        for (traffic, bytes) in self.session.take_traffic() {
-            let quota = if traffic == Traffic::Published { QuotaKind::Produced } else { QuotaKind::Fetched };
-            let for_bytes = if bytes > 0 { self.queues.charge(quota, bytes) } else { Duration::ZERO };
+        for traffic in [Traffic::Sent, Traffic::Received] {
+            let for_bytes = self.queues.take_throttle_time(traffic);
             let pause = for_bytes.max(Duration::from_millis(for_cpu_ms.unsigned_abs().into()));
             let throttle = &mut self.throttles[traffic as usize];
             if !pause.is_zero() && throttle.as_ref().is_none_or(|timer| timer.deadline() < Instant::now() + pause) {

@@ -11,7 +11,7 @@ use bytes::{Buf, BytesMut};
 use futures::StreamExt;
 use push_queue::Notice;
 
-use crate::channel::{Channel, Completed, Done, Shared, Traffic, channel_of_ticket};
+use crate::channel::{Channel, Completed, Done, Shared, channel_of_ticket};
 use crate::codec::{Frame, Method, MethodId, Output, Payload, Response};
 use crate::exception::{Code, Exception};
 use crate::handshake::Negotiated;
@@ -77,12 +77,6 @@ impl Session {
 
     pub(crate) fn has_ended(&self) -> bool {
         self.phase == Phase::Ended
-    }
-
-    /// Returns the bytes of messages since the last call.
-    pub(crate) fn take_traffic(&mut self) -> [(Traffic, usize); 2] {
-        let [published, delivered] = std::mem::take(&mut self.shared.traffic);
-        [(Traffic::Published, published), (Traffic::Delivered, delivered)]
     }
 
     /// Processes the complete frames of the input. Returns false if there were none.

@@ -23,21 +23,10 @@ pub struct Caller {
 }
 
 impl Caller {
-    /// Like [`Client::authorize`].
-    pub fn authorize(
-        &self,
-        access: &AccessControl,
-        image: &ClusterImage,
-        operation: Operation,
-        resource: ResourceType,
-        name: &str,
-    ) -> bool {
-        !self.awaits_login && access.authorize(&self.requester(), image, operation, resource, name)
-    }
-
-    /// Returns the subject of ACL checks.
-    pub fn requester(&self) -> Requester<'_> {
-        Requester { principal: self.principal.as_deref().unwrap_or(ANONYMOUS), host: self.host }
+    /// Returns the client's permissions in a cluster image.
+    pub fn permissions<'a>(&'a self, access: &'a AccessControl, image: &'a ClusterImage) -> Permissions<'a> {
+        let requester = Requester { principal: self.principal.as_deref().unwrap_or(ANONYMOUS), host: self.host };
+        Permissions { access, image, requester, awaits_login: self.awaits_login }
     }
 }
 
@@ -56,57 +45,61 @@ impl Peer {
     }
 }
 
-impl AccessControl {
-    /// Returns true if a client may do something with a resource. Allocates nothing.
-    pub fn allows(
-        &self,
-        requester: &Requester<'_>,
-        image: &ClusterImage,
-        operation: Operation,
-        resource: ResourceType,
-        name: &str,
-    ) -> bool {
-        let Some(authorizer) = &self.authorizer else { return true };
-        authorizer.super_users.iter().any(|user| user == requester.principal)
-            || match image.acls().decide(requester, operation, resource, name) {
+/// What a client may do, according to one cluster image. A check allocates nothing. On a listener with logins, a client may
+/// do nothing until it has logged in, even without ACLs.
+#[derive(Clone, Copy)]
+pub struct Permissions<'a> {
+    access: &'a AccessControl,
+    image: &'a ClusterImage,
+    requester: Requester<'a>,
+    awaits_login: bool,
+}
+
+impl Permissions<'_> {
+    /// Returns true if the client may do something with a resource. Logs nothing if it may not.
+    pub fn may(&self, operation: Operation, resource: ResourceType, name: &str) -> bool {
+        if self.awaits_login {
+            return false;
+        }
+        let Some(authorizer) = &self.access.authorizer else { return true };
+        authorizer.super_users.iter().any(|user| user == self.requester.principal)
+            || match self.image.acls().decide(&self.requester, operation, resource, name) {
                 Verdict::Allowed => true,
                 Verdict::Denied => false,
                 Verdict::NoRules => authorizer.allows_without_rules,
             }
     }
 
-    /// Returns true if there is at least one topic name with which a client may do this. It may visit all ACLs.
-    pub fn allows_any_topic(&self, requester: &Requester<'_>, image: &ClusterImage, operation: Operation) -> bool {
+    /// Returns true if there is at least one topic name with which the client may do this. It may visit all ACLs.
+    pub fn may_any_topic(&self, operation: Operation) -> bool {
         // The topic name in the first check is arbitrary. That check is for clients that need no ACL, such as super
         // users.
-        self.allows(requester, image, operation, ResourceType::Topic, "hardcode")
-            || image.acls().allows_any(requester, operation, ResourceType::Topic)
+        self.may(operation, ResourceType::Topic, "hardcode")
+            || (!self.awaits_login && self.image.acls().allows_any(&self.requester, operation, ResourceType::Topic))
     }
 
-    /// Like [`allows`](Self::allows), but logs a denial. Use it where a missing permission rejects the client.
-    fn authorize(
-        &self,
-        requester: &Requester<'_>,
-        image: &ClusterImage,
-        operation: Operation,
-        resource: ResourceType,
-        name: &str,
-    ) -> bool {
-        let is_allowed = self.allows(requester, image, operation, resource, name);
+    /// Returns true if the client has the permission Create on the cluster, or on this topic.
+    pub fn may_create_topic(&self, name: &str) -> bool {
+        self.may(Operation::Create, ResourceType::Cluster, CLUSTER)
+            || self.may(Operation::Create, ResourceType::Topic, name)
+    }
+
+    /// Like [`may`](Self::may), but logs a denial. Use it where a missing permission rejects the client.
+    pub fn authorize(&self, operation: Operation, resource: ResourceType, name: &str) -> bool {
+        let is_allowed = self.may(operation, resource, name);
         if !is_allowed {
-            self.log_denial(requester, operation, resource, name);
+            self.log_denial(operation, resource, name);
         }
         is_allowed
     }
 
     /// Writes a denial to the audit log.
-    pub fn log_denial(&self, requester: &Requester<'_>, operation: Operation, resource: ResourceType, name: &str) {
-        self.audit.rejected(requester, operation, resource, name);
+    pub fn log_denial(&self, operation: Operation, resource: ResourceType, name: &str) {
+        self.access.audit.rejected(&self.requester, operation, resource, name);
     }
 }
 
-/// A client with one of its requests: the subject of ACLs, quotas and the audit log. On a listener with logins it may
-/// do nothing until it has logged in, even without ACLs.
+/// A client with one of its requests: the subject of ACLs, quotas and the audit log.
 #[derive(Clone, Copy)]
 pub struct Client<'a> {
     /// The access control of the client's broker.
@@ -117,30 +110,22 @@ pub struct Client<'a> {
     pub id: Option<&'a str>,
 }
 
-impl Client<'_> {
+impl<'a> Client<'a> {
     /// Returns true if no check can fail, because the broker has no ACLs.
     pub fn may_do_everything(&self) -> bool {
         !self.access.has_acls() && !self.peer.awaits_login()
     }
 
-    /// Returns true if the client may do something with a resource. Logs nothing if it may not.
-    pub fn may(&self, image: &ClusterImage, operation: Operation, resource: ResourceType, name: &str) -> bool {
-        !self.peer.awaits_login() && self.access.allows(&self.peer.requester(), image, operation, resource, name)
+    /// Returns the client's permissions in a cluster image.
+    pub fn permissions(&self, image: &'a ClusterImage) -> Permissions<'a> {
+        let Client { access, peer, .. } = *self;
+        Permissions { access, image, requester: peer.requester(), awaits_login: peer.awaits_login() }
     }
 
-    /// Returns true if there is at least one topic name with which the client may do this.
-    pub fn may_any_topic(&self, image: &ClusterImage, operation: Operation) -> bool {
-        !self.peer.awaits_login() && self.access.allows_any_topic(&self.peer.requester(), image, operation)
-    }
-
-    /// Like [`may`](Self::may), but logs a denial. Use it where a missing permission rejects the client.
-    pub fn authorize(&self, image: &ClusterImage, operation: Operation, resource: ResourceType, name: &str) -> bool {
-        !self.peer.awaits_login() && self.access.authorize(&self.peer.requester(), image, operation, resource, name)
-    }
-
-    /// Like [`authorize`](Self::authorize) with the current cluster image. Returns the error for the type of resource.
+    /// Like [`Permissions::authorize`] with the current cluster image. Returns the error for the type of resource.
     pub fn require(&self, operation: Operation, resource: ResourceType, name: &str) -> Result<(), ErrorCode> {
-        let is_allowed = self.may_do_everything() || self.authorize(&self.access.image(), operation, resource, name);
+        let is_allowed =
+            self.may_do_everything() || self.permissions(&self.access.image()).authorize(operation, resource, name);
         if is_allowed { Ok(()) } else { Err(denial_code(resource)) }
     }
 

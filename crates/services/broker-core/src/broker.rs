@@ -64,7 +64,7 @@ impl Broker {
         let access = AccessControl::new(node.clone(), listeners);
         let backups = BackupSync::new(node.clone());
         let groups = Groups::new(node.clone());
-        let transactions = Transactions::new(node.clone());
+        let transactions = Transactions::new(node.clone(), backups.clone());
         let partitions = Partitions::new(node.clone(), access.clone(), backups.clone(), transactions.clone());
         let queues = Queues::new(node.clone(), access.clone(), backups.clone(), partitions.clone(), groups.clone());
         let mirrors = MirrorService::new(node.clone(), partitions.clone(), groups.clone());

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use access::Client;
-use controller::{Command, Reassignment, Rejection, SubmitError, UnregisterBroker};
+use controller::{Command, Reassignment, Rejection, UnregisterBroker};
 use model::{BrokerId, PartitionId, RaftGroupId};
 use security::Operation::Alter;
 
@@ -59,10 +59,7 @@ impl MetadataService {
     /// Removes a broker that has no replicas from the cluster.
     pub async fn unregister_broker(&self, client: Client<'_>, id: BrokerId) -> Result<(), Rejection> {
         client.require_on_cluster(Alter)?;
-        match self.controller.submit(Command::UnregisterBroker(UnregisterBroker { id })).await {
-            Err(SubmitError::Rejected(rejection)) => return Err(rejection), // with Kafka's own message
-            submitted => submitted?,
-        };
+        self.controller.submit(Command::UnregisterBroker(UnregisterBroker { id })).await?;
         client.log_change(|| format!("removed broker {id}"));
         Ok(())
     }

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use access::{CLUSTER, Mutations, over_quota};
+use access::{Mutations, over_quota};
 use backup_sync::Confirmed;
 use config::Owner;
 use controller::placement::Planner;
@@ -40,15 +40,16 @@ impl MetadataService {
 
     /// Creates the missing topics that a client has asked for by name, if `auto.create.topics.enable` allows it. A failure
     /// is only logged: the client sees that the topic is still missing.
-    pub async fn create_missing_topics(&self, quota: &mut Mutations<'_>, mut names: Vec<TopicName>) {
+    pub async fn create_missing_topics(&self, quota: &mut Mutations<'_>, names: &[&str]) {
         if !self.config().auto_create_topics_enable() || self.backups.check_fence().is_err() {
             return;
         }
         let image = self.image();
+        let missing =
+            names.iter().filter(|name| image.topic(name).is_none()).filter_map(|name| TopicName::parse(name).ok());
+        let mut names: Vec<TopicName> = missing.collect();
         names.retain(|name| {
-            image.topic(name.as_str()).is_none()
-                && self.check_may_create(quota, name).is_ok()
-                && quota.allow(self.layout_defaults().partitions)
+            self.check_may_create(quota, name).is_ok() && quota.allow(self.layout_defaults().partitions)
         });
         if !names.is_empty() {
             self.create_automatically(names).await;
@@ -92,10 +93,10 @@ impl MetadataService {
     }
 
     fn check_may_create(&self, quota: &Mutations<'_>, name: &TopicName) -> Result<(), ErrorCode> {
-        if quota.client.may(&self.image(), Operation::Create, ResourceType::Cluster, CLUSTER) {
+        if quota.client.permissions(&self.image()).may_create_topic(name.as_str()) {
             return Ok(());
         }
-        quota.client.require(Operation::Create, ResourceType::Topic, name.as_str())
+        quota.client.require(Operation::Create, ResourceType::Topic, name.as_str()) // logs the denial
     }
 
     /// If the topic exists already, that error comes before all others, as in Kafka. Clients that create a topic only if

@@ -61,7 +61,7 @@ fn check(client: Client<'_>, topic: &str, index: i32, offset: i64) -> Result<Tar
     let node = client.access;
     let image = node.image();
     let topic = TopicRef::Name(topic)
-        .find(&image, |name| client.authorize(&image, Operation::Delete, ResourceType::Topic, name))?;
+        .find(&image, |name| client.permissions(&image).authorize(Operation::Delete, ResourceType::Topic, name))?;
     if topic.is_internal() {
         return Err(ErrorCode::InvalidTopicException);
     }

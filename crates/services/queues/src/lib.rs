@@ -14,11 +14,13 @@
 //! | `shares` | share groups, at the leaders of their partitions |
 //! | `lanes` | lets plain consumer groups read a share group |
 //! | `push` | runs the push queues |
+//! | `group_offsets` | commits and deletes the offsets of consumer groups |
 //! | `deleted_topics` | removes what groups have stored about deleted topics |
 
 mod calls;
 mod client;
 mod deleted_topics;
+mod group_offsets;
 mod lanes;
 mod push;
 mod service;
@@ -27,10 +29,12 @@ mod shares;
 pub use client::error::ClientError;
 pub use client::exchanges::Bindable;
 pub use client::queues::{DeleteIf, Queue, QueueCounts};
+pub use client::quotas::Traffic;
 pub use client::receive::Readable;
 pub use client::send::Routed;
 pub use client::{Notices, QueueClient};
 pub use deleted_topics::forget_deleted_topics;
+pub use group_offsets::{CommitErrors, DeletedOffsets};
 pub use lanes::Lanes;
 pub use lanes::fetch::LaneConsumer;
 pub use lanes::reference::ClientTag;

@@ -44,7 +44,7 @@ impl Transactions {
     ///
     /// If the change decides the transaction's outcome, a task writes the markers afterwards. The next change of this
     /// id waits until they are written.
-    pub async fn change_transaction(
+    pub(crate) async fn change_transaction(
         self: &Arc<Self>,
         id: &str,
         decide: impl FnOnce(Option<&Transaction>, i64) -> Result<Option<Transaction>, ErrorCode> + Send + 'static,

@@ -143,7 +143,7 @@ fn needs_no_marker(code: i16) -> bool {
 
 impl Transactions {
     /// Ends a transaction in partitions of a shard that this broker leads. Returns the result of each partition.
-    pub async fn end_transaction(
+    pub(crate) async fn end_transaction(
         &self,
         shard: RaftGroupId,
         end: &EndTransaction,

@@ -66,10 +66,4 @@ impl Transactions {
         });
         changed.await.map(|transaction| transaction.number)
     }
-
-    /// Returns the partition of `__consumer_offsets` with a group's offsets, in the form for [`EnlistRequest::partitions`].
-    pub fn offsets_partition(&self, group: &str) -> Result<(String, i32), ErrorCode> {
-        let partition = self.state_partition(TopicName::CONSUMER_OFFSETS, group);
-        Ok((TopicName::CONSUMER_OFFSETS.to_owned(), partition.ok_or(ErrorCode::CoordinatorNotAvailable)?.index))
-    }
 }

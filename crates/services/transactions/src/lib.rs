@@ -10,22 +10,23 @@
 //! | module | job |
 //! |---|---|
 //! | `service` | the locks of transactional ids |
+//! | `producers` | the calls of producers, with their checks |
 //! | `change` | changes the state of a transactional id |
 //! | `complete` | writes the markers of a transaction that has ended |
 //! | `enlist` | adds partitions to a transaction, for the brokers that write to them |
-//! | `open` | checks whether a transaction is open, before an operator ends it manually |
+//! | `open` | lets an operator end a transaction that no coordinator has open |
 //! | `sweep` | aborts timed-out transactions, finishes those of earlier coordinators, removes unused ids |
 
 mod change;
 mod complete;
 mod enlist;
 mod open;
+mod producers;
 mod service;
 mod sweep;
 
 pub use complete::EndInShard;
 pub use enlist::EnlistRequest;
-pub use open::HasOpenRequest;
+pub use open::{HasOpenRequest, ManualMarker};
 pub use service::Transactions;
-pub use shard::entry::EndTransaction;
 pub use sweep::sweep_transactions;

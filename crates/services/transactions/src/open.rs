@@ -1,12 +1,17 @@
-//! Checks whether a transaction is still open at its coordinator, by asking all brokers.
+//! Lets an operator end a transaction that no coordinator has open. It asks all brokers.
 
 use std::sync::Arc;
 
-use coordinator::TransactionStatus;
+use access::{CLUSTER, Client};
+use backup_sync::Confirmed;
+use coordinator::{Producer, TransactionStatus};
 use futures::future::join_all;
+use model::{ErrorCode, PartitionId};
 use node::{PeerRequest, kinds};
 use peer::BoxFuture;
+use security::{Operation, ResourceType};
 use serde::{Deserialize, Serialize};
+use shard::entry::EndTransaction;
 
 use crate::service::Transactions;
 
@@ -41,10 +46,54 @@ impl PeerRequest for HasOpenRequest {
     }
 }
 
+/// The end of a transaction, as an operator requests it.
+#[derive(Clone, Copy)]
+pub struct ManualMarker {
+    /// The producer whose transaction ends.
+    pub producer: Producer,
+    /// True for a commit, and false for an abort.
+    pub commits: bool,
+    /// The epoch of the coordinator, which the marker stores.
+    pub coordinator_epoch: i32,
+}
+
 impl Transactions {
+    /// Ends a producer's open transaction in a partition that this broker leads, unless a coordinator is going to.
+    pub async fn end_manually(
+        self: &Arc<Self>,
+        client: Client<'_>,
+        ManualMarker { producer, commits, coordinator_epoch }: ManualMarker,
+        topic: &str,
+        index: i32,
+    ) -> Confirmed<Result<(), ErrorCode>> {
+        let change = async {
+            let image = self.image();
+            if !client.permissions(&image).may(Operation::Alter, ResourceType::Cluster, CLUSTER) {
+                client.require_on_cluster(Operation::ClusterAction)?;
+            }
+            let topic = image.topic(topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+            let led = self.led(&image, topic, index)?;
+            let Some(open) = led.partition.open_transaction(producer.id) else { return Ok(()) };
+            let query = HasOpenRequest { producer_id: producer.id, topic: topic.name.to_string(), partition: index };
+            if self.is_transaction_open(query).await {
+                return Err(ErrorCode::InvalidTxnState);
+            }
+            let end = EndTransaction {
+                producer_id: producer.id,
+                producer_epoch: producer.epoch,
+                number: open.number,
+                commits,
+                coordinator_epoch,
+                partitions: vec![PartitionId { topic: topic.id, index }],
+            };
+            self.end_transaction(led.place.shard, &end).await?.into_iter().collect()
+        };
+        self.backups.confirmed(change).await
+    }
+
     /// Returns true if a coordinator still has the transaction open, and so will write its marker to this partition. A
     /// broker that does not respond is treated as having no such transaction.
-    pub async fn is_transaction_open(self: &Arc<Self>, request: HasOpenRequest) -> bool {
+    async fn is_transaction_open(self: &Arc<Self>, request: HasOpenRequest) -> bool {
         let brokers: Vec<_> = self.image().brokers().map(|broker| broker.id).collect();
         let answers = join_all(brokers.into_iter().map(|id| request.clone().send(self, id))).await;
         answers.into_iter().any(|answer| answer.unwrap_or(false))

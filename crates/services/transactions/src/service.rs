@@ -5,6 +5,7 @@ use std::ops::Deref;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use backup_sync::BackupSync;
 use model::{ErrorCode, Mutex};
 use node::Node;
 use tokio::sync::OwnedMutexGuard;
@@ -20,19 +21,15 @@ pub(crate) type IdLock = OwnedMutexGuard<()>;
 /// The transaction coordinators on this broker.
 pub struct Transactions {
     node: Arc<Node>,
+    pub(crate) backups: Arc<BackupSync>,
     /// The locks of the transactional ids with requests in progress.
     locks: Mutex<BTreeMap<String, Weak<tokio::sync::Mutex<()>>>>,
 }
 
 impl Transactions {
     /// Creates the service. [`sweep_transactions`](crate::sweep_transactions) does its background work.
-    pub fn new(node: Arc<Node>) -> Arc<Self> {
-        Arc::new(Transactions { node, locks: Mutex::default() })
-    }
-
-    /// Returns a producer id that no other producer has.
-    pub async fn new_producer_id(&self) -> Result<i64, ErrorCode> {
-        self.controller.allocate_producer_id().await.map_err(|err| err.code())
+    pub fn new(node: Arc<Node>, backups: Arc<BackupSync>) -> Arc<Self> {
+        Arc::new(Transactions { node, backups, locks: Mutex::default() })
     }
 
     fn lock_of(&self, id: &str) -> Arc<tokio::sync::Mutex<()>> {

@@ -200,9 +200,12 @@ fn a_front_end_leaves_the_guarantees_to_the_services() {
         "recreate_empty",
         "move_leadership",
         "log_change",
+        "ask_group_to_write",
+        "EnlistRequest",
+        "check_fence",
     ];
     // A service gives access to its node, which has these. The console has no node, but other things with such names.
-    let members = [".controller", "broker.create(", "broker.grow("];
+    let members = [".controller", "broker.create(", "broker.grow(", "Request::Commit(", "Request::Delete"];
     let lines = code();
     let front_ends = lines.iter().filter(|line| line.path.starts_with("crates/frontends/"));
     let offences = front_ends.filter_map(|line| {

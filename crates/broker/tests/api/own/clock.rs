@@ -8,8 +8,7 @@ use disk::SimDisk;
 use model::{Clock, SystemClock};
 use tokio::time::Instant;
 
-use crate::own::SETTINGS;
-use crate::own::start_by;
+use crate::own::{SETTINGS, in_process};
 
 /// A wall clock that follows the simulated timers, with an error.
 pub(crate) struct SimulatedClock {
@@ -27,6 +26,11 @@ impl Clock for SimulatedClock {
     fn now_ms(&self) -> i64 {
         self.started.0 + self.started.1.elapsed().as_millis() as i64 + self.error_ms.load(Ordering::Relaxed)
     }
+}
+
+/// Starts a broker with another clock.
+pub(crate) async fn start_by(clock: Arc<dyn Clock>, disk: &SimDisk, settings: &[&str]) -> Running {
+    in_process::start_in(in_process::env(Arc::new(disk.clone()), clock), settings).await
 }
 
 /// Starts a broker whose wall clock follows the simulated timers.

@@ -6,11 +6,9 @@ pub(crate) mod in_process;
 use std::future::Future;
 use std::net::SocketAddr;
 use std::rc::Rc;
-use std::sync::Arc;
 
 use broker::Running;
 use disk::SimDisk;
-use model::Clock;
 
 use crate::support::{Stream, Target};
 
@@ -49,12 +47,6 @@ pub(crate) async fn new_target(scenario: &str) -> Target {
 pub(crate) async fn start(disk: &SimDisk, settings: &[&str]) -> Running {
     let listeners = ["listeners=PLAINTEXT://localhost:9092,SASL_PLAINTEXT://localhost:9093"];
     in_process::start(disk, &[SETTINGS, &listeners, settings].concat()).await
-}
-
-/// Starts a broker with another clock.
-#[allow(dead_code, reason = "only its own tests change the clock")]
-pub(crate) async fn start_by(clock: Arc<dyn Clock>, disk: &SimDisk, settings: &[&str]) -> Running {
-    in_process::start_in(in_process::env(Arc::new(disk.clone()), clock), settings).await
 }
 
 /// Returns a running broker as the target of a scenario. Topics and groups get the scenario's name.

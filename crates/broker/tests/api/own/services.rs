@@ -8,6 +8,7 @@ use broker::Running;
 use broker_core::Broker;
 use bucket::SimStore;
 use controller::{Growth, Layout, TopicSpec, UserChange};
+use coordinator::{CommitPartition, CommitRequest, CommitTopic, DeleteOffsetsRequest, Producer};
 use disk::SimDisk;
 use model::{SystemClock, TopicName, Verdict};
 use partitions::Deadline;
@@ -15,6 +16,7 @@ use push_queue::{Consumer, Credit, Message, Notice};
 use queues::{ClientError, DeleteIf, NextStep, QueueClient};
 use security::{Acl, Credential, Operation, Pattern, Permission, ResourceType, Scram};
 use settings::{ConfigChange, resource_type};
+use transactions::ManualMarker;
 
 use crate::audit::Log;
 use crate::own::{SETTINGS, in_process, start};
@@ -63,6 +65,7 @@ async fn prepare(running: &Running) -> QueueClient {
     let broker = &running.broker;
     broker.create(vec![spec("orders"), spec("old")]).await.unwrap();
     broker.ensure_internal(TopicName::CONSUMER_OFFSETS).await;
+    broker.ensure_internal(TopicName::TRANSACTION_STATE).await;
     let (queues, _) = broker.queues.connect(peer(broker, 0)).await.unwrap();
     for queue in ["jobs", "unused"] {
         queues.declare(&QueueDefinition::durable(name(queue))).await.unwrap();
@@ -78,6 +81,35 @@ macro_rules! results {
 }
 
 type Results = Vec<(&'static str, String)>;
+
+/// Tries each change of committed offsets and of transactions.
+async fn coordinator_changes(broker: &Broker, client: Client<'_>) -> Results {
+    let partitions = vec![CommitPartition { partition: 0, offset: 0, leader_epoch: -1, metadata: None }];
+    let id = broker.image().topic("orders").unwrap().id;
+    let commit = CommitRequest {
+        group: "readers".to_owned(),
+        member_id: String::new(),
+        instance_id: None,
+        generation: -1,
+        retention_ms: None,
+        knows_group_id_not_found: true,
+        topics: vec![CommitTopic { name: "orders".to_owned(), id, partitions }],
+        transaction: None,
+    };
+    let deletion = DeleteOffsetsRequest { group: "readers".to_owned(), topics: vec![("orders".to_owned(), vec![0])] };
+    let transactions = &broker.transactions;
+    let initialized = transactions.init_transactional(client, "writer", 60_000, None).await;
+    let producer = initialized.ok().and_then(Result::ok).unwrap_or(Producer { id: 0, epoch: 0 });
+    let marker = ManualMarker { producer, commits: false, coordinator_epoch: 0 };
+    results![
+        broker.queues.commit_offsets(client, commit).await,
+        broker.queues.delete_offsets(client, deletion).await,
+        transactions.init_idempotent(client).await,
+        initialized,
+        transactions.end(client, "writer", producer, false, true).await,
+        transactions.end_manually(client, marker, "orders", 0).await,
+    ]
+}
 
 /// Tries each kind of change.
 async fn changes(broker: &Broker, peer: Peer) -> Results {
@@ -96,7 +128,7 @@ async fn changes(broker: &Broker, peer: Peer) -> Results {
         Ok(member) => Ok(member.request(Vec::new(), NextStep::Nothing).await.map(drop)),
         Err(code) => Err(code),
     };
-    results![
+    let mut results = results![
         metadata.create_topics(&mut client.mutations(true), vec![Ok(spec("new"))], false).await,
         metadata.grow_topics(&mut client.mutations(true), vec![Ok(growth)], false).await,
         metadata.delete_topics(&mut client.mutations(true), &old).await,
@@ -120,13 +152,21 @@ async fn changes(broker: &Broker, peer: Peer) -> Results {
         queues.purge(&name("jobs")).await,
         queues.delete(&name("unused"), DeleteIf { unused: false, empty: false }).await,
         queues.delete(&name("missing"), DeleteIf { unused: false, empty: false }).await,
-    ]
+    ];
+    results.extend(coordinator_changes(broker, client).await);
+    results
 }
 
 /// Tries the calls that change no definition.
 async fn uses(broker: &Broker, peer: Peer) -> Results {
     let (queues, _notices) = broker.queues.connect(peer).await.unwrap();
+    let (transactions, client) = (&broker.transactions, queues.client());
+    let initialized = transactions.init_transactional(client, "adder", 60_000, None).await;
+    let producer = initialized.unwrap().unwrap_or(Producer { id: 0, epoch: 0 });
     results![
+        transactions.add_partitions(client, "adder", producer, vec![("orders".to_owned(), 0)], false).await,
+        transactions.add_offsets(client, "adder", producer, "readers").await,
+        transactions.transaction_for_offsets(client, "adder", producer, "readers", false).await,
         queues.find(&name("jobs")).map(drop),
         queues.find_exchange(&name("amq.fanout")).map(drop),
         queues.find_readable(&name("jobs")).map(drop),

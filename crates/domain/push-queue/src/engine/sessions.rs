@@ -2,11 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use model::BrokerId;
+use model::{BrokerId, Verdict};
 
 use super::{DeadReason, Origin, Queue};
 use crate::protocol::{Command, Consumer, Event, Request};
-use model::Verdict;
 
 /// The current session of a gateway.
 pub(super) struct Session {

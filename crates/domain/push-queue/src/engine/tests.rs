@@ -1,10 +1,10 @@
 //! A queue on a log in memory, with owners that change.
 
 use bytes::Bytes;
+use model::Verdict;
 
 use super::*;
 use crate::protocol::{Command, Consumer, ConsumerId, Credit, Delivery};
-use model::Verdict;
 
 const GATEWAYS: [BrokerId; 2] = [BrokerId(1), BrokerId(2)];
 

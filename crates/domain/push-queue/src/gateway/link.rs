@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use model::BrokerId;
+use model::{BrokerId, Verdict};
 use tokio::sync::oneshot;
 
 use super::{Gateway, Held, Inbox, Notice};
@@ -10,7 +10,6 @@ use crate::message::Message;
 use crate::protocol::{
     Command, Consumer, ConsumerId, Credit, Delivery, Envelope, Event, QueueError, QueueId, Reply, Request,
 };
-use model::Verdict;
 
 /// The time after which an operation fails. An election takes about a second, and a new owner waits a few seconds for
 /// an unreachable gateway.

@@ -10,12 +10,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use link::Link;
-use model::{BoxFuture, BrokerId, Mutex, RwLock};
+use model::{BoxFuture, BrokerId, Mutex, RwLock, Verdict};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::message::Message;
 use crate::protocol::{Command, ConsumerId, Credit, Delivery, Envelope, Event, QueueError, QueueId, Reply, Request};
-use model::Verdict;
 
 /// The services that a [`Gateway`] needs from its broker.
 pub trait Transport: Send + Sync {

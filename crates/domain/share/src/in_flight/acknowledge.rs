@@ -92,21 +92,27 @@ impl InFlight {
     }
 
     /// Applies a verdict to one record, unless another member holds the record. This is for queues, which track their
-    /// consumers' records themselves. So a record can be accepted even after its lock has expired.
+    /// consumers' records themselves. So a record can be accepted or rejected even after its lock has ended.
     pub fn settle_one(&mut self, member: &str, offset: i64, verdict: Verdict, now: Now, limits: &ShareLimits) {
         self.expire(now, limits);
         match verdict {
-            Verdict::Accept => {
-                self.later.finish(offset);
+            Verdict::Accept | Verdict::Reject => {
+                self.later.end_wait(offset);
+                let mut may_finish = false;
                 self.change(offset, offset, |run| {
-                    if run.state == State::Available || run.is_acquired_by(member) {
+                    may_finish = run.state == State::Available || run.is_acquired_by(member);
+                    if may_finish {
+                        run.deliveries = run.deliveries.max(1); // an earlier leader may not have saved the delivery
+                    }
+                    if may_finish && verdict == Verdict::Accept {
                         run.state = State::Acknowledged;
                     }
                 });
+                if may_finish && verdict == Verdict::Reject {
+                    self.fail(offset, offset, Failure::Rejected, limits);
+                }
             }
             Verdict::Release => self.give_back(&self.held_by(member, offset, offset), now, limits),
-            Verdict::Reject if self.held_by(member, offset, offset).is_empty() => {}
-            Verdict::Reject => self.settle(member, offset, offset, Acknowledgement::Reject, now, limits),
             Verdict::Undelivered => self.change(offset, offset, |run| {
                 if run.is_acquired_by(member) {
                     run.state = State::Available;

@@ -66,12 +66,12 @@ impl DeferredRecords {
         }
     }
 
-    /// Removes the waiting record at `offset`, if there is one, because it needs no further delivery.
-    pub(super) fn finish(&mut self, offset: i64) {
-        if let Some(waiting) = self.waiting.remove(&offset) {
-            self.by_time.remove(&(waiting.due_ms, offset));
-            self.by_rank.remove(&(waiting.rank, offset));
-            self.unsaved.insert(offset, None);
+    /// Makes the waiting record at `offset` due now, if there is one.
+    pub(super) fn end_wait(&mut self, offset: i64) {
+        if let Some(Waiting { due_ms, deliveries, rank }) = self.waiting.remove(&offset) {
+            self.by_time.remove(&(due_ms, offset));
+            self.by_rank.remove(&(rank, offset));
+            self.due.insert(Run { last: offset, state: State::Available, deliveries }, rank);
         }
     }
 
@@ -80,7 +80,7 @@ impl DeferredRecords {
     pub(super) fn forget_before(&mut self, offset: i64) -> i64 {
         let before = self.len();
         while let Some(&waiting) = self.waiting.keys().next().filter(|waiting| **waiting < offset) {
-            self.finish(waiting);
+            self.end_wait(waiting);
         }
         let available: Vec<i64> = self.due.available().map(|(at, _)| at).take_while(|at| *at < offset).collect();
         for offset in available {
@@ -106,9 +106,7 @@ impl DeferredRecords {
                 self.wait_until(offset, until_ms);
                 continue;
             }
-            let Some(Waiting { deliveries, rank, .. }) = self.waiting.remove(&offset) else { continue };
-            self.by_rank.remove(&(rank, offset));
-            self.due.insert(Run { last: offset, state: State::Available, deliveries }, rank);
+            self.end_wait(offset);
         }
         self.is_full = self.due.len() >= most;
     }

@@ -233,6 +233,25 @@ fn a_record_that_has_not_left_the_broker_keeps_its_attempts() {
 }
 
 #[test]
+fn a_verdict_counts_after_the_lock_has_expired_unless_another_member_holds_the_record() {
+    use model::Verdict::{Accept, Reject};
+    for (verdict, dead_letters) in [(Accept, 0), (Reject, 1)] {
+        for (backoff_ms, is_taken) in [(0, false), (100, false), (0, true)] {
+            let pause = Pause { first_ms: backoff_ms, factor: 1, max_ms: backoff_ms };
+            let limits = ShareLimits { deliveries: 5, has_dead_letters: true, pause, ..LIMITS };
+            let mut flight = InFlight::begin(0);
+            fetch(&mut flight, &mut acquirer("a", 0, 1, limits), 1);
+            if is_taken {
+                fetch(&mut flight, &mut acquirer("b", 10, 1, limits), 1);
+            }
+            flight.settle_one("a", 0, verdict, at(10), &limits);
+            let expected = if is_taken { [0, 1, 0, 0] } else { [0, 0, 0, dead_letters] };
+            assert_eq!(flight.count(), expected, "{verdict:?} with a backoff of {backoff_ms} ms");
+        }
+    }
+}
+
+#[test]
 fn failures_are_told_once() {
     let mut flight = InFlight::begin(0);
     for (attempt, dropped) in [(1, 0), (2, 3)] {

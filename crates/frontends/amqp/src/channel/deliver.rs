@@ -8,7 +8,7 @@ use push_queue::{ConsumerId, Credit, Delivery, Held};
 
 use super::close::Phase;
 use super::consume::Source;
-use super::{Channel, Shared, Traffic};
+use super::{Channel, Shared};
 use crate::codec::{MethodId, Response};
 use crate::limits::{CONNECTION_WINDOW_BYTES, MAX_UNACKNOWLEDGED, WINDOW_BYTES, WINDOW_MESSAGES};
 
@@ -27,7 +27,6 @@ impl Source {
 
 impl Shared {
     pub(super) fn send_message(&mut self, channel: u16, method: Response<'_>, properties: &[u8], body: &[u8]) {
-        self.traffic[Traffic::Delivered as usize] += properties.len() + body.len();
         self.output.method(channel, method);
         self.output.content(channel, properties, body);
     }

@@ -38,7 +38,7 @@ use model::Verdict;
 use push_queue::{ConsumerId, Held, Notice, QueueError, QueueId, Reply};
 use queues::Readable;
 use settle::Unacknowledged;
-pub(crate) use shared::{Completed, Shared, Traffic};
+pub(crate) use shared::{Completed, Shared};
 use transaction::Transaction;
 
 use crate::codec::{DefinitionMethod, Method, MethodId, Response};

@@ -4,14 +4,13 @@ use std::sync::Arc;
 
 use amqp_routing::{Content, Properties, Property, Route, Value, keys_in, without};
 
-use super::{Channel, REPLY_QUEUE, Shared, Traffic};
+use super::{Channel, REPLY_QUEUE, Shared};
 use crate::codec::{Publish, Response};
 use crate::exception::{Code, Exception};
 use crate::limits::{MAX_EXTRA_KEYS, OVERHEAD_BYTES};
 
 impl Channel {
     pub(super) fn publish(&mut self, shared: &mut Shared, publish: Publish) -> Result<(), Exception> {
-        shared.traffic[Traffic::Published as usize] += publish.size_bytes();
         let Some(transaction) = &mut self.transaction else { return self.route(shared, &publish) };
         let keys = routing_keys(&publish, &checked_properties(shared, &publish)?);
         let queues = shared.queues();

@@ -18,15 +18,6 @@ use crate::limits::{CONGESTED_BYTES, MAX_GETS};
 /// The channel of a job, and its result.
 pub(crate) type Completed = (u16, Result<Done, Exception>);
 
-/// The direction of messages.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Traffic {
-    /// From the client.
-    Published,
-    /// To the client.
-    Delivered,
-}
-
 /// The state that all channels of a connection share.
 pub(crate) struct Shared {
     pub(crate) context: Arc<Context>,
@@ -48,8 +39,6 @@ pub(crate) struct Shared {
     pub(super) gets: usize,
     /// The number of unconfirmed messages.
     pub(crate) unconfirmed: usize,
-    /// The bytes of messages that are not charged to quotas yet, for each kind of [`Traffic`].
-    pub(crate) traffic: [usize; 2],
     pub(crate) is_throttled: bool,
     /// True once the connection ends. Each channel then closes after its last method.
     pub(crate) is_closing: bool,
@@ -74,7 +63,6 @@ impl Shared {
             incomplete_bytes: 0,
             gets: 0,
             unconfirmed: 0,
-            traffic: [0, 0],
             is_throttled: false,
             is_closing: false,
             is_abandoned: false,

@@ -33,7 +33,7 @@ impl Cluster {
     }
 
     pub(super) fn may_see_connections(&self) -> bool {
-        self.queues.client().may(&self.amqp.image(), Operation::Describe, ResourceType::Cluster, CLUSTER)
+        self.queues.client().permissions(&self.amqp.image()).may(Operation::Describe, ResourceType::Cluster, CLUSTER)
     }
 
     /// Asks all live brokers. An error names a broker, and says why it has not responded.

@@ -6,7 +6,6 @@
 //! | 4 | several transactions in one request; `verify_only` asks if the partitions were added |
 
 use coordinator::Producer;
-use coordinator::transaction::{add, verify};
 use model::ErrorCode;
 use security::Operation::{ClusterAction, Write};
 use wire::messages::add_partitions_to_txn_request::{AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction};
@@ -26,9 +25,6 @@ const FENCED_SINCE: i16 = 2;
 
 /// The first version with several transactions. In Kafka, only brokers send it, to each other.
 const BATCHED_SINCE: i16 = 4;
-
-/// The `transaction.version` of clients that send this request.
-const CLIENT_VERSION: i16 = 0;
 
 /// Either all partitions are added or none, so a client that lacks one right is rejected as a whole.
 pub(crate) fn guard(request: &mut AddPartitionsToTxnRequest, access: &Access) -> Guard<AddPartitionsToTxnResponse> {
@@ -97,15 +93,8 @@ async fn add_or_verify(
     partitions: Vec<(String, i32)>,
 ) -> ErrorCode {
     let producer = Producer { id: requested.producer_id.0, epoch: requested.producer_epoch };
-    let only_verifies = requested.verify_only;
-    let changed =
-        context.broker.transactions.change_transaction(&requested.transactional_id, move |current, now_ms| {
-            if only_verifies {
-                verify(current, producer, &partitions).map(|()| None)
-            } else {
-                add(current, producer, &partitions, CLIENT_VERSION, now_ms)
-            }
-        });
-    let error = changed.await.err();
+    let (id, only_verifies) = (&requested.transactional_id, requested.verify_only);
+    let added = context.broker.transactions.add_partitions(context.client(), id, producer, partitions, only_verifies);
+    let error = added.await.err();
     error.map_or(ErrorCode::None, |error| error_for(error, context.version >= FENCED_SINCE))
 }

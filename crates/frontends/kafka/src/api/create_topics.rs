@@ -10,7 +10,7 @@
 
 use controller::{Layout, Rejection, Settings, TopicImage, TopicSpec, check_name};
 use model::{BrokerId, ErrorCode, TopicName};
-use security::Operation::{Create, DescribeConfigs};
+use security::Operation::DescribeConfigs;
 use wire::StrBytes;
 use wire::messages::create_topics_request::CreatableTopic;
 use wire::messages::create_topics_response::{CreatableTopicConfigs, CreatableTopicResult};
@@ -28,8 +28,7 @@ const QUOTA_ERROR_SINCE: i16 = 6;
 
 /// A client that may not see the settings of its new topic does not see its size either, as in Kafka.
 pub(crate) fn guard(request: &mut CreateTopicsRequest, access: &Access) -> Guard<CreateTopicsResponse> {
-    let may_create_all = access.cluster(Create);
-    let right = |topic: &CreatableTopic| may_create_all.or_else(|_| access.topic(Create, &topic.name));
+    let right = |topic: &CreatableTopic| access.new_topic(&topic.name);
     let rejected = |topic: CreatableTopic, error| rejected(topic.name, Rejection::new(error, "Authorization failed."));
     let guard: Guard<CreateTopicsResponse> =
         access.remove(&mut request.topics, right, rejected, |response| &mut response.topics);

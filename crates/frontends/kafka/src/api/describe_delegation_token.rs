@@ -38,8 +38,16 @@ pub(crate) async fn handle(
     let is_visible = |token: &DelegationToken| {
         owners.as_ref().is_none_or(|owners| owners.iter().any(|owner| token.belongs_to(owner)))
             && (token.belongs_to(context.peer.principal())
-                || context.client().may(&image, Operation::Describe, ResourceType::DelegationToken, &token.id)
-                || context.client().may(&image, Operation::DescribeTokens, ResourceType::User, &token.owner))
+                || context.client().permissions(&image).may(
+                    Operation::Describe,
+                    ResourceType::DelegationToken,
+                    &token.id,
+                )
+                || context.client().permissions(&image).may(
+                    Operation::DescribeTokens,
+                    ResourceType::User,
+                    &token.owner,
+                ))
     };
     let tokens = image.tokens().filter(|token| is_visible(token)).map(|token| described(&secret, token));
     DescribeDelegationTokenResponse::default().with_error_code(ErrorCode::None.code()).with_tokens(tokens.collect())

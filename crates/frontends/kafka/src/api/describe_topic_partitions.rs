@@ -75,7 +75,7 @@ pub(crate) async fn handle(
     if requested.is_empty() {
         let names = image.topics().map(|topic| topic.name.as_str()).filter(|name| *name >= &*first);
         // Checked here as well as in the guard, because the cursor must not name a hidden topic.
-        let names = names.filter(|name| context.client().may(&image, Describe, ResourceType::Topic, name));
+        let names = names.filter(|name| context.client().permissions(&image).may(Describe, ResourceType::Topic, name));
         fill(&context, &image, &mut page, names, skip);
     } else {
         fill(&context, &image, &mut page, requested.range(first.clone()..).map(String::as_str), skip);

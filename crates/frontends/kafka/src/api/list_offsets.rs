@@ -88,7 +88,7 @@ async fn lane_ends(context: &Context, request: &ListOffsetsRequest) -> LaneEnds 
     for requested in &request.topics {
         let Some(queue) = image.topic(&requested.name).filter(|topic| is_queue(topic)) else { continue };
         // The guard only hides the response.
-        let is_allowed = context.client().may(&image, Describe, ResourceType::Topic, &requested.name);
+        let is_allowed = context.client().permissions(&image).may(Describe, ResourceType::Topic, &requested.name);
         for partition in requested.partitions.iter().filter(|it| is_allowed && it.timestamp != special::EARLIEST) {
             let id = PartitionId { topic: queue.id, index: partition.partition_index };
             if ends.contains_key(&id) {

@@ -18,7 +18,7 @@ use std::sync::Arc;
 use controller::{ClusterImage, TopicImage};
 use model::{ErrorCode, TopicId, TopicName};
 use node::Leadership;
-use security::Operation::{Create, Describe};
+use security::Operation::Describe;
 use security::ResourceType;
 use wire::messages::metadata_request::MetadataRequestTopic;
 use wire::messages::metadata_response::{MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic};
@@ -45,7 +45,7 @@ pub(crate) fn guard(request: &mut MetadataRequest, access: &Access) -> Guard<Met
         Some(name) if topic.topic_id.is_nil() => {
             access.topic(Describe, name)?;
             let is_new = creates && access.image.topic(name).is_none();
-            if is_new { access.cluster(Create).or_else(|_| access.topic(Create, name)) } else { Ok(()) }
+            if is_new { access.new_topic(name) } else { Ok(()) }
         }
         _ => match access.image.topic_by_id(TopicId(topic.topic_id)) {
             Some(topic) => access.topic(Describe, topic.name.as_str()),
@@ -153,10 +153,10 @@ fn prefer_ids(requested: &mut Vec<MetadataRequestTopic>) {
 }
 
 async fn create_missing(context: &Context, topics: &[MetadataRequestTopic]) {
-    let names = topics.iter().filter_map(|topic| TopicName::parse(topic.name.as_ref()?).ok()).collect();
+    let names: Vec<&str> = topics.iter().filter_map(|topic| Some(topic.name.as_ref()?.as_str())).collect();
     // No topic is created beyond the client's quota. The client finds the topic missing, and asks again.
     let mut quota = context.client().mutations(true);
-    context.broker.metadata.create_missing_topics(&mut quota, names).await;
+    context.broker.metadata.create_missing_topics(&mut quota, &names).await;
 }
 
 fn answer(

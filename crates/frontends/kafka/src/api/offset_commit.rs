@@ -8,14 +8,12 @@
 //! | 9 | members of consumer groups may commit (KIP-848); an unknown group is GROUP_ID_NOT_FOUND |
 //! | 10 | topics have ids in place of names (KIP-848) |
 
-use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
 use controller::ClusterImage;
-use coordinator::{CommitPartition, CommitReply, CommitRequest, CommitTopic, InTransaction, Reply, Request};
-use model::{ErrorCode, PartitionId, TopicId};
-use node::is_queue;
-use queues::ClientTag;
+use coordinator::{CommitPartition, CommitRequest, CommitTopic, InTransaction};
+use model::{ErrorCode, TopicId};
+use queues::CommitErrors;
 use security::Operation::Read;
 use wire::messages::offset_commit_request::OffsetCommitRequestTopic;
 use wire::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
@@ -24,14 +22,12 @@ use wire::messages::{OffsetCommitRequest, OffsetCommitResponse};
 use crate::guards::Access;
 use crate::guards::guard::Guard;
 use crate::request::context::Context;
+use crate::request::error::Close;
 use crate::request::text::string;
 
 /// The first version with topic ids, and the first one that has its own error for an unknown group.
 const BY_ID_SINCE: i16 = 10;
 const GROUP_NOT_FOUND_SINCE: i16 = 9;
-
-/// The result of each partition, by the topic's position in the request. A partition without one has succeeded.
-type Results = BTreeMap<(usize, i32), ErrorCode>;
 
 /// The differences between OffsetCommit and TxnOffsetCommit, and between their versions.
 pub(super) struct CommitOptions {
@@ -68,7 +64,7 @@ pub(super) fn reject_all(topics: &[OffsetCommitRequestTopic], error: ErrorCode) 
 }
 
 /// Commits offsets.
-pub(crate) async fn handle(context: Context, request: OffsetCommitRequest) -> OffsetCommitResponse {
+pub(crate) async fn handle(context: Context, request: OffsetCommitRequest) -> Result<OffsetCommitResponse, Close> {
     // A queue answers such a client sooner, because it can acknowledge a record only after the response.
     context.peer.has_committed.store(true, Ordering::Relaxed);
     let options = CommitOptions {
@@ -85,67 +81,29 @@ pub(super) async fn commit(
     context: &Context,
     request: OffsetCommitRequest,
     options: CommitOptions,
-) -> OffsetCommitResponse {
+) -> Result<OffsetCommitResponse, Close> {
     let image = context.broker.image();
-    let mut errors = Results::new();
-    let mut positions = Vec::new();
-    let mut topics = Vec::new();
-    for (position, topic) in request.topics.iter().enumerate() {
-        let Some(topic) = existing_partitions(options.by_id, &image, position, topic, &mut errors) else { continue };
-        if options.transaction.is_some() && is_of_queue(&image, &topic) {
-            // Records of a queue can't wait for the end of a transaction: others would get them meanwhile.
-            let partitions = topic.partitions.iter().map(|partition| (position, partition.partition));
-            errors.extend(partitions.map(|partition| (partition, ErrorCode::InvalidTopicException)));
-            continue;
-        }
-        positions.push(position);
-        topics.push(topic);
-    }
-    if !topics.is_empty() {
-        let commit = Request::Commit(CommitRequest {
-            group: request.group_id.to_string(),
-            member_id: request.member_id.to_string(),
-            instance_id: request.group_instance_id.as_ref().map(string),
-            generation: request.generation_id_or_member_epoch,
-            retention_ms: options.retention_ms,
-            knows_group_id_not_found: options.knows_group_id_not_found,
-            topics: topics.clone(),
-            transaction: options.transaction,
-        });
-        let committed = context.broker.groups.ask_group_to_write(commit).await;
-        store_results(&mut errors, &positions, &topics, committed);
-        acknowledge_queues(context, &positions, &topics, &mut errors).await;
-    }
+    let mut errors = CommitErrors::new();
+    let existing = request.topics.iter().enumerate().filter_map(|(position, topic)| {
+        Some((position, existing_partitions(options.by_id, &image, position, topic, &mut errors)?))
+    });
+    let (positions, topics): (Vec<usize>, Vec<CommitTopic>) = existing.unzip();
+    let commit = CommitRequest {
+        group: request.group_id.to_string(),
+        member_id: request.member_id.to_string(),
+        instance_id: request.group_instance_id.as_ref().map(string),
+        generation: request.generation_id_or_member_epoch,
+        retention_ms: options.retention_ms,
+        knows_group_id_not_found: options.knows_group_id_not_found,
+        topics,
+        transaction: options.transaction,
+    };
+    let failed = context.broker.queues.commit_offsets(context.client(), commit).await?;
+    errors.extend(failed.into_iter().map(|((index, partition), error)| ((positions[index], partition), error)));
     let error = |position, partition| errors.get(&(position, partition)).copied().unwrap_or(ErrorCode::None);
     let topics = request.topics.iter().enumerate();
     let topics = topics.map(|(position, topic)| answer(topic, |partition| error(position, partition)));
-    OffsetCommitResponse::default().with_topics(topics.collect())
-}
-
-/// Acknowledges the records of queues. The partitions of a queue, its lanes, deliver the records of another topic, and
-/// a committed offset in a lane acknowledges those before it. This comes after the commit, because the records of a
-/// rejected commit must be delivered again. If it fails, the client gets the error, and commits again.
-async fn acknowledge_queues(context: &Context, positions: &[usize], topics: &[CommitTopic], errors: &mut Results) {
-    let image = context.broker.image();
-    if !context.broker.queues.lanes.exist(&image) {
-        return;
-    }
-    let client = ClientTag::of(context.client_id.as_deref());
-    for (position, topic) in positions.iter().zip(topics).filter(|(_, topic)| is_of_queue(&image, topic)) {
-        for partition in &topic.partitions {
-            let lane = PartitionId { topic: topic.id, index: partition.partition };
-            let place = (*position, partition.partition);
-            if errors.get(&place).is_none_or(|error| *error == ErrorCode::None)
-                && let Err(error) = context.broker.queues.commit_lane(lane, partition.offset, Some(client)).await
-            {
-                errors.insert(place, error);
-            }
-        }
-    }
-}
-
-fn is_of_queue(image: &ClusterImage, topic: &CommitTopic) -> bool {
-    image.topic_by_id(topic.id).is_some_and(|topic| is_queue(topic))
+    Ok(OffsetCommitResponse::default().with_topics(topics.collect()))
 }
 
 /// Returns the partitions of a topic that exist, and stores errors for the others.
@@ -154,7 +112,7 @@ fn existing_partitions(
     image: &ClusterImage,
     position: usize,
     requested: &OffsetCommitRequestTopic,
-    errors: &mut Results,
+    errors: &mut CommitErrors,
 ) -> Option<CommitTopic> {
     let (topic, unknown) = if by_id {
         (image.topic_by_id(TopicId(requested.topic_id)), ErrorCode::UnknownTopicId)
@@ -181,28 +139,6 @@ fn existing_partitions(
     }
     let name = topic.name.to_string();
     (!partitions.is_empty()).then_some(CommitTopic { name, id: topic.id, partitions })
-}
-
-/// Stores the coordinator's results in `errors`.
-fn store_results(
-    errors: &mut Results,
-    positions: &[usize],
-    topics: &[CommitTopic],
-    committed: Result<Reply, ErrorCode>,
-) {
-    match committed {
-        Ok(Reply::Commit(CommitReply { topics })) => {
-            for (position, topic) in positions.iter().zip(topics) {
-                errors.extend(topic.partitions.into_iter().map(|p| ((*position, p.partition), p.error)));
-            }
-        }
-        Ok(_) | Err(_) => {
-            let error = committed.err().unwrap_or(ErrorCode::UnknownServerError);
-            for (position, topic) in positions.iter().zip(topics) {
-                errors.extend(topic.partitions.iter().map(|p| ((*position, p.partition), error)));
-            }
-        }
-    }
 }
 
 fn answer(topic: &OffsetCommitRequestTopic, error: impl Fn(i32) -> ErrorCode) -> OffsetCommitResponseTopic {

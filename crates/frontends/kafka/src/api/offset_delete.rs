@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use coordinator::{DeleteOffsetsReply, DeleteOffsetsRequest, Reply, Request};
+use coordinator::DeleteOffsetsRequest;
 use model::ErrorCode;
 use security::Operation::{Delete, Read};
 use wire::messages::offset_delete_request::OffsetDeleteRequestTopic;
@@ -13,6 +13,7 @@ use crate::guards::Access;
 use crate::guards::guard::Guard;
 use crate::request::context::Context;
 use crate::request::distinct::grouped;
+use crate::request::error::Close;
 use crate::request::text::{string, text};
 
 /// The partitions of one topic with their results.
@@ -30,7 +31,7 @@ pub(crate) fn guard(request: &mut OffsetDeleteRequest, access: &Access) -> Guard
 }
 
 /// Deletes committed offsets of topics that no member of the group is subscribed to.
-pub(crate) async fn handle(context: Context, request: OffsetDeleteRequest) -> OffsetDeleteResponse {
+pub(crate) async fn handle(context: Context, request: OffsetDeleteRequest) -> Result<OffsetDeleteResponse, Close> {
     let image = context.broker.image();
     let (mut unknown, mut topics) = (BTreeMap::<String, Outcomes>::new(), Vec::new());
     let requested = request.topics.iter().map(|topic| (string(&topic.name), &topic.partitions));
@@ -43,7 +44,8 @@ pub(crate) async fn handle(context: Context, request: OffsetDeleteRequest) -> Of
         topics.push((name, existing));
     }
     let names: Vec<String> = topics.iter().map(|(name, _)| name.clone()).collect();
-    match delete(&context, DeleteOffsetsRequest { group: string(&request.group_id), topics }).await {
+    let request = DeleteOffsetsRequest { group: string(&request.group_id), topics };
+    Ok(match context.broker.queues.delete_offsets(context.client(), request).await? {
         Ok(deleted) => {
             let mut deleted: BTreeMap<String, Outcomes> = deleted.into_iter().collect();
             let outcomes = names.into_iter().map(|name| {
@@ -56,21 +58,7 @@ pub(crate) async fn handle(context: Context, request: OffsetDeleteRequest) -> Of
                 .with_topics(answered.map(|(name, outcomes)| answer(&name, outcomes)).collect())
         }
         Err(error) => OffsetDeleteResponse::default().with_error_code(error.code()),
-    }
-}
-
-async fn delete(context: &Context, request: DeleteOffsetsRequest) -> Result<Vec<(String, Outcomes)>, ErrorCode> {
-    if request.group.is_empty() {
-        return Err(ErrorCode::InvalidGroupId);
-    }
-    match context.broker.groups.ask_group_to_write(Request::DeleteOffsets(request)).await? {
-        Reply::DeleteOffsets(DeleteOffsetsReply { error: ErrorCode::None, topics }) => Ok(topics),
-        Reply::DeleteOffsets(DeleteOffsetsReply { error, .. }) => Err(error),
-        other => {
-            tracing::error!(?other, "a coordinator returned the response to another request");
-            Err(ErrorCode::UnknownServerError)
-        }
-    }
+    })
 }
 
 fn answer(name: &str, outcomes: Outcomes) -> OffsetDeleteResponseTopic {

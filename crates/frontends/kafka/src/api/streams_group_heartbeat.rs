@@ -8,14 +8,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use access::CLUSTER;
 use coordinator::store::{CopartitionGroup, InternalTopic, Role, Subtopology, Task, Topology};
 use coordinator::{
     ConsumerHeartbeatReply, ConsumerHeartbeatRequest, GroupType, MemberPartitions, StreamsHeartbeat, StreamsReply,
     StreamsStatus, TaskOffsets,
 };
 use model::{ErrorCode, TopicName};
-use security::{Operation, ResourceType};
 use wire::StrBytes;
 use wire::messages::streams_groups::{Endpoint, EndpointToPartitions, Status, TaskIds, TopicPartition};
 use wire::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, streams_groups};
@@ -85,13 +83,11 @@ pub(crate) async fn handle(context: Context, request: StreamsGroupHeartbeatReque
 /// Creates the topics that an application needs for itself. Returns what went wrong, with Kafka's words.
 async fn create(context: &Context, topics: Vec<InternalTopic>) -> Option<String> {
     let image = context.broker.image();
-    let may = |resource, name: &str| context.client().may(&image, Operation::Create, resource, name);
-    if !may(ResourceType::Cluster, CLUSTER) {
-        let rejected = topics.iter().map(|topic| &*topic.name).filter(|name| !may(ResourceType::Topic, name));
-        let rejected: Vec<&str> = rejected.collect();
-        if !rejected.is_empty() {
-            return Some(format!("; Unauthorized to CREATE on topics {}.", rejected.join(", ")));
-        }
+    let permissions = context.client().permissions(&image);
+    let rejected: Vec<&str> =
+        topics.iter().map(|it| &*it.name).filter(|it| !permissions.may_create_topic(it)).collect();
+    if !rejected.is_empty() {
+        return Some(format!("; Unauthorized to CREATE on topics {}.", rejected.join(", ")));
     }
     let failures = context.broker.groups.create_internal_topics(topics).await;
     (!failures.is_empty()).then(|| format!("; Creation failed: {}.", failures.join(", ")))

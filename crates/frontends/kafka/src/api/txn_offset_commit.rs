@@ -8,17 +8,16 @@
 //! | 5 | the client need not send AddOffsetsToTxn before (KIP-890) |
 //! | 6 | topics have ids in place of names; unknown groups and old member epochs have their own errors (KIP-1319) |
 
-use coordinator::InTransaction;
-use model::{ErrorCode, TopicName};
+use coordinator::{InTransaction, Producer};
+use model::ErrorCode;
 use security::Operation::{Read, Write};
-use transactions::EnlistRequest;
 use wire::messages::{OffsetCommitRequest, TxnOffsetCommitRequest, TxnOffsetCommitResponse};
 
 use crate::api::offset_commit::{CommitOptions, commit, reject_all, remove_topics};
 use crate::guards::Access;
 use crate::guards::guard::Guard;
 use crate::request::context::Context;
-use crate::request::text::string;
+use crate::request::error::Close;
 
 /// The first version with which the group's coordinator adds its partition to the transaction.
 const ADDS_SINCE: i16 = 5;
@@ -38,7 +37,10 @@ pub(crate) fn guard(request: &mut TxnOffsetCommitRequest, access: &Access) -> Gu
 }
 
 /// Commits offsets as part of a transaction.
-pub(crate) async fn handle(context: Context, request: TxnOffsetCommitRequest) -> TxnOffsetCommitResponse {
+pub(crate) async fn handle(
+    context: Context,
+    request: TxnOffsetCommitRequest,
+) -> Result<TxnOffsetCommitResponse, Close> {
     let enlisted = enlist(&context, &request).await;
     let offsets = OffsetCommitRequest::default()
         .with_group_id(request.group_id)
@@ -54,7 +56,7 @@ pub(crate) async fn handle(context: Context, request: TxnOffsetCommitRequest) ->
                 retention_ms: None,
                 transaction: Some(transaction),
             };
-            commit(&context, offsets, options).await.topics
+            commit(&context, offsets, options).await?.topics
         }
         Err(error) => reject_all(&offsets.topics, error),
     };
@@ -64,26 +66,17 @@ pub(crate) async fn handle(context: Context, request: TxnOffsetCommitRequest) ->
             partition.error_code = before_kip_848(ErrorCode::from_code(partition.error_code)).code();
         }
     }
-    response
+    Ok(response)
 }
 
 async fn enlist(context: &Context, request: &TxnOffsetCommitRequest) -> Result<InTransaction, ErrorCode> {
-    let broker = &context.broker;
-    let offsets = broker.lead_in(TopicName::CONSUMER_OFFSETS, &request.group_id)?;
-    let enlisted = EnlistRequest {
-        transactional_id: string(&request.transactional_id),
-        producer_id: request.producer_id.0,
-        producer_epoch: request.producer_epoch,
-        partitions: vec![(offsets.topic.to_string(), offsets.id.index)],
-        adds: context.version >= ADDS_SINCE,
-    };
-    broker.transactions.enlist(enlisted).await.map_err(|error| match error {
+    let (id, group, adds) = (&request.transactional_id, &request.group_id, context.version >= ADDS_SINCE);
+    let producer = Producer { id: request.producer_id.0, epoch: request.producer_epoch };
+    let found = context.broker.transactions.transaction_for_offsets(context.client(), id, producer, group, adds);
+    found.await.map_err(|error| match error {
         ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch,
-        ErrorCode::TransactionAbortable if context.version < ADDS_SINCE => ErrorCode::InvalidTxnState,
-        // After these errors a client would look for the group's coordinator again, but they are about the
-        // transaction's.
-        ErrorCode::CoordinatorNotAvailable | ErrorCode::NotCoordinator => ErrorCode::CoordinatorLoadInProgress,
-        ErrorCode::ConcurrentTransactions if context.version < ADDS_SINCE => ErrorCode::CoordinatorLoadInProgress,
+        ErrorCode::TransactionAbortable if !adds => ErrorCode::InvalidTxnState,
+        ErrorCode::ConcurrentTransactions if !adds => ErrorCode::CoordinatorLoadInProgress,
         error => error,
     })
 }

@@ -26,7 +26,7 @@ pub(crate) mod operations;
 use std::cell::RefCell;
 use std::sync::Arc;
 
-use access::{CLUSTER, Caller, denial_code};
+use access::{CLUSTER, Caller, Permissions, denial_code};
 use broker_core::Broker;
 use controller::ClusterImage;
 use coordinator::VisibleTopics;
@@ -47,7 +47,7 @@ impl Context {
         let broker = self.broker.clone();
         let caller = self.peer.caller();
         VisibleTopics::new(move |topic| {
-            broker.access.allows(&caller.requester(), &broker.image(), Operation::Describe, ResourceType::Topic, topic)
+            caller.permissions(&broker.access, &broker.image()).may(Operation::Describe, ResourceType::Topic, topic)
         })
     }
 }
@@ -76,8 +76,12 @@ impl Access {
         Some(Access { broker, caller, image, version, denied: RefCell::default() })
     }
 
+    fn permissions(&self) -> Permissions<'_> {
+        self.caller.permissions(&self.broker.access, &self.image)
+    }
+
     fn check(&self, operation: Operation, resource: ResourceType, name: &str) -> Result<(), ErrorCode> {
-        if self.broker.access.allows(&self.caller.requester(), &self.image, operation, resource, name) {
+        if self.permissions().may(operation, resource, name) {
             return Ok(());
         }
         self.denied.replace(Some((operation, resource, name.to_owned())));
@@ -88,7 +92,7 @@ impl Access {
     /// always a rejection: often another permission is enough, or the permission only decides what the response shows.
     pub(crate) fn log_rejection(&self) {
         if let Some((operation, resource, name)) = self.denied.take() {
-            self.broker.access.log_denial(&self.caller.requester(), operation, resource, &name);
+            self.permissions().log_denial(operation, resource, &name);
         }
     }
 
@@ -108,6 +112,10 @@ impl Access {
         self.check(operation, ResourceType::Topic, name)
     }
 
+    pub(crate) fn new_topic(&self, name: &str) -> Result<(), ErrorCode> {
+        if self.permissions().may_create_topic(name) { Ok(()) } else { self.topic(Operation::Create, name) }
+    }
+
     /// Like [`Access::topic`], for a topic that may be named by its id. An unknown id is for the handler to reject.
     pub(crate) fn topic_or_id(&self, operation: Operation, name: &str, id: uuid::Uuid) -> Result<(), ErrorCode> {
         match (TopicId(id), self.image.topic_by_id(TopicId(id))) {
@@ -124,7 +132,7 @@ impl Access {
 
     /// Returns true if there is at least one topic name with which the client may do this.
     pub(crate) fn any_topic(&self, operation: Operation) -> bool {
-        let may = self.broker.access.allows_any_topic(&self.caller.requester(), &self.image, operation);
+        let may = self.permissions().may_any_topic(operation);
         if !may {
             self.denied.replace(Some((operation, ResourceType::Topic, "*".to_owned())));
         }

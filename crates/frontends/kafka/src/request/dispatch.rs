@@ -8,14 +8,12 @@ use wire::{ApiKey, Incoming};
 use crate::api;
 use crate::connection::state::KafkaPeer;
 use crate::request::answer::{RawRequest, ready};
-use crate::request::await_backup;
 use crate::request::context::Context;
 use crate::request::error::Close;
 use crate::request::response::StartedRequest;
 
 /// Decodes a frame and starts the handler of its request.
 pub(crate) async fn begin(peer: &Arc<KafkaPeer>, frame: Bytes) -> Result<StartedRequest, Close> {
-    let broker = &peer.kafka.broker;
     let (header, body) = match wire::parse_request(frame)? {
         Incoming::Request(header, body) => (header, body),
         Incoming::UnsupportedApiVersions { correlation_id } => {
@@ -24,15 +22,14 @@ pub(crate) async fn begin(peer: &Arc<KafkaPeer>, frame: Bytes) -> Result<Started
         }
     };
     let context = Context {
-        broker: broker.clone(),
+        broker: peer.kafka.broker.clone(),
         peer: peer.clone(),
         version: header.version,
         client_id: header.client_id.clone(),
     };
-    let api = header.api;
-    if api == ApiKey::Produce {
+    if header.api == ApiKey::Produce {
         return api::produce::begin(context, &header, body).await;
     }
-    let response = await_backup::confirmed(broker, api, || api::handle(RawRequest { context, header, body }))?;
+    let response = api::handle(RawRequest { context, header, body })?;
     Ok(StartedRequest { response, may_overlap: false })
 }

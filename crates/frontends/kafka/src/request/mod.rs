@@ -4,7 +4,6 @@
 //! |---|---|
 //! | `dispatch` | finds the handler |
 //! | `answer` | decodes the request, checks the client's permissions, and encodes the response |
-//! | `await_backup` | delays responses until the changes they confirm are backed up |
 //! | `context` | what a handler gets besides the request |
 //! | `response`, `error` | a response in progress; the errors that end a connection |
 //! | `traffic` | counts produce and fetch requests for the metrics |
@@ -13,7 +12,6 @@
 //! | `producer_errors`, `shares`, `tokens`, `status` | the parts that several APIs have in common |
 
 pub(crate) mod answer;
-pub(crate) mod await_backup;
 pub(crate) mod context;
 pub(crate) mod current_leaders;
 pub(crate) mod dispatch;

@@ -69,7 +69,8 @@ impl<'a> Writable<'a> {
         topic: TopicRef<'_>,
         index: i32,
     ) -> Result<Self, ErrorCode> {
-        let topic = topic.find(image, |name| client.authorize(image, Operation::Write, ResourceType::Topic, name))?;
+        let topic = topic
+            .find(image, |name| client.permissions(image).authorize(Operation::Write, ResourceType::Topic, name))?;
         topic.partition(index).ok_or(ErrorCode::UnknownTopicOrPartition)?;
         Ok(Writable { client, image, topic, index })
     }
@@ -130,7 +131,7 @@ impl Partitions {
                 let reason = "a batch of a transaction in a request without a transactional id";
                 return Err(Rejected::because(ErrorCode::TransactionalIdAuthorizationFailed, reason));
             };
-            if !client.authorize(image, Operation::Write, ResourceType::TransactionalId, id) {
+            if !client.permissions(image).authorize(Operation::Write, ResourceType::TransactionalId, id) {
                 return Err(ErrorCode::TransactionalIdAuthorizationFailed.into());
             }
         }

@@ -38,7 +38,7 @@ pub struct Reader {
 impl Partitions {
     /// Returns true if a reader may read a topic. Logs a denial.
     pub fn may_read(&self, reader: &Reader, image: &ClusterImage, topic: &str) -> bool {
-        reader.caller.authorize(&self.access, image, Operation::Read, ResourceType::Topic, topic)
+        reader.caller.permissions(&self.access, image).authorize(Operation::Read, ResourceType::Topic, topic)
     }
 }
 

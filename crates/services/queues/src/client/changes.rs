@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
 use amqp_routing::{Change, Definition, Destination, Name, QueueDefinition, Storage};
 use backup_sync::{BackupSync, Confirmed};
@@ -11,7 +10,6 @@ use model::{ErrorCode, TopicName};
 use node::is_queue;
 use push_queue::QueueId;
 use security::{Operation, ResourceType};
-use tokio::time::sleep;
 
 use super::QueueClient;
 use super::error::ClientError;
@@ -58,10 +56,13 @@ impl QueueClient {
         self.scope_of(&change).confirmed(&self.service.backups, apply).await?
     }
 
-    /// Confirms a change of the routing that is applied already, and that other brokers may not know yet.
-    pub(super) async fn confirm_applied(&self, change: &Change) -> Result<(), ClientError> {
+    /// Applies a change of the routing if that is needed. Otherwise it is applied already, but other brokers may not know it.
+    pub(super) async fn apply_if(&self, is_needed: bool, change: Change) -> Result<(), ClientError> {
+        if is_needed {
+            return self.apply(change, None).await;
+        }
         self.service.spread_to_present().await;
-        self.confirm_existing(self.scope_of(change)).await
+        self.confirm_existing(self.scope_of(&change)).await
     }
 
     /// Confirms definitions that need no change. Another client may have made them a moment ago, and still wait for the
@@ -103,7 +104,7 @@ impl QueueClient {
         for _ in 0..MAX_ATTEMPTS {
             let image = self.service.image();
             if image.topology().queue(&queue.name).is_some() {
-                return self.confirm_applied(&declare(queue)).await;
+                return self.apply_if(false, declare(queue)).await;
             }
             let mut name = queue.name.topic_name();
             let is_taken =
@@ -133,20 +134,15 @@ impl QueueClient {
         Err(ClientError::NoTopic(queue.name, "the name of its topic is taken; choose another name".to_owned()))
     }
 
-    /// Charges the partition of a topic that is created or deleted to the client's quota.
-    pub(super) async fn wait_for_mutation_quota(&self) {
-        let mut mutations = self.client().mutations(false);
-        mutations.allow(1);
-        if mutations.wait_ms > 0 {
-            sleep(Duration::from_millis(mutations.wait_ms.unsigned_abs().into())).await;
-        }
-    }
-
     /// Checks that a queue can deliver the records of an existing topic.
     fn check_existing(&self, queue: &Name, topic: &Arc<TopicImage>) -> Result<(), ClientError> {
         let name = &topic.name;
         let partitions = topic.partitions.len();
-        if !self.client().authorize(&self.service.image(), Operation::Read, ResourceType::Topic, name.as_str()) {
+        if !self.client().permissions(&self.service.image()).authorize(
+            Operation::Read,
+            ResourceType::Topic,
+            name.as_str(),
+        ) {
             return Err(ClientError::TopicDenied(queue.clone(), name.clone()));
         }
         let problem = if is_queue(topic) {

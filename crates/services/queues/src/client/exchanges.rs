@@ -86,10 +86,6 @@ impl QueueClient {
         let binding = ends.binding(key, arguments);
         self.apply_if(self.topology().has_binding(&binding), Change::Unbind(binding)).await
     }
-
-    async fn apply_if(&self, is_needed: bool, change: Change) -> Result<(), ClientError> {
-        if is_needed { self.apply(change, None).await } else { self.confirm_applied(&change).await }
-    }
 }
 
 impl Bindable {

@@ -1,8 +1,9 @@
 //! The interface to all queues, for any protocol.
 //!
 //! A [`QueueClient`] acts for one client. It checks that client's ACLs and this broker's lease whenever a name is looked
-//! up, and whenever a message is opened or settled. A change is rejected on a fenced broker, is written to the audit log,
-//! and returns when the backup allows its confirmation. Dropping the client releases its messages.
+//! up, and whenever a message is opened or settled. It charges each message to the client's quota. A change is rejected on
+//! a fenced broker, is written to the audit log, and returns when the backup allows its confirmation. Dropping the client
+//! releases its messages.
 //!
 //! A name may stand for a push queue, or for a share group that `tidelog queue create` has made a queue.
 //!
@@ -13,6 +14,7 @@
 //! | `send` | routes and sends messages |
 //! | `receive` | consumers, their messages, and verdicts |
 //! | `permissions`, `changes` | the ACLs of each operation; applies a change of the definitions |
+//! | `quotas` | the client's usage, and its throttle times |
 //! | `error` | the reasons why an operation fails |
 
 mod changes;
@@ -20,21 +22,20 @@ pub(crate) mod error;
 pub(crate) mod exchanges;
 mod permissions;
 pub(crate) mod queues;
+pub(crate) mod quotas;
 pub(crate) mod receive;
 pub(crate) mod send;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::Duration;
 
 use access::{Client, Peer};
 use amqp_routing::{Change, Topology};
 use controller::AMQP_VERSION;
 use error::ClientError;
 use push_queue::{Inbox, Notice, Pending, QueueId, Request};
-use security::QuotaKind;
+use quotas::Throttles;
 use tokio::sync::mpsc;
-use tokio::time::Instant;
 
 use crate::push::Unavailable;
 use crate::push::lease::LeaseEpoch;
@@ -57,6 +58,7 @@ pub struct QueueClient {
     permitted_version: AtomicU64,
     /// True once the client has accepted or rejected a message.
     has_finished_messages: AtomicBool,
+    throttles: Throttles,
 }
 
 /// The state of a client that stays connected.
@@ -108,6 +110,7 @@ impl QueueClient {
             lease: None,
             permitted_version: AtomicU64::new(u64::MAX),
             has_finished_messages: AtomicBool::new(false),
+            throttles: Throttles::default(),
         };
         (client, notices)
     }
@@ -125,18 +128,6 @@ impl QueueClient {
     /// Returns all exchanges, queues and bindings. Show the client only those that it [may see](Self::may_see).
     pub fn topology(&self) -> Arc<Topology> {
         self.service.image().topology().clone()
-    }
-
-    /// Counts the bytes that the client has sent or received, and returns the time for which its quota throttles it.
-    pub fn charge(&self, kind: QuotaKind, bytes: usize) -> Duration {
-        let stats = &self.peer.stats;
-        if kind == QuotaKind::Produced {
-            stats.count_request(bytes);
-        } else {
-            stats.count_response(bytes);
-        }
-        stats.mark_active(Instant::now(), None);
-        Duration::from_millis(self.client().charge(kind, bytes as f64).unsigned_abs().into())
     }
 
     /// Returns when this broker may no longer serve the connection.

@@ -9,8 +9,8 @@
 
 use std::sync::atomic::Ordering;
 
-use access::CLUSTER;
 use amqp_routing::{GENERATED_PREFIX, Name};
+use controller::ClusterImage;
 use security::{Operation, ResourceType};
 
 use super::QueueClient;
@@ -23,7 +23,9 @@ impl QueueClient {
         client.may_do_everything() || {
             let image = self.service.image();
             let topic = name.topic_name();
-            needed_to_see(name).iter().all(|it| client.may(&image, *it, ResourceType::Topic, topic.as_str()))
+            needed_to_see(name)
+                .iter()
+                .all(|it| client.permissions(&image).may(*it, ResourceType::Topic, topic.as_str()))
         }
     }
 
@@ -56,25 +58,24 @@ impl QueueClient {
         let image = self.service.image();
         let topic = name.topic_name();
         // A client that may create a queue declares it again at each start.
-        let may_create = || {
-            client.may(&image, Operation::Create, ResourceType::Cluster, CLUSTER)
-                || client.may(&image, Operation::Create, ResourceType::Topic, topic.as_str())
-        };
-        if matches!(operation, Operation::Create | Operation::Describe) && may_create() {
+        if matches!(operation, Operation::Create | Operation::Describe)
+            && client.permissions(&image).may_create_topic(topic.as_str())
+        {
             return Ok(());
         }
-        self.check_topic(operation, kind, name, topic.as_str())
+        self.check_topic(&image, operation, kind, name, topic.as_str())
     }
 
     /// Checks an operation on a topic that a queue or an exchange needs. Logs a denial.
     pub(super) fn check_topic(
         &self,
+        image: &ClusterImage,
         operation: Operation,
         kind: &'static str,
         name: &Name,
         topic: &str,
     ) -> Result<(), ClientError> {
-        if self.client().authorize(&self.service.image(), operation, ResourceType::Topic, topic) {
+        if self.client().permissions(image).authorize(operation, ResourceType::Topic, topic) {
             return Ok(());
         }
         Err(ClientError::Denied { kind, name: name.clone(), user: self.user(), operation, topic: topic.to_owned() })
@@ -84,8 +85,8 @@ impl QueueClient {
     fn may_use_any_topic(&self) -> bool {
         let image = self.service.image();
         let may = self.permitted_version.load(Ordering::Relaxed) == image.version()
-            || self.client().may_any_topic(&image, Operation::Read)
-            || self.client().may_any_topic(&image, Operation::Write);
+            || self.client().permissions(&image).may_any_topic(Operation::Read)
+            || self.client().permissions(&image).may_any_topic(Operation::Write);
         if may {
             self.permitted_version.store(image.version(), Ordering::Relaxed);
         }
@@ -93,7 +94,7 @@ impl QueueClient {
     }
 
     /// Returns the user whose ACLs apply.
-    pub fn user(&self) -> String {
+    fn user(&self) -> String {
         self.peer.principal().trim_start_matches("User:").to_owned()
     }
 }

@@ -13,6 +13,7 @@ use security::Operation;
 use super::QueueClient;
 use super::error::ClientError;
 use super::queues::{Engine, Queue};
+use super::quotas::Traffic;
 
 /// A queue from which the client may receive messages.
 pub struct Readable {
@@ -61,14 +62,20 @@ impl QueueClient {
     /// Opens a message that a consumer has got, unless the client has lost its permission.
     pub fn receive<'a>(&self, from: &Readable, held: &'a Held) -> Result<&'a Delivery, ClientError> {
         assert_eq!(held.queue, from.queue.id, "a permission covers only its own queue");
-        self.check_readable(from).map(|()| self.service.push.gateway.open(held))
+        self.check_readable(from)?;
+        let delivery = self.service.push.gateway.open(held);
+        self.charge(Traffic::Received, &delivery.message);
+        Ok(delivery)
     }
 
     /// Receives the next message without a consumer, if there is one.
     pub async fn take(&self, from: &Readable) -> Result<Reply, ClientError> {
+        self.wait_for_receive_quota().await;
         self.check_readable(from)?;
         let reply = self.request(from.queue.id, Request::Take).await;
-        reply.map_err(|error| ClientError::of_queue(&from.queue.name, error))
+        let reply = reply.map_err(|error| ClientError::of_queue(&from.queue.name, error))?;
+        reply.delivery.iter().for_each(|delivery| self.charge(Traffic::Received, &delivery.message));
+        Ok(reply)
     }
 
     /// Returns when the messages that a queue has sent to the client's consumers so far are among its notices.
@@ -125,8 +132,8 @@ impl QueueClient {
         }
         let name = &queue.name;
         if let Engine::ShareGroup(source) = &queue.engine {
-            self.check_topic(Operation::Read, "queue", name, &name.name)?;
-            self.check_topic(Operation::Read, "queue", name, source)?;
+            self.check_topic(&image, Operation::Read, "queue", name, &name.name)?;
+            self.check_topic(&image, Operation::Read, "queue", name, source)?;
         } else {
             self.check_queue(Operation::Read, name)?;
         }

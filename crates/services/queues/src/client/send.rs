@@ -9,6 +9,7 @@ use security::Operation;
 
 use super::QueueClient;
 use super::error::ClientError;
+use super::quotas::Traffic;
 
 /// The copies of a message that the client may send, one for each queue.
 pub struct Routed(Vec<(QueueId, Message)>);
@@ -36,7 +37,12 @@ impl QueueClient {
     ) -> Result<Routed, ClientError> {
         let topology = self.topology();
         self.check_route(&topology, exchange, keys)?;
-        let copies = topology.copies(exchange, keys, headers, build);
+        let copies = topology.copies(exchange, keys, headers, &build);
+        match copies.first() {
+            Some((_, message)) => self.charge(Traffic::Sent, message),
+            None if keys.is_empty() => {} // a direct message is charged when it is sent
+            None => self.charge(Traffic::Sent, &build(None)),
+        }
         if let Some(queue) = keys.first().filter(|_| copies.is_empty() && exchange.name.is_empty()) {
             self.check_not_share_queue(&exchange.sibling(queue.clone()))?;
         }
@@ -68,6 +74,7 @@ impl QueueClient {
     /// Sends a message to the client that [listens](Self::listen) at an address of a broker. The address is a secret, so it
     /// needs no ACL. The message is not stored, and is lost if no client listens.
     pub fn send_direct(&self, broker: BrokerId, address: u64, message: Message) {
+        self.charge(Traffic::Sent, &message);
         self.service.push.gateway.send_direct(broker, address, message);
     }
 

@@ -11,8 +11,7 @@ use std::sync::atomic::Ordering;
 
 use controller::TopicImage;
 use futures::future::join_all;
-use model::Verdict;
-use model::{ErrorCode, PartitionId};
+use model::{ErrorCode, PartitionId, Verdict};
 use shard::entry;
 use shard::entry::{AdvanceStart, LogStart};
 use tokio::time::Instant;
@@ -30,7 +29,7 @@ const MAX_ACKNOWLEDGED_REFERENCES: i64 = 1_000;
 impl Queues {
     /// Acknowledges the records of a lane before an offset, at the lane's leader. `client` is `None` if the commit was
     /// forwarded by an earlier version.
-    pub async fn commit_lane(
+    pub(crate) async fn commit_lane(
         self: &Arc<Self>,
         lane: PartitionId,
         offset: i64,

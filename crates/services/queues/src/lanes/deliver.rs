@@ -7,8 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use model::Verdict;
-use model::{ErrorCode, PartitionId};
+use model::{ErrorCode, PartitionId, Verdict};
 use node::PartitionBatch;
 use record::{BatchBuilder, Header};
 use tokio::time::Instant;
@@ -94,7 +93,7 @@ impl Lane {
     fn release_undelivered(&self, service: &Arc<Queues>, records: Vec<Reference>, until: Instant) {
         let (service, queue, member) = (service.clone(), self.queue.clone(), self.member.clone());
         model::spawn(async move {
-            while service.settle(&queue, &member, &records, Verdict::Undelivered).await.is_err()
+            while service.settle(&queue, &member, &records, Verdict::Undelivered, None).await.is_err()
                 && Instant::now() < until
                 && !service.stop.is_requested()
             {

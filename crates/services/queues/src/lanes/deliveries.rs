@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use log::{LogError, ReadRange};
-use model::ErrorCode;
-use model::Verdict;
+use model::{ErrorCode, Verdict};
 use record::{BatchView, MAX_DECOMPRESSED_BATCH_BYTES, Records};
 
 use crate::lanes::lane::Lane;
@@ -39,7 +38,7 @@ impl Lane {
         verdict: Verdict,
     ) -> Result<(), ErrorCode> {
         let references: Vec<Reference> = deliveries.iter().map(|delivery| delivery.reference).collect();
-        service.settle(&self.queue, &self.member, &references, verdict).await
+        service.settle(&self.queue, &self.member, &references, verdict, None).await
     }
 
     /// Reads the references in a range of lane offsets. Omits records that were released before the consumer got later

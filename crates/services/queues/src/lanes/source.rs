@@ -6,8 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{join_all, select_all};
-use model::Verdict;
-use model::{BrokerId, ErrorCode, PartitionId};
+use model::{BrokerId, ErrorCode, PartitionId, Verdict};
 use node::{ByLeader, Outcome, PeerRequest, kinds, source_of};
 use peer::BoxFuture;
 use serde::{Deserialize, Serialize};
@@ -44,6 +43,9 @@ pub(crate) enum Order {
         member: String,
         records: Vec<(PartitionId, i64)>,
         verdict: Verdict,
+        /// Earlier versions do not send it.
+        #[serde(default)]
+        state_epoch: Option<i32>,
     },
     Wait {
         queue: String,
@@ -127,13 +129,14 @@ impl Queues {
     }
 
     /// Applies a verdict, such as accept or release, to records that a lane has acquired. Sends it to the leaders of
-    /// the records' partitions.
+    /// the records' partitions. With the [`Message::state_epoch`] of the records, it also counts at a new leader.
     pub(crate) async fn settle(
         self: &Arc<Self>,
         queue: &str,
         member: &str,
         records: &[Reference],
         verdict: Verdict,
+        state_epoch: Option<i32>,
     ) -> Result<(), ErrorCode> {
         let records = records.iter().map(|record| (record.partition, record.offset));
         let ByLeader { led, leaderless } = self.by_leader(records, |(partition, _)| *partition);
@@ -144,7 +147,7 @@ impl Queues {
         let orders = led.into_iter().map(|(leader, records)| {
             let queue = queue.to_owned();
             let member = member.to_owned();
-            self.send_order(leader, Order::Settle { queue, member, records, verdict })
+            self.send_order(leader, Order::Settle { queue, member, records, verdict, state_epoch })
         });
         join_all(orders).await.into_iter().try_for_each(|settled| settled.map(drop))
     }
@@ -179,9 +182,9 @@ impl Queues {
             Order::Take { queue, member, partitions, most, worker } => {
                 self.take_local(Member { group: queue.into(), id: member.into() }, partitions, most, worker).await
             }
-            Order::Settle { queue, member, records, verdict } => {
+            Order::Settle { queue, member, records, verdict, state_epoch } => {
                 let member = Member { group: queue.into(), id: member.into() };
-                self.settle_local(&member, records, verdict).await.map(|()| Vec::new())
+                self.settle_local(&member, records, verdict, state_epoch).await.map(|()| Vec::new())
             }
             Order::Wait { queue, partitions, at_most_ms } => {
                 let deadline = Instant::now() + Duration::from_millis(at_most_ms);

@@ -4,8 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use model::Verdict;
-use model::{ErrorCode, PartitionId};
+use model::{ErrorCode, PartitionId, Verdict};
 use record::{BatchError, BatchView, Header, MAX_DECOMPRESSED_BATCH_BYTES, Records};
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
@@ -36,6 +35,9 @@ pub(crate) struct Message {
     #[serde(with = "serde_bytes")]
     pub(super) value: Option<Vec<u8>>,
     pub(super) headers: Vec<(ByteBuf, Option<ByteBuf>)>,
+    /// The group's state epoch in the partition. Earlier versions do not send it.
+    #[serde(default)]
+    pub(crate) state_epoch: Option<i32>,
 }
 
 impl Message {
@@ -107,7 +109,7 @@ impl Queues {
                 for (offsets, verdict) in [(decoded.gaps, Verdict::Gap), (decoded.corrupt, Verdict::Undelivered)] {
                     if !offsets.is_empty() {
                         let records = offsets.into_iter().map(|offset| (partition, offset)).collect();
-                        self.settle_local(&member, records, verdict).await?;
+                        self.settle_local(&member, records, verdict, None).await?;
                     }
                 }
             }
@@ -141,7 +143,7 @@ fn decode(partition: PartitionId, taken: &Taken) -> Decoded {
     for batch in copies.iter().flat_map(|bytes| BatchView::all(bytes)) {
         let after_batch = acquired.split_off(&(batch.head().last_offset() + 1));
         let mut in_batch = std::mem::replace(&mut acquired, after_batch);
-        match decode_batch(partition, &batch, &mut in_batch) {
+        match decode_batch(partition, taken.state_epoch, &batch, &mut in_batch) {
             Ok(messages) => {
                 decoded.messages.extend(messages);
                 decoded.gaps.extend(in_batch.into_keys());
@@ -160,6 +162,7 @@ fn decode(partition: PartitionId, taken: &Taken) -> Decoded {
 /// corruption.
 fn decode_batch(
     partition: PartitionId,
+    state_epoch: i32,
     batch: &BatchView<'_>,
     acquired: &mut BTreeMap<i64, i16>,
 ) -> Result<Vec<Message>, BatchError> {
@@ -177,6 +180,7 @@ fn decode_batch(
             key: record.key.map(<[u8]>::to_vec),
             value: record.value.map(<[u8]>::to_vec),
             headers: record.headers.iter().map(header).collect(),
+            state_epoch: Some(state_epoch),
         });
     }
     Ok(messages)

@@ -25,8 +25,11 @@ use crate::shares::workers::Worker;
 /// The maximum number of records to take, and of inputs to process, at a time.
 const MAX_BATCH: usize = 500;
 
-/// The time for which a verdict is sent again. A record without one is delivered again when its lock expires.
-const SETTLE_TIMEOUT: Duration = Duration::from_secs(10);
+/// The time for which a flush waits for the leaders of the records.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// No records are delivered while this many verdicts can't be stored.
+const MAX_UNSTORED_VERDICTS: usize = 10_000;
 
 /// The owner of a queue for its only gateway, which is this broker.
 struct Relay {
@@ -37,13 +40,18 @@ struct Relay {
     session: u64,
     members: BTreeMap<ConsumerId, Member>,
     /// The delivered records and their members, by the offsets that the gateway knows. These count deliveries.
-    held: BTreeMap<i64, (ConsumerId, Reference)>,
+    held: BTreeMap<i64, (Holder, Reference)>,
     next_offset: i64,
     /// The verdicts that are not stored yet, and the id of their last command.
-    verdicts: BTreeMap<(ConsumerId, Verdict), Vec<Reference>>,
+    verdicts: BTreeMap<(Holder, Verdict), Vec<Reference>>,
     last_settlement: Option<u64>,
-    /// True if the last attempt to store verdicts has failed.
-    has_lost_verdicts: bool,
+}
+
+/// The member that has got a record, and the group's state epoch at that time.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Holder {
+    member: ConsumerId,
+    state_epoch: Option<i32>,
 }
 
 struct Member {
@@ -67,7 +75,6 @@ pub(super) async fn run(service: Arc<Queues>, topic: Arc<TopicImage>, inputs: &m
         next_offset: 0,
         verdicts: BTreeMap::new(),
         last_settlement: None,
-        has_lost_verdicts: false,
     };
     let mut received = Vec::new();
     loop {
@@ -77,7 +84,7 @@ pub(super) async fn run(service: Arc<Queues>, topic: Arc<TopicImage>, inputs: &m
                 Input::Check if relayed(&relay.service.image(), relay.id).is_none() => {
                     return relay.send(Event::Deleted);
                 }
-                Input::Stop => return relay.store_verdicts().await,
+                Input::Stop => return drop(relay.flush().await),
                 Input::Check | Input::Lose(_) => {}
             }
         }
@@ -95,6 +102,7 @@ pub(super) async fn run(service: Arc<Queues>, topic: Arc<TopicImage>, inputs: &m
             biased;
             _ = inputs.recv_many(&mut received, MAX_BATCH) => {}
             () = wait, if relay.next_consumer().is_some() => {}
+            () = sleep(RETRY_BACKOFF), if !relay.verdicts.is_empty() => {}
         }
     }
 }
@@ -148,8 +156,8 @@ impl Relay {
                 reply.ready = reply.ready.saturating_sub(reply.delivery.is_some().into());
             }
             Request::Count { is_use: true } => reply.ready = self.count().await?,
-            Request::Flush if self.has_lost_verdicts => return Err(QueueError::Unavailable),
-            Request::Count { .. } | Request::Flush => {}
+            Request::Count { is_use: false } => {}
+            Request::Flush => self.flush().await?,
             Request::Purge | Request::Seek(_) | Request::Delete { .. } => return Err(only_consumed()),
         }
         Ok(reply)
@@ -197,8 +205,9 @@ impl Relay {
         worker: &Worker,
     ) -> Result<Vec<Delivery>, QueueError> {
         let name = self.name_of(member).into();
-        let Ok(records) = self.service.take_records(&self.group, &name, &self.source, 0, max_count, worker).await
-        else {
+        let may_take = self.verdicts.values().map(Vec::len).sum::<usize>() < MAX_UNSTORED_VERDICTS;
+        let take = self.service.take_records(&self.group, &name, &self.source, 0, max_count, worker);
+        let Some(records) = (if may_take { take.await.ok() } else { None }) else {
             sleep(RETRY_BACKOFF).await;
             return Err(QueueError::Unavailable);
         };
@@ -206,7 +215,7 @@ impl Relay {
         for record in records {
             let (offset, is_redelivered) = (self.next_offset, record.deliveries > 1);
             self.next_offset += 1;
-            self.held.insert(offset, (member, record.reference()));
+            self.held.insert(offset, (Holder { member, state_epoch: record.state_epoch }, record.reference()));
             deliveries.push(Delivery { offset, is_redelivered, releases: 0, message: record.to_queue_message() });
         }
         Ok(deliveries)
@@ -225,34 +234,40 @@ impl Relay {
     }
 
     fn settle(&mut self, offset: i64, verdict: Verdict) {
-        let Some((id, record)) = self.held.remove(&offset) else { return };
-        if let Some(member) = self.members.get_mut(&id) {
+        let Some((holder, record)) = self.held.remove(&offset) else { return };
+        if let Some(member) = self.members.get_mut(&holder.member) {
             member.locks.remove(&offset);
         }
-        self.verdicts.entry((id, verdict)).or_default().push(record);
+        self.verdicts.entry((holder, verdict)).or_default().push(record);
     }
 
-    /// Sends the verdicts to the leaders of their records, and waits until they are durable.
+    /// Returns when all verdicts so far are durable.
+    async fn flush(&mut self) -> Result<(), QueueError> {
+        let deadline = Instant::now() + FLUSH_TIMEOUT;
+        self.store_verdicts().await;
+        while !self.verdicts.is_empty() {
+            if Instant::now() >= deadline {
+                return Err(QueueError::Unavailable);
+            }
+            sleep(RETRY_BACKOFF).await;
+            self.store_verdicts().await;
+        }
+        Ok(())
+    }
+
+    /// Sends the verdicts to the leaders of their records, and keeps those that have failed for the next call. A failed
+    /// release is not kept, because it might then end a later lock. The record's lock ends anyway.
     async fn store_verdicts(&mut self) {
         let verdicts = std::mem::take(&mut self.verdicts);
-        let deadline = Instant::now() + SETTLE_TIMEOUT;
-        let stored = verdicts.iter().map(|((member, verdict), records)| {
-            let service = &self.service;
-            let group = &self.group;
-            let name = self.name_of(*member);
+        let attempts = verdicts.into_iter().map(|((holder, verdict), records)| {
+            let (service, group, name) = (&self.service, &self.group, self.name_of(holder.member));
             async move {
-                while service.settle(group, &name, records, *verdict).await.is_err() {
-                    if Instant::now() >= deadline {
-                        return false;
-                    }
-                    sleep(RETRY_BACKOFF).await;
-                }
-                true
+                let stored = service.settle(group, &name, &records, verdict, holder.state_epoch).await;
+                let must_retry = stored.is_err() && matches!(verdict, Verdict::Accept | Verdict::Reject);
+                must_retry.then_some(((holder, verdict), records))
             }
         });
-        if !verdicts.is_empty() {
-            self.has_lost_verdicts = join_all(stored).await.contains(&false);
-        }
+        self.verdicts = join_all(attempts).await.into_iter().flatten().collect();
         if let Some(through) = self.last_settlement.take() {
             self.send(Event::Saved { through });
         }

@@ -43,6 +43,8 @@ pub struct Taken {
     pub records: Vec<Chunk>,
     /// The records in those batches that the member may process.
     pub acquired: Vec<Acquired>,
+    /// The group's state epoch in the partition.
+    pub state_epoch: i32,
 }
 
 impl SharePartition {
@@ -75,7 +77,7 @@ impl SharePartition {
         match taken {
             Ok(taken) => {
                 service.partitions.failed_reads.remove(self.partition.id, from);
-                (to, Ok(taken))
+                (to, Ok(Taken { state_epoch: self.state_epoch, ..taken }))
             }
             // Retention or DeleteRecords has removed the records a moment ago.
             Err(LogError::OffsetOutOfRange { .. }) => (to, Ok(Taken::default())),
@@ -248,7 +250,7 @@ impl SharePartition {
             last.last = if follows { next.last } else { last.last };
             follows
         });
-        Ok(Taken { records: batches.into_values().map(Chunk::from).collect(), acquired })
+        Ok(Taken { records: batches.into_values().map(Chunk::from).collect(), acquired, ..Taken::default() })
     }
 
     /// Reads new records, and registers each one's due time and its key or priority in `records`. Stops when the group

@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use access::Peer;
-use model::Verdict;
-use model::{ErrorCode, PartitionId};
+use model::{ErrorCode, PartitionId, Verdict};
 use share::ShareKey;
 
 use crate::service::Queues;
@@ -44,13 +43,14 @@ impl Queues {
         member: &Member,
         records: Vec<(PartitionId, i64)>,
         verdict: Verdict,
+        state_epoch: Option<i32>,
     ) -> Result<(), ErrorCode> {
         let settings = self.shares.settings_of(self, &member.group);
         let mut partitions: BTreeMap<PartitionId, Vec<i64>> = BTreeMap::new();
         records.into_iter().for_each(|(partition, offset)| partitions.entry(partition).or_default().push(offset));
         for (id, offsets) in partitions {
             let partition = self.share_partition(&member.group, id, &settings).await?;
-            partition.settle(self, &member.id, &offsets, verdict, &settings).await?;
+            partition.settle(self, &member.id, &offsets, verdict, state_epoch, &settings).await?;
         }
         Ok(())
     }

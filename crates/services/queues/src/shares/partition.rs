@@ -22,6 +22,8 @@ const DELETION_NOTICE: Duration = Duration::from_secs(24 * 3600);
 pub(crate) struct SharePartition {
     pub(super) key: ShareKey,
     pub(crate) partition: LedPartition,
+    /// Grows when an administrator moves the group, and stays when the leader changes.
+    pub(super) state_epoch: i32,
     /// Signals changes of the partition, and is shared by all members of the group. A change wakes one member, which
     /// wakes the next if there is more to do.
     pub(super) changes: Wait,

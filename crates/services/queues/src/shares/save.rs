@@ -7,8 +7,7 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use model::Verdict;
-use model::{ErrorCode, Mutex};
+use model::{ErrorCode, Mutex, Verdict};
 use node::{LedPartition, PartitionBatch};
 use partitions::log_error_code;
 use shard::{Partition, Wait};
@@ -46,11 +45,13 @@ impl SharePartition {
         };
         // The state of a new group is not written yet, so its version is ahead of the saved one.
         let flight = Mutex::new(Flight { records, version: u64::from(is_new) });
+        let state_epoch = state.state_epoch;
         let saved = tokio::sync::Mutex::new(Saved { version: 0, state, is_closed: false });
         let changes = Wait::on([partition.replica.clone()]);
         let opened = Arc::new(SharePartition {
             key,
             partition,
+            state_epoch,
             changes,
             flight,
             saved,
@@ -96,18 +97,26 @@ impl SharePartition {
     }
 
     /// Applies a verdict to records that a queue has acquired for a member. For a consumer's verdict, waits until the
-    /// change is durable.
+    /// change is durable. `state_epoch` is the one in which the records were acquired, if the member knows it.
     pub(super) async fn settle(
         self: &Arc<Self>,
         service: &Arc<Queues>,
         member: &str,
         offsets: &[i64],
         verdict: Verdict,
+        state_epoch: Option<i32>,
         settings: &ShareSettings,
     ) -> Result<(), ErrorCode> {
+        if state_epoch.is_some_and(|epoch| epoch != self.state_epoch) {
+            return Ok(()); // the group was moved since, and a replay must not skip these records
+        }
         let now = service.shares.now();
         let failures = {
             let mut flight = self.flight();
+            // Locks are not saved, so the window of a new leader may end before the records.
+            if let Some(last) = offsets.iter().max().filter(|_| state_epoch.is_some()) {
+                flight.records.extend(*last);
+            }
             offsets.iter().for_each(|at| flight.records.settle_one(member, *at, verdict, now, &settings.limits));
             flight.version += 1;
             flight.records.take_failures()

@@ -1,0 +1,68 @@
+//! Charges the messages that a client sends and receives to its byte quotas.
+
+use std::sync::atomic::{AtomicI32, Ordering};
+use std::time::Duration;
+
+use push_queue::Message;
+use security::QuotaKind;
+use tokio::time::{Instant, sleep};
+
+use super::QueueClient;
+
+/// The direction of messages, as the client sees it.
+#[derive(Clone, Copy)]
+pub enum Traffic {
+    /// From the client to queues.
+    Sent,
+    /// From queues to the client.
+    Received,
+}
+
+/// The throttle times in milliseconds that the front end has not taken yet, for each kind of [`Traffic`].
+pub(super) type Throttles = [AtomicI32; 2];
+
+impl QueueClient {
+    /// Returns the time for which the client must pause because of its messages since the last call. Only the front end
+    /// can stop reading the socket, and stop granting credit.
+    pub fn take_throttle_time(&self, traffic: Traffic) -> Duration {
+        milliseconds(self.throttles[traffic as usize].swap(0, Ordering::Relaxed))
+    }
+
+    pub(super) fn charge(&self, traffic: Traffic, message: &Message) {
+        let (stats, bytes) = (&self.peer.stats, message.size_bytes());
+        stats.mark_active(Instant::now(), None);
+        let quota = match traffic {
+            Traffic::Sent => {
+                stats.count_request(bytes);
+                QuotaKind::Produced
+            }
+            Traffic::Received => {
+                stats.count_response(bytes);
+                QuotaKind::Fetched
+            }
+        };
+        self.throttles[traffic as usize].fetch_max(self.client().charge(quota, bytes as f64), Ordering::Relaxed);
+    }
+
+    /// Waits while the client is over its quota for receiving, which it may have used up with another connection.
+    pub(super) async fn wait_for_receive_quota(&self) {
+        pause(self.client().charge(QuotaKind::Fetched, 0.0)).await;
+    }
+
+    /// Charges the partition of a topic that is created or deleted.
+    pub(super) async fn wait_for_mutation_quota(&self) {
+        let mut mutations = self.client().mutations(false);
+        mutations.allow(1);
+        pause(mutations.wait_ms).await;
+    }
+}
+
+async fn pause(wait_ms: i32) {
+    if wait_ms > 0 {
+        sleep(milliseconds(wait_ms)).await;
+    }
+}
+
+fn milliseconds(wait_ms: i32) -> Duration {
+    Duration::from_millis(wait_ms.unsigned_abs().into())
+}
