@@ -158,14 +158,13 @@ system_tests() {
   step "The release build, and the test programs in tests/"
   cargo build --locked --release -p tidelog || { fail "the release build"; return; }
   wait_for install
-  if runs extended; then in_background packages build_packages; fi
   build_tests --workspace "${programs[@]/#/--test=}" || return
   start_untimed_tests
+  if runs extended; then build_packages; fi
   # Most of these tests wait for the processes that they start, so more run than there are cores.
   step "Crashes under load"
   run_programs $((2 * cores)) crashes
   step "Real clients and processes"
-  if runs extended; then wait_for packages; fi
   run_programs $((2 * cores)) "${pooled[@]}"
   finish_untimed_tests
   if runs extended; then

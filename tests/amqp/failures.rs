@@ -24,11 +24,13 @@ fn leader_of(cluster: &Cluster, topic: &str) -> usize {
     serde_json::from_str::<serde_json::Value>(&described).unwrap()["partitions"][0]["leader"].as_u64().unwrap() as usize
 }
 
-/// Creates the queue for Kafka clients `work` with the records 1 to 3.
-fn create_work(bootstrap: &str) {
+/// Creates the queue for Kafka clients `work` with the records from 1 to `last`.
+fn create_work(bootstrap: &str, last: u64) {
     tidelog(bootstrap, "topic create orders --partitions 1").run();
     tidelog(bootstrap, "queue create work --topic orders --backoff 1ms").run();
-    tidelog(bootstrap, "produce orders").input("1\n2\n3\n").run();
+    tidelog(bootstrap, "produce orders")
+        .input((1..=last).map(|number| format!("{number}\n")).collect::<String>())
+        .run();
 }
 
 #[test]
@@ -171,22 +173,29 @@ fn consumers_of_a_queue_for_kafka_clients_get_every_record_although_a_broker_is_
 #[test]
 fn the_new_leader_of_a_queue_for_kafka_clients_stores_the_verdicts_on_records_of_the_old_one() {
     with_timeout(async {
-        let mut cluster = Cluster::start_as(&vec![launch(); 3]).unwrap();
-        create_work(&cluster.addresses());
+        // The verdicts are in the middle of a batch, and behind more records than the queue has slots.
+        let launch = launch().set("group.share.partition.max.record.locks", 100);
+        let mut cluster = Cluster::start_as(&vec![launch; 3]).unwrap();
+        create_work(&cluster.addresses(), 300);
         let leader = leader_of(&cluster, "orders");
         let mut worker = connect(cluster.broker(leader % 3 + 1)).await;
-        worker.consume("work", 3, false).await.unwrap();
-        for number in 1..=3 {
+        worker.consume("work", 150, false).await.unwrap();
+        for number in 1..=150 {
             assert_eq!(next_number(&mut worker).await, (number, number));
         }
         cluster.broker(leader).kill().unwrap();
-        worker.ack(1).await.unwrap();
-        worker.reject(2, false).await.unwrap();
+        worker.ack(149).await.unwrap();
+        worker.reject(150, false).await.unwrap();
         worker.close().await.unwrap();
 
         let mut next = connect(cluster.broker(leader % 3 + 1)).await;
-        next.consume("work", 1, false).await.unwrap();
-        assert_eq!(next_number(&mut next).await.1, 3);
+        next.consume("work", 300, false).await.unwrap();
+        let mut missing: BTreeSet<u64> = (1..149).chain(151..=300).collect();
+        while !missing.is_empty() {
+            let (tag, number) = next_number(&mut next).await;
+            assert!(missing.remove(&number), "{number} has come again");
+            next.ack(tag).await.unwrap();
+        }
     });
 }
 
@@ -194,7 +203,7 @@ fn the_new_leader_of_a_queue_for_kafka_clients_stores_the_verdicts_on_records_of
 fn an_acknowledgement_from_before_a_replay_skips_no_record() {
     with_timeout(async {
         let mut broker = launch().start().unwrap();
-        create_work(&broker.address());
+        create_work(&broker.address(), 3);
         let mut worker = connect(&mut broker).await;
         worker.consume("work", 3, false).await.unwrap();
         for number in 1..=3 {

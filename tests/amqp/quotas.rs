@@ -63,6 +63,19 @@ fn a_byte_rate_delays_basic_get_also_on_a_new_connection() {
 }
 
 #[test]
+fn a_byte_rate_counts_messages_that_reach_no_queue() {
+    let mut broker = start_with_quotas("producer_byte_rate=10000");
+    with_timeout(async {
+        let mut client = connect(&mut broker).await;
+        let start = Instant::now();
+        for body in [BODY, b"next"] {
+            assert!(publish_confirmed(&mut client, "", "amq.rabbitmq.reply-to.nobody", body).await);
+        }
+        assert!(start.elapsed() >= MIN_BACKOFF, "the publisher was not throttled");
+    });
+}
+
+#[test]
 fn a_quota_for_cpu_time_delays_a_publisher() {
     // This allows 10 µs per second, which is less than one message takes. Each pause is then a whole second.
     let mut broker = start_with_quotas("request_percentage=0.001");

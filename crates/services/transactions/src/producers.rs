@@ -119,22 +119,26 @@ impl Transactions {
         producer: Producer,
         group: &str,
         adds: bool,
-    ) -> Result<InTransaction, ErrorCode> {
-        client.require(Write, TransactionalId, id)?;
-        let offsets = self.lead_in(TopicName::CONSUMER_OFFSETS, group)?;
-        let request = EnlistRequest {
-            transactional_id: id.to_owned(),
-            producer_id: producer.id,
-            producer_epoch: producer.epoch,
-            partitions: vec![(offsets.topic.to_string(), offsets.id.index)],
-            adds,
+    ) -> Confirmed<Result<InTransaction, ErrorCode>> {
+        self.backups.check_fence()?; // the commit waits for the backup
+        let find = async {
+            client.require(Write, TransactionalId, id)?;
+            let offsets = self.lead_in(TopicName::CONSUMER_OFFSETS, group)?;
+            let request = EnlistRequest {
+                transactional_id: id.to_owned(),
+                producer_id: producer.id,
+                producer_epoch: producer.epoch,
+                partitions: vec![(offsets.topic.to_string(), offsets.id.index)],
+                adds,
+            };
+            self.enlist(request).await.map_err(|error| match error {
+                // After these errors a client would look for the group's coordinator again, but they are about the
+                // transaction's.
+                ErrorCode::CoordinatorNotAvailable | ErrorCode::NotCoordinator => ErrorCode::CoordinatorLoadInProgress,
+                error => error,
+            })
         };
-        self.enlist(request).await.map_err(|error| match error {
-            // After these errors a client would look for the group's coordinator again, but they are about the
-            // transaction's.
-            ErrorCode::CoordinatorNotAvailable | ErrorCode::NotCoordinator => ErrorCode::CoordinatorLoadInProgress,
-            error => error,
-        })
+        Ok(find.await)
     }
 
     /// Commits or aborts a transaction, and returns the id and the epoch with which the producer continues. With

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use amqp_routing::{Content, Stored};
 use model::BrokerId;
 use push_queue::Message;
+use queues::{Routed, Traffic};
 
 use super::close::Phase;
 use super::consume::{REPLY_QUEUE, ReplyConsumer};
@@ -56,6 +57,7 @@ impl Channel {
     pub(super) fn deliver_reply(&mut self, shared: &mut Shared, message: &Message) {
         let is_open = matches!(self.phase, Phase::Open) && shared.output.bytes.len() < MAX_OUTPUT_BYTES;
         let Some(consumer) = self.reply_consumer.as_ref().filter(|_| is_open) else { return };
+        shared.queues().charge(Traffic::Received, message.size_bytes());
         self.last_tag += 1;
         let (stored, tag) = (Stored::read(message, &consumer.name), self.last_tag);
         let response = Response::Deliver { consumer: &consumer.tag, tag, is_redelivered: false, route: stored.route };
@@ -65,7 +67,7 @@ impl Channel {
 
 impl Shared {
     /// Sends a message to those of its routing keys that are reply addresses. Returns true if there was one.
-    pub(super) fn send_reply(&self, content: Content<'_>) -> bool {
+    pub(super) fn send_reply(&self, routed: &Routed, content: Content<'_>) -> bool {
         let parse = |key: &str| {
             let suffix = key.strip_prefix(REPLY_QUEUE).filter(|_| content.route.exchange.is_empty())?;
             let (broker, address) = suffix.strip_prefix('.')?.split_once('.')?;
@@ -73,7 +75,7 @@ impl Shared {
         };
         let addresses: BTreeSet<(BrokerId, u64)> = content.keys().filter_map(parse).collect();
         for &(broker, address) in &addresses {
-            self.queues().send_direct(broker, address, content.to_message(self.now_ms, None));
+            self.queues().send_direct(routed, broker, address, content.to_message(self.now_ms, None));
         }
         !addresses.is_empty()
     }

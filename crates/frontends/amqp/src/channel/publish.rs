@@ -41,7 +41,7 @@ impl Channel {
         let exchange = shared.context.name(publish.exchange.clone());
         let build = |delay_ms| content.to_message(shared.now_ms, delay_ms);
         let routed = shared.queues().route(&exchange, &keys, properties.headers(), build)?;
-        let is_reply = shared.send_reply(content);
+        let is_reply = shared.send_reply(&routed, content);
         if routed.copies() == 0 && !is_reply && publish.is_mandatory {
             shared.output.method(self.number, Response::Return(route));
             shared.output.content(self.number, &publish.properties, &publish.body);

@@ -3,6 +3,7 @@
 
 use model::Verdict;
 use push_queue::QueueError;
+use queues::Traffic;
 
 use super::settle::{Unacknowledged, all_flushed};
 use super::{Channel, Done, Shared};
@@ -68,7 +69,9 @@ impl Channel {
     /// Discards the messages of the transaction. Its acknowledged messages are unacknowledged again.
     pub(super) fn roll_back(&mut self, shared: &mut Shared) -> Result<(), Exception> {
         let transaction = self.transaction.as_mut().ok_or_else(not_transactional)?;
-        take_publishes(shared, transaction);
+        for publish in take_publishes(shared, transaction) {
+            shared.queues().charge(Traffic::Sent, publish.size_bytes());
+        }
         transaction.is_committing = false;
         self.unacknowledged.extend(transaction.verdicts.drain(..).map(|(tag, message, _)| (tag, message)));
         Ok(())

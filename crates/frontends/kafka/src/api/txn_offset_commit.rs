@@ -8,6 +8,7 @@
 //! | 5 | the client need not send AddOffsetsToTxn before (KIP-890) |
 //! | 6 | topics have ids in place of names; unknown groups and old member epochs have their own errors (KIP-1319) |
 
+use backup_sync::Confirmed;
 use coordinator::{InTransaction, Producer};
 use model::ErrorCode;
 use security::Operation::{Read, Write};
@@ -41,7 +42,7 @@ pub(crate) async fn handle(
     context: Context,
     request: TxnOffsetCommitRequest,
 ) -> Result<TxnOffsetCommitResponse, Close> {
-    let enlisted = enlist(&context, &request).await;
+    let enlisted = enlist(&context, &request).await?;
     let offsets = OffsetCommitRequest::default()
         .with_group_id(request.group_id)
         .with_generation_id_or_member_epoch(request.generation_id)
@@ -69,16 +70,16 @@ pub(crate) async fn handle(
     Ok(response)
 }
 
-async fn enlist(context: &Context, request: &TxnOffsetCommitRequest) -> Result<InTransaction, ErrorCode> {
+async fn enlist(context: &Context, request: &TxnOffsetCommitRequest) -> Confirmed<Result<InTransaction, ErrorCode>> {
     let (id, group, adds) = (&request.transactional_id, &request.group_id, context.version >= ADDS_SINCE);
     let producer = Producer { id: request.producer_id.0, epoch: request.producer_epoch };
     let found = context.broker.transactions.transaction_for_offsets(context.client(), id, producer, group, adds);
-    found.await.map_err(|error| match error {
+    Ok(found.await?.map_err(|error| match error {
         ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch,
         ErrorCode::TransactionAbortable if !adds => ErrorCode::InvalidTxnState,
         ErrorCode::ConcurrentTransactions if !adds => ErrorCode::CoordinatorLoadInProgress,
         error => error,
-    })
+    }))
 }
 
 /// Converts the errors that came with KIP-848 to the one error that older clients know.

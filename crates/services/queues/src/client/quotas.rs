@@ -3,7 +3,6 @@
 use std::sync::atomic::{AtomicI32, Ordering};
 use std::time::Duration;
 
-use push_queue::Message;
 use security::QuotaKind;
 use tokio::time::{Instant, sleep};
 
@@ -28,8 +27,10 @@ impl QueueClient {
         milliseconds(self.throttles[traffic as usize].swap(0, Ordering::Relaxed))
     }
 
-    pub(super) fn charge(&self, traffic: Traffic, message: &Message) {
-        let (stats, bytes) = (&self.peer.stats, message.size_bytes());
+    /// Charges bytes. Routing, receiving and taking a message call this themselves. A front end calls it for a message that it
+    /// discards without routing it, and for a direct message that it passes on.
+    pub fn charge(&self, traffic: Traffic, bytes: usize) {
+        let stats = &self.peer.stats;
         stats.mark_active(Instant::now(), None);
         let quota = match traffic {
             Traffic::Sent => {

@@ -64,7 +64,7 @@ impl QueueClient {
         assert_eq!(held.queue, from.queue.id, "a permission covers only its own queue");
         self.check_readable(from)?;
         let delivery = self.service.push.gateway.open(held);
-        self.charge(Traffic::Received, &delivery.message);
+        self.charge(Traffic::Received, delivery.message.size_bytes());
         Ok(delivery)
     }
 
@@ -74,7 +74,7 @@ impl QueueClient {
         self.check_readable(from)?;
         let reply = self.request(from.queue.id, Request::Take).await;
         let reply = reply.map_err(|error| ClientError::of_queue(&from.queue.name, error))?;
-        reply.delivery.iter().for_each(|delivery| self.charge(Traffic::Received, &delivery.message));
+        reply.delivery.iter().for_each(|delivery| self.charge(Traffic::Received, delivery.message.size_bytes()));
         Ok(reply)
     }
 

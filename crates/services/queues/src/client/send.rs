@@ -27,7 +27,7 @@ impl Routed {
 }
 
 impl QueueClient {
-    /// Finds the queues for a message. `build` makes the message, with its delay if the exchange delays it.
+    /// Finds the queues for a message, and charges it. `build` makes the message, with its delay if the exchange delays it.
     pub fn route(
         &self,
         exchange: &Name,
@@ -38,11 +38,8 @@ impl QueueClient {
         let topology = self.topology();
         self.check_route(&topology, exchange, keys)?;
         let copies = topology.copies(exchange, keys, headers, &build);
-        match copies.first() {
-            Some((_, message)) => self.charge(Traffic::Sent, message),
-            None if keys.is_empty() => {} // a direct message is charged when it is sent
-            None => self.charge(Traffic::Sent, &build(None)),
-        }
+        let size_bytes = copies.first().map_or_else(|| build(None).size_bytes(), |(_, message)| message.size_bytes());
+        self.charge(Traffic::Sent, size_bytes);
         if let Some(queue) = keys.first().filter(|_| copies.is_empty() && exchange.name.is_empty()) {
             self.check_not_share_queue(&exchange.sibling(queue.clone()))?;
         }
@@ -72,9 +69,8 @@ impl QueueClient {
     }
 
     /// Sends a message to the client that [listens](Self::listen) at an address of a broker. The address is a secret, so it
-    /// needs no ACL. The message is not stored, and is lost if no client listens.
-    pub fn send_direct(&self, broker: BrokerId, address: u64, message: Message) {
-        self.charge(Traffic::Sent, &message);
+    /// needs no ACL. The message is not stored, and is lost if no client listens. Routing it has charged it.
+    pub fn send_direct(&self, _routed: &Routed, broker: BrokerId, address: u64, message: Message) {
         self.service.push.gateway.send_direct(broker, address, message);
     }
 

@@ -37,7 +37,7 @@ impl ClientTag {
 /// A reference to a record of the source topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Reference {
-    pub(super) partition: PartitionId,
+    pub(crate) partition: PartitionId,
     pub(super) offset: i64,
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{join_all, select_all};
-use model::{BrokerId, ErrorCode, PartitionId, Verdict};
+use model::{BrokerId, ErrorCode, PartitionId, TopicId, Verdict};
 use node::{ByLeader, Outcome, PeerRequest, kinds, source_of};
 use peer::BoxFuture;
 use serde::{Deserialize, Serialize};
@@ -45,7 +45,7 @@ pub(crate) enum Order {
         verdict: Verdict,
         /// Earlier versions do not send it.
         #[serde(default)]
-        state_epoch: Option<i32>,
+        generation: Option<Generation>,
     },
     Wait {
         queue: String,
@@ -62,6 +62,13 @@ pub(crate) enum Order {
     Clear {
         lane: PartitionId,
     },
+}
+
+/// The life of a queue in one partition, until the queue is moved or deleted. A verdict from an earlier one is ignored.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Generation {
+    pub(crate) queue: TopicId,
+    pub(crate) state_epoch: i32,
 }
 
 impl PeerRequest for Order {
@@ -129,14 +136,14 @@ impl Queues {
     }
 
     /// Applies a verdict, such as accept or release, to records that a lane has acquired. Sends it to the leaders of
-    /// the records' partitions. With the [`Message::state_epoch`] of the records, it also counts at a new leader.
+    /// the records' partitions. With the generation in which they were acquired, it also counts at a new leader.
     pub(crate) async fn settle(
         self: &Arc<Self>,
         queue: &str,
         member: &str,
         records: &[Reference],
         verdict: Verdict,
-        state_epoch: Option<i32>,
+        generation: Option<Generation>,
     ) -> Result<(), ErrorCode> {
         let records = records.iter().map(|record| (record.partition, record.offset));
         let ByLeader { led, leaderless } = self.by_leader(records, |(partition, _)| *partition);
@@ -147,7 +154,7 @@ impl Queues {
         let orders = led.into_iter().map(|(leader, records)| {
             let queue = queue.to_owned();
             let member = member.to_owned();
-            self.send_order(leader, Order::Settle { queue, member, records, verdict, state_epoch })
+            self.send_order(leader, Order::Settle { queue, member, records, verdict, generation })
         });
         join_all(orders).await.into_iter().try_for_each(|settled| settled.map(drop))
     }
@@ -182,8 +189,12 @@ impl Queues {
             Order::Take { queue, member, partitions, most, worker } => {
                 self.take_local(Member { group: queue.into(), id: member.into() }, partitions, most, worker).await
             }
-            Order::Settle { queue, member, records, verdict, state_epoch } => {
+            Order::Settle { queue, member, records, verdict, generation } => {
+                if generation.zip(self.image().topic(&queue)).is_some_and(|(it, current)| it.queue != current.id) {
+                    return Ok(Vec::new());
+                }
                 let member = Member { group: queue.into(), id: member.into() };
+                let state_epoch = generation.map(|it| it.state_epoch);
                 self.settle_local(&member, records, verdict, state_epoch).await.map(|()| Vec::new())
             }
             Order::Wait { queue, partitions, at_most_ms } => {

@@ -10,14 +10,14 @@ use std::time::Duration;
 
 use controller::TopicImage;
 use futures::future::join_all;
-use model::Verdict;
+use model::{PartitionId, TopicId, Verdict};
 use node::source_of;
 use push_queue::{Command, Consumer, ConsumerId, Delivery, Envelope, Event, QueueError, QueueId, Reply, Request};
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{Instant, sleep};
 
 use crate::lanes::reference::Reference;
-use crate::lanes::source::MAX_WAIT;
+use crate::lanes::source::{Generation, MAX_WAIT};
 use crate::push::{Input, RETRY_BACKOFF, relay_id, relayed};
 use crate::service::Queues;
 use crate::shares::workers::Worker;
@@ -25,7 +25,7 @@ use crate::shares::workers::Worker;
 /// The maximum number of records to take, and of inputs to process, at a time.
 const MAX_BATCH: usize = 500;
 
-/// The time for which a flush waits for the leaders of the records.
+/// A flush fails once verdicts have been waiting for this long.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// No records are delivered while this many verdicts can't be stored.
@@ -35,6 +35,7 @@ const MAX_UNSTORED_VERDICTS: usize = 10_000;
 struct Relay {
     service: Arc<Queues>,
     id: QueueId,
+    topic: TopicId,
     group: Arc<str>,
     source: String,
     session: u64,
@@ -45,13 +46,16 @@ struct Relay {
     /// The verdicts that are not stored yet, and the id of their last command.
     verdicts: BTreeMap<(Holder, Verdict), Vec<Reference>>,
     last_settlement: Option<u64>,
+    /// The time since which some verdicts can't be stored.
+    failing_since: Option<Instant>,
 }
 
-/// The member that has got a record, and the group's state epoch at that time.
+/// The member that has got a record. Each partition has its own, so that one without a leader holds no other's verdicts back.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Holder {
     member: ConsumerId,
-    state_epoch: Option<i32>,
+    partition: PartitionId,
+    generation: Option<Generation>,
 }
 
 struct Member {
@@ -67,6 +71,7 @@ pub(super) async fn run(service: Arc<Queues>, topic: Arc<TopicImage>, inputs: &m
     let mut relay = Relay {
         service,
         id: relay_id(topic.id),
+        topic: topic.id,
         group: topic.name.as_str().into(),
         source: source_of(&topic).unwrap_or_default().to_owned(),
         session: 0,
@@ -75,6 +80,7 @@ pub(super) async fn run(service: Arc<Queues>, topic: Arc<TopicImage>, inputs: &m
         next_offset: 0,
         verdicts: BTreeMap::new(),
         last_settlement: None,
+        failing_since: None,
     };
     let mut received = Vec::new();
     loop {
@@ -215,7 +221,9 @@ impl Relay {
         for record in records {
             let (offset, is_redelivered) = (self.next_offset, record.deliveries > 1);
             self.next_offset += 1;
-            self.held.insert(offset, (Holder { member, state_epoch: record.state_epoch }, record.reference()));
+            let reference = record.reference();
+            let generation = record.state_epoch.map(|state_epoch| Generation { queue: self.topic, state_epoch });
+            self.held.insert(offset, (Holder { member, partition: reference.partition, generation }, reference));
             deliveries.push(Delivery { offset, is_redelivered, releases: 0, message: record.to_queue_message() });
         }
         Ok(deliveries)
@@ -243,10 +251,9 @@ impl Relay {
 
     /// Returns when all verdicts so far are durable.
     async fn flush(&mut self) -> Result<(), QueueError> {
-        let deadline = Instant::now() + FLUSH_TIMEOUT;
         self.store_verdicts().await;
-        while !self.verdicts.is_empty() {
-            if Instant::now() >= deadline {
+        while let Some(since) = self.failing_since {
+            if since.elapsed() >= FLUSH_TIMEOUT {
                 return Err(QueueError::Unavailable);
             }
             sleep(RETRY_BACKOFF).await;
@@ -255,19 +262,18 @@ impl Relay {
         Ok(())
     }
 
-    /// Sends the verdicts to the leaders of their records, and keeps those that have failed for the next call. A failed
-    /// release is not kept, because it might then end a later lock. The record's lock ends anyway.
+    /// Sends the verdicts to the leaders of their records, and keeps those that have failed for the next call.
     async fn store_verdicts(&mut self) {
         let verdicts = std::mem::take(&mut self.verdicts);
         let attempts = verdicts.into_iter().map(|((holder, verdict), records)| {
             let (service, group, name) = (&self.service, &self.group, self.name_of(holder.member));
             async move {
-                let stored = service.settle(group, &name, &records, verdict, holder.state_epoch).await;
-                let must_retry = stored.is_err() && matches!(verdict, Verdict::Accept | Verdict::Reject);
-                must_retry.then_some(((holder, verdict), records))
+                let stored = service.settle(group, &name, &records, verdict, holder.generation).await;
+                stored.is_err().then_some(((holder, verdict), records))
             }
         });
         self.verdicts = join_all(attempts).await.into_iter().flatten().collect();
+        self.failing_since = (!self.verdicts.is_empty()).then(|| self.failing_since.unwrap_or_else(Instant::now));
         if let Some(through) = self.last_settlement.take() {
             self.send(Event::Saved { through });
         }

@@ -366,11 +366,12 @@ impl Taken {
             let first = head.base_offset();
             let last = head.last_offset();
             let end = at + head.size_bytes();
-            if last >= records.end() && !records.may_grow(&to.limits) {
-                break;
-            }
             if first > *expected {
                 records.skip(*expected, first - 1); // compaction has removed them
+            }
+            // The window may end within a batch. Its available records must be acquired, or the caller would read them again.
+            if first >= records.end() && !records.may_grow(&to.limits) {
+                break;
             }
             *expected = last + 1;
             if head.attributes().is_control() || aborted.iter().any(|aborted| aborted.has(&head)) {
