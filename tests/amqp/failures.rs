@@ -172,11 +172,17 @@ fn consumers_of_a_queue_for_kafka_clients_get_every_record_although_a_broker_is_
 
 #[test]
 fn the_new_leader_of_a_queue_for_kafka_clients_stores_the_verdicts_on_records_of_the_old_one() {
+    // Without delays, the leader acquires whole batches instead of single records.
+    ["queue.delay.enable=true", "queue.delay.enable=false"].into_iter().for_each(settle_after_a_leader_change);
+}
+
+fn settle_after_a_leader_change(setting: &str) {
     with_timeout(async {
         // The verdicts are in the middle of a batch, and behind more records than the queue has slots.
         let launch = launch().set("group.share.partition.max.record.locks", 100);
         let mut cluster = Cluster::start_as(&vec![launch; 3]).unwrap();
         create_work(&cluster.addresses(), 300);
+        tidelog(&cluster.addresses(), &format!("config set group work {setting}")).run();
         let leader = leader_of(&cluster, "orders");
         let mut worker = connect(cluster.broker(leader % 3 + 1)).await;
         worker.consume("work", 150, false).await.unwrap();
