@@ -96,21 +96,16 @@ impl InFlight {
     pub fn settle_one(&mut self, member: &str, offset: i64, verdict: Verdict, now: Now, limits: &ShareLimits) {
         self.expire(now, limits);
         match verdict {
-            Verdict::Accept | Verdict::Reject => {
+            Verdict::Accept | Verdict::Reject if !self.may_finish(member, offset) => {}
+            Verdict::Accept => {
                 self.later.end_wait(offset);
-                let mut may_finish = false;
-                self.change(offset, offset, |run| {
-                    may_finish = run.state == State::Available || run.is_acquired_by(member);
-                    if may_finish {
-                        run.deliveries = run.deliveries.max(1); // an earlier leader may not have saved the delivery
-                    }
-                    if may_finish && verdict == Verdict::Accept {
-                        run.state = State::Acknowledged;
-                    }
-                });
-                if may_finish && verdict == Verdict::Reject {
-                    self.fail(offset, offset, Failure::Rejected, limits);
-                }
+                self.change(offset, offset, |run| run.state = State::Acknowledged);
+            }
+            Verdict::Reject => {
+                self.later.end_wait(offset);
+                // An earlier leader may not have saved the delivery.
+                self.change(offset, offset, |run| run.deliveries = run.deliveries.max(1));
+                self.fail(offset, offset, Failure::Rejected, limits);
             }
             Verdict::Release => self.give_back(&self.held_by(member, offset, offset), now, limits),
             Verdict::Undelivered => self.change(offset, offset, |run| {
@@ -125,6 +120,13 @@ impl InFlight {
                 }
             }),
         }
+    }
+
+    /// Returns true if a record waits for its next delivery, or if this member holds it.
+    fn may_finish(&self, member: &str, offset: i64) -> bool {
+        let mut runs = self.runs.overlapping(offset, offset).chain(self.later.due().range(offset, offset));
+        self.later.waits_in(offset, offset)
+            || runs.any(|(_, run)| run.state == State::Available || run.is_acquired_by(member))
     }
 
     /// Returns the subranges of `first..=last` that remain after excluding the due records tracked outside the window.
