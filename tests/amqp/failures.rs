@@ -19,9 +19,11 @@ fn tidelog(bootstrap: &str, command: &str) -> Program {
     Program::new(binary()).args(command.split(' ')).args(["--bootstrap", bootstrap])
 }
 
-fn leader_of(cluster: &Cluster, topic: &str) -> usize {
+/// Returns the leader of each partition.
+fn leaders_of(cluster: &Cluster, topic: &str) -> Vec<usize> {
     let described = tidelog(&cluster.addresses(), &format!("topic describe {topic} --output json")).run();
-    serde_json::from_str::<serde_json::Value>(&described).unwrap()["partitions"][0]["leader"].as_u64().unwrap() as usize
+    let described: serde_json::Value = serde_json::from_str(&described).unwrap();
+    described["partitions"].as_array().unwrap().iter().map(|it| it["leader"].as_u64().unwrap() as usize).collect()
 }
 
 /// Creates the queue for Kafka clients `work` with the records from 1 to `last`.
@@ -83,7 +85,7 @@ fn a_consumer_keeps_its_connection_and_its_messages_when_the_leader_is_killed() 
         for number in 0..10 {
             assert!(publish_confirmed(&mut publisher, "", "jobs", number.to_string().as_bytes()).await);
         }
-        let leader = leader_of(&cluster, "jobs");
+        let leader = leaders_of(&cluster, "jobs")[0];
         let [first, second] = [leader % 3 + 1, (leader + 1) % 3 + 1];
 
         // The consumer at the leader loses its messages, and the one at another broker keeps them.
@@ -183,7 +185,7 @@ fn settle_after_a_leader_change(setting: &str) {
         let mut cluster = Cluster::start_as(&vec![launch; 3]).unwrap();
         create_work(&cluster.addresses(), 300);
         tidelog(&cluster.addresses(), &format!("config set group work {setting}")).run();
-        let leader = leader_of(&cluster, "orders");
+        let leader = leaders_of(&cluster, "orders")[0];
         let mut worker = connect(cluster.broker(leader % 3 + 1)).await;
         worker.consume("work", 150, false).await.unwrap();
         for number in 1..=150 {
@@ -202,6 +204,34 @@ fn settle_after_a_leader_change(setting: &str) {
             assert!(missing.remove(&number), "{number} has come again");
             next.ack(tag).await.unwrap();
         }
+    });
+}
+
+#[test]
+fn an_offline_partition_fails_only_the_close_of_the_client_that_has_acknowledged_its_record() {
+    with_timeout(async {
+        let mut cluster = Cluster::start_as(&vec![launch(); 3]).unwrap();
+        let bootstrap = cluster.addresses();
+        tidelog(&bootstrap, "topic create orders --partitions 3 --replication-factor 1").run();
+        tidelog(&bootstrap, "queue create work --topic orders").run();
+        let leaders = leaders_of(&cluster, "orders");
+        let healthy = leaders.iter().position(|leader| *leader != leaders[0]).unwrap();
+        let mut workers = Vec::new();
+        for partition in [0, healthy] {
+            tidelog(&bootstrap, &format!("produce orders --partition {partition}")).input("1\n").run();
+            let mut worker = connect(cluster.broker(leaders[healthy])).await;
+            worker.consume("work", 1, false).await.unwrap();
+            next_number(&mut worker).await;
+            workers.push(worker);
+        }
+        cluster.broker(leaders[0]).kill().unwrap();
+
+        let mut is_closed = Vec::new();
+        for mut worker in workers {
+            worker.ack(1).await.unwrap();
+            is_closed.push(worker.close().await.is_ok());
+        }
+        assert_eq!(is_closed, [false, true]);
     });
 }
 

@@ -28,7 +28,8 @@ pub enum Envelope {
     Direct(u64, Message),
 }
 
-/// A command from a gateway. The `id`s grow within a session.
+/// A command from a gateway. The `id`s grow within a session. `client` identifies the sender among the gateway's clients;
+/// earlier versions do not send it.
 #[derive(Debug, Serialize, Deserialize)]
 #[expect(missing_docs, reason = "the variants describe their fields")]
 pub enum Command {
@@ -39,11 +40,22 @@ pub enum Command {
     /// Adds a message. The owner answers with [`Event::Published`].
     Publish { id: u64, message: Message },
     /// Ends the hold on messages. The owner answers with [`Event::Saved`].
-    Settle { id: u64, offsets: Vec<i64>, verdict: Verdict },
+    Settle {
+        id: u64,
+        offsets: Vec<i64>,
+        verdict: Verdict,
+        #[serde(default)]
+        client: Option<u64>,
+    },
     /// Sets the totals up to which a consumer gets messages.
     Grant { consumer: ConsumerId, limit: Credit },
     /// A request, which the owner answers with [`Event::Reply`].
-    Request { id: u64, request: Request },
+    Request {
+        id: u64,
+        request: Request,
+        #[serde(default)]
+        client: Option<u64>,
+    },
 }
 
 /// An event from the owner of a queue.
@@ -88,7 +100,7 @@ pub enum Request {
     Seek(i64),
     /// Deletes the queue, optionally only if it has no consumers or no ready messages.
     Delete { if_unused: bool, if_empty: bool },
-    /// Returns when all earlier settlements are durable.
+    /// Returns when all earlier settlements of the same client are durable.
     Flush,
 }
 

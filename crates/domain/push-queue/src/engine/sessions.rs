@@ -27,12 +27,12 @@ impl Queue {
             (Command::Absent, _) => drop(self.awaited.remove(&gateway)),
             (_, None) => {} // the gateway has got `Detached`, or will
             (Command::Publish { id, message }, _) => self.incoming.push_back((origin(id), message)),
-            (Command::Settle { id, offsets, verdict }, Some(current)) => {
+            (Command::Settle { id, offsets, verdict, .. }, Some(current)) => {
                 current.unsaved = Some(id);
                 offsets.into_iter().for_each(|offset| self.settle(gateway, offset, verdict));
             }
             (Command::Grant { consumer, limit }, _) => self.consumers.grant((gateway, consumer), limit),
-            (Command::Request { id, request }, _) => {
+            (Command::Request { id, request, .. }, _) => {
                 if let Request::Unsubscribe(consumer) = request {
                     self.consumers.remove((gateway, consumer)); // before the next delivery
                 }

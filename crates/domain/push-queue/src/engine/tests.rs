@@ -45,13 +45,13 @@ impl Stored {
     fn consume(&mut self, gateway: BrokerId, messages: u64) -> Vec<Delivery> {
         let consumer =
             Consumer { limit: Credit { messages, bytes: u64::MAX }, ..Consumer::new(ConsumerId(1), 0, false) };
-        self.command(gateway, Command::Request { id: 0, request: Request::Subscribe(consumer) })
+        self.command(gateway, Command::Request { id: 0, client: None, request: Request::Subscribe(consumer) })
     }
 
     /// Settles messages, and waits until that is stored.
     fn settle(&mut self, gateway: BrokerId, offsets: &[i64], verdict: Verdict) -> Vec<Delivery> {
-        self.queue.handle(gateway, 0, Command::Settle { id: 0, offsets: offsets.to_vec(), verdict }, 0);
-        self.command(gateway, Command::Request { id: 0, request: Request::Flush })
+        self.queue.handle(gateway, 0, Command::Settle { id: 0, client: None, offsets: offsets.to_vec(), verdict }, 0);
+        self.command(gateway, Command::Request { id: 0, client: None, request: Request::Flush })
     }
 
     /// Applies a command, does the queue's I/O, and returns the deliveries.
@@ -136,5 +136,8 @@ fn a_replay_restarts_the_ttl() {
     stored.log.push(Message::new(-5000, b"", b"old", std::iter::empty()));
     stored.queue.set_log_end(1);
     assert_eq!(stored.consume(GATEWAYS[0], 1), []);
-    assert_eq!(offsets(&stored.command(GATEWAYS[0], Command::Request { id: 0, request: Request::Seek(0) })), [0]);
+    assert_eq!(
+        offsets(&stored.command(GATEWAYS[0], Command::Request { id: 0, client: None, request: Request::Seek(0) })),
+        [0]
+    );
 }

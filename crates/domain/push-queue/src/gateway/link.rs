@@ -32,8 +32,8 @@ pub(super) struct Link {
     /// The publishes and requests without a response, by id.
     operations: BTreeMap<u64, Operation>,
     publish_bytes: usize,
-    /// The accepted and rejected offsets that the owner has not stored yet, with the ids of their commands.
-    unsaved: VecDeque<(u64, Vec<i64>, Verdict)>,
+    /// The accepted and rejected offsets that the owner has not stored yet.
+    unsaved: VecDeque<Settlement>,
     last_id: u64,
     is_blocked: bool,
     is_watched: bool,
@@ -46,6 +46,21 @@ struct Session {
     number: u64,
     /// True once the owner has answered [`Command::Attach`].
     is_confirmed: bool,
+}
+
+#[derive(Clone)]
+struct Settlement {
+    id: u64,
+    offsets: Vec<i64>,
+    verdict: Verdict,
+    client: Option<u64>,
+}
+
+impl Settlement {
+    fn into_command(self) -> Command {
+        let Settlement { id, offsets, verdict, client } = self;
+        Command::Settle { id, offsets, verdict, client }
+    }
 }
 
 struct Operation {
@@ -64,7 +79,9 @@ impl Operation {
     fn command(&self, id: u64) -> Command {
         match &self.kind {
             OperationKind::Publish(message, _) => Command::Publish { id, message: message.clone() },
-            OperationKind::Request(request, _) => Command::Request { id, request: request.clone() },
+            OperationKind::Request(request, _) => {
+                Command::Request { id, request: request.clone(), client: self.inbox.client }
+            }
         }
     }
 }
@@ -130,7 +147,7 @@ impl Link {
             self.held.get(offset).is_some_and(|holder| holder.same_channel(inbox)) && self.held.remove(offset).is_some()
         });
         if !offsets.is_empty() {
-            self.send_verdict(gateway, offsets, verdict);
+            self.send_verdict(gateway, offsets, verdict, inbox.client);
         }
     }
 
@@ -143,13 +160,14 @@ impl Link {
         self.settle(gateway, held.map(|(offset, _)| *offset).collect(), Verdict::Release, inbox);
     }
 
-    fn send_verdict(&mut self, gateway: &Gateway, offsets: Vec<i64>, verdict: Verdict) {
+    fn send_verdict(&mut self, gateway: &Gateway, offsets: Vec<i64>, verdict: Verdict, client: Option<u64>) {
         self.last_id += 1;
+        let settlement = Settlement { id: self.last_id, offsets, verdict, client };
         // A new session releases all offsets that it does not list, so other verdicts need not be kept.
         if !matches!(verdict, Verdict::Release | Verdict::Undelivered) {
-            self.unsaved.push_back((self.last_id, offsets.clone(), verdict));
+            self.unsaved.push_back(settlement.clone());
         }
-        self.send(gateway, Command::Settle { id: self.last_id, offsets, verdict });
+        self.send(gateway, settlement.into_command());
     }
 
     fn send(&mut self, gateway: &Gateway, command: Command) {
@@ -172,11 +190,10 @@ impl Link {
         self.session = Some(Session { owner, number: gateway.unique_number(), is_confirmed: false });
         self.is_blocked = false;
         let consumers = self.consumers.values().map(|(consumer, _)| consumer.clone()).collect();
-        let unsaved = self.unsaved.iter().flat_map(|(_, offsets, _)| offsets);
+        let unsaved = self.unsaved.iter().flat_map(|settlement| &settlement.offsets);
         let mut commands =
             vec![Command::Attach { consumers, held: self.held.keys().chain(unsaved).copied().collect() }];
-        let settle = |(id, offsets, verdict)| Command::Settle { id, offsets, verdict };
-        commands.extend(self.unsaved.iter().cloned().map(settle));
+        commands.extend(self.unsaved.iter().cloned().map(Settlement::into_command));
         commands.extend(self.operations.iter().map(|(id, operation)| operation.command(*id)));
         commands.into_iter().for_each(|command| self.send(gateway, command));
     }
@@ -199,14 +216,14 @@ impl Link {
                     inbox.send(Notice::Lost).ok();
                 }
                 let lost: BTreeSet<i64> = lost.into_iter().collect();
-                self.unsaved.iter_mut().for_each(|(_, offsets, _)| offsets.retain(|offset| !lost.contains(offset)));
+                self.unsaved.iter_mut().for_each(|it| it.offsets.retain(|offset| !lost.contains(offset)));
             }
             Event::Detached => self.lose_owner(owner),
             Event::Deleted => self.is_deleted = true,
             Event::Deliver { consumer, delivery } => self.deliver(gateway, consumer, delivery),
             Event::Published { id, result } => self.complete(gateway, id, result.map(|()| Reply::default())),
             Event::Reply { id, result } => self.complete(gateway, id, result),
-            Event::Saved { through } => while self.unsaved.pop_front_if(|(id, _, _)| *id <= through).is_some() {},
+            Event::Saved { through } => while self.unsaved.pop_front_if(|it| it.id <= through).is_some() {},
             Event::Blocked(is_blocked) => {
                 self.is_blocked = is_blocked;
                 let publishes = self.operations.values().filter(|it| matches!(it.kind, OperationKind::Publish(..)));
@@ -224,7 +241,7 @@ impl Link {
                 return drop(self.held.insert(offset, inbox.clone()));
             }
         }
-        self.send_verdict(gateway, vec![offset], Verdict::Undelivered);
+        self.send_verdict(gateway, vec![offset], Verdict::Undelivered, None);
     }
 
     fn complete(&mut self, gateway: &Gateway, id: u64, result: Result<Reply, QueueError>) {
@@ -232,7 +249,7 @@ impl Link {
         let holder = self.operations.remove(&id).and_then(|operation| self.answer(operation, result));
         match (taken, holder) {
             (Some(offset), Some(inbox)) => drop(self.held.insert(offset, inbox)),
-            (Some(offset), None) => self.send_verdict(gateway, vec![offset], Verdict::Undelivered),
+            (Some(offset), None) => self.send_verdict(gateway, vec![offset], Verdict::Undelivered, None),
             (None, _) => {}
         }
     }

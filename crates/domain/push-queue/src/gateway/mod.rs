@@ -6,6 +6,7 @@
 mod link;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Deref;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -33,7 +34,27 @@ pub trait Transport: Send + Sync {
 }
 
 /// The channel on which a connection gets its notices.
-pub type Inbox = mpsc::UnboundedSender<Notice>;
+#[derive(Clone)]
+pub struct Inbox {
+    client: Option<u64>,
+    sender: mpsc::UnboundedSender<Notice>,
+}
+
+impl Inbox {
+    /// Returns both ends of a new channel. `client` identifies a connection, and is `None` for the broker's own work.
+    pub fn open(client: Option<u64>) -> (Self, mpsc::UnboundedReceiver<Notice>) {
+        let (sender, notices) = mpsc::unbounded_channel();
+        (Inbox { client, sender }, notices)
+    }
+}
+
+impl Deref for Inbox {
+    type Target = mpsc::UnboundedSender<Notice>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.sender
+    }
+}
 
 /// An event for a connection.
 #[derive(Debug)]

@@ -100,7 +100,7 @@ impl QueueClient {
         client_id: Option<String>,
         connection: Option<Connection>,
     ) -> (Self, Notices) {
-        let (inbox, notices) = mpsc::unbounded_channel();
+        let (inbox, notices) = Inbox::open(Some(peer.connection));
         let client = QueueClient {
             service,
             peer,

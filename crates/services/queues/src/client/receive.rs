@@ -104,7 +104,7 @@ impl QueueClient {
         self.service.push.gateway.settle(held.queue, vec![held.offset()], Verdict::Undelivered, &self.inbox);
     }
 
-    /// Returns when all earlier verdicts for a queue are durable, and may be confirmed to the client.
+    /// Returns when the client's earlier verdicts for a queue are durable, and may be confirmed to the client.
     pub fn flush(&self, queue: QueueId) -> Pending {
         let flushed = self.request(queue, Request::Flush);
         if !self.has_finished_messages.load(Ordering::Relaxed) {

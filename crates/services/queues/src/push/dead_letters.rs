@@ -7,8 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use amqp_routing::{QueueDefinition, route_dead_letter};
-use push_queue::{DeadLetter, Message, Notice, QueueError, QueueId};
-use tokio::sync::mpsc;
+use push_queue::{DeadLetter, Inbox, Message, Notice, QueueError, QueueId};
 use tokio::time::sleep;
 
 use crate::service::Queues;
@@ -103,7 +102,7 @@ async fn pause() {
 
 /// Publishes copies, and keeps those that have failed. Returns the error of one of them.
 async fn publish(service: &Queues, letters: &mut [Unstored]) -> Option<QueueError> {
-    let (inbox, mut notices) = mpsc::unbounded_channel();
+    let (inbox, mut notices) = Inbox::open(None);
     let mut errors = Vec::new();
     for (queue, message) in letters.iter().flat_map(|(_, copies)| copies) {
         service.push.gateway.publish(*queue, message.clone(), &inbox, errors.len() as u64);

@@ -25,7 +25,7 @@ use crate::shares::workers::Worker;
 /// The maximum number of records to take, and of inputs to process, at a time.
 const MAX_BATCH: usize = 500;
 
-/// A flush fails once verdicts have been waiting for this long.
+/// A flush fails once a verdict of its client has been waiting for this long.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// No records are delivered while this many verdicts can't be stored.
@@ -44,10 +44,8 @@ struct Relay {
     held: BTreeMap<i64, (Holder, Reference)>,
     next_offset: i64,
     /// The verdicts that are not stored yet, and the id of their last command.
-    verdicts: BTreeMap<(Holder, Verdict), Vec<Reference>>,
+    verdicts: BTreeMap<Settlement, Unstored>,
     last_settlement: Option<u64>,
-    /// The time since which some verdicts can't be stored.
-    failing_since: Option<Instant>,
 }
 
 /// The member that has got a record. Each partition has its own, so that one without a leader holds no other's verdicts back.
@@ -56,6 +54,19 @@ struct Holder {
     member: ConsumerId,
     partition: PartitionId,
     generation: Option<Generation>,
+}
+
+/// A verdict, and the client that has given it.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Settlement {
+    client: Option<u64>,
+    holder: Holder,
+    verdict: Verdict,
+}
+
+struct Unstored {
+    records: Vec<Reference>,
+    since: Instant,
 }
 
 struct Member {
@@ -80,7 +91,6 @@ pub(super) async fn run(service: Arc<Queues>, topic: Arc<TopicImage>, inputs: &m
         next_offset: 0,
         verdicts: BTreeMap::new(),
         last_settlement: None,
-        failing_since: None,
     };
     let mut received = Vec::new();
     loop {
@@ -90,7 +100,7 @@ pub(super) async fn run(service: Arc<Queues>, topic: Arc<TopicImage>, inputs: &m
                 Input::Check if relayed(&relay.service.image(), relay.id).is_none() => {
                     return relay.send(Event::Deleted);
                 }
-                Input::Stop => return drop(relay.flush().await),
+                Input::Stop => return drop(relay.flush(|_| true).await),
                 Input::Check | Input::Lose(_) => {}
             }
         }
@@ -118,16 +128,16 @@ impl Relay {
         match command {
             Command::Attach { consumers, held } => self.attach(session, consumers, held.into_iter().collect()),
             _ if session != self.session => {}
-            Command::Settle { id, offsets, verdict } => {
-                offsets.into_iter().for_each(|offset| self.settle(offset, verdict));
+            Command::Settle { id, offsets, verdict, client } => {
+                offsets.into_iter().for_each(|offset| self.settle(offset, verdict, client));
                 self.last_settlement = Some(id);
             }
             Command::Grant { consumer, limit } => {
                 self.members.entry(consumer).and_modify(|member| member.consumer.limit = limit);
             }
-            Command::Request { id, request } => {
+            Command::Request { id, request, client } => {
                 self.store_verdicts().await;
-                let result = self.answer(request).await;
+                let result = self.answer(request, client).await;
                 self.send(Event::Reply { id, result });
             }
             Command::Publish { id, .. } => self.send(Event::Published { id, result: Err(only_consumed()) }),
@@ -138,7 +148,7 @@ impl Relay {
     /// Begins a session. A gateway attaches again after a request has timed out.
     fn attach(&mut self, session: u64, consumers: Vec<Consumer>, held: BTreeSet<i64>) {
         let released: Vec<i64> = self.held.keys().copied().filter(|offset| !held.contains(offset)).collect();
-        released.into_iter().for_each(|offset| self.settle(offset, Verdict::Release));
+        released.into_iter().for_each(|offset| self.settle(offset, Verdict::Release, None));
         let mut before = std::mem::take(&mut self.members);
         for consumer in consumers {
             let locks = before.remove(&consumer.id).map(|member| member.locks).unwrap_or_default();
@@ -148,7 +158,7 @@ impl Relay {
         self.send(Event::Attached { lost: Vec::new() });
     }
 
-    async fn answer(&mut self, request: Request) -> Result<Reply, QueueError> {
+    async fn answer(&mut self, request: Request, client: Option<u64>) -> Result<Reply, QueueError> {
         let mut reply = Reply { consumers: self.members.len() as u64, ..Reply::default() };
         match request {
             Request::Subscribe(consumer) => {
@@ -163,7 +173,7 @@ impl Relay {
             }
             Request::Count { is_use: true } => reply.ready = self.count().await?,
             Request::Count { is_use: false } => {}
-            Request::Flush => self.flush().await?,
+            Request::Flush => self.flush(|it| it.client == client).await?,
             Request::Purge | Request::Seek(_) | Request::Delete { .. } => return Err(only_consumed()),
         }
         Ok(reply)
@@ -211,7 +221,7 @@ impl Relay {
         worker: &Worker,
     ) -> Result<Vec<Delivery>, QueueError> {
         let name = self.name_of(member).into();
-        let may_take = self.verdicts.values().map(Vec::len).sum::<usize>() < MAX_UNSTORED_VERDICTS;
+        let may_take = self.verdicts.values().map(|it| it.records.len()).sum::<usize>() < MAX_UNSTORED_VERDICTS;
         let take = self.service.take_records(&self.group, &name, &self.source, 0, max_count, worker);
         let Some(records) = (if may_take { take.await.ok() } else { None }) else {
             sleep(RETRY_BACKOFF).await;
@@ -241,18 +251,19 @@ impl Relay {
         if described.len() == partitions.len() { Ok(ready) } else { Err(QueueError::Unavailable) }
     }
 
-    fn settle(&mut self, offset: i64, verdict: Verdict) {
+    fn settle(&mut self, offset: i64, verdict: Verdict, client: Option<u64>) {
         let Some((holder, record)) = self.held.remove(&offset) else { return };
         if let Some(member) = self.members.get_mut(&holder.member) {
             member.locks.remove(&offset);
         }
-        self.verdicts.entry((holder, verdict)).or_default().push(record);
+        let new = || Unstored { records: Vec::new(), since: Instant::now() };
+        self.verdicts.entry(Settlement { client, holder, verdict }).or_insert_with(new).records.push(record);
     }
 
-    /// Returns when all verdicts so far are durable.
-    async fn flush(&mut self) -> Result<(), QueueError> {
+    /// Returns when the selected verdicts are durable.
+    async fn flush(&mut self, selects: impl Fn(&Settlement) -> bool) -> Result<(), QueueError> {
         self.store_verdicts().await;
-        while let Some(since) = self.failing_since {
+        while let Some(since) = self.verdicts.iter().filter(|(it, _)| selects(it)).map(|(_, it)| it.since).min() {
             if since.elapsed() >= FLUSH_TIMEOUT {
                 return Err(QueueError::Unavailable);
             }
@@ -265,15 +276,14 @@ impl Relay {
     /// Sends the verdicts to the leaders of their records, and keeps those that have failed for the next call.
     async fn store_verdicts(&mut self) {
         let verdicts = std::mem::take(&mut self.verdicts);
-        let attempts = verdicts.into_iter().map(|((holder, verdict), records)| {
+        let attempts = verdicts.into_iter().map(|(settlement @ Settlement { holder, verdict, .. }, unstored)| {
             let (service, group, name) = (&self.service, &self.group, self.name_of(holder.member));
             async move {
-                let stored = service.settle(group, &name, &records, verdict, holder.generation).await;
-                stored.is_err().then_some(((holder, verdict), records))
+                let stored = service.settle(group, &name, &unstored.records, verdict, holder.generation).await;
+                stored.is_err().then_some((settlement, unstored))
             }
         });
         self.verdicts = join_all(attempts).await.into_iter().flatten().collect();
-        self.failing_since = (!self.verdicts.is_empty()).then(|| self.failing_since.unwrap_or_else(Instant::now));
         if let Some(through) = self.last_settlement.take() {
             self.send(Event::Saved { through });
         }

@@ -7,8 +7,7 @@ use amqp_routing::QueueDefinition;
 use config::AMQP_GROUP_PREFIX;
 use controller::ClusterImage;
 use model::{ErrorCode, PartitionId};
-use push_queue::{QueueError, QueueId, Request, Stats};
-use tokio::sync::mpsc;
+use push_queue::{Inbox, QueueError, QueueId, Request, Stats};
 
 use crate::push::meter::Meter;
 use crate::service::Queues;
@@ -44,7 +43,7 @@ impl Queues {
 
     /// Makes a queue continue at an offset, and returns when that is durable.
     pub(crate) async fn seek_queue(&self, queue: QueueId, offset: i64) -> Result<(), ErrorCode> {
-        let (inbox, _notices) = mpsc::unbounded_channel();
+        let (inbox, _notices) = Inbox::open(None);
         let replies = [Request::Seek(offset), Request::Flush].map(|it| self.push.gateway.request(queue, it, &inbox));
         for reply in replies {
             reply.await.map_err(|error| match error {
