@@ -11,7 +11,7 @@ pub const MAX_GOSSIP_BYTES: usize = 64 << 10;
 ///
 /// The task of a connection calls all three methods, so they must not block.
 pub trait Service: Send + Sync + 'static {
-    /// Answers a call. The calls of one lane begin in their order, and then run concurrently.
+    /// Answers a call. The calls of one lane and kind begin in their order, and then run concurrently.
     ///
     /// The connection's task polls the future. It drops the future early if the caller gives up or the connection
     /// breaks. Work that must be finished needs its own task.

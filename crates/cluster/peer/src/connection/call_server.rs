@@ -13,7 +13,8 @@ use futures::stream::FuturesUnordered;
 use crate::frame::{FrameType, Violation, charge};
 use crate::{BoxFuture, Identity, MAX_MESSAGE_BYTES, MAX_URGENT_BYTES, Message, Service, Urgency};
 
-/// The maximum number of bulk calls from one broker that run concurrently.
+/// The maximum number of bulk calls of one kind from one broker that run concurrently. With one limit for all kinds, calls
+/// that wait for a commit could block the Raft messages that the commit needs.
 const MAX_BULK_AT_ONCE: usize = 256;
 
 /// Bytes of bulk replies that may wait to be sent. Above this limit bulk calls pause.
@@ -32,11 +33,18 @@ pub(crate) struct CallServer {
     calls: BTreeMap<u64, PendingCall>,
     /// The running calls, by lane. Some may be aborted already.
     running: [FuturesUnordered<Abortable<BoxFuture<Served>>>; 2],
-    bulk_running: usize,
-    /// The bulk calls that wait for their turn: number, kind and body.
-    held: VecDeque<(u64, u8, Bytes)>,
+    /// The bulk calls, by kind.
+    bulk: BTreeMap<u8, BulkCalls>,
     replies: [VecDeque<Reply>; 2],
     reply_bytes: usize,
+}
+
+/// The bulk calls of one kind.
+#[derive(Default)]
+struct BulkCalls {
+    running: usize,
+    /// The calls that wait for their turn: number and body.
+    held: VecDeque<(u64, Bytes)>,
 }
 
 /// The number of a call, and the service's result.
@@ -45,6 +53,7 @@ type Served = (u64, Result<Message, String>);
 /// A call of the other broker that has no reply yet.
 struct PendingCall {
     lane: Urgency,
+    kind: u8,
     charge: usize,
     /// The means to abort the call. `None` while the call waits for its turn.
     abort: Option<AbortHandle>,
@@ -65,8 +74,7 @@ impl CallServer {
             taken_bytes: [0; 2],
             calls: BTreeMap::new(),
             running: Default::default(),
-            bulk_running: 0,
-            held: VecDeque::new(),
+            bulk: BTreeMap::new(),
             replies: Default::default(),
             reply_bytes: 0,
         }
@@ -90,26 +98,20 @@ impl CallServer {
         if *taken_bytes > self.windows[lane as usize] && !is_only {
             return Err(Violation::Window);
         }
-        if self.calls.insert(call, PendingCall { lane, charge, abort: None }).is_some() {
+        if self.calls.insert(call, PendingCall { lane, kind, charge, abort: None }).is_some() {
             return Err(Violation::OutOfPlace);
         }
         match lane {
             Urgency::Urgent => self.begin(from, call, kind, body),
-            Urgency::Bulk => self.held.push_back((call, kind, body)),
+            Urgency::Bulk => self.bulk.entry(kind).or_default().held.push_back((call, body)),
         }
         Ok(())
     }
 
     /// Aborts a call that the caller has cancelled.
     pub(crate) fn cancel(&mut self, call: u64) {
-        let Some(PendingCall { lane, charge, abort }) = self.calls.remove(&call) else { return }; // answered meanwhile
-        self.taken_bytes[lane as usize] -= charge;
-        match abort {
-            Some(abort) => {
-                abort.abort();
-                self.bulk_running -= usize::from(lane == Urgency::Bulk);
-            }
-            None => self.held.retain(|(held, _, _)| *held != call),
+        if let Some(PendingCall { abort: Some(abort), .. }) = self.remove(call) {
+            abort.abort();
         }
     }
 
@@ -155,12 +157,31 @@ impl CallServer {
         self.calls.is_empty() && self.replies.iter().all(VecDeque::is_empty)
     }
 
-    fn begin_held(&mut self, from: &Identity) {
-        while self.bulk_running < MAX_BULK_AT_ONCE {
-            let Some((call, kind, body)) = self.held.pop_front() else { return };
-            self.bulk_running += 1;
-            self.begin(from, call, kind, body);
+    /// Frees the room that a call takes. Returns `None` if it was answered or cancelled already.
+    fn remove(&mut self, call: u64) -> Option<PendingCall> {
+        let pending = self.calls.remove(&call)?;
+        self.taken_bytes[pending.lane as usize] -= pending.charge;
+        if pending.lane == Urgency::Bulk {
+            let of_kind = self.bulk.entry(pending.kind).or_default();
+            match pending.abort {
+                Some(_) => of_kind.running -= 1,
+                None => of_kind.held.retain(|(held, _)| *held != call),
+            }
         }
+        Some(pending)
+    }
+
+    fn begin_held(&mut self, from: &Identity) {
+        let mut bulk = std::mem::take(&mut self.bulk);
+        for (kind, of_kind) in &mut bulk {
+            while of_kind.running < MAX_BULK_AT_ONCE
+                && let Some((call, body)) = of_kind.held.pop_front()
+            {
+                of_kind.running += 1;
+                self.begin(from, call, *kind, body);
+            }
+        }
+        self.bulk = bulk;
     }
 
     /// Starts a call. [`poll`](Self::poll) runs it.
@@ -174,9 +195,7 @@ impl CallServer {
     }
 
     fn reply(&mut self, call: u64, result: Result<Message, String>) {
-        let Some(PendingCall { lane, charge, .. }) = self.calls.remove(&call) else { return }; // cancelled meanwhile
-        self.taken_bytes[lane as usize] -= charge;
-        self.bulk_running -= usize::from(lane == Urgency::Bulk);
+        let Some(PendingCall { lane, .. }) = self.remove(call) else { return };
         let bytes = result.as_ref().map_or(0, Message::bytes);
         let failure = |words: &str| {
             let words = &words[..words.floor_char_boundary(MAX_WORDS_BYTES)];

@@ -52,20 +52,26 @@ fn replies_that_nobody_takes_are_bounded_and_the_rest_follows_without_a_wake() {
 }
 
 #[test]
-fn bulk_calls_that_take_long_do_not_keep_urgent_ones_waiting() {
+fn bulk_calls_that_take_long_block_neither_urgent_calls_nor_other_kinds() {
     let (mut server, from) = server(1 << 20);
     let mut cx = Context::from_waker(Waker::noop());
     for call in 0..MAX_BULK_AT_ONCE as u64 + 50 {
         server.take(&from, (call, 2), Urgency::Bulk, Bytes::new()).unwrap();
     }
     server.poll(&from, &mut cx);
-    assert_eq!((server.running[1].len(), server.held.len()), (MAX_BULK_AT_ONCE, 50));
+    assert_eq!((server.running[1].len(), server.bulk[&2].held.len()), (MAX_BULK_AT_ONCE, 50));
     server.take(&from, (1000, 1), Urgency::Urgent, Bytes::new()).unwrap();
+    assert!(server.poll(&from, &mut cx));
+    server.take(&from, (1001, 1), Urgency::Bulk, Bytes::new()).unwrap();
     assert!(server.poll(&from, &mut cx));
     server.cancel(0);
     server.cancel(MAX_BULK_AT_ONCE as u64 + 49);
     server.poll(&from, &mut cx);
-    assert_eq!((server.running[1].len(), server.held.len()), (MAX_BULK_AT_ONCE, 48), "each takes another's place");
+    assert_eq!(
+        (server.running[1].len(), server.bulk[&2].held.len()),
+        (MAX_BULK_AT_ONCE, 48),
+        "each takes another's place"
+    );
 }
 
 #[test]
