@@ -46,7 +46,7 @@ impl Peer {
 }
 
 /// What a client may do, according to one cluster image. A check allocates nothing. On a listener with logins, a client may
-/// do nothing until it has logged in, even without ACLs.
+/// do nothing until it has authenticated, even without ACLs.
 #[derive(Clone, Copy)]
 pub struct Permissions<'a> {
     access: &'a AccessControl,
@@ -91,6 +91,13 @@ impl Permissions<'_> {
             self.log_denial(operation, resource, name);
         }
         is_allowed
+    }
+
+    /// Like [`may_create_topic`](Self::may_create_topic), but logs a denial.
+    pub fn require_create_topic(&self, name: &str) -> Result<(), ErrorCode> {
+        let is_allowed = self.may(Operation::Create, ResourceType::Cluster, CLUSTER)
+            || self.authorize(Operation::Create, ResourceType::Topic, name);
+        if is_allowed { Ok(()) } else { Err(ErrorCode::TopicAuthorizationFailed) }
     }
 
     /// Writes a denial to the audit log.

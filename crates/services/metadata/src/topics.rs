@@ -49,7 +49,8 @@ impl MetadataService {
             names.iter().filter(|name| image.topic(name).is_none()).filter_map(|name| TopicName::parse(name).ok());
         let mut names: Vec<TopicName> = missing.collect();
         names.retain(|name| {
-            self.check_may_create(quota, name).is_ok() && quota.allow(self.layout_defaults().partitions)
+            quota.client.permissions(&image).require_create_topic(name.as_str()).is_ok()
+                && quota.allow(self.layout_defaults().partitions)
         });
         if !names.is_empty() {
             self.create_automatically(names).await;
@@ -92,17 +93,10 @@ impl MetadataService {
         self.change_everywhere(delete).await // coordinators must not use offsets of deleted topics
     }
 
-    fn check_may_create(&self, quota: &Mutations<'_>, name: &TopicName) -> Result<(), ErrorCode> {
-        if quota.client.permissions(&self.image()).may_create_topic(name.as_str()) {
-            return Ok(());
-        }
-        quota.client.require(Operation::Create, ResourceType::Topic, name.as_str()) // logs the denial
-    }
-
     /// If the topic exists already, that error comes before all others, as in Kafka. Clients that create a topic only if
     /// it is missing rely on it.
     fn check_new(&self, quota: &mut Mutations<'_>, spec: TopicSpec) -> Result<TopicSpec, Rejection> {
-        self.check_may_create(quota, &spec.name)?;
+        quota.client.permissions(&self.image()).require_create_topic(spec.name.as_str())?;
         let name = check_name(&self.image(), &spec.name);
         let named = spec.configs.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
         if let Err(err) = Owner::Topic.check_change(&spec.configs, &named, &self.config()) {

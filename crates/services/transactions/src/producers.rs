@@ -1,5 +1,5 @@
 //! The calls of producers. Each checks the client's ACLs. One that returns a [`Confirmed`] is rejected on a fenced broker, and
-//! waits for the backup. Adding to a transaction needs neither, because its end does both.
+//! waits for the backup if it changes something. Adding to a transaction needs neither, because its end does both.
 
 use std::sync::Arc;
 

@@ -62,6 +62,27 @@ async fn a_queue_gives_each_worker_a_record_until_it_is_acknowledged() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_commit_counts_after_a_restart_although_the_delivery_was_never_saved() {
+    let disk = SimDisk::new(0);
+    let running = Rc::new(start(&disk, &[]).await);
+    let before = target("queues::unsaved", &running);
+    let topic = before.topic("a").await;
+    let queue = before.topic_with("queue", 1, &[("queue.topic", &topic.name)]).await;
+    let mut connection = before.coordinator(&before.name("workers")).await;
+    configure(&mut connection, &queue.name, &[("share.auto.offset.reset", "earliest")]).await;
+    append(&mut connection, &topic, 0, &[&["a", "b"]]).await;
+    assert_eq!(read(&mut connection, &queue, 0, 0).await[0].value, "a");
+    drop((connection, before));
+    Rc::into_inner(running).unwrap().stop().await;
+
+    let running = Rc::new(start(&disk, &[]).await);
+    let after = target("queues::unsaved", &running);
+    let mut connection = after.coordinator(&after.name("workers")).await;
+    acknowledge(&after, &mut connection, &queue, 0, 1).await;
+    assert_eq!(read(&mut connection, &queue, 0, 1).await[0].value, "b");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_full_disk_takes_no_attempt_from_a_record() {
     let disk = SimDisk::new(0);
     let running = Rc::new(start(&disk, &[]).await);

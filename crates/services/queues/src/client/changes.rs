@@ -56,13 +56,15 @@ impl QueueClient {
         self.scope_of(&change).confirmed(&self.service.backups, apply).await?
     }
 
-    /// Applies a change of the routing if that is needed. Otherwise it is applied already, but other brokers may not know it.
+    /// Applies a change of the routing if that is needed, and otherwise confirms it.
     pub(super) async fn apply_if(&self, is_needed: bool, change: Change) -> Result<(), ClientError> {
-        if is_needed {
-            return self.apply(change, None).await;
-        }
+        if is_needed { self.apply(change, None).await } else { self.confirm_applied(&change).await }
+    }
+
+    /// Confirms a change that is applied already. Other brokers may not know it yet.
+    async fn confirm_applied(&self, change: &Change) -> Result<(), ClientError> {
         self.service.spread_to_present().await;
-        self.confirm_existing(self.scope_of(&change)).await
+        self.confirm_existing(self.scope_of(change)).await
     }
 
     /// Confirms definitions that need no change. Another client may have made them a moment ago, and still wait for the
@@ -104,7 +106,7 @@ impl QueueClient {
         for _ in 0..MAX_ATTEMPTS {
             let image = self.service.image();
             if image.topology().queue(&queue.name).is_some() {
-                return self.apply_if(false, declare(queue)).await;
+                return self.confirm_applied(&declare(queue)).await;
             }
             let mut name = queue.name.topic_name();
             let is_taken =

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{join_all, select_all};
-use model::{BrokerId, ErrorCode, PartitionId, TopicId, Verdict};
+use model::{BrokerId, ErrorCode, PartitionId, Verdict};
 use node::{ByLeader, Outcome, PeerRequest, kinds, source_of};
 use peer::BoxFuture;
 use serde::{Deserialize, Serialize};
@@ -16,6 +16,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::lanes::reference::{ClientTag, Reference};
 use crate::lanes::take::Message;
 use crate::service::Queues;
+use crate::shares::open::Generation;
 use crate::shares::sessions::Member;
 use crate::shares::workers::Worker;
 
@@ -62,13 +63,6 @@ pub(crate) enum Order {
     Clear {
         lane: PartitionId,
     },
-}
-
-/// The life of a queue in one partition, until the queue is moved or deleted. A verdict from an earlier one is ignored.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Generation {
-    pub(crate) queue: TopicId,
-    pub(crate) state_epoch: i32,
 }
 
 impl PeerRequest for Order {
@@ -136,7 +130,7 @@ impl Queues {
     }
 
     /// Applies a verdict, such as accept or release, to records that a lane has acquired. Sends it to the leaders of
-    /// the records' partitions. With the generation in which they were acquired, it also counts at a new leader.
+    /// the records' partitions. Lanes need no `generation`, because moving a queue clears them.
     pub(crate) async fn settle(
         self: &Arc<Self>,
         queue: &str,
@@ -190,12 +184,8 @@ impl Queues {
                 self.take_local(Member { group: queue.into(), id: member.into() }, partitions, most, worker).await
             }
             Order::Settle { queue, member, records, verdict, generation } => {
-                if generation.zip(self.image().topic(&queue)).is_some_and(|(it, current)| it.queue != current.id) {
-                    return Ok(Vec::new());
-                }
                 let member = Member { group: queue.into(), id: member.into() };
-                let state_epoch = generation.map(|it| it.state_epoch);
-                self.settle_local(&member, records, verdict, state_epoch).await.map(|()| Vec::new())
+                self.settle_local(&member, records, verdict, generation).await.map(|()| Vec::new())
             }
             Order::Wait { queue, partitions, at_most_ms } => {
                 let deadline = Instant::now() + Duration::from_millis(at_most_ms);

@@ -1,7 +1,7 @@
 //! Lets this broker's AMQP clients consume a queue for Kafka clients (the module `lanes`).
 //!
-//! Each consumer is a member of the queue's share group, as a lane is, and so is each `basic.get`. A member locks only as
-//! many records as it has credit for, and gets them immediately. Nothing else is stored, and the group's rules apply.
+//! Each consumer is a member of the queue's share group, as a lane is, and so is each client of `basic.get`. A member locks
+//! only as many records as it has credit for, and gets them immediately. Nothing else is stored, and the group's rules apply.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,9 +17,10 @@ use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{Instant, sleep};
 
 use crate::lanes::reference::Reference;
-use crate::lanes::source::{Generation, MAX_WAIT};
+use crate::lanes::source::MAX_WAIT;
 use crate::push::{Input, RETRY_BACKOFF, relay_id, relayed};
 use crate::service::Queues;
+use crate::shares::open::Generation;
 use crate::shares::workers::Worker;
 
 /// The maximum number of records to take, and of inputs to process, at a time.
@@ -44,29 +45,30 @@ struct Relay {
     held: BTreeMap<i64, (Holder, Reference)>,
     next_offset: i64,
     /// The verdicts that are not stored yet, and the id of their last command.
-    verdicts: BTreeMap<Settlement, Unstored>,
+    verdicts: BTreeMap<VerdictKey, Unstored>,
     last_settlement: Option<u64>,
 }
 
-/// The member that has got a record. Each partition has its own, so that one without a leader holds no other's verdicts back.
+/// The member that has got a record.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Holder {
     member: ConsumerId,
-    partition: PartitionId,
     generation: Option<Generation>,
 }
 
-/// A verdict, and the client that has given it.
+/// Identifies the verdicts that are stored with one call. A partition without a leader holds no other's verdicts back.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Settlement {
+struct VerdictKey {
     client: Option<u64>,
     holder: Holder,
+    partition: PartitionId,
     verdict: Verdict,
 }
 
 struct Unstored {
     records: Vec<Reference>,
     since: Instant,
+    next_attempt: Instant,
 }
 
 struct Member {
@@ -167,7 +169,7 @@ impl Relay {
             Request::Unsubscribe(consumer) => drop(self.members.remove(&consumer)),
             Request::Take => {
                 reply.ready = self.count().await?;
-                let member = ConsumerId(self.service.push.gateway.unique_number());
+                let member = ConsumerId(client.unwrap_or_else(|| self.service.push.gateway.unique_number()));
                 reply.delivery = self.take(member, 1, &Worker::default()).await?.pop();
                 reply.ready = reply.ready.saturating_sub(reply.delivery.is_some().into());
             }
@@ -221,19 +223,19 @@ impl Relay {
         worker: &Worker,
     ) -> Result<Vec<Delivery>, QueueError> {
         let name = self.name_of(member).into();
-        let may_take = self.verdicts.values().map(|it| it.records.len()).sum::<usize>() < MAX_UNSTORED_VERDICTS;
-        let take = self.service.take_records(&self.group, &name, &self.source, 0, max_count, worker);
-        let Some(records) = (if may_take { take.await.ok() } else { None }) else {
-            sleep(RETRY_BACKOFF).await;
-            return Err(QueueError::Unavailable);
+        if self.verdicts.values().map(|it| it.records.len()).sum::<usize>() >= MAX_UNSTORED_VERDICTS {
+            return back_off().await;
+        }
+        let Ok(records) = self.service.take_records(&self.group, &name, &self.source, 0, max_count, worker).await
+        else {
+            return back_off().await;
         };
         let mut deliveries = Vec::with_capacity(records.len());
         for record in records {
             let (offset, is_redelivered) = (self.next_offset, record.deliveries > 1);
             self.next_offset += 1;
-            let reference = record.reference();
             let generation = record.state_epoch.map(|state_epoch| Generation { queue: self.topic, state_epoch });
-            self.held.insert(offset, (Holder { member, partition: reference.partition, generation }, reference));
+            self.held.insert(offset, (Holder { member, generation }, record.reference()));
             deliveries.push(Delivery { offset, is_redelivered, releases: 0, message: record.to_queue_message() });
         }
         Ok(deliveries)
@@ -256,12 +258,13 @@ impl Relay {
         if let Some(member) = self.members.get_mut(&holder.member) {
             member.locks.remove(&offset);
         }
-        let new = || Unstored { records: Vec::new(), since: Instant::now() };
-        self.verdicts.entry(Settlement { client, holder, verdict }).or_insert_with(new).records.push(record);
+        let new = || Unstored { records: Vec::new(), since: Instant::now(), next_attempt: Instant::now() };
+        let key = VerdictKey { client, holder, partition: record.partition, verdict };
+        self.verdicts.entry(key).or_insert_with(new).records.push(record);
     }
 
     /// Returns when the selected verdicts are durable.
-    async fn flush(&mut self, selects: impl Fn(&Settlement) -> bool) -> Result<(), QueueError> {
+    async fn flush(&mut self, selects: impl Fn(&VerdictKey) -> bool) -> Result<(), QueueError> {
         self.store_verdicts().await;
         while let Some(since) = self.verdicts.iter().filter(|(it, _)| selects(it)).map(|(_, it)| it.since).min() {
             if since.elapsed() >= FLUSH_TIMEOUT {
@@ -273,21 +276,29 @@ impl Relay {
         Ok(())
     }
 
-    /// Sends the verdicts to the leaders of their records, and keeps those that have failed for the next call.
+    /// Sends the verdicts to the leaders of their records, and keeps those that have failed for a later call.
     async fn store_verdicts(&mut self) {
-        let verdicts = std::mem::take(&mut self.verdicts);
-        let attempts = verdicts.into_iter().map(|(settlement @ Settlement { holder, verdict, .. }, unstored)| {
+        let now = Instant::now();
+        let due: Vec<_> = self.verdicts.extract_if(.., |_, it| it.next_attempt <= now).collect();
+        let attempts = due.into_iter().map(|(key @ VerdictKey { holder, verdict, .. }, unstored)| {
             let (service, group, name) = (&self.service, &self.group, self.name_of(holder.member));
             async move {
                 let stored = service.settle(group, &name, &unstored.records, verdict, holder.generation).await;
-                stored.is_err().then_some((settlement, unstored))
+                stored.is_err().then(|| (key, Unstored { next_attempt: Instant::now() + RETRY_BACKOFF, ..unstored }))
             }
         });
-        self.verdicts = join_all(attempts).await.into_iter().flatten().collect();
+        let failed = join_all(attempts).await;
+        self.verdicts.extend(failed.into_iter().flatten());
         if let Some(through) = self.last_settlement.take() {
             self.send(Event::Saved { through });
         }
     }
+}
+
+/// Fails after a pause, so that the caller's next attempt does not come at once.
+async fn back_off<T>() -> Result<T, QueueError> {
+    sleep(RETRY_BACKOFF).await;
+    Err(QueueError::Unavailable)
 }
 
 fn only_consumed() -> QueueError {

@@ -4,13 +4,21 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use access::Peer;
-use model::{ErrorCode, PartitionId, Verdict};
+use model::{ErrorCode, PartitionId, TopicId, Verdict};
+use serde::{Deserialize, Serialize};
 use share::ShareKey;
 
 use crate::service::Queues;
 use crate::shares::partition::SharePartition;
 use crate::shares::sessions::Member;
 use crate::shares::settings::ShareSettings;
+
+/// The life of a queue in one partition, until the queue is moved or deleted. A verdict from an earlier one is ignored.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Generation {
+    pub(crate) queue: TopicId,
+    pub(crate) state_epoch: i32,
+}
 
 impl Queues {
     /// Ends a member's session, and releases its records.
@@ -43,14 +51,19 @@ impl Queues {
         member: &Member,
         records: Vec<(PartitionId, i64)>,
         verdict: Verdict,
-        state_epoch: Option<i32>,
+        generation: Option<Generation>,
     ) -> Result<(), ErrorCode> {
+        if generation.zip(self.image().topic(&member.group)).is_some_and(|(it, queue)| it.queue != queue.id) {
+            return Ok(());
+        }
         let settings = self.shares.settings_of(self, &member.group);
         let mut partitions: BTreeMap<PartitionId, Vec<i64>> = BTreeMap::new();
         records.into_iter().for_each(|(partition, offset)| partitions.entry(partition).or_default().push(offset));
         for (id, offsets) in partitions {
             let partition = self.share_partition(&member.group, id, &settings).await?;
-            partition.settle(self, &member.id, &offsets, verdict, state_epoch, &settings).await?;
+            if generation.is_none_or(|it| it.state_epoch == partition.state_epoch) {
+                partition.settle(self, &member.id, &offsets, verdict, &settings).await?;
+            }
         }
         Ok(())
     }

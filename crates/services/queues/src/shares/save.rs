@@ -97,24 +97,20 @@ impl SharePartition {
     }
 
     /// Applies a verdict to records that a queue has acquired for a member. For a consumer's verdict, waits until the
-    /// change is durable. `state_epoch` is the one in which the records were acquired, if the member knows it.
+    /// change is durable.
     pub(super) async fn settle(
         self: &Arc<Self>,
         service: &Arc<Queues>,
         member: &str,
         offsets: &[i64],
         verdict: Verdict,
-        state_epoch: Option<i32>,
         settings: &ShareSettings,
     ) -> Result<(), ErrorCode> {
-        if state_epoch.is_some_and(|epoch| epoch != self.state_epoch) {
-            return Ok(()); // the group was moved since, and a replay must not skip these records
-        }
         let now = service.shares.now();
         let failures = {
             let mut flight = self.flight();
             // Locks are not saved, so the window of a new leader may end before the records.
-            if let Some(last) = offsets.iter().max().filter(|_| state_epoch.is_some()) {
+            if let Some(last) = offsets.iter().max().filter(|_| matches!(verdict, Verdict::Accept | Verdict::Reject)) {
                 flight.records.extend(*last);
             }
             offsets.iter().for_each(|at| flight.records.settle_one(member, *at, verdict, now, &settings.limits));
