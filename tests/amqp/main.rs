@@ -6,6 +6,7 @@
 //! | `suites` | the integration tests that ship with amqp091-go and kombu |
 //! | `programs` | amqplib, Celery, Spring AMQP, Kafka clients on the same queue, management and security |
 //! | `failures` | killed brokers, and a consumer that stops reading |
+//! | `guarantees` | new bindings on a frozen broker, dropped messages, and full memory |
 //! | `quotas` | the byte rates of a user |
 #![expect(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
 

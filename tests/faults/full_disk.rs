@@ -15,6 +15,7 @@ use support::{LIMIT, amqp};
 use testkit::amqp::Event;
 use testkit::process::{Broker, Launch};
 
+use crate::bucket::command;
 use crate::kit::files::{cut, named};
 use crate::kit::mount::Tmpfs;
 use crate::kit::records::{KeptRecords, bounds};
@@ -244,4 +245,34 @@ async fn an_amqp_publisher_is_blocked_on_a_full_disk_and_its_message_is_stored_l
         assert_eq!(publisher.count("jobs").await.unwrap(), published - 1);
     };
     tokio::time::timeout(LIMIT, test).await.unwrap();
+}
+
+#[tokio::test]
+async fn the_acknowledged_messages_of_a_queue_make_room_unless_its_topic_has_a_retention() {
+    let disk = Tmpfs::of_mib(DISK_MIB);
+    let mut broker = Broker::launch().within(disk.path()).set("amqp", "127.0.0.1:0").start().unwrap();
+    let mut client = amqp::connect(&mut broker).await;
+    let test = async {
+        for queue in ["jobs", "kept", "unfinished"] {
+            client.declare(queue, &[]).await.unwrap();
+            assert!(amqp::publish_confirmed(&mut client, "", queue, b"first").await);
+        }
+        command(&broker, "topic alter kept --set retention.ms=86400000").run();
+        for queue in ["jobs", "kept"] {
+            let first = client.get(queue).await.unwrap().unwrap();
+            client.ack(first.tag).await.unwrap();
+        }
+        client.consume("jobs", 1, false).await.unwrap();
+        for _ in 0..2 * DISK_MIB {
+            client.publish("", "jobs", 0, &vec![0; 1 << 20]).await.unwrap();
+            let tag = client.delivery().await.unwrap().tag;
+            client.ack(tag).await.unwrap();
+        }
+    };
+    tokio::time::timeout(LIMIT, test).await.unwrap();
+    let reports = broker.process().wait_for_lines("acknowledged messages of a queue were deleted", 1, LIMIT).unwrap();
+    assert!(reports[0].contains("topic=jobs"), "{reports:?}");
+    for topic in ["kept", "unfinished"] {
+        assert_eq!(command(&broker, &format!("consume {topic} -b --no-follow")).run(), "first\n");
+    }
 }

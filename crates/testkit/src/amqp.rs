@@ -7,6 +7,9 @@ use std::io;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
+/// The maximum size of a frame.
+const FRAME_BYTES: u32 = 131_072;
+
 /// The value of an argument of a queue.
 #[derive(Clone, Copy, Debug)]
 pub enum Argument<'a> {
@@ -60,14 +63,20 @@ pub struct AmqpClient<S> {
 impl<S: AsyncRead + AsyncWrite + Unpin> AmqpClient<S> {
     /// Logs in as `guest`, without heartbeats.
     pub async fn open(stream: S) -> io::Result<Self> {
+        Self::open_as(stream, "guest", "guest", "/").await
+    }
+
+    /// Logs in to a virtual host, without heartbeats.
+    pub async fn open_as(stream: S, user: &str, password: &str, vhost: &str) -> io::Result<Self> {
         let mut client = AmqpClient { stream, input: BytesMut::new(), events: VecDeque::new(), arriving: None };
         client.stream.write_all(b"AMQP\0\0\x09\x01").await?;
         client.reply().await?;
         let flags = [short("connection.blocked"), b"t\x01".into(), short("consumer_cancel_notify"), b"t\x01".into()];
         let properties = long(&[short("capabilities"), b"F".into(), long(&flags.concat())].concat());
-        client.call(0, (10, 11), &[&properties, &short("PLAIN"), &long(b"\0guest\0guest"), &short("en_US")]).await?;
-        client.stream.write_all(&method(0, (10, 31), &[&[0, 1], &131_072_u32.to_be_bytes(), &[0, 0]])).await?;
-        client.call(0, (10, 40), &[&short("/"), &[0, 0]]).await?;
+        let login = long(format!("\0{user}\0{password}").as_bytes());
+        client.call(0, (10, 11), &[&properties, &short("PLAIN"), &login, &short("en_US")]).await?;
+        client.stream.write_all(&method(0, (10, 31), &[&[0, 1], &FRAME_BYTES.to_be_bytes(), &[0, 0]])).await?;
+        client.call(0, (10, 40), &[&short(vhost), &[0, 0]]).await?;
         client.call(1, (20, 10), &[&[0]]).await?;
         Ok(client)
     }
@@ -98,7 +107,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AmqpClient<S> {
 
     /// Binds a queue to `amq.fanout`.
     pub async fn bind_to_fanout(&mut self, queue: &str) -> io::Result<()> {
-        self.call(1, (50, 20), &[&[0, 0], &short(queue), &short("amq.fanout"), &[0, 0], &long(&[])]).await.map(drop)
+        self.bind(queue, "amq.fanout", "").await
+    }
+
+    /// Binds a queue to an exchange.
+    pub async fn bind(&mut self, queue: &str, exchange: &str, key: &str) -> io::Result<()> {
+        self.call(1, (50, 20), &[&[0, 0], &short(queue), &short(exchange), &short(key), &[0], &long(&[])])
+            .await
+            .map(drop)
     }
 
     /// Enables publisher confirms.
@@ -116,11 +132,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AmqpClient<S> {
         self.call(1, (90, 20), &[]).await.map(drop)
     }
 
-    /// Publishes a message of up to 128 KiB.
+    /// Publishes a message.
     pub async fn publish(&mut self, exchange: &str, key: &str, priority: u8, body: &[u8]) -> io::Result<()> {
         let header = [&[0, 60, 0, 0][..], &(body.len() as u64).to_be_bytes(), &[0x18, 0, 2, priority]].concat();
         let publish = method(1, (60, 40), &[&[0, 0], &short(exchange), &short(key), &[0]]);
-        self.stream.write_all(&[publish, frame(2, 1, &header), frame(3, 1, body)].concat()).await
+        let parts = body.chunks(FRAME_BYTES as usize - 8).map(|part| frame(3, 1, part));
+        self.stream
+            .write_all(&[publish, frame(2, 1, &header)].into_iter().chain(parts).collect::<Vec<_>>().concat())
+            .await
     }
 
     /// Starts a consumer that acknowledges its messages. A prefetch limit of 0 means none.
@@ -130,10 +149,24 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AmqpClient<S> {
         self.call(1, (60, 20), &[&[0, 0], &short(queue), &short(""), &[flags], &long(&[])]).await.map(drop)
     }
 
+    /// Takes the next message of a queue with `basic.get`, if there is one. It must be acknowledged.
+    pub async fn get(&mut self, queue: &str) -> io::Result<Option<Delivery>> {
+        let mut reply = self.call(1, (60, 70), &[&[0, 0], &short(queue), &[0]]).await?;
+        if reply.len() == 1 {
+            return Ok(None); // `get-empty` has only an empty string
+        }
+        self.expect_content(&mut reply);
+        self.delivery().await.map(Some)
+    }
+
     /// Removes the next message from a queue with `basic.get`, and ignores its content. Returns false if there is none.
     pub async fn discard_next(&mut self, queue: &str) -> io::Result<bool> {
-        // `get-empty` has only an empty string.
         Ok(self.call(1, (60, 70), &[&[0, 0], &short(queue), &[1]]).await?.len() > 1)
+    }
+
+    /// Returns a message to its queue with `basic.nack`.
+    pub async fn nack(&mut self, tag: u64) -> io::Result<()> {
+        self.stream.write_all(&method(1, (60, 120), &[&tag.to_be_bytes(), &[0b10]])).await
     }
 
     /// Acknowledges a message.
@@ -219,13 +252,17 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AmqpClient<S> {
             }
             (60, 60) => {
                 fields.advance(1 + usize::from(fields[0])); // the consumer's tag
-                let delivery =
-                    Delivery { tag: fields.get_u64(), is_redelivered: fields.get_u8() == 1, body: Bytes::new() };
-                self.arriving = Some((delivery, BytesMut::new(), u64::MAX));
+                self.expect_content(&mut fields);
             }
             _ => return Ok(Some(fields)),
         }
         Ok(None)
+    }
+
+    /// Takes the tag and the flag `redelivered` of a message whose content follows.
+    fn expect_content(&mut self, fields: &mut Bytes) {
+        let delivery = Delivery { tag: fields.get_u64(), is_redelivered: fields.get_u8() == 1, body: Bytes::new() };
+        self.arriving = Some((delivery, BytesMut::new(), u64::MAX));
     }
 }
 

@@ -1,6 +1,7 @@
 """AMQP and Kafka clients on the same queue."""
 
 import os
+import time
 
 import pika
 from checks import connect, drain, error_of, eventually, tidelog
@@ -84,6 +85,16 @@ assert {"events", "orders"} & set(plain.list_topics().topics) == {"events"}
 tidelog("topic", "create", "wide", "--partitions", "3")
 code, text = error_of(lambda: connect().queue_declare("wide", durable=True))
 assert code == 406 and "has 3 partitions" in text, text
+
+# A TTL counts from the arrival of a record, whatever its timestamp.
+for queue, ttl in [("brief", 1), ("lasting", 3_600_000)]:
+    channel.queue_declare(queue, durable=True, arguments={"x-message-ttl": ttl})
+plain.produce("brief", "future", timestamp=int(time.time() + 3000) * 1000)
+plain.produce("lasting", "past", timestamp=1000)
+plain.flush()
+channel.basic_publish("", "brief", "behind")
+assert eventually(lambda: channel.queue_declare("brief", passive=True).method.message_count == 0)
+assert drain(channel, "lasting") == ["past"]
 
 # Retention stops at the oldest unacknowledged message.
 channel.queue_declare("short", durable=True)

@@ -9,8 +9,11 @@ pub enum Verdict {
     Accept,
     /// No attempt will succeed. The message is discarded, or becomes a dead letter.
     Reject,
-    /// The consumer has not processed the message, which returns to its queue.
+    /// The consumer has failed to process the message, which returns to its queue.
     Release,
+    /// Like `Release`, but without a failure. It does not count towards the delivery limit of a push queue. Earlier versions
+    /// don't know it, so brokers send it as `Release`.
+    Return,
     /// Like `Release`, for a message that no client has seen. It does not count as a delivery.
     Undelivered,
     /// There is no message with this offset, because compaction has removed it.

@@ -124,6 +124,12 @@ impl AmqpQueue {
         self.details["topic"].as_str()
     }
 
+    /// Returns the reason why the queue does not deliver some of its messages.
+    pub fn problem(&self) -> Option<String> {
+        let count = self.details["messages_unreadable"].as_u64().filter(|count| *count > 0)?;
+        Some(format!("{count} of the ready messages can't be read; see `tidelog cluster status`"))
+    }
+
     /// Returns the bindings to the queue.
     ///
     /// # Errors

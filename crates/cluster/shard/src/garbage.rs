@@ -141,6 +141,11 @@ impl Garbage {
         Some(pin.state.clone())
     }
 
+    /// Makes all items due.
+    pub(crate) fn end_delays(&mut self) {
+        self.items.iter_mut().for_each(|item| item.due_ms = Some(i64::MIN));
+    }
+
     /// Takes the items whose files may be removed at `now_ms`. Also ends the pins that have expired, so it must be
     /// called regularly.
     pub(crate) fn take_due(&mut self, now_ms: i64) -> DueFiles {

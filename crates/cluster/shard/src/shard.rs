@@ -166,10 +166,16 @@ impl Shard {
     }
 
     /// Removes the files that no manifest references and whose delete delay has passed. `uptime` comes from a monotonic
-    /// clock.
-    pub fn collect_garbage(&self, uptime: std::time::Duration) {
+    /// clock. With `is_urgent`, the delay is ignored.
+    pub fn collect_garbage(&self, uptime: std::time::Duration, is_urgent: bool) {
         let now_ms = i64::try_from(uptime.as_millis()).unwrap_or(i64::MAX);
-        let due = self.0.unsaved.lock().garbage.take_due(now_ms);
+        let due = {
+            let garbage = &mut self.0.unsaved.lock().garbage;
+            if is_urgent {
+                garbage.end_delays();
+            }
+            garbage.take_due(now_ms)
+        };
         let disk = self.0.disk.clone();
         self.0.executor.blocking(Box::new(move || due.remove(&*disk)));
     }

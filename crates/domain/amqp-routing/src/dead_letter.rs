@@ -61,15 +61,20 @@ fn after_delay(message: &Message, headers: Fields<'_>) -> Table {
     others.put(DELAY_HEADER, Value::Int(-delay_ms.unwrap_or(0_i64).max(0))).build()
 }
 
-/// Returns the headers of a dead letter. As in RabbitMQ 4, an `x-death` header that a client has published is replaced.
-fn with_death(queue: &QueueDefinition, reason: DeadReason, content: &Content<'_>, now_ms: i64) -> Table {
-    let (headers, name, Route { exchange, key }) = (content.properties.headers(), &*queue.name.name, content.route);
-    let reason = match reason {
+/// Returns RabbitMQ's name for a reason.
+pub fn name_of_reason(reason: DeadReason) -> &'static str {
+    match reason {
         DeadReason::Rejected => "rejected",
         DeadReason::Expired => "expired",
         DeadReason::Overflow => "maxlen",
         DeadReason::ReleasedTooOften => "delivery_limit",
-    };
+    }
+}
+
+/// Returns the headers of a dead letter. As in RabbitMQ 4, an `x-death` header that a client has published is replaced.
+fn with_death(queue: &QueueDefinition, reason: DeadReason, content: &Content<'_>, now_ms: i64) -> Table {
+    let (headers, name, Route { exchange, key }) = (content.properties.headers(), &*queue.name.name, content.route);
+    let reason = name_of_reason(reason);
     let earlier = || deaths(headers).filter(|_| content.is_dead_letter);
     let is_same = |death: &Fields<'_>| text(*death, "queue") == Some(name) && text(*death, "reason") == Some(reason);
     let death = match earlier().find(is_same) {

@@ -23,12 +23,13 @@ mod tests;
 mod topic_names;
 mod topology;
 
-pub use dead_letter::route_dead_letter;
+pub use dead_letter::{name_of_reason, route_dead_letter};
 pub use definitions::{Binding, Definition, Destination, Exchange, ExchangeKind, Key, Name, QueueDefinition, Storage};
 pub use properties::{MalformedProperties, Properties, Property};
-pub use record::{Content, Route, Stored, keys_in, to_json, to_text, without};
+pub use record::{Content, Route, Stored, is_from_broker, keys_in, to_json, to_text, without};
 pub use routing::{DELAY_HEADER, Target};
 pub use table::{Field, Fields, MalformedTable, Table, TableBuilder, Value, Values};
+pub use topic_names::topic_prefix;
 pub use topology::{BUILT_IN_EXCHANGES, Change, ChangeError, Effects, Topology};
 
 /// The prefix of the queue names that the server generates.

@@ -151,6 +151,11 @@ impl<'a> Stored<'a> {
     }
 }
 
+/// Returns true if a broker has built the message, and so has set its timestamp.
+pub fn is_from_broker(message: &Message) -> bool {
+    message.header(PROPERTIES).is_some()
+}
+
 /// Returns a builder with all headers except some.
 pub fn without(headers: Fields<'_>, is_removed: impl Fn(&[u8]) -> bool) -> TableBuilder {
     headers.filter(|field| !is_removed(field.name)).fold(TableBuilder::default(), TableBuilder::copy)

@@ -103,3 +103,22 @@ fn topic_names_never_change() {
     assert_eq!(topic("/", &"ü".repeat(127)).len(), 136);
     assert_eq!(topic("/", &"x".repeat(255)).len(), 249);
 }
+
+#[test]
+fn the_prefix_of_a_virtual_host_covers_no_other() {
+    let (long, longer) = ("x".repeat(250), "x".repeat(251));
+    let generated = topic_prefix("/tasks");
+    let copy = generated.trim_end_matches('.');
+    let vhosts =
+        ["tasks", "/tasks", "//tasks", "tasks.prod", "team a", "team/a", "team-a", "ü", "ö", &long, &longer, copy];
+    for vhost in vhosts {
+        let topic = Name { vhost: vhost.into(), name: "prod.jobs".into() }.topic_name();
+        let covering: Vec<&str> =
+            vhosts.into_iter().filter(|it| topic.as_str().starts_with(&topic_prefix(it))).collect();
+        assert_eq!(covering, [vhost]);
+    }
+    let former =
+        |vhost: &str| Name { vhost: vhost.into(), name: "q".into() }.former_topic_name().map(|it| it.to_string());
+    assert_eq!([former("/"), former("tasks")], [None, None]);
+    assert!(former("/tasks").unwrap().starts_with("tasks.q-") && former("a.b c").unwrap().starts_with("a.b-c.q-"));
+}

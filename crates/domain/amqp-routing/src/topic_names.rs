@@ -7,6 +7,9 @@ use crate::definitions::Name;
 /// The length of the suffix: a dash, and a checksum of the whole name in hexadecimal.
 const SUFFIX_LENGTH: usize = 9;
 
+/// The maximum length of a virtual host in a prefix.
+const MAX_VHOST_LENGTH: usize = 200;
+
 impl Name {
     /// Returns the name of the topic for a queue with this name. In the virtual host `/` that is the name itself, if
     /// Kafka allows it and it does not begin with `_`, as the broker's own topics do.
@@ -17,11 +20,45 @@ impl Name {
 
     /// Returns a topic name that differs from those of other queues, even where `.` and `_` count as the same.
     pub fn suffixed_topic_name(&self) -> TopicName {
+        self.with_prefix(&topic_prefix(&self.vhost))
+    }
+
+    /// Returns the topic name that earlier versions used, if it was another one. Its prefix could cover several virtual hosts.
+    pub fn former_topic_name(&self) -> Option<TopicName> {
         let vhost = self.vhost.strip_prefix('/').unwrap_or(&self.vhost);
-        let whole = if vhost.is_empty() { self.name.to_string() } else { format!("{vhost}.{}", self.name) };
-        let legal = |c: char| if c.is_ascii_alphanumeric() || matches!(c, '.' | '_') { c } else { '-' };
-        let readable: String = whole.chars().map(legal).take(MAX_TOPIC_NAME_LENGTH - SUFFIX_LENGTH).collect();
+        (!vhost.is_empty() && !is_plain(&self.vhost)).then(|| self.with_prefix(&format!("{vhost}.")))
+    }
+
+    fn with_prefix(&self, prefix: &str) -> TopicName {
+        let legal = |c: char| if c == '.' || is_plain_character(c) { c } else { '-' };
+        let whole = prefix.chars().chain(self.name.chars());
+        let readable: String = whole.map(legal).take(MAX_TOPIC_NAME_LENGTH - SUFFIX_LENGTH).collect();
         let checksum = crc32fast::hash(format!("{}\0{}", self.vhost, self.name).as_bytes());
         TopicName::parse(&format!("{readable}-{checksum:08x}")).expect("its characters and its length are legal")
     }
+}
+
+/// Returns the text with which all topic names of a virtual host begin. It is empty for `/`. Any other prefix has exactly one
+/// dot, at its end, so none begins with another.
+pub fn topic_prefix(vhost: &str) -> String {
+    if vhost == "/" {
+        return String::new();
+    }
+    if is_plain(vhost) {
+        return format!("{vhost}.");
+    }
+    let characters = vhost.trim_start_matches('/').chars().take(MAX_VHOST_LENGTH);
+    let readable: String = characters.map(|c| if is_plain_character(c) { c } else { '-' }).collect();
+    format!("{readable}--{:08x}.", crc32fast::hash(vhost.as_bytes()))
+}
+
+/// Returns true if a virtual host can be its own prefix.
+fn is_plain(vhost: &str) -> bool {
+    let is_checksum = |end: &str| end.len() == 8 && end.chars().all(|c| c.is_ascii_hexdigit());
+    let looks_generated = vhost.rsplit_once("--").is_some_and(|(_, end)| is_checksum(end));
+    vhost.len() <= MAX_VHOST_LENGTH && vhost.chars().all(is_plain_character) && !looks_generated
+}
+
+fn is_plain_character(c: char) -> bool {
+    c.is_ascii_alphanumeric() || matches!(c, '_' | '-')
 }

@@ -29,7 +29,7 @@ mod options;
 mod progress;
 mod protocol;
 
-pub use engine::{Batch, DeadLetter, DeadReason, Queue, Stats};
+pub use engine::{Batch, DeadLetter, DeadReason, Drops, Queue, Stats, Stored};
 pub use gateway::{Gateway, Held, Inbox, Notice, Pending, Transport};
 pub use message::{Message, PRIORITY_HEADER, TTL_HEADER};
 pub use options::{Options, Order, Overflow};

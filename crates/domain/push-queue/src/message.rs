@@ -7,7 +7,7 @@ use serde_bytes::ByteBuf;
 /// The header with a message's priority, as a decimal number. Higher priorities are delivered first.
 pub const PRIORITY_HEADER: &[u8] = b"queue.priority";
 
-/// The header with the milliseconds after its timestamp at which a message expires, as a decimal number.
+/// The header with the milliseconds after its arrival at which a message expires, as a decimal number.
 pub const TTL_HEADER: &[u8] = b"queue.ttl.ms";
 
 const TIMESTAMP_BYTES: usize = 8;
@@ -37,6 +37,16 @@ impl Message {
             buffer.put_slice(field);
         }
         Message(buffer.into())
+    }
+
+    /// Returns the message whose [`buffer`](Self::buffer) this is, or `None` if it is too short.
+    pub fn from_buffer(buffer: Bytes) -> Option<Self> {
+        (buffer.len() >= TIMESTAMP_BYTES).then_some(Message(buffer))
+    }
+
+    /// Returns the whole message.
+    pub fn buffer(&self) -> &[u8] {
+        &self.0
     }
 
     /// Returns the time at which the message was published, in milliseconds since 1970.
@@ -95,10 +105,6 @@ impl Serialize for Message {
 impl<'de> Deserialize<'de> for Message {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         let buffer = ByteBuf::deserialize(from)?.into_vec();
-        if buffer.len() >= TIMESTAMP_BYTES {
-            Ok(Message(buffer.into()))
-        } else {
-            Err(de::Error::custom("a message without a timestamp"))
-        }
+        Message::from_buffer(buffer.into()).ok_or_else(|| de::Error::custom("a message without a timestamp"))
     }
 }

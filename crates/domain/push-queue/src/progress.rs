@@ -26,6 +26,8 @@ pub struct Progress {
     end: i64,
     blocks: BTreeMap<i64, [u64; WORDS]>,
     releases: BTreeMap<i64, u32>,
+    /// The returns are not stored, because earlier versions would take them for releases.
+    returns: BTreeMap<i64, u32>,
     /// The blocks that differ from the last snapshot.
     changed: BTreeSet<i64>,
 }
@@ -124,8 +126,10 @@ impl Progress {
             self.changed.insert(key);
             from = key + BLOCK_OFFSETS;
         }
-        while let Some((&offset, _)) = self.releases.range(offsets.clone()).next() {
-            self.releases.remove(&offset);
+        for counts in [&mut self.releases, &mut self.returns] {
+            while let Some((&offset, _)) = counts.range(offsets.clone()).next() {
+                counts.remove(&offset);
+            }
         }
     }
 
@@ -148,6 +152,15 @@ impl Progress {
         let releases = self.releases.entry(offset).or_default();
         *releases = releases.saturating_add(1);
         *releases
+    }
+
+    pub(crate) fn returns(&self, offset: i64) -> u32 {
+        self.returns.get(&offset).copied().unwrap_or(0)
+    }
+
+    pub(crate) fn count_return(&mut self, offset: i64) {
+        let returns = self.returns.entry(offset).or_default();
+        *returns = returns.saturating_add(1);
     }
 
     /// Forgets which blocks have changed, for a queue that is never stored.

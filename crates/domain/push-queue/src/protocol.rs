@@ -39,11 +39,14 @@ pub enum Command {
     Absent,
     /// Adds a message. The owner answers with [`Event::Published`].
     Publish { id: u64, message: Message },
-    /// Ends the hold on messages. The owner answers with [`Event::Saved`].
+    /// Ends the hold on messages. The owner answers with [`Event::Saved`]. `is_return` makes the verdict
+    /// [`Verdict::Return`].
     Settle {
         id: u64,
         offsets: Vec<i64>,
         verdict: Verdict,
+        #[serde(default)]
+        is_return: bool,
         #[serde(default)]
         client: Option<u64>,
     },
@@ -176,6 +179,9 @@ pub struct Delivery {
     pub is_redelivered: bool,
     /// The number of times that the message was released.
     pub releases: u32,
+    /// The number of times that the message was returned to its current owner.
+    #[serde(default)]
+    pub returns: u32,
     /// The message.
     pub message: Message,
 }
@@ -192,7 +198,7 @@ pub enum QueueError {
     /// The queue is at its length limit.
     #[error("the queue is at its length limit")]
     Full,
-    /// The message can't be stored, for this reason.
+    /// A message can't be stored or read, for this reason.
     #[error("{0}")]
     NotStored(String),
     /// An exclusive consumer would not be the only one.

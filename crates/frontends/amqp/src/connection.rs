@@ -12,7 +12,7 @@ use bytes::{Buf, BytesMut};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use model::Stream;
-use queues::{ClientError, Notices, QueueClient, Traffic};
+use queues::{Notices, QueueClient, Traffic};
 use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::time::{Instant, Sleep, sleep, timeout};
 
@@ -20,7 +20,7 @@ use crate::codec::{Frame, MethodId, Output, Payload, Response};
 use crate::exception::{Code, Exception};
 use crate::front_end::Amqp;
 use crate::handshake::{Failure, Handshake};
-use crate::limits::{CONGESTED_BYTES, MAX_FRAME_BYTES};
+use crate::limits::MAX_FRAME_BYTES;
 use crate::session::Session;
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -35,6 +35,12 @@ const MAX_SILENT_TICKS: u32 = 4;
 /// The smallest and the largest read. A connection keeps no larger buffer while it is idle.
 const MIN_READ_BYTES: usize = 4096;
 const MAX_READ_BYTES: usize = 256 << 10;
+
+/// The pause after which a connection asks again for memory that other connections hold.
+const MEMORY_BACKOFF: Duration = Duration::from_millis(20);
+
+/// An output buffer that has grown beyond [`MIN_READ_BYTES`] is freed after this long.
+const TRIM_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The number of rounds after which a busy connection lets other tasks run.
 const MAX_ROUNDS: usize = 8;
@@ -58,6 +64,9 @@ pub(crate) async fn serve(amqp: &Arc<Amqp>, peer: Peer, mut stream: Box<dyn Stre
                 heartbeat: (!tick.is_zero()).then(|| (tick, Box::pin(sleep(tick)))),
                 silent_ticks: 0,
                 needs_flush: false,
+                output_capacity: 0,
+                trim: None,
+                memory_wait: None,
                 throttles: [None, None],
             };
             poll_fn(|task| connection.poll(task)).await;
@@ -88,7 +97,7 @@ pub(crate) async fn serve(amqp: &Arc<Amqp>, peer: Peer, mut stream: Box<dyn Stre
 async fn closing(queues: &QueueClient) -> Exception {
     tokio::select! {
         biased;
-        reason = queues.revoked() => ClientError::from(reason).into(),
+        reason = queues.revoked() => reason.into(),
         () = queues.client().peer.disconnected.requested() => Code::ConnectionForced.because("Closed via management API"),
     }
 }
@@ -141,6 +150,10 @@ struct Connection<'a> {
     heartbeat: Option<(Duration, Pin<Box<Sleep>>)>,
     silent_ticks: u32,
     needs_flush: bool,
+    /// The size to which the output buffer has grown, and the time at which it is freed.
+    output_capacity: usize,
+    trim: Option<Pin<Box<Sleep>>>,
+    memory_wait: Option<Pin<Box<Sleep>>>,
     /// The ends of the pauses that quotas impose, for each kind of [`Traffic`].
     throttles: [Option<Pin<Box<Sleep>>>; 2],
 }
@@ -165,6 +178,7 @@ impl Connection<'_> {
             }
             has_progressed |= self.session.advance(self.throttles[Traffic::Received as usize].is_some());
             has_progressed |= self.poll_write(task);
+            has_progressed |= self.poll_buffers(task);
             has_progressed |= self.throttle(task, begun.filter(|_| has_progressed).map(|begun| begun.elapsed()));
             if self.session.has_ended() {
                 return Poll::Ready(());
@@ -197,7 +211,7 @@ impl Connection<'_> {
             } else if self.session.output().is_closed && !is_reading {
                 self.session.disconnect(None); // a write has failed, and no read will notice
             } else if self.session.output().bytes.is_empty() {
-                (self.session.output().bytes, self.read_bytes) = (BytesMut::new(), MIN_READ_BYTES); // frees the buffers
+                self.read_bytes = MIN_READ_BYTES; // frees the input buffer
                 self.session.output().heartbeat();
             }
         }
@@ -231,6 +245,7 @@ impl Connection<'_> {
 
     fn poll_write(&mut self, task: &mut task::Context<'_>) -> bool {
         let (output, mut has_written) = (self.session.output(), false);
+        self.output_capacity = self.output_capacity.max(output.bytes.len());
         while !output.bytes.is_empty() {
             match Pin::new(&mut self.stream).poll_write(task, &output.bytes) {
                 Poll::Pending => return has_written,
@@ -240,11 +255,23 @@ impl Connection<'_> {
             }
             (has_written, self.needs_flush) = (true, true);
         }
-        if has_written && output.bytes.try_reclaim(4 * CONGESTED_BYTES) {
-            output.bytes = BytesMut::new(); // frees the space of a large message
-        }
         self.needs_flush = self.needs_flush && Pin::new(&mut self.stream).poll_flush(task).is_pending();
         has_written
+    }
+
+    /// Frees a large output buffer, and reports the buffers to the broker. Returns true if reading may continue now.
+    fn poll_buffers(&mut self, task: &mut task::Context<'_>) -> bool {
+        while self.output_capacity > MIN_READ_BYTES && has_passed(&mut self.trim, TRIM_INTERVAL, task) {
+            let output = &mut self.session.output().bytes;
+            if output.is_empty() {
+                (*output, self.output_capacity) = (BytesMut::new(), 0);
+            }
+        }
+        let could_read = self.may_read();
+        if !self.session.report_buffers(self.output_capacity) {
+            while has_passed(&mut self.memory_wait, MEMORY_BACKOFF, task) {}
+        }
+        self.may_read() && !could_read
     }
 
     /// Charges the CPU time of a round, and begins the pauses that the client's quotas impose. Returns true if a pause was so
@@ -263,4 +290,10 @@ impl Connection<'_> {
         }
         is_over
     }
+}
+
+/// Starts a timer if it is not running. Returns true, and clears it, once its time has passed.
+fn has_passed(timer: &mut Option<Pin<Box<Sleep>>>, duration: Duration, task: &mut task::Context<'_>) -> bool {
+    timer.get_or_insert_with(|| Box::pin(sleep(duration)));
+    timer.take_if(|timer| timer.poll_unpin(task).is_ready()).is_some()
 }

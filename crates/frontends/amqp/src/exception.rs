@@ -103,7 +103,7 @@ impl From<ClientError> for Exception {
             NoQueue(_) | Invalid(ChangeError::NoExchange(_) | ChangeError::NoQueue) => Code::NotFound,
             Invalid(_) | OnlyConsumable { .. } | NoExclusiveConsumer(_) | NoTopic(..) => Code::PreconditionFailed,
             NotEnabled => Code::NotAllowed,
-            Unavailable(_) => Code::ConnectionForced,
+            Unavailable(_) | LoginExpired => Code::ConnectionForced,
             // Clients reconnect after this code, and then declare and consume again.
             Queue(..) | Controller(_) | Unconfirmed(_) => Code::InternalError,
         };

@@ -130,11 +130,13 @@ impl Handshake<'_> {
             _ => None,
         };
         let by_certificate = certified.as_deref().filter(|_| mechanism == "EXTERNAL").map(|user| (user, None));
+        let refused = format!("Login was refused using authentication mechanism {mechanism}");
         match credentials.map(|(user, password)| (user, Some(password))).or(by_certificate) {
             Some((user, password)) if self.log_in(user, password).await => Ok(user.to_owned()),
-            _ => Err(Code::AccessRefused.because(format!(
-                "Login was refused using authentication mechanism {mechanism}: check the user and the password"
-            ))),
+            Some((user, _)) => {
+                Err(Code::AccessRefused.because(format!("{refused}: check the user '{user:.100}' and the password")))
+            }
+            None => Err(Code::AccessRefused.because(format!("{refused}: check the user and the password"))),
         }
     }
 

@@ -40,6 +40,9 @@ pub(crate) const WINDOW_BYTES: u64 = 512 << 10;
 /// The sum of the windows of a connection's consumers. Each may still get one message of any size.
 pub(crate) const CONNECTION_WINDOW_BYTES: u64 = 16 << 20;
 
+/// The windows and [`CONGESTED_BYTES`] are divided by this while all connections together exceed the broker's limit.
+pub(crate) const TIGHT_OUTPUT_DIVISOR: usize = 32;
+
 /// The maximum number of `basic.get` methods that a connection executes at a time.
 pub(crate) const MAX_GETS: usize = 16;
 

@@ -15,7 +15,7 @@ use crate::channel::{Channel, Completed, Done, Shared, channel_of_ticket};
 use crate::codec::{Frame, Method, MethodId, Output, Payload, Response};
 use crate::exception::{Code, Exception};
 use crate::handshake::Negotiated;
-use crate::limits::{MAX_BODY_BYTES, MAX_CHANNELS, MAX_FRAME_BYTES, MAX_IN_FLIGHT_BYTES, MAX_OUTPUT_BYTES};
+use crate::limits::{MAX_BODY_BYTES, MAX_CHANNELS, MAX_FRAME_BYTES};
 
 /// An open connection.
 pub(crate) struct Session {
@@ -26,11 +26,11 @@ pub(crate) struct Session {
     stalled: VecDeque<u16>,
     /// The channels that wait for [`Shared::has_space`].
     without_space: VecDeque<u16>,
+    /// The channels that wait for [`Shared::may_publish`].
+    publishing: VecDeque<u16>,
     max_channel: u16,
     max_payload_bytes: usize,
     phase: Phase,
-    /// True if the client was sent `connection.blocked`.
-    is_blocked: bool,
     /// The error that has ended the connection.
     exception: Option<Exception>,
 }
@@ -55,11 +55,11 @@ impl Session {
             scheduled: VecDeque::new(),
             stalled: VecDeque::new(),
             without_space: VecDeque::new(),
+            publishing: VecDeque::new(),
             max_channel: if tuning.channels == 0 { MAX_CHANNELS } else { tuning.channels },
             // Properties can't be split, so some clients exceed a small frame size that they have chosen.
             max_payload_bytes: if tuning.frame_bytes == 0 { MAX_BODY_BYTES } else { MAX_FRAME_BYTES as usize },
             phase: Phase::Open,
-            is_blocked: false,
             exception: None,
         }
     }
@@ -70,9 +70,13 @@ impl Session {
 
     /// Returns true if more input can be processed now. A closing connection is read to notice a disconnect.
     pub(crate) fn wants_input(&self) -> bool {
-        let Shared { in_flight_bytes, output, is_abandoned, .. } = &self.shared;
-        let is_below_limits = *in_flight_bytes < MAX_IN_FLIGHT_BYTES && output.bytes.len() < MAX_OUTPUT_BYTES;
-        !is_abandoned && (is_below_limits || self.phase != Phase::Open)
+        !self.shared.is_abandoned && (self.shared.has_room_for_input() || self.phase != Phase::Open)
+    }
+
+    /// Tells the broker the size of the connection's buffers. Returns false if reading must wait for other connections.
+    pub(crate) fn report_buffers(&mut self, output_capacity: usize) -> bool {
+        self.shared.report_buffers(output_capacity);
+        self.shared.limits.may_read
     }
 
     pub(crate) fn has_ended(&self) -> bool {
@@ -166,13 +170,16 @@ impl Session {
     }
 
     fn return_delivery(&self, notice: Notice) {
-        if let Notice::Delivery(_, held) = notice {
-            self.shared.queues().return_unopened(held);
+        match notice {
+            Notice::Delivery(_, held) => self.shared.queues().return_unopened(held),
+            Notice::Direct(..) => self.shared.queues().drop_direct(),
+            _ => {}
         }
     }
 
     fn set_blocked(&mut self, is_blocked: bool) {
-        if std::mem::replace(&mut self.is_blocked, is_blocked) != is_blocked && self.shared.client.takes_blocked {
+        if std::mem::replace(&mut self.shared.is_blocked, is_blocked) != is_blocked && self.shared.client.takes_blocked
+        {
             let response = if is_blocked { Response::Blocked { reason: "low on disk" } } else { Response::Unblocked };
             self.shared.output.method(0, response);
         }
@@ -216,6 +223,9 @@ impl Session {
         if self.shared.has_space() {
             std::mem::take(&mut self.without_space).into_iter().for_each(|number| self.schedule(number));
         }
+        if self.shared.may_publish() {
+            std::mem::take(&mut self.publishing).into_iter().for_each(|number| self.schedule(number));
+        }
         let mut has_worked = !self.scheduled.is_empty();
         if has_worked {
             self.shared.refresh();
@@ -227,6 +237,9 @@ impl Session {
             if std::mem::take(&mut channel.needs_space) && !self.without_space.contains(&number) {
                 self.without_space.push_back(number);
             }
+            if std::mem::take(&mut channel.waits_to_publish) && !self.publishing.contains(&number) {
+                self.publishing.push_back(number);
+            }
             if channel.is_finished() {
                 self.channels.remove(&number);
             } else if channel.has_waiting_deliveries() && !self.shared.may_deliver() && !self.stalled.contains(&number)
@@ -237,7 +250,7 @@ impl Session {
                 self.fail(exception, id);
             }
         }
-        if self.shared.unconfirmed == 0 {
+        if self.shared.unconfirmed_bytes == 0 {
             self.set_blocked(false);
         }
         if self.phase == Phase::ClosingChannels && self.channels.is_empty() {

@@ -9,6 +9,7 @@ use security::ANONYMOUS;
 
 use crate::listeners::listener::Listener;
 use crate::listeners::stats::ConnectionStats;
+use crate::login::Renewal;
 
 /// The client at the other end of a connection, and the listener that accepted it.
 #[derive(Clone)]
@@ -23,6 +24,7 @@ pub struct Peer {
     pub(crate) principal: Option<Arc<str>>,
     /// True if the client has logged in by a delegation token.
     pub(crate) is_by_token: bool,
+    pub(crate) renewal: Option<Arc<Renewal>>,
     /// The client's id, library and traffic.
     pub stats: Arc<ConnectionStats>,
     /// Stops waiting requests when the client closes the connection.
@@ -39,6 +41,7 @@ impl Peer {
             listener: listener.clone(),
             principal: None,
             is_by_token: false,
+            renewal: None,
             stats: Arc::new(ConnectionStats::new(address, listener)),
             disconnected: Arc::default(),
         }

@@ -70,6 +70,15 @@ impl Permissions<'_> {
             }
     }
 
+    /// Returns true if the ACLs for a topic name that an earlier version used still keep the client out: by a deny, or because
+    /// the current name has no ACLs yet and would be open to everybody. Those ACLs grant nothing.
+    pub fn is_kept_out(&self, operation: Operation, former: &str, current: &str) -> bool {
+        let acls = self.image.acls();
+        let is_open = acls.decide(&self.requester, operation, ResourceType::Topic, current) == Verdict::NoRules;
+        !self.may(operation, ResourceType::Topic, former)
+            && (is_open || acls.denies(&self.requester, operation, ResourceType::Topic, former))
+    }
+
     /// Returns true if there is at least one topic name with which the client may do this. It may visit all ACLs.
     pub fn may_any_topic(&self, operation: Operation) -> bool {
         // The topic name in the first check is arbitrary. That check is for clients that need no ACL, such as super

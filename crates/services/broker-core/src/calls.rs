@@ -20,6 +20,7 @@ impl Broker {
                 self.queues.answer_call(kind, body).await
             }
             kinds::KNOWN_OBJECTS => maintenance::ListKnownObjects::serve(&self.maintenance, body).await,
+            kinds::DELETE_HISTORY => maintenance::DeleteHistory::serve(&self.maintenance, body).await,
             kinds::DESCRIBE => health::Describe::serve(&self.health, body).await,
             kinds::MIRROR => mirror::answer_call(self.mirrors.clone(), &body).await.map(|it| Bytes::from(it).into()),
             kinds::LED => metrics::serve_leader_report(self.metrics.clone()).await,

@@ -123,7 +123,7 @@ async fn collect_garbage(service: &Maintenance, uptime: Duration, troubles: &mut
         if here.shard.has_garbage() && health.accepts_writes() {
             troubles.note(here.shard.id(), here.shard.checkpoint().await);
         }
-        here.shard.collect_garbage(uptime);
+        here.shard.collect_garbage(uptime, service.partitions.disk_space.is_low());
         if health.is_stalled() {
             // A checkpoint first retries the writes that the disk rejected. Followers need it too, because they may get
             // no new entry for a long time.

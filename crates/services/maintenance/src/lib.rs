@@ -6,6 +6,7 @@
 //! | `reconcile` | opens, closes and configures the shards' partitions to match the cluster image |
 //! | `checkpoints` | takes checkpoints, so that the journal can free old entries |
 //! | `retention` | advances log start offsets past old records |
+//! | `queue_history` | deletes the acknowledged messages of queues when a disk runs low |
 //! | `shard_clocks` | keeps a shard's clock running after it was set ahead |
 //! | `compaction`, `compactions` | compacts logs; tracks running and failed compactions |
 //! | `tiering`, `upload` | moves old segments to the bucket; one upload |
@@ -29,6 +30,7 @@ mod forecast;
 mod lost_segments;
 mod missing_files;
 mod orphans;
+mod queue_history;
 mod reconcile;
 mod retention;
 mod scrub;
@@ -43,4 +45,5 @@ mod upload;
 pub use bucket_problems::{BucketDescription, bucket_differences};
 pub use forecast::DiskUsage;
 pub use orphans::{KnownObjects, ListKnownObjects};
+pub use queue_history::DeleteHistory;
 pub use service::Maintenance;

@@ -10,8 +10,8 @@ use tokio::time::timeout;
 use crate::checkpoints::{Troubles, checkpoint_all};
 use crate::service::Maintenance;
 use crate::{
-    bucket_check, checkpoints, compaction, disk_space, missing_files, reconcile, retention, scrub, shard_clocks,
-    tiering, unreadable_files,
+    bucket_check, checkpoints, compaction, disk_space, missing_files, queue_history, reconcile, retention, scrub,
+    shard_clocks, tiering, unreadable_files,
 };
 
 /// The maximum time for the last checkpoint of a stop. Users expect Ctrl-C to work within a second.
@@ -27,6 +27,7 @@ impl Maintenance {
         spawn("checkpoints", checkpoints::run(self.clone()).boxed());
         spawn("disk space check", disk_space::run(self.clone()).boxed());
         spawn("retention", retention::run(self.clone()).boxed());
+        spawn("history of queues", queue_history::run(self.clone()).boxed());
         spawn("clocks of shards", shard_clocks::run(self.clone()).boxed());
         spawn("tiered storage", tiering::run(self.clone()).boxed());
         spawn("bucket check", bucket_check::run(self.clone()).boxed());

@@ -18,6 +18,10 @@ pub struct Amqp {
     pub memory_bytes: usize,
     /// The limit of that size.
     pub max_memory_bytes: usize,
+    /// The size of the messages on their way to queues, and of those on their way to consumers.
+    pub buffer_bytes: [usize; 2],
+    /// The total of dropped messages for each reason.
+    pub dropped: Vec<(&'static str, u64)>,
 }
 
 /// A queue, or the sum of all queues of a virtual host that the server has named. Their names are secrets, and anybody
@@ -64,6 +68,8 @@ impl Metrics {
             connections: self.queues.push.connection_count(),
             memory_bytes: self.queues.push.memory_bytes(),
             max_memory_bytes: self.memory.queue_bytes,
+            buffer_bytes: self.queues.push.buffer_bytes(),
+            dropped: self.queues.push.dropped(),
         }
     }
 }

@@ -26,6 +26,7 @@ mod push;
 mod service;
 mod shares;
 
+pub use client::buffers::{BufferLimits, FREE_INPUT_BYTES};
 pub use client::error::ClientError;
 pub use client::exchanges::Bindable;
 pub use client::queues::{DeleteIf, Queue, QueueCounts};

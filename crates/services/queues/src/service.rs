@@ -39,7 +39,7 @@ impl Queues {
         groups: Arc<Groups>,
     ) -> Arc<Self> {
         Arc::new_cyclic(|this| {
-            let push = PushQueues::new(Box::new(BrokerTransport::new(this.clone())), &node.env);
+            let push = PushQueues::new(Box::new(BrokerTransport::new(this.clone())), &node);
             let shares = Shares::new(&node.env);
             Queues { push, shares, lanes: Lanes::default(), node, access, backups, partitions, groups }
         })

@@ -1,5 +1,6 @@
 //! The log of one partition, and its methods that need no file.
 
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -113,6 +114,14 @@ impl PartitionLog {
     /// Returns the bytes of batches in all segments.
     pub fn size_bytes(&self) -> u64 {
         self.shared.size_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Returns the offsets of the segment with this offset. From the log end on, the range is empty and begins at the log end.
+    pub fn segment_with(&self, offset: i64) -> Range<i64> {
+        let state = self.shared.state();
+        let mut segments = state.segments.iter().zip(self.shared.segment_ends(&state));
+        let found = segments.find(|(_, end)| offset < *end);
+        found.map_or_else(|| self.log_end()..self.log_end(), |(segment, end)| segment.info.base_offset..end)
     }
 
     /// Returns the number of segments.

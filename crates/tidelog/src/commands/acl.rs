@@ -59,6 +59,9 @@ pub(crate) struct Change {
     /// Topic; a name that ends in * matches by prefix; may be given several times
     #[arg(long, value_name = "TOPIC")]
     topic: Vec<String>,
+    /// All queues and exchanges of a virtual host other than /; may be given several times
+    #[arg(long, value_name = "NAME", value_parser = topics_of_vhost)]
+    vhost: Vec<String>,
     /// Group; may be given several times
     #[arg(long, value_name = "GROUP")]
     group: Vec<String>,
@@ -100,6 +103,7 @@ impl Change {
         let cluster = if self.cluster { vec![CLUSTER.to_owned()] } else { Vec::new() };
         let named = [
             (ResourceType::Topic, &self.topic),
+            (ResourceType::Topic, &self.vhost),
             (ResourceType::Group, &self.group),
             (ResourceType::TransactionalId, &self.transactional_id),
             (ResourceType::Cluster, &cluster),
@@ -158,6 +162,14 @@ pub(super) fn table(rules: Vec<Rule>) -> Table {
         ]);
     }
     table
+}
+
+/// Returns the pattern that matches the topic names of a virtual host.
+fn topics_of_vhost(vhost: &str) -> Result<String, &'static str> {
+    match vhost {
+        "" | "/" => Err("the queues and exchanges of / have the names of topics: use --topic"),
+        _ => Ok(format!("{}*", amqp_routing::topic_prefix(vhost))),
+    }
 }
 
 fn operation(text: &str) -> Result<Operation, String> {

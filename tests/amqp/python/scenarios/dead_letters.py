@@ -96,6 +96,8 @@ def a_delivery_limit(s):
     s.publish(queue, "poison")
     for _ in range(3):
         method, properties, _ = s.get(queue, False)
-        s.see("delivery", [method.redelivered, properties.headers])
-        s.ch.basic_nack(method.delivery_tag)
+        # RabbitMQ 4.3 has added a header, and counts only `basic.reject`.
+        headers = {name: value for name, value in (properties.headers or {}).items() if name != "x-acquired-count"}
+        s.see("delivery", [method.redelivered, headers])
+        s.ch.basic_reject(method.delivery_tag)
     s.see("letter", s.get(dead)[1].headers["x-death"])

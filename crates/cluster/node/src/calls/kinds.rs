@@ -74,3 +74,5 @@ pub const AMQP_REPORT: u8 = 32;
 pub const MIRROR: u8 = 33;
 /// Asks which part of these partitions the receiver's replicas have in the bucket, and which on their disk.
 pub const TIERS: u8 = 34;
+/// Asks the receiver to delete the acknowledged messages of queues, because the sender's disk is low on space.
+pub const DELETE_HISTORY: u8 = 35;

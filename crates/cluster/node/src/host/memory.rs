@@ -52,6 +52,8 @@ pub struct Memory {
     pub http_body_bytes: usize,
     /// The messages of all AMQP queues that are kept in memory.
     pub queue_bytes: usize,
+    /// The messages on their way to queues, and separately those on their way to consumers.
+    pub queue_buffer_bytes: usize,
 }
 
 impl Memory {
@@ -88,6 +90,7 @@ impl Memory {
             uploads: scaled(4).max(1),
             http_body_bytes: scaled(128 * MIB),
             queue_bytes: scaled(256 * MIB),
+            queue_buffer_bytes: scaled(128 * MIB),
         }
     }
 

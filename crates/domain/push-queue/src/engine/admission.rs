@@ -69,6 +69,8 @@ impl Queue {
         let is_wanted = self.options.overflow == Overflow::RejectToDeadLetters && self.options.has_dead_letters;
         if is_wanted && self.letters.len() < MAX_LETTERS {
             self.letters.push(DeadLetter { offset: None, reason: DeadReason::Overflow, message });
+        } else {
+            *self.drops.discarded.entry(DeadReason::Overflow).or_default() += 1;
         }
     }
 
@@ -78,7 +80,7 @@ impl Queue {
         let (count, body_bytes) = (messages.len() as u64, messages.iter().map(|it| it.body().len() as u64).sum());
         match result {
             Ok(first) if self.options.overflow != Overflow::DiscardNext => {
-                self.unreadable.push_back((first + count as i64, count, body_bytes));
+                self.behind_transaction.push_back((first + count as i64, count, body_bytes));
             }
             _ => self.appending = (self.appending.0 - count, self.appending.1 - body_bytes),
         }
@@ -88,9 +90,10 @@ impl Queue {
         let Ok(first) = result else { return };
         let end = first + messages.len() as i64;
         self.totals.published += messages.len() as u64;
+        self.note_other_writers(first, now_ms);
         (self.fresh_from, self.appended_to) = (self.fresh_from.min(first), end);
         // Otherwise the messages are read from the log when their turn comes.
-        if first == self.read_to && !self.is_recovering() && (!self.is_stored || self.has_room_to_read_ahead()) {
+        if first == self.read_to && !self.is_recovering() && self.has_room_to_read_ahead() {
             self.load(first..end, (first..).zip(messages).collect(), now_ms);
         }
         if !self.is_stored {
@@ -101,16 +104,26 @@ impl Queue {
 
     /// Stops counting the batches that the queue's length includes now.
     fn forget_readable(&mut self) {
-        while let Some((_, count, body_bytes)) = self.unreadable.pop_front_if(|(end, ..)| *end <= self.log_end) {
+        while let Some((_, count, body_bytes)) = self.behind_transaction.pop_front_if(|(end, ..)| *end <= self.log_end)
+        {
             self.appending = (self.appending.0 - count, self.appending.1 - body_bytes);
         }
     }
 
     /// Sets the offset after the last message that can be read.
-    pub fn set_log_end(&mut self, log_end: i64) {
-        self.has_other_writers |= log_end > self.log_end.max(self.appended_to);
+    pub fn set_log_end(&mut self, log_end: i64, now_ms: i64) {
+        self.note_other_writers(log_end, now_ms);
         self.log_end = self.log_end.max(log_end);
         self.forget_readable();
+    }
+
+    /// Notes that this owner has not appended the offsets before `end` that it did not know yet.
+    fn note_other_writers(&mut self, end: i64, now_ms: i64) {
+        let offsets = self.log_end.max(self.appended_to)..end;
+        if !offsets.is_empty() {
+            self.has_other_writers = true;
+            self.arrivals.note(offsets, self.progress.next_unfinished(0), now_ms);
+        }
     }
 
     /// Returns the offset after the last message that can be read.

@@ -1,6 +1,7 @@
 //! Delivers, expires or discards the next message of a queue.
 
 use std::cmp::Reverse;
+use std::ops::Range;
 
 use model::BrokerId;
 
@@ -26,21 +27,22 @@ pub(super) enum Pause {
 }
 
 impl Queue {
-    /// Delivers and discards messages, and answers requests. If it returns an offset, the caller must
-    /// [`load`](Queue::load) the messages from there, and call it again.
+    /// Delivers and discards messages, and answers requests. If it returns offsets, the caller must
+    /// [`load`](Queue::load) the first of their messages or [set them aside](Queue::set_aside), and call it again.
     ///
     /// Call it only while no other broker can be the owner.
-    pub fn step(&mut self, now_ms: i64) -> Option<i64> {
+    pub fn step(&mut self, now_ms: i64) -> Option<Range<i64>> {
         if self.is_recovering() || self.must_be_deleted {
             return None;
         }
+        self.forget_finished_ranges();
         match self.dispatch(now_ms).and_then(|()| self.answer_requests(now_ms)) {
             Ok(()) => self.fresh_from = i64::MAX,
-            Err(Pause::Read(offset)) => return Some(offset),
+            Err(Pause::Read(offset)) => return Some(self.readable_from(offset)),
             Err(Pause::Write) => {}
         }
         if let Some(offset) = self.load_dead_letters() {
-            return Some(offset);
+            return Some(self.readable_from(offset));
         }
         if self.cache.until_ms.is_some_and(|until_ms| until_ms <= now_ms) {
             self.cache = Cache::default();
@@ -54,7 +56,8 @@ impl Queue {
     /// Returns the time at which [`Queue::step`] has work to do, even without a command.
     pub fn next_step_ms(&self) -> Option<i64> {
         let expires_ms = self.ready.peek().map(|Reverse(entry)| entry.expires_ms);
-        let expires_ms = expires_ms.filter(|expires_ms| *expires_ms < i64::MAX && self.dead.len() < MAX_DEAD);
+        let may_discard = self.dead.len() < MAX_DEAD && !self.waits_for_unreadable();
+        let expires_ms = expires_ms.filter(|expires_ms| *expires_ms < i64::MAX && may_discard);
         let times = [expires_ms, self.cache.until_ms, self.idle_until_ms()];
         times.into_iter().flatten().min().filter(|_| !self.is_recovering())
     }
@@ -66,6 +69,9 @@ impl Queue {
 
     /// Processes messages until the next one has to wait for a consumer, or there is none.
     pub(super) fn dispatch(&mut self, now_ms: i64) -> Result<(), Pause> {
+        if self.waits_for_unreadable() {
+            return Ok(());
+        }
         loop {
             if let Some(offset) = self.needs_reading() {
                 return Err(Pause::Read(offset));
@@ -108,17 +114,21 @@ impl Queue {
         self.held.insert(offset, (gateway, Some(entry)));
         self.progress.extend_to(offset + 1);
         self.totals.delivered += 1;
-        let releases = self.progress.releases(offset);
-        Ok(Delivery { offset, is_redelivered: releases > 0 || offset < self.inherited_to, releases, message })
+        let (releases, returns) = (self.progress.releases(offset), self.progress.returns(offset));
+        let is_redelivered = releases > 0 || returns > 0 || offset < self.inherited_to;
+        Ok(Delivery { offset, is_redelivered, releases, returns, message })
     }
 
     pub(super) fn discard(&mut self, offset: i64, reason: DeadReason) {
         self.totals.discarded += 1;
         if !self.options.has_dead_letters {
+            *self.drops.discarded.entry(reason).or_default() += 1;
             return self.finish(offset);
         }
         self.dead.push_back((offset, reason));
-        self.unread_dead.extend((offset >= self.read_to).then_some(offset));
+        if self.is_unread(offset) {
+            self.unread_dead.insert(offset);
+        }
     }
 
     /// Turns dead messages into letters. Returns the offset of one that must be read first.
@@ -128,10 +138,15 @@ impl Queue {
             && self.letters.len() < MAX_LETTERS
             && bytes < MAX_LETTER_BYTES
         {
-            if self.progress.is_unfinished(offset) {
-                let Some(message) = self.cache.get(offset).cloned() else { return Some(offset) };
-                bytes += message.size_bytes();
-                self.letters.push(DeadLetter { offset: Some(offset), reason, message });
+            match self.cache.get(offset).cloned() {
+                _ if !self.progress.is_unfinished(offset) => {}
+                Some(message) => {
+                    bytes += message.size_bytes();
+                    self.letters.push(DeadLetter { offset: Some(offset), reason, message });
+                }
+                // It is ready again once it can be read, as after a restart.
+                None if self.unreadable_range(offset).is_some() => drop(self.unread_dead.remove(&offset)),
+                None => return Some(offset),
             }
             self.dead.pop_front();
         }

@@ -1,7 +1,7 @@
 //! The ready messages of a queue, and the cache of their bodies.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use super::Queue;
@@ -10,15 +10,15 @@ use crate::options::Order;
 
 /// The maximum number of ready messages in the index, at 32 bytes each. Priorities, delays and the limit of bytes
 /// ignore the messages behind them.
-const MAX_INDEXED: usize = 10_000_000;
+pub(super) const MAX_INDEXED: usize = 10_000_000;
 
 /// New messages enter the index of a queue in arrival order only while it has fewer than this.
 const READ_AHEAD: usize = 1024;
 
-/// The size above which the cache of a stored queue takes only messages that are needed immediately.
+/// The size above which the cache takes only messages that are needed immediately.
 const CACHE_BYTES: usize = 1 << 20;
 
-/// The cache of a stored queue is emptied after this long without a new message in it.
+/// The cache is emptied after this long without a new message in it.
 const CACHE_MS: i64 = 1000;
 
 /// A ready or held message, without its content. The smallest entry is delivered first.
@@ -35,7 +35,7 @@ pub(super) struct Entry {
 pub(super) struct Cache {
     messages: BTreeMap<i64, Message>,
     bytes: usize,
-    /// The time at which the cache of a stored queue is emptied.
+    /// The time at which the cache is emptied.
     pub(super) until_ms: Option<i64>,
 }
 
@@ -58,14 +58,13 @@ impl Queue {
     /// Takes the result of a read that [`Queue::step`] has asked for: all messages in a range of offsets, in order.
     /// Other offsets in the range have no message, for example because they are transaction markers.
     pub fn load(&mut self, offsets: Range<i64>, messages: Vec<(i64, Message)>, now_ms: i64) {
-        let is_needed = offsets.start < self.read_to || self.ready.is_empty() || !self.is_stored;
-        if self.is_stored {
-            if is_needed && self.cache.bytes > CACHE_BYTES {
-                self.cache = Cache::default();
-            }
-            self.cache.until_ms = Some(now_ms + CACHE_MS);
+        let is_next = offsets.start <= self.read_to; // otherwise they are read ahead for a dead letter
+        let is_needed = offsets.start != self.read_to || self.ready.is_empty();
+        if is_needed && self.cache.bytes > CACHE_BYTES {
+            self.cache = Cache::default();
         }
-        self.has_gaps |= (messages.len() as i64) < offsets.end - offsets.start;
+        self.cache.until_ms = Some(now_ms + CACHE_MS);
+        self.has_gaps |= self.is_stored && (messages.len() as i64) < offsets.end - offsets.start;
         let mut expected = offsets.start;
         for (offset, message) in messages {
             self.skip(expected..offset);
@@ -73,7 +72,7 @@ impl Queue {
             if !self.progress.is_unfinished(offset) {
                 continue;
             }
-            if offset >= self.read_to {
+            if is_next && offset >= self.read_to {
                 self.index(offset, &message);
             }
             if is_needed || self.cache.bytes < CACHE_BYTES {
@@ -81,7 +80,9 @@ impl Queue {
             }
         }
         self.skip(expected..offsets.end);
-        self.read_to = self.read_to.max(self.progress.next_unfinished(offsets.end));
+        if is_next {
+            self.read_to = self.next_to_read(self.read_to.max(offsets.end));
+        }
         self.log_end = self.log_end.max(offsets.end);
     }
 
@@ -90,18 +91,20 @@ impl Queue {
         if offsets.is_empty() || self.progress.count_unfinished(offsets.clone()) == 0 {
             return;
         }
+        self.remove_from_index(&offsets);
+        self.finish_all(offsets);
+    }
+
+    pub(super) fn remove_from_index(&mut self, offsets: &Range<i64>) {
         if offsets.start < self.read_to {
             self.ready.retain(|Reverse(entry)| !offsets.contains(&entry.offset));
             self.ready_bytes = self.ready.iter().map(|Reverse(entry)| u64::from(entry.body_bytes)).sum();
         }
-        self.progress.finish(offsets);
-        self.saving.note_change();
     }
 
     fn index(&mut self, offset: i64, message: &Message) {
         let ttl_ms = message.number(TTL_HEADER).into_iter().chain(self.options.ttl_ms).min();
-        let since_ms = if offset < self.replayed.0 { self.replayed.1 } else { message.timestamp_ms() };
-        let expires_ms = ttl_ms.map_or(i64::MAX, |ttl_ms| since_ms.saturating_add(ttl_ms));
+        let expires_ms = ttl_ms.map_or(i64::MAX, |ms| self.arrivals.time_of(offset, message).saturating_add(ms));
         let rank = match self.options.order {
             Order::Arrival => 0,
             Order::Priority(max) => -message.number(PRIORITY_HEADER).unwrap_or(0).clamp(0, i64::from(max)),
@@ -129,51 +132,81 @@ impl Queue {
     }
 
     pub(super) fn finish(&mut self, offset: i64) {
-        self.progress.finish(offset..offset + 1);
+        self.finish_all(offset..offset + 1);
         self.cache.remove(offset);
+    }
+
+    fn finish_all(&mut self, offsets: Range<i64>) {
+        if offsets.is_empty() {
+            return;
+        }
+        self.unread_dead.extract_if(offsets.clone(), |_| true).for_each(drop);
+        self.progress.finish(offsets.clone());
         self.saving.note_change();
+        if !self.is_stored {
+            self.finished.push(offsets);
+        }
     }
 
     /// Finishes all ready and unread messages.
     pub(super) fn purge(&mut self) {
+        let unreadable = std::mem::take(&mut self.unreadable).into_iter().map(|(start, end)| start..end);
+        let mut unread: Vec<Range<i64>> = unreadable.filter(|offsets| offsets.start < self.read_to).collect();
+        unread.push(self.read_to..self.log_end.max(self.read_to));
+        for offsets in unread {
+            let held = self.held.range(offsets.clone()).map(|(offset, _)| offset);
+            let kept: BTreeSet<i64> = held.chain(self.unread_dead.range(offsets.clone())).copied().collect();
+            let mut from = offsets.start;
+            for to in kept.into_iter().chain([offsets.end]) {
+                self.finish_all(from..to);
+                from = to + 1;
+            }
+        }
         for Reverse(entry) in std::mem::take(&mut self.ready) {
             self.finish(entry.offset);
         }
         self.ready_bytes = 0;
-        // The held and dead messages are all read by now.
-        self.progress.finish(self.read_to..self.log_end);
-        self.read_to = self.read_to.max(self.log_end);
-        self.saving.note_change();
+        self.read_to = self.next_to_read(self.read_to);
     }
 
     /// Continues at an offset of the log, which may be before finished messages.
     pub(super) fn seek(&mut self, offset: i64, now_ms: i64) {
-        self.replayed = (self.log_end, now_ms);
+        self.arrivals.replay(self.log_end, now_ms);
         self.inherited_to = self.inherited_to.max(self.progress.end());
         self.purge();
-        self.read_to = offset.clamp(self.log_start, self.log_end);
-        self.progress.rewind(self.read_to);
-        self.unread_dead.extend(self.dead.iter().map(|(dead, _)| *dead).filter(|dead| *dead >= self.read_to));
-        self.held.range_mut(self.read_to..).for_each(|(_, (_, entry))| *entry = None);
+        let offset = offset.clamp(self.log_start, self.log_end);
+        self.progress.rewind(offset);
+        self.saving.note_change();
+        self.read_again(offset.min(self.read_to));
+    }
+
+    /// Makes all messages from an offset on unread.
+    pub(super) fn read_again(&mut self, offset: i64) {
+        self.remove_from_index(&(offset..i64::MAX));
+        self.unread_dead.extend(self.dead.iter().map(|(dead, _)| *dead).filter(|dead| *dead >= offset));
+        self.read_to = self.next_to_read(offset);
     }
 
     /// Finishes the messages that were deleted from the start of the log.
     pub fn set_log_start(&mut self, log_start: i64) {
         if std::mem::replace(&mut self.log_start, log_start) < log_start {
+            self.drops.deleted += self.count_unread(0..log_start);
             self.skip(0..log_start);
-            (self.read_to, self.log_end) = (self.read_to.max(log_start), self.log_end.max(log_start));
+            self.read_to = self.next_to_read(self.read_to.max(log_start));
+            self.log_end = self.log_end.max(log_start);
         }
     }
 
     /// Returns the offset from which more messages must be read, before the next one to deliver is known.
     pub(super) fn needs_reading(&self) -> Option<i64> {
-        let has_unread_holds = || {
-            let held = self.held.last_key_value().map(|(offset, _)| *offset);
-            held.max(self.unread_dead.last().copied()).is_some_and(|offset| offset >= self.read_to)
-        };
         let looks_for_gaps = self.has_other_writers && self.has_room_to_read_ahead();
-        let is_needed = self.ready.is_empty() || self.indexes_all() || looks_for_gaps || has_unread_holds();
+        let is_needed = self.ready.is_empty() || self.indexes_all() || looks_for_gaps;
         (self.read_to < self.log_end && is_needed).then_some(self.read_to)
+    }
+
+    /// Returns true if a message enters the index only when it is read.
+    pub(super) fn is_unread(&self, offset: i64) -> bool {
+        offset >= self.read_to || self.unreadable_range(offset).is_some()
     }
 
     /// Returns true if the order or the length of the queue can't be known from offsets alone.
@@ -186,13 +219,31 @@ impl Queue {
         self.indexes_all() || self.ready.is_empty() || (self.ready.len() < READ_AHEAD && self.cache.bytes < CACHE_BYTES)
     }
 
-    /// Returns the number of ready and unread messages. Unread transaction markers count as messages.
+    /// Returns the number of ready and unread messages, without those that are set aside. Unread transaction markers count
+    /// as messages.
     pub(super) fn length(&self) -> u64 {
-        self.ready.len() as u64 + self.progress.count_unfinished(self.read_to..self.log_end).unsigned_abs()
+        self.ready.len() as u64 + self.count_unread(self.read_to..self.log_end) - self.count_unreadable(self.read_to)
     }
 
-    /// Returns the size of the messages in memory.
-    pub fn memory_bytes(&self) -> usize {
+    /// Returns the number of unfinished messages in a range that are neither held nor among the unread dead ones.
+    pub(super) fn count_unread(&self, offsets: Range<i64>) -> u64 {
+        if offsets.is_empty() {
+            return 0;
+        }
+        let held = self.held.range(offsets.clone()).map(|(offset, _)| offset);
+        let taken = held.chain(self.unread_dead.range(offsets.clone())).filter(|it| self.progress.is_unfinished(**it));
+        self.progress.count_unfinished(offsets).unsigned_abs() - taken.count() as u64
+    }
+
+    /// Returns the size of the cached messages.
+    pub fn cache_bytes(&self) -> usize {
         self.cache.bytes
+    }
+
+    /// Empties the cache, unless a consumer or a request waits for a message.
+    pub fn trim_cache(&mut self) {
+        if self.spare_credit() == 0 && self.requests.is_empty() && self.dead.is_empty() {
+            self.cache = Cache::default();
+        }
     }
 }

@@ -12,12 +12,15 @@
 //! | `sessions` | commands of gateways: attaching, and settling messages |
 //! | `admission` | new messages, and the length limits that reject them |
 //! | `index` | the ready messages, and the cache of their bodies |
+//! | `arrivals` | the times from which TTLs count |
+//! | `unreadable` | sets messages aside that can't be read |
 //! | `dispatch` | delivers, expires and discards the next message |
 //! | `consumers` | chooses the consumer for the next message |
 //! | `requests` | answers requests |
 //! | `saving` | decides when the progress must be stored |
 
 mod admission;
+mod arrivals;
 mod consumers;
 mod dispatch;
 mod index;
@@ -26,14 +29,17 @@ mod saving;
 mod sessions;
 #[cfg(test)]
 mod tests;
+mod unreadable;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap, VecDeque};
+use std::ops::Range;
 
 use model::BrokerId;
 use serde::{Deserialize, Serialize};
 
 pub use admission::Batch;
+use arrivals::Arrivals;
 use consumers::Consumers;
 use index::{Cache, Entry};
 use saving::Saving;
@@ -47,8 +53,10 @@ use crate::protocol::{Event, Request};
 /// A queue at its owner.
 pub struct Queue {
     options: Options,
-    /// False if the messages exist only in `cache`.
+    /// False if the progress is never stored.
     is_stored: bool,
+    /// The offsets that such a queue has finished, until the caller takes them.
+    finished: Vec<Range<i64>>,
     progress: Progress,
     saving: Saving,
     /// The messages below this offset may have been delivered by an earlier owner.
@@ -65,8 +73,10 @@ pub struct Queue {
     /// True once others have written to the log, and once it has had offsets without a message.
     has_other_writers: bool,
     has_gaps: bool,
-    /// The end of the log at the last seek, and its time. The TTLs of earlier messages count from that time.
-    replayed: (i64, i64),
+    arrivals: Arrivals,
+    /// The start and the end of each range of offsets that can't be read, and the last reason.
+    unreadable: BTreeMap<i64, i64>,
+    read_error: String,
     ready: BinaryHeap<Reverse<Entry>>,
     /// The size of the bodies in `ready`.
     ready_bytes: u64,
@@ -74,18 +84,18 @@ pub struct Queue {
     /// still unread.
     held: BTreeMap<i64, (BrokerId, Option<Entry>)>,
     dead: VecDeque<(i64, DeadReason)>,
-    /// The dead messages that were held since an earlier owner, and are still unread.
+    /// The dead messages that are unread.
     unread_dead: BTreeSet<i64>,
     /// The dead messages whose bodies are loaded.
     letters: Vec<DeadLetter>,
     cache: Cache,
     /// The publishes that wait to be appended.
     incoming: VecDeque<(Origin, Message)>,
-    /// The number and the body bytes of the messages that are being appended, or are in `unreadable`.
+    /// The number and the body bytes of the messages that are being appended, or are in `behind_transaction`.
     appending: (u64, u64),
     /// The batches that wait behind an open transaction in a queue that rejects on overflow: the offset after each
     /// one, its number of messages, and their body bytes.
-    unreadable: VecDeque<(i64, u64, u64)>,
+    behind_transaction: VecDeque<(i64, u64, u64)>,
     is_blocked: bool,
     consumers: Consumers,
     had_consumer: bool,
@@ -97,6 +107,28 @@ pub struct Queue {
     must_be_deleted: bool,
     events: Vec<(BrokerId, u64, Event)>,
     totals: Stats,
+    drops: Drops,
+}
+
+/// The state from which an owner resumes a queue.
+pub struct Stored {
+    /// The progress of the last [`Snapshot`](crate::Snapshot).
+    pub progress: Progress,
+    /// The horizon of that snapshot.
+    pub horizon: i64,
+    /// The offset after the last message that can be read.
+    pub log_end: i64,
+    /// Returns true for a message of the log that a gateway has published.
+    pub is_from_gateway: fn(&Message) -> bool,
+}
+
+/// The numbers of messages that have left a queue without an acknowledgement or a dead letter.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Drops {
+    /// The discarded messages.
+    pub discarded: BTreeMap<DeadReason, u64>,
+    /// The messages that were deleted from the log.
+    pub deleted: u64,
 }
 
 /// The sender of a command, and the command's id.
@@ -119,7 +151,7 @@ pub struct DeadLetter {
 }
 
 /// The reason why a message was discarded.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum DeadReason {
     /// A consumer has rejected it.
     Rejected,
@@ -137,6 +169,8 @@ pub enum DeadReason {
 pub struct Stats {
     /// The number of messages that wait for a consumer.
     pub ready: u64,
+    /// The number of these that can't be read now.
+    pub unreadable: u64,
     /// The number of messages that consumers hold.
     pub held: u64,
     /// The number of messages whose dead letters are not stored yet.
@@ -161,24 +195,20 @@ impl Stats {
 }
 
 impl Queue {
-    /// Creates a queue whose messages exist only in memory.
-    pub fn in_memory(options: Options, now_ms: i64) -> Self {
-        Queue { is_stored: false, ..Queue::stored(options, Progress::new(0), 0, 0, BTreeSet::new(), now_ms) }
+    /// Creates an empty queue whose progress is never stored. The caller keeps its messages until
+    /// [`Queue::take_finished`] returns them.
+    pub fn temporary(options: Options, now_ms: i64) -> Self {
+        let empty = Stored { progress: Progress::new(0), horizon: 0, log_end: 0, is_from_gateway: |_| true };
+        Queue { is_stored: false, ..Queue::stored(options, empty, BTreeSet::new(), now_ms) }
     }
 
-    /// Creates a queue on a log, from its last [`Snapshot`](crate::Snapshot). The caller must send [`Event::Recover`] to
-    /// all `gateways`.
-    pub fn stored(
-        options: Options,
-        progress: Progress,
-        horizon: i64,
-        log_end: i64,
-        gateways: BTreeSet<BrokerId>,
-        now_ms: i64,
-    ) -> Self {
+    /// Creates a queue on a log. The caller must send [`Event::Recover`] to all `gateways`.
+    pub fn stored(options: Options, stored: Stored, gateways: BTreeSet<BrokerId>, now_ms: i64) -> Self {
+        let Stored { progress, horizon, log_end, is_from_gateway } = stored;
         Queue {
             options,
             is_stored: true,
+            finished: Vec::new(),
             saving: Saving::new(horizon),
             inherited_to: horizon.min(log_end),
             read_to: progress.next_unfinished(0),
@@ -189,7 +219,9 @@ impl Queue {
             appended_to: 0,
             has_other_writers: false,
             has_gaps: false,
-            replayed: (0, 0),
+            arrivals: Arrivals::new(log_end, is_from_gateway, now_ms),
+            unreadable: BTreeMap::new(),
+            read_error: String::new(),
             ready: BinaryHeap::new(),
             ready_bytes: 0,
             held: BTreeMap::new(),
@@ -199,7 +231,7 @@ impl Queue {
             cache: Cache::default(),
             incoming: VecDeque::new(),
             appending: (0, 0),
-            unreadable: VecDeque::new(),
+            behind_transaction: VecDeque::new(),
             is_blocked: false,
             consumers: Consumers::default(),
             had_consumer: false,
@@ -210,13 +242,16 @@ impl Queue {
             must_be_deleted: false,
             events: Vec::new(),
             totals: Stats::default(),
+            drops: Drops::default(),
         }
     }
 
     /// Returns the current figures.
     pub fn stats(&self) -> Stats {
+        let unreadable = self.count_unreadable(0);
         Stats {
-            ready: self.length(),
+            ready: self.length() + unreadable,
+            unreadable,
             held: self.held.len() as u64,
             dead: (self.dead.len() + self.letters.len()) as u64 + self.totals.dead,
             consumers: self.consumers.len() as u64,
@@ -232,6 +267,16 @@ impl Queue {
     /// Returns the events to send, each with its gateway and session.
     pub fn take_events(&mut self) -> impl Iterator<Item = (BrokerId, u64, Event)> + use<> {
         std::mem::take(&mut self.events).into_iter()
+    }
+
+    /// Returns the messages that were dropped since the last call.
+    pub fn take_drops(&mut self) -> Drops {
+        std::mem::take(&mut self.drops)
+    }
+
+    /// Returns the offsets that a [temporary](Queue::temporary) queue has finished since the last call.
+    pub fn take_finished(&mut self) -> impl Iterator<Item = Range<i64>> {
+        self.finished.drain(..)
     }
 
     /// Returns true if the caller must delete the queue. It must do that before it sends further events, because they

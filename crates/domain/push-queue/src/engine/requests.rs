@@ -26,7 +26,11 @@ impl Queue {
     }
 
     fn answer(&mut self, origin: Origin, request: Request, now_ms: i64) -> Result<Result<Reply, QueueError>, Pause> {
-        let mut reply = Reply { ready: self.length(), consumers: self.consumers.len() as u64, ..Reply::default() };
+        let mut reply = Reply {
+            ready: self.length() + self.count_unreadable(0),
+            consumers: self.consumers.len() as u64,
+            ..Reply::default()
+        };
         match request {
             Request::Subscribe(consumer) => match self.consumers.subscribe(origin.gateway, consumer) {
                 Ok(seniority) => (reply.seniority, self.had_consumer) = (seniority, true),
@@ -34,9 +38,12 @@ impl Queue {
             },
             Request::Take => {
                 self.last_use_ms = now_ms;
-                if let Some(&Reverse(entry)) = self.ready.peek() {
+                if let Some(&Reverse(entry)) = self.ready.peek().filter(|_| !self.waits_for_unreadable()) {
                     reply.delivery = Some(self.hold(entry, origin.gateway)?);
                     reply.ready -= 1;
+                } else if reply.ready > 0 {
+                    let reason = format!("its next message can't be read: {}", self.read_error);
+                    return Ok(Err(QueueError::NotStored(reason)));
                 }
             }
             Request::Count { is_use: true } => self.last_use_ms = now_ms,

@@ -27,7 +27,8 @@ impl Queue {
             (Command::Absent, _) => drop(self.awaited.remove(&gateway)),
             (_, None) => {} // the gateway has got `Detached`, or will
             (Command::Publish { id, message }, _) => self.incoming.push_back((origin(id), message)),
-            (Command::Settle { id, offsets, verdict, .. }, Some(current)) => {
+            (Command::Settle { id, offsets, verdict, is_return, .. }, Some(current)) => {
+                let verdict = if is_return { Verdict::Return } else { verdict };
                 current.unsaved = Some(id);
                 offsets.into_iter().for_each(|offset| self.settle(gateway, offset, verdict));
             }
@@ -107,9 +108,10 @@ impl Queue {
                     return self.discard(offset, DeadReason::ReleasedTooOften);
                 }
             }
+            Verdict::Return => self.progress.count_return(offset),
             Verdict::Undelivered => {}
         }
-        if let Some(entry) = entry {
+        if let Some(entry) = entry.filter(|_| !self.is_unread(offset)) {
             self.make_ready(entry);
         }
     }

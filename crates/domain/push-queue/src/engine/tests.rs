@@ -4,12 +4,13 @@ use bytes::Bytes;
 use model::Verdict;
 
 use super::*;
-use crate::protocol::{Command, Consumer, ConsumerId, Credit, Delivery};
+use crate::options::Order;
+use crate::protocol::{Command, Consumer, ConsumerId, Credit, Delivery, QueueError, Reply};
 
 const GATEWAYS: [BrokerId; 2] = [BrokerId(1), BrokerId(2)];
 
 /// A queue with its log and its stored progress.
-struct Stored {
+struct Fixture {
     queue: Queue,
     options: Options,
     log: Vec<Message>,
@@ -17,13 +18,28 @@ struct Stored {
     snapshot: (i64, i64),
     blocks: BTreeMap<i64, Bytes>,
     letters: Vec<DeadLetter>,
+    /// The offsets that can't be read.
+    corrupt: Range<i64>,
+    /// The result of the last request.
+    reply: Option<Result<Reply, QueueError>>,
+    now_ms: i64,
 }
 
-impl Stored {
+impl Fixture {
     fn new(options: Options, messages: usize) -> Self {
         let log = vec![Message::new(0, b"", b"body", std::iter::empty()); messages];
-        let queue = Queue::in_memory(Options::default(), 0);
-        let mut stored = Stored { queue, options, log, snapshot: (0, 0), blocks: BTreeMap::new(), letters: Vec::new() };
+        let queue = Queue::temporary(Options::default(), 0);
+        let mut stored = Fixture {
+            queue,
+            options,
+            log,
+            snapshot: (0, 0),
+            blocks: BTreeMap::new(),
+            letters: Vec::new(),
+            corrupt: 0..0,
+            reply: None,
+            now_ms: 0,
+        };
         stored.change_owner();
         for gateway in GATEWAYS {
             stored.attach(gateway, &[]);
@@ -35,7 +51,8 @@ impl Stored {
     fn change_owner(&mut self) {
         let ((end, horizon), log_end) = (self.snapshot, self.log.len() as i64);
         let progress = Progress::restore(end, &Vec::from_iter(self.blocks.clone())).unwrap();
-        self.queue = Queue::stored(self.options.clone(), progress, horizon, log_end, GATEWAYS.into(), 0);
+        let stored = Stored { progress, horizon, log_end, is_from_gateway: |message| message.key().is_empty() };
+        self.queue = Queue::stored(self.options.clone(), stored, GATEWAYS.into(), self.now_ms);
     }
 
     fn attach(&mut self, gateway: BrokerId, held: &[i64]) -> Vec<Delivery> {
@@ -50,17 +67,32 @@ impl Stored {
 
     /// Settles messages, and waits until that is stored.
     fn settle(&mut self, gateway: BrokerId, offsets: &[i64], verdict: Verdict) -> Vec<Delivery> {
-        self.queue.handle(gateway, 0, Command::Settle { id: 0, client: None, offsets: offsets.to_vec(), verdict }, 0);
+        let settle = Command::Settle { id: 0, client: None, offsets: offsets.to_vec(), verdict, is_return: false };
+        self.queue.handle(gateway, 0, settle, self.now_ms);
         self.command(gateway, Command::Request { id: 0, client: None, request: Request::Flush })
+    }
+
+    fn request(&mut self, request: Request) -> Result<Reply, QueueError> {
+        self.command(GATEWAYS[0], Command::Request { id: 0, client: None, request });
+        self.reply.take().unwrap()
+    }
+
+    fn count(&mut self) -> u64 {
+        self.request(Request::Count { is_use: false }).unwrap().ready
     }
 
     /// Applies a command, does the queue's I/O, and returns the deliveries.
     fn command(&mut self, gateway: BrokerId, command: Command) -> Vec<Delivery> {
-        self.queue.handle(gateway, 0, command, 0);
+        self.queue.handle(gateway, 0, command, self.now_ms);
         loop {
-            if let Some(from) = self.queue.step(0) {
-                let offsets = from..(from + 100).min(self.log.len() as i64);
-                self.queue.load(offsets.clone(), offsets.map(|it| (it, self.log[it as usize].clone())).collect(), 0);
+            if let Some(Range { start, end }) = self.queue.step(self.now_ms) {
+                if self.corrupt.contains(&start) {
+                    self.queue.set_aside(start..self.corrupt.end.min(end), "corrupt".to_owned());
+                    continue;
+                }
+                let end = end.min(start + 100).min(if start < self.corrupt.start { self.corrupt.start } else { end });
+                let messages = (start..end).map(|it| (it, self.log[it as usize].clone())).collect();
+                self.queue.load(start..end, messages, self.now_ms);
             } else if let Some(snapshot) = self.queue.take_snapshot(0) {
                 self.snapshot = (snapshot.end, snapshot.horizon);
                 for (key, block) in snapshot.blocks {
@@ -73,8 +105,15 @@ impl Stored {
             }
         }
         self.letters.extend(self.queue.take_dead_letters());
-        let delivery = |(_, _, event)| if let Event::Deliver { delivery, .. } = event { Some(delivery) } else { None };
-        self.queue.take_events().filter_map(delivery).collect()
+        let mut deliveries = Vec::new();
+        for (_, _, event) in self.queue.take_events() {
+            match event {
+                Event::Deliver { delivery, .. } => deliveries.push(delivery),
+                Event::Reply { result, .. } => self.reply = Some(result),
+                _ => {}
+            }
+        }
+        deliveries
     }
 }
 
@@ -84,7 +123,7 @@ fn offsets(deliveries: &[Delivery]) -> Vec<i64> {
 
 #[test]
 fn a_new_owner_delivers_nothing_until_all_gateways_have_said_what_they_hold() {
-    let ([first, second], mut stored) = (GATEWAYS, Stored::new(Options::default(), 5));
+    let ([first, second], mut stored) = (GATEWAYS, Fixture::new(Options::default(), 5));
     assert_eq!(offsets(&stored.consume(first, 3)), [0, 1, 2]);
     stored.settle(first, &[1], Verdict::Accept);
     stored.change_owner();
@@ -96,7 +135,7 @@ fn a_new_owner_delivers_nothing_until_all_gateways_have_said_what_they_hold() {
 
 #[test]
 fn after_a_crash_each_message_that_was_delivered_is_marked() {
-    let mut stored = Stored::new(Options::default(), 5000);
+    let mut stored = Fixture::new(Options::default(), 5000);
     assert!(stored.consume(GATEWAYS[0], 300).iter().all(|delivery| !delivery.is_redelivered));
     stored.change_owner();
     GATEWAYS.into_iter().for_each(|gateway| drop(stored.attach(gateway, &[])));
@@ -106,7 +145,7 @@ fn after_a_crash_each_message_that_was_delivered_is_marked() {
 
 #[test]
 fn one_held_message_keeps_one_block_however_many_pass() {
-    let mut stored = Stored::new(Options::default(), 5000);
+    let mut stored = Fixture::new(Options::default(), 5000);
     let delivered = offsets(&stored.consume(GATEWAYS[0], 5000));
     stored.settle(GATEWAYS[0], &delivered[1..], Verdict::Accept);
     assert_eq!(stored.blocks.keys().collect::<Vec<_>>(), [&0]);
@@ -116,7 +155,7 @@ fn one_held_message_keeps_one_block_however_many_pass() {
 fn a_message_stays_until_its_dead_letter_is_stored() {
     let options = Options { has_dead_letters: true, ..Options::default() };
     for (is_forwarded, expected) in [(false, vec![0, 1]), (true, vec![1])] {
-        let mut stored = Stored::new(options.clone(), 2);
+        let mut stored = Fixture::new(options.clone(), 2);
         stored.consume(GATEWAYS[0], 1);
         stored.settle(GATEWAYS[0], &[0], Verdict::Reject);
         assert_eq!(stored.letters.iter().map(|it| it.reason).collect::<Vec<_>>(), [DeadReason::Rejected]);
@@ -132,12 +171,113 @@ fn a_message_stays_until_its_dead_letter_is_stored() {
 
 #[test]
 fn a_replay_restarts_the_ttl() {
-    let mut stored = Stored::new(Options { ttl_ms: Some(1000), ..Options::default() }, 0);
+    let mut stored = Fixture::new(Options { ttl_ms: Some(1000), ..Options::default() }, 0);
     stored.log.push(Message::new(-5000, b"", b"old", std::iter::empty()));
-    stored.queue.set_log_end(1);
+    stored.queue.set_log_end(1, 0);
+    stored.now_ms = 5000;
     assert_eq!(stored.consume(GATEWAYS[0], 1), []);
     assert_eq!(
         offsets(&stored.command(GATEWAYS[0], Command::Request { id: 0, client: None, request: Request::Seek(0) })),
         [0]
     );
+}
+
+#[test]
+fn the_ttl_of_another_writers_message_counts_from_its_arrival_whatever_its_timestamp() {
+    for changes_owner in [false, true] {
+        let mut stored = Fixture::new(Options { ttl_ms: Some(1000), ..Options::default() }, 0);
+        stored.log = [-5000, i64::MAX].map(|time_ms| Message::new(time_ms, b"key", b"", std::iter::empty())).into();
+        stored.queue.set_log_end(2, 0);
+        if changes_owner {
+            stored.change_owner();
+            GATEWAYS.into_iter().for_each(|gateway| drop(stored.attach(gateway, &[])));
+        }
+        stored.now_ms = 999;
+        assert_eq!(stored.count(), 2);
+        stored.now_ms = 1000;
+        assert_eq!(stored.count(), 0);
+        assert_eq!(stored.queue.take_drops().discarded, [(DeadReason::Expired, 2)].into());
+    }
+}
+
+#[test]
+fn only_releases_count_towards_the_delivery_limit() {
+    let mut stored = Fixture::new(Options { max_releases: Some(1), ..Options::default() }, 1);
+    stored.consume(GATEWAYS[0], 100);
+    for returns in 1..=5 {
+        let again = stored.settle(GATEWAYS[0], &[0], Verdict::Return).remove(0);
+        assert_eq!((again.is_redelivered, again.releases, again.returns), (true, 0, returns));
+    }
+    assert_eq!(offsets(&stored.settle(GATEWAYS[0], &[0], Verdict::Release)), [0]);
+    assert_eq!(stored.settle(GATEWAYS[0], &[0], Verdict::Release), []);
+    assert_eq!(stored.queue.take_drops().discarded, [(DeadReason::ReleasedTooOften, 1)].into());
+}
+
+#[test]
+fn messages_overtake_unreadable_ones_unless_the_queue_has_a_single_active_consumer() {
+    for (is_single, early, late) in [(false, vec![0, 3, 4], vec![1, 2]), (true, vec![0], vec![1, 2, 3, 4])] {
+        let mut stored = Fixture::new(Options { has_single_active_consumer: is_single, ..Options::default() }, 5);
+        stored.corrupt = 1..3;
+        stored.change_owner();
+        GATEWAYS.into_iter().for_each(|gateway| drop(stored.attach(gateway, &[])));
+        assert_eq!(offsets(&stored.consume(GATEWAYS[0], 10)), early);
+        assert!(stored.request(Request::Take).unwrap_err().to_string().ends_with("corrupt"));
+        assert_eq!((stored.count(), stored.queue.stats().unreadable), (late.len() as u64, 2));
+
+        stored.corrupt = 0..0;
+        stored.queue.resume(stored.queue.next_unreadable(0).unwrap().start);
+        assert_eq!(offsets(&stored.settle(GATEWAYS[0], &[0], Verdict::Accept)), late);
+    }
+}
+
+#[test]
+fn each_message_is_finished_once_whatever_becomes_unreadable() {
+    for seed in 0..300 {
+        let mut random = fastrand::Rng::with_seed(seed);
+        let order = if random.bool() { Order::Arrival } else { Order::Priority(1) };
+        let mut stored = Fixture::new(Options { order, has_dead_letters: true, ..Options::default() }, 250);
+        let (mut ready, mut held): (BTreeSet<i64>, Vec<i64>) = ((0..250).collect(), Vec::new());
+        for round in 0..600 {
+            let is_last_phase = round >= 300;
+            match random.u32(0..100) {
+                _ if round == 300 => {
+                    stored.corrupt = 0..0;
+                    while let Some(offsets) = stored.queue.next_unreadable(0) {
+                        stored.queue.resume(offsets.start);
+                    }
+                }
+                0..5 if !is_last_phase => {
+                    let start = random.i64(0..250);
+                    stored.corrupt = start..start + random.i64(0..80);
+                    stored.queue.trim_cache();
+                }
+                5..10 => {
+                    let offsets = stored.queue.next_unreadable(random.i64(0..250));
+                    offsets.into_iter().for_each(|offsets| stored.queue.resume(offsets.start));
+                }
+                10 if random.u32(0..5) == 0 => {
+                    stored.request(Request::Purge).unwrap();
+                    ready.clear();
+                }
+                11..40 if !held.is_empty() && !is_last_phase => {
+                    let offset = held.swap_remove(random.usize(0..held.len()));
+                    let verdict = random.choice([Verdict::Accept, Verdict::Release, Verdict::Reject]).unwrap();
+                    stored.settle(GATEWAYS[0], &[offset], verdict);
+                    let letters = std::mem::take(&mut stored.letters);
+                    stored.queue.forwarded(&letters);
+                    ready.extend((verdict != Verdict::Accept && letters.is_empty()).then_some(offset));
+                }
+                _ => match stored.request(Request::Take).map(|reply| reply.delivery) {
+                    Ok(Some(Delivery { offset, .. })) => {
+                        assert!(ready.remove(&offset), "seed {seed}: {offset} is not ready");
+                        held.push(offset);
+                    }
+                    Ok(None) => assert!(ready.is_empty(), "seed {seed}"),
+                    Err(error) => assert!(!is_last_phase && !ready.is_empty(), "seed {seed}: {error}"),
+                },
+            }
+            assert_eq!(stored.count(), ready.len() as u64, "seed {seed}, round {round}");
+        }
+        assert!(ready.is_empty(), "seed {seed}");
+    }
 }

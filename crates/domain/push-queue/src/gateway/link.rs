@@ -59,7 +59,8 @@ struct Settlement {
 impl Settlement {
     fn into_command(self) -> Command {
         let Settlement { id, offsets, verdict, client } = self;
-        Command::Settle { id, offsets, verdict, client }
+        let is_return = verdict == Verdict::Return;
+        Command::Settle { id, offsets, verdict: if is_return { Verdict::Release } else { verdict }, is_return, client }
     }
 }
 
@@ -108,7 +109,7 @@ impl Link {
     pub(super) fn publish(&mut self, gateway: &Gateway, message: Message, inbox: &Inbox, ticket: u64) {
         if self.is_blocked {
             if self.publish_bytes > MAX_BLOCKED_BYTES {
-                let error = QueueError::NotStored("the disk of the queue's leader is full".to_owned());
+                let error = QueueError::NotStored("the queue's broker has no disk space left for it".to_owned());
                 return drop(inbox.send(Notice::Published(ticket, Err(error))));
             }
             inbox.send(Notice::Blocked).ok();
@@ -164,7 +165,7 @@ impl Link {
         self.last_id += 1;
         let settlement = Settlement { id: self.last_id, offsets, verdict, client };
         // A new session releases all offsets that it does not list, so other verdicts need not be kept.
-        if !matches!(verdict, Verdict::Release | Verdict::Undelivered) {
+        if !matches!(verdict, Verdict::Release | Verdict::Return | Verdict::Undelivered) {
             self.unsaved.push_back(settlement.clone());
         }
         self.send(gateway, settlement.into_command());

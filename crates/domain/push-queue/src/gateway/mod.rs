@@ -164,11 +164,9 @@ impl Gateway {
         self.transport.send(gateway, Envelope::Direct(address, message));
     }
 
-    /// Takes a direct message for an address at this gateway.
-    pub fn receive_direct(&self, address: u64, message: Message) {
-        if let Some(inbox) = self.listeners.lock().get(&address) {
-            inbox.send(Notice::Direct(address, message)).ok();
-        }
+    /// Takes a direct message for an address at this gateway. Returns false if no client listens there.
+    pub fn receive_direct(&self, address: u64, message: Message) -> bool {
+        self.listeners.lock().get(&address).is_some_and(|inbox| inbox.send(Notice::Direct(address, message)).is_ok())
     }
 
     /// Takes an event from the owner of a queue.

@@ -111,6 +111,12 @@ impl Rules {
         verdict
     }
 
+    /// Returns true if an ACL explicitly denies a client an operation on a resource.
+    pub fn denies(&self, who: &Requester<'_>, operation: Operation, resource: ResourceType, name: &str) -> bool {
+        let mut grants = self.names[index_of(resource)].for_resource(name).flat_map(|grants| grants.iter());
+        grants.any(|grant| grant.permission == Permission::Deny && grant.is_about(who, operation))
+    }
+
     /// Returns true if the ACLs allow a client the operation on at least one resource of a type, whether or not that
     /// resource exists. Implied operations are ignored, as in Kafka's `authorizeByResourceType`.
     pub fn allows_any(&self, who: &Requester<'_>, operation: Operation, resource: ResourceType) -> bool {

@@ -107,7 +107,7 @@ impl InFlight {
                 self.change(offset, offset, |run| run.deliveries = run.deliveries.max(1));
                 self.fail(offset, offset, Failure::Rejected, limits);
             }
-            Verdict::Release => self.give_back(&self.held_by(member, offset, offset), now, limits),
+            Verdict::Release | Verdict::Return => self.give_back(&self.held_by(member, offset, offset), now, limits),
             Verdict::Undelivered => self.change(offset, offset, |run| {
                 if run.is_acquired_by(member) {
                     run.state = State::Available;

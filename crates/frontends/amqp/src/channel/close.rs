@@ -1,6 +1,7 @@
 //! Closes a channel. The client learns of it only when the channel's messages are stored, its acknowledgements are
 //! durable, and its unacknowledged messages are back in their queues.
 
+use model::Verdict;
 use push_queue::{ConsumerId, Pending, QueueError};
 
 use super::consume::Consumer;
@@ -72,6 +73,7 @@ impl Channel {
         let is_drained = self.running.is_none() && (self.confirms.is_empty() || shared.is_abandoned);
         if let (Phase::Draining(failure), true) = (&mut self.phase, is_drained) {
             self.phase = Phase::Releasing(failure.take());
+            self.abandon_confirms(shared);
             self.await_deliveries(shared);
         }
     }
@@ -89,7 +91,7 @@ impl Channel {
         self.roll_back(shared).ok(); // there may be no transaction
         self.stop_consuming_replies(shared);
         // The messages return before the consumers leave, so that a successor gets them in their order.
-        self.release_all();
+        self.requeue_all(Verdict::Release);
         let mut consumers = Vec::new();
         while let Some(id) = self.consumers.keys().next().copied() {
             consumers.extend(self.remove_consumer(shared, id).map(|consumer| (consumer.source.id(), id)));

@@ -63,11 +63,16 @@ impl Channel {
         Ok(())
     }
 
+    /// Stops waiting for the results of messages, whose client has left.
+    pub(super) fn abandon_confirms(&mut self, shared: &mut Shared) {
+        self.confirms.reported += self.confirms.unreported.len() as u64;
+        shared.unconfirmed_bytes -= self.confirms.unreported.drain(..).map(|message| message.bytes).sum::<usize>();
+    }
+
     /// Adds a message, and returns the ticket for its copies.
     pub(super) fn await_confirm(&mut self, shared: &mut Shared, copies: usize, bytes: usize) -> u64 {
         let (confirms, bytes) = (&mut self.confirms, bytes + (copies + 1) * OVERHEAD_BYTES);
-        shared.in_flight_bytes += bytes;
-        shared.unconfirmed += 1;
+        shared.unconfirmed_bytes += bytes;
         confirms.unreported.push_back(Unconfirmed { missing_copies: copies, bytes, error: None });
         u64::from(self.number) << NUMBER_BITS | (confirms.reported + confirms.unreported.len() as u64 - 1)
     }
@@ -76,8 +81,7 @@ impl Channel {
     pub(super) fn send_confirms(&mut self, shared: &mut Shared) {
         let mut stored = 0;
         while let Some(message) = self.confirms.unreported.pop_front_if(|message| message.missing_copies == 0) {
-            shared.in_flight_bytes -= message.bytes;
-            shared.unconfirmed -= 1;
+            shared.unconfirmed_bytes -= message.bytes;
             if message.error.is_some() {
                 self.confirm(shared, std::mem::take(&mut stored), true);
             }
@@ -86,7 +90,7 @@ impl Channel {
                 (None, _) => stored += 1,
                 (Some(_), _) if self.confirms.are_enabled() => self.confirm(shared, 1, false),
                 (Some(error), Some(transaction)) => transaction.error = Some(error),
-                // The application has asked for this with the queue's arguments.
+                // The application has asked for this with the queue's arguments, and the queue logs it.
                 (Some(QueueError::Full), None) => {}
                 // Without confirms, only an error can tell the client.
                 (Some(error), None) => {

@@ -10,7 +10,7 @@ use super::close::Phase;
 use super::consume::Source;
 use super::{Channel, Shared};
 use crate::codec::{MethodId, Response};
-use crate::limits::{CONNECTION_WINDOW_BYTES, MAX_UNACKNOWLEDGED, WINDOW_BYTES, WINDOW_MESSAGES};
+use crate::limits::{MAX_UNACKNOWLEDGED, WINDOW_MESSAGES};
 
 impl Source {
     /// Returns a message as the client gets it.
@@ -18,8 +18,11 @@ impl Source {
         let queue = self.readable.queue();
         let mut stored = Stored::read(&delivery.message, &queue.name().name);
         let has_delivery_limit = queue.definition().is_some_and(|queue| queue.options.max_releases.is_some());
-        if has_delivery_limit && delivery.releases > 0 {
-            stored.set_header("x-delivery-count", Value::Int(delivery.releases.into()));
+        let requeues = delivery.releases.saturating_add(delivery.returns);
+        for (header, count) in [("x-delivery-count", delivery.releases), ("x-acquired-count", requeues)] {
+            if has_delivery_limit && count > 0 {
+                stored.set_header(header, Value::Int(count.into()));
+            }
         }
         stored
     }
@@ -85,7 +88,7 @@ impl Channel {
             self.needs_space = true;
             return;
         }
-        let window_bytes = WINDOW_BYTES.min(CONNECTION_WINDOW_BYTES / shared.receivers.len().max(1) as u64);
+        let window_bytes = shared.window_bytes();
         let is_shared = self.channel_prefetch > 0 && self.consumers.len() > 1;
         let of_channel = (self.spare_prefetch() as u64).min(if is_shared { 1 } else { WINDOW_MESSAGES });
         for (id, consumer) in self.consumers.iter_mut().filter(|(_, it)| it.is_started && !it.is_leaving) {

@@ -56,7 +56,9 @@ impl Channel {
 
     pub(super) fn deliver_reply(&mut self, shared: &mut Shared, message: &Message) {
         let is_open = matches!(self.phase, Phase::Open) && shared.output.bytes.len() < MAX_OUTPUT_BYTES;
-        let Some(consumer) = self.reply_consumer.as_ref().filter(|_| is_open) else { return };
+        let Some(consumer) = self.reply_consumer.as_ref().filter(|_| is_open) else {
+            return shared.queues().drop_direct();
+        };
         shared.queues().charge(Traffic::Received, message.size_bytes());
         self.last_tag += 1;
         let (stored, tag) = (Stored::read(message, &consumer.name), self.last_tag);

@@ -80,14 +80,14 @@ impl Channel {
     }
 
     fn enqueue(&mut self, shared: &mut Shared, id: MethodId, method: Method, bytes: usize) {
-        shared.in_flight_bytes += bytes + OVERHEAD_BYTES;
+        shared.backlog_bytes += bytes + OVERHEAD_BYTES;
         self.backlog.push_back((id, method, bytes + OVERHEAD_BYTES));
     }
 
     /// Discards the methods that were not executed.
     pub(super) fn discard_input(&mut self, shared: &mut Shared) {
         shared.incomplete_bytes -= self.incomplete.take().map_or(0, |incomplete| incomplete.publish.size_bytes());
-        shared.in_flight_bytes -= self.backlog.drain(..).map(|(_, _, bytes)| bytes).sum::<usize>();
+        shared.backlog_bytes -= self.backlog.drain(..).map(|(_, _, bytes)| bytes).sum::<usize>();
     }
 }
 

@@ -1,6 +1,6 @@
 //! A channel, as a state machine. It executes its methods in order.
 //!
-//! Publishes and acknowledgements never wait. Any other method waits until the earlier publishes are stored, so that it
+//! Publishes wait only for memory, and acknowledgements never wait. Any other method waits until the earlier publishes are stored, so that it
 //! sees them. If it must wait for a queue or the controller, it runs as a job, and only this channel pauses.
 //!
 //! | module | job |
@@ -55,6 +55,8 @@ pub(crate) struct Channel {
     pub(crate) is_scheduled: bool,
     /// True if a `basic.get` or new credit waits for [`Shared::has_space`].
     pub(crate) needs_space: bool,
+    /// True if a message waits for [`Shared::may_publish`].
+    pub(crate) waits_to_publish: bool,
     incomplete: Option<Incomplete>,
     /// The methods that wait, each with its size.
     backlog: VecDeque<(MethodId, Method, usize)>,
@@ -105,6 +107,7 @@ impl Channel {
             is_closed_by_client: false,
             is_scheduled: false,
             needs_space: false,
+            waits_to_publish: false,
             incomplete: None,
             backlog: VecDeque::new(),
             running: None,
@@ -128,20 +131,25 @@ impl Channel {
     pub(crate) fn advance(&mut self, shared: &mut Shared) {
         self.send_confirms(shared);
         while self.running.is_none() && matches!(self.phase, Phase::Open) {
-            let is_settled = self.confirms.is_empty() || shared.is_abandoned;
             if self.is_committing() {
-                if is_settled {
-                    self.finish_commit(shared);
+                self.continue_commit(shared);
+                break;
+            }
+            match self.backlog.front() {
+                Some((_, Method::Get { .. }, _)) if !shared.has_space() => {
+                    self.needs_space = true;
+                    break;
                 }
-                break;
+                Some((_, Method::Publish(_), _)) if !shared.may_publish() => {
+                    self.waits_to_publish = true;
+                    break;
+                }
+                _ => {}
             }
-            if matches!(self.backlog.front(), Some((_, Method::Get { .. }, _))) && !shared.has_space() {
-                self.needs_space = true;
-                break;
-            }
+            let is_settled = self.confirms.is_empty() || shared.is_abandoned;
             let may_run = |(_, method, _): &mut (MethodId, Method, usize)| is_settled || !waits_for_publishes(method);
             let Some((id, method, bytes)) = self.backlog.pop_front_if(may_run) else { break };
-            shared.in_flight_bytes -= bytes;
+            shared.backlog_bytes -= bytes;
             if let Err(exception) = self.execute(shared, id, method) {
                 self.fail(shared, exception, id);
             }
@@ -163,7 +171,7 @@ impl Channel {
             Method::Consume(consume) => return self.consume(shared, id, consume),
             Method::Cancel { tag, no_wait } => return self.cancel(shared, id, &tag, no_wait),
             Method::Get { queue, no_ack } => return self.get(shared, id, queue, no_ack),
-            Method::TxCommit => return self.begin_commit(shared),
+            Method::TxCommit => return self.begin_commit(),
             Method::TxSelect => self.begin_transactions().map(|()| false)?,
             Method::TxRollback => self.roll_back(shared).map(|()| false)?,
             Method::ConfirmSelect { no_wait } => self.enable_confirms().map(|()| no_wait)?,
@@ -176,7 +184,7 @@ impl Channel {
                 false
             }
             Method::Recover { requeue: true, no_wait } => {
-                self.release_all();
+                self.requeue_all(Verdict::Return);
                 no_wait
             }
             Method::ChannelClose => {

@@ -16,7 +16,7 @@ impl Channel {
         let queues = shared.queues();
         queues.check_route(&queues.topology(), &shared.context.name(publish.exchange.clone()), &keys)?;
         shared.reserve_incomplete(publish.size_bytes() + OVERHEAD_BYTES)?;
-        transaction.publishes.push(publish);
+        transaction.publishes.push_back(publish);
         Ok(())
     }
 
@@ -42,9 +42,12 @@ impl Channel {
         let build = |delay_ms| content.to_message(shared.now_ms, delay_ms);
         let routed = shared.queues().route(&exchange, &keys, properties.headers(), build)?;
         let is_reply = shared.send_reply(&routed, content);
-        if routed.copies() == 0 && !is_reply && publish.is_mandatory {
-            shared.output.method(self.number, Response::Return(route));
-            shared.output.content(self.number, &publish.properties, &publish.body);
+        if routed.copies() == 0 && !is_reply {
+            if publish.is_mandatory {
+                shared.send_message(self.number, Response::Return(route), &publish.properties, &publish.body);
+            } else {
+                shared.queues().drop_unroutable(&exchange);
+            }
         }
         let ticket = self.await_confirm(shared, routed.copies(), routed.size_bytes().max(publish.size_bytes()));
         shared.queues().send(routed, ticket);

@@ -63,8 +63,8 @@ impl Channel {
     }
 
     /// Returns all unacknowledged messages to their queues.
-    pub(super) fn release_all(&mut self) {
-        std::mem::take(&mut self.unacknowledged).into_values().for_each(|it| self.end_hold(it, Verdict::Release));
+    pub(super) fn requeue_all(&mut self, verdict: Verdict) {
+        std::mem::take(&mut self.unacknowledged).into_values().for_each(|it| self.end_hold(it, verdict));
     }
 
     pub(super) fn end_hold(&mut self, message: Unacknowledged, verdict: Verdict) {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
-use queues::QueueClient;
+use queues::{BufferLimits, FREE_INPUT_BYTES, QueueClient};
 
 use super::Done;
 use crate::codec::{MethodId, Output};
@@ -13,7 +13,10 @@ use crate::context::Context;
 use crate::exception::Exception;
 use crate::front_end::Listed;
 use crate::handshake::{ClientTraits, Negotiated};
-use crate::limits::{CONGESTED_BYTES, MAX_GETS};
+use crate::limits::{
+    CONGESTED_BYTES, CONNECTION_WINDOW_BYTES, MAX_GETS, MAX_IN_FLIGHT_BYTES, MAX_OUTPUT_BYTES, TIGHT_OUTPUT_DIVISOR,
+    WINDOW_BYTES,
+};
 
 /// The channel of a job, and its result.
 pub(crate) type Completed = (u16, Result<Done, Exception>);
@@ -31,14 +34,18 @@ pub(crate) struct Shared {
     pub(super) now_ms: i64,
     /// The channel of each consumer id, and of each address for direct replies.
     pub(super) receivers: BTreeMap<u64, u16>,
-    /// The size of the waiting methods and unconfirmed messages.
-    pub(crate) in_flight_bytes: usize,
+    /// The size of the waiting methods.
+    pub(super) backlog_bytes: usize,
+    /// The size of the unconfirmed messages, with their copies.
+    pub(crate) unconfirmed_bytes: usize,
     /// The size of the incomplete and uncommitted messages.
     pub(super) incomplete_bytes: usize,
     /// The number of `basic.get` methods that wait for their queues.
     pub(super) gets: usize,
-    /// The number of unconfirmed messages.
-    pub(crate) unconfirmed: usize,
+    /// The room that the broker has for this connection's buffers, as of the last round of work.
+    pub(crate) limits: BufferLimits,
+    /// True while unconfirmed messages wait for disk space.
+    pub(crate) is_blocked: bool,
     pub(crate) is_throttled: bool,
     /// True once the connection ends. Each channel then closes after its last method.
     pub(crate) is_closing: bool,
@@ -51,7 +58,6 @@ pub(crate) struct Shared {
 impl Shared {
     pub(crate) fn new(Negotiated { context, listed, user, client, .. }: Negotiated, output: Output) -> Self {
         Shared {
-            context,
             listed,
             user,
             client,
@@ -59,14 +65,17 @@ impl Shared {
             jobs: FuturesUnordered::new(),
             now_ms: 0,
             receivers: BTreeMap::new(),
-            in_flight_bytes: 0,
+            backlog_bytes: 0,
+            unconfirmed_bytes: 0,
             incomplete_bytes: 0,
             gets: 0,
-            unconfirmed: 0,
+            limits: context.queues.report_buffers(0, 0),
+            is_blocked: false,
             is_throttled: false,
             is_closing: false,
             is_abandoned: false,
             connection_error: None,
+            context,
         }
     }
 
@@ -83,14 +92,48 @@ impl Shared {
         self.receivers.get(&receiver).copied()
     }
 
+    /// Tells the broker the size of the connection's buffers. `output_capacity` is that of the socket's buffer.
+    pub(crate) fn report_buffers(&mut self, output_capacity: usize) {
+        // The queues may have used all their credit by now.
+        let waiting_bytes = if self.is_congested() { self.window_bytes() as usize * self.receivers.len() } else { 0 };
+        let input_bytes = self.backlog_bytes + self.unconfirmed_bytes + self.incomplete_bytes;
+        self.limits = self.queues().report_buffers(input_bytes, output_capacity + waiting_bytes);
+    }
+
+    /// Returns true if the connection has room for more input.
+    pub(crate) fn has_room_for_input(&self) -> bool {
+        let in_flight_bytes = self.backlog_bytes + self.unconfirmed_bytes;
+        self.limits.may_read && in_flight_bytes < MAX_IN_FLIGHT_BYTES && self.output.bytes.len() < MAX_OUTPUT_BYTES
+    }
+
+    /// Returns true if another message may be routed. A small one can have thousands of copies.
+    pub(crate) fn may_publish(&self) -> bool {
+        let max_bytes = if self.limits.is_input_tight { FREE_INPUT_BYTES } else { MAX_IN_FLIGHT_BYTES };
+        // A full disk must not keep the connection of a client that has left. Its queues limit what they keep.
+        self.unconfirmed_bytes < max_bytes || (self.is_abandoned && self.is_blocked)
+    }
+
+    /// Returns the bytes that a queue may send ahead to one consumer.
+    pub(super) fn window_bytes(&self) -> u64 {
+        let bytes = WINDOW_BYTES.min(CONNECTION_WINDOW_BYTES / self.receivers.len().max(1) as u64);
+        bytes / self.output_divisor() as u64
+    }
+
+    fn is_congested(&self) -> bool {
+        self.output.bytes.len() >= CONGESTED_BYTES / self.output_divisor()
+    }
+
+    fn output_divisor(&self) -> usize {
+        if self.limits.is_output_tight { TIGHT_OUTPUT_DIVISOR } else { 1 }
+    }
+
     pub(crate) fn may_deliver(&self) -> bool {
-        self.output.bytes.len() < CONGESTED_BYTES && !(self.is_throttled || self.is_closing || self.output.is_closed)
+        !(self.is_congested() || self.is_throttled || self.is_closing || self.output.is_closed)
     }
 
     /// Returns true if channels may ask queues for more messages.
     pub(crate) fn has_space(&self) -> bool {
-        self.output.is_closed
-            || (self.output.bytes.len() < CONGESTED_BYTES && self.gets < MAX_GETS && !self.is_throttled)
+        self.output.is_closed || (!self.is_congested() && self.gets < MAX_GETS && !self.is_throttled)
     }
 
     pub(crate) fn start_job(

@@ -1,6 +1,8 @@
 //! Transactions. As in RabbitMQ, a commit is not atomic across queues. Its messages are stored before its
 //! acknowledgements take effect, so a failure in between causes duplicates, and no loss.
 
+use std::collections::VecDeque;
+
 use model::Verdict;
 use push_queue::QueueError;
 use queues::Traffic;
@@ -16,7 +18,7 @@ const COMMIT: MethodId = MethodId(90, 20);
 /// The open transaction of a channel.
 #[derive(Default)]
 pub(super) struct Transaction {
-    pub(super) publishes: Vec<Publish>,
+    pub(super) publishes: VecDeque<Publish>,
     /// The verdicts, each with its delivery tag.
     pub(super) verdicts: Vec<(u64, Unacknowledged, Verdict)>,
     /// True while a commit waits for its messages to be stored.
@@ -38,14 +40,31 @@ impl Channel {
         self.transaction.as_ref().is_some_and(|transaction| transaction.is_committing)
     }
 
-    pub(super) fn begin_commit(&mut self, shared: &mut Shared) -> Result<(), Exception> {
-        let transaction = self.transaction.as_mut().ok_or_else(not_transactional)?;
-        transaction.is_committing = true;
-        take_publishes(shared, transaction).iter().try_for_each(|publish| self.route(shared, publish))
+    pub(super) fn begin_commit(&mut self) -> Result<(), Exception> {
+        self.transaction.as_mut().ok_or_else(not_transactional)?.is_committing = true;
+        Ok(())
+    }
+
+    /// Routes the messages of a commit, as far as the connection has room for their copies. Finishes it once they are stored.
+    pub(super) fn continue_commit(&mut self, shared: &mut Shared) {
+        while let Some(publishes) = self.transaction.as_mut().map(|it| &mut it.publishes).filter(|it| !it.is_empty()) {
+            let Some(publish) = publishes.pop_front_if(|_| shared.may_publish()) else {
+                self.waits_to_publish = true;
+                return;
+            };
+            shared.incomplete_bytes -= publish.size_bytes() + OVERHEAD_BYTES;
+            if let Err(exception) = self.route(shared, &publish) {
+                return self.fail(shared, exception, COMMIT);
+            }
+            self.send_confirms(shared); // of messages without a queue
+        }
+        if self.confirms.is_empty() || shared.is_abandoned {
+            self.finish_commit(shared);
+        }
     }
 
     /// Applies the verdicts of a commit whose messages are stored.
-    pub(super) fn finish_commit(&mut self, shared: &mut Shared) {
+    fn finish_commit(&mut self, shared: &mut Shared) {
         let Some(transaction) = &mut self.transaction else { return };
         transaction.is_committing = false;
         // An abandoned connection does not wait for its messages, so they may still fail.
@@ -69,19 +88,14 @@ impl Channel {
     /// Discards the messages of the transaction. Its acknowledged messages are unacknowledged again.
     pub(super) fn roll_back(&mut self, shared: &mut Shared) -> Result<(), Exception> {
         let transaction = self.transaction.as_mut().ok_or_else(not_transactional)?;
-        for publish in take_publishes(shared, transaction) {
+        for publish in std::mem::take(&mut transaction.publishes) {
+            shared.incomplete_bytes -= publish.size_bytes() + OVERHEAD_BYTES;
             shared.queues().charge(Traffic::Sent, publish.size_bytes());
         }
         transaction.is_committing = false;
         self.unacknowledged.extend(transaction.verdicts.drain(..).map(|(tag, message, _)| (tag, message)));
         Ok(())
     }
-}
-
-fn take_publishes(shared: &mut Shared, transaction: &mut Transaction) -> Vec<Publish> {
-    let publishes = std::mem::take(&mut transaction.publishes);
-    shared.incomplete_bytes -= publishes.iter().map(|publish| publish.size_bytes() + OVERHEAD_BYTES).sum::<usize>();
-    publishes
 }
 
 fn not_transactional() -> Exception {

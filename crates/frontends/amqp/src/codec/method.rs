@@ -238,7 +238,6 @@ fn decode_definition(id: MethodId, from: &mut Reader<'_>) -> Result<Method, Exce
 }
 
 fn decode_basic(id: MethodId, from: &mut Reader<'_>) -> Result<Method, Exception> {
-    let rejection = |requeue| if requeue { Verdict::Release } else { Verdict::Reject };
     Ok(match id {
         MethodId(60, 10) => Method::Qos { bytes: from.u32()?, count: from.u16()?, is_global: from.flags()? == [true] },
         MethodId(60, 20) => {
@@ -258,12 +257,18 @@ fn decode_basic(id: MethodId, from: &mut Reader<'_>) -> Result<Method, Exception
             Method::Settle { tag: from.u64()?, is_multiple: from.flags()? == [true], verdict: Verdict::Accept }
         }
         MethodId(60, 90) => {
-            Method::Settle { tag: from.u64()?, is_multiple: false, verdict: rejection(from.flags()? == [true]) }
+            let (tag, [requeue]) = (from.u64()?, from.flags()?);
+            Method::Settle {
+                tag,
+                is_multiple: false,
+                verdict: if requeue { Verdict::Release } else { Verdict::Reject },
+            }
         }
         MethodId(60, 100 | 110) => Method::Recover { requeue: from.flags()? == [true], no_wait: id.1 == 100 },
         MethodId(60, 120) => {
             let (tag, [is_multiple, requeue]) = (from.u64()?, from.flags()?);
-            Method::Settle { tag, is_multiple, verdict: rejection(requeue) }
+            // Since RabbitMQ 4.3, only `basic.reject` reports a failed delivery.
+            Method::Settle { tag, is_multiple, verdict: if requeue { Verdict::Return } else { Verdict::Reject } }
         }
         _ => return Err(unknown(id)),
     })

@@ -1,4 +1,5 @@
-//! The JSON of a queue, an exchange, a binding, a connection and a consumer. The keys are RabbitMQ's, except `topic`.
+//! The JSON of a queue, an exchange, a binding, a connection and a consumer. The keys are RabbitMQ's, except `topic` and
+//! `messages_unreadable`.
 
 use amqp_routing::{Binding, Destination, Exchange, Name, QueueDefinition, Table, Topology};
 use model::BrokerId;
@@ -30,6 +31,7 @@ pub(crate) fn live_queue(definition: &QueueDefinition, topic: Option<String>, re
         object["messages"] = stats.messages().into();
         object["messages_dlx"] = stats.dead.into();
         object["messages_ready"] = stats.ready.into();
+        object["messages_unreadable"] = stats.unreadable.into();
         object["messages_unacknowledged"] = stats.held.into();
         object["message_stats"] = message_stats(&[report]);
     }

@@ -31,12 +31,22 @@ pub(super) const SERIES: &[Series] = &[
     })
     .by_partition(),
     gauge("rabbitmq_connections", "Open AMQP connections.", |now, out| out.one(now.amqp.connections as f64)),
-    gauge("tidelog_amqp_memory_bytes", "Size of the messages of all queues in memory.", |now, out| {
+    gauge("tidelog_amqp_memory_bytes", "Size of the messages that temporary queues have in memory.", |now, out| {
         out.one(now.amqp.memory_bytes as f64);
     }),
     gauge("tidelog_amqp_memory_limit_bytes", "The limit of that size. One queue may use a quarter of it.", |now, out| {
         out.one(now.amqp.max_memory_bytes as f64);
     }),
+    gauge("tidelog_amqp_buffer_bytes", "Size of the messages on their way to queues (`in`), and to consumers (`out`).", |now, out| {
+        for (direction, bytes) in ["in", "out"].into_iter().zip(now.amqp.buffer_bytes) {
+            out.add(&[("direction", Text(direction))], bytes as f64);
+        }
+    }),
+    counter(
+        "tidelog_amqp_dropped_messages_total",
+        "Messages that were neither acknowledged nor kept as dead letters, by `reason`. The log lists their queues.",
+        |now, out| now.amqp.dropped.iter().for_each(|(reason, total)| out.add(&[("reason", Text(reason))], *total as f64)),
+    ),
 ];
 
 /// Writes a value for each queue that has one.

@@ -90,6 +90,14 @@ pub struct LoggedIn {
     is_by_token: bool,
     /// The time after which the client must log in again.
     pub lifetime_ms: Option<u64>,
+    renewal: Option<Arc<Renewal>>,
+}
+
+/// The means to renew a login for a client whose protocol can't. So it stays connected exactly as long as a client that
+/// logs in again with the same password.
+pub(crate) struct Renewal {
+    password: String,
+    interval: Duration,
 }
 
 impl Peer {
@@ -97,6 +105,7 @@ impl Peer {
     pub fn log_in(&mut self, login: LoggedIn) {
         self.set_principal(Some(login.principal));
         self.is_by_token = login.is_by_token;
+        self.renewal = login.renewal;
     }
 }
 
@@ -130,7 +139,7 @@ impl<'a> Login<'a> {
             Ok(Step::Done(user, last)) => {
                 let lifetime_ms = self.lifetime_ms(&user);
                 let principal = format!("User:{}", user.name).into();
-                Ok(Step::Done(LoggedIn { principal, is_by_token: user.is_by_token, lifetime_ms }, last))
+                Ok(Step::Done(LoggedIn { principal, is_by_token: user.is_by_token, lifetime_ms, renewal: None }, last))
             }
             // This says nothing about the client's credentials.
             Err(err @ LoginError::Token(TokenError::KeysUnavailable)) => Err(err),
@@ -253,19 +262,39 @@ impl AccessControl {
     /// Logs a client in with a password, for protocols that send nothing else. The listener's PLAIN or SCRAM users are
     /// accepted. A failure is returned only after the login delay.
     pub async fn log_in_with_password(&self, peer: &Peer, user: &str, password: &str) -> Option<LoggedIn> {
-        let config = self.config();
-        let security = &config.listener(&peer.listener.name)?.security;
-        let has = |mechanism: &str| security.mechanisms.iter().any(|name| name.starts_with(mechanism));
-        let is_valid = if has("PLAIN") && (!has("SCRAM") || security.plain_users.contains_key(user)) {
-            self.check_password(&security.plain_users, user, password).await
-        } else {
-            has("SCRAM") && self.check_password(&BTreeMap::new(), user, password).await
-        };
-        if !is_valid {
+        if !self.is_password_of(peer, user, password).await {
             self.delay_failed_login().await;
             return None;
         }
-        Some(LoggedIn { principal: format!("User:{user}").into(), is_by_token: false, lifetime_ms: None })
+        let lifetimes_ms = self.config().listener(&peer.listener.name)?.security.login_ms.clone();
+        let lifetime_ms =
+            lifetimes_ms.into_iter().filter(|(name, _)| *name != Mechanism::Bearer.name()).map(|it| it.1).min();
+        let renewal =
+            lifetime_ms.map(|ms| Renewal { password: password.to_owned(), interval: Duration::from_millis(ms) });
+        let principal = format!("User:{user}").into();
+        Some(LoggedIn { principal, is_by_token: false, lifetime_ms, renewal: renewal.map(Arc::new) })
+    }
+
+    /// Returns when a login by [`log_in_with_password`](Self::log_in_with_password) has expired, and can't be renewed.
+    pub async fn password_expired(&self, peer: &Peer) {
+        let Some((user, renewal)) = peer.user().zip(peer.renewal.as_ref()) else { return std::future::pending().await };
+        loop {
+            sleep(renewal.interval).await;
+            if !self.is_password_of(peer, user, &renewal.password).await {
+                return;
+            }
+        }
+    }
+
+    async fn is_password_of(&self, peer: &Peer, user: &str, password: &str) -> bool {
+        let config = self.config();
+        let Some(security) = config.listener(&peer.listener.name).map(|it| &it.security) else { return false };
+        let has = |mechanism: &str| security.mechanisms.iter().any(|name| name.starts_with(mechanism));
+        if has("PLAIN") && (!has("SCRAM") || security.plain_users.contains_key(user)) {
+            self.check_password(&security.plain_users, user, password).await
+        } else {
+            has("SCRAM") && self.check_password(&BTreeMap::new(), user, password).await
+        }
     }
 
     /// Makes it slow to guess passwords.

@@ -106,6 +106,11 @@ impl DiskSpace {
         self.full.load(Ordering::Relaxed)
     }
 
+    /// Returns true if the disk is full, or new records may use less space than the reserve has.
+    pub fn is_low(&self) -> bool {
+        self.is_full() || self.left_bytes.load(Ordering::Relaxed) < self.reserve_bytes
+    }
+
     /// Measures the free space on the disk, and returns it.
     pub fn measure(&self, journal: &Journal) -> Option<u64> {
         match self.disk.available_bytes(&self.dir) {

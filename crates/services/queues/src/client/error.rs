@@ -22,6 +22,8 @@ pub enum ClientError {
     NoAcl(String),
     #[error("access to queue {0} refused: it needs an ACL for Read on the existing topic {1}")]
     TopicDenied(Name, TopicName),
+    #[error("the login has expired (connections.max.reauth.ms), and its password is no longer valid")]
+    LoginExpired,
     #[error("cannot publish to internal exchange {0}")]
     InternalExchange(Name),
     #[error(

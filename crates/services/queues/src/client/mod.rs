@@ -15,8 +15,10 @@
 //! | `receive` | consumers, their messages, and verdicts |
 //! | `permissions`, `changes` | the ACLs of each operation; applies a change of the definitions |
 //! | `quotas` | the client's usage, and its throttle times |
+//! | `buffers` | the memory that the client's connection may use |
 //! | `error` | the reasons why an operation fails |
 
+pub(crate) mod buffers;
 mod changes;
 pub(crate) mod error;
 pub(crate) mod exchanges;
@@ -39,6 +41,7 @@ use tokio::sync::mpsc;
 
 use crate::push::Unavailable;
 use crate::push::lease::LeaseEpoch;
+use crate::push::pool::Usage;
 use crate::service::Queues;
 
 /// The results of a connection's sends, and the messages for its consumers.
@@ -59,6 +62,9 @@ pub struct QueueClient {
     /// True once the client has accepted or rejected a message.
     has_finished_messages: AtomicBool,
     throttles: Throttles,
+    /// The size of its buffers.
+    input: Usage,
+    output: Usage,
 }
 
 /// The state of a client that stays connected.
@@ -102,6 +108,8 @@ impl QueueClient {
     ) -> (Self, Notices) {
         let (inbox, notices) = Inbox::open(Some(peer.connection));
         let client = QueueClient {
+            input: service.push.incoming.join(),
+            output: service.push.outgoing.join(),
             service,
             peer,
             client_id,
@@ -131,10 +139,15 @@ impl QueueClient {
     }
 
     /// Returns when this broker may no longer serve the connection.
-    pub async fn revoked(&self) -> Unavailable {
+    pub async fn revoked(&self) -> ClientError {
         let mut unavailable = self.service.push.unavailable.subscribe();
-        let reason = unavailable.wait_for(|reason| reason.is_some() || self.check_lease().is_err()).await;
-        reason.map_or(Unavailable::Stopping, |reason| reason.unwrap_or(Unavailable::Isolated))
+        tokio::select! {
+            biased;
+            reason = unavailable.wait_for(|reason| reason.is_some() || self.check_lease().is_err()) => {
+                reason.map_or(Unavailable::Stopping, |reason| reason.unwrap_or(Unavailable::Isolated)).into()
+            }
+            () = self.service.access.password_expired(&self.peer) => ClientError::LoginExpired,
+        }
     }
 
     /// Deletes the exclusive queues of a connection that ends. Without this call, or if it fails, they are deleted soon
@@ -169,6 +182,7 @@ impl QueueClient {
 impl Drop for QueueClient {
     fn drop(&mut self) {
         self.service.push.gateway.leave(&self.inbox);
+        self.report_buffers(0, 0); // ends an overdraft
         if let Some(Connection { number, has_exclusive_queues, .. }) = &self.connection {
             self.service.push.remove_connection(*number, has_exclusive_queues.load(Ordering::Relaxed));
         }

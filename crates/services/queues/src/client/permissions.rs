@@ -11,6 +11,7 @@ use std::sync::atomic::Ordering;
 
 use amqp_routing::{GENERATED_PREFIX, Name};
 use controller::ClusterImage;
+use model::TopicName;
 use security::{Operation, ResourceType};
 
 use super::QueueClient;
@@ -22,17 +23,18 @@ impl QueueClient {
         let client = self.client();
         client.may_do_everything() || {
             let image = self.service.image();
-            let topic = name.topic_name();
-            needed_to_see(name)
-                .iter()
-                .all(|it| client.permissions(&image).may(*it, ResourceType::Topic, topic.as_str()))
+            let may = |it: &Operation| {
+                client.permissions(&image).may(*it, ResourceType::Topic, self.acl_name(&image, *it, name).as_str())
+            };
+            needed_to_see(name).iter().all(may)
         }
     }
 
     /// Like [`may_see`](Self::may_see), but logs a denial.
     pub fn authorize_to_see(&self, name: &Name) -> bool {
-        let topic = name.topic_name();
-        needed_to_see(name).iter().all(|it| self.client().require(*it, ResourceType::Topic, topic.as_str()).is_ok())
+        let image = self.service.image();
+        let require = |it| self.client().require(it, ResourceType::Topic, self.acl_name(&image, it, name).as_str());
+        needed_to_see(name).iter().all(|it| require(*it).is_ok())
     }
 
     /// Checks an operation on a queue. A generated name is a secret, so it needs no ACL of its own.
@@ -56,7 +58,7 @@ impl QueueClient {
             return Ok(());
         }
         let image = self.service.image();
-        let topic = name.topic_name();
+        let topic = self.acl_name(&image, operation, name);
         // A client that may create a queue declares it again at each start.
         if matches!(operation, Operation::Create | Operation::Describe)
             && client.permissions(&image).may_create_topic(topic.as_str())
@@ -64,6 +66,14 @@ impl QueueClient {
             return Ok(());
         }
         self.check_topic(&image, operation, kind, name, topic.as_str())
+    }
+
+    /// Returns the topic name whose ACLs decide on an operation.
+    fn acl_name(&self, image: &ClusterImage, operation: Operation, name: &Name) -> TopicName {
+        let current = name.topic_name();
+        let permissions = self.client().permissions(image);
+        let former = name.former_topic_name();
+        former.filter(|former| permissions.is_kept_out(operation, former.as_str(), current.as_str())).unwrap_or(current)
     }
 
     /// Checks an operation on a topic that a queue or an exchange needs. Logs a denial.

@@ -91,7 +91,7 @@ impl QueueClient {
     /// Ends the hold on messages. Offsets that this client does not hold are ignored. If it has lost its permission, it
     /// can only release them. To confirm a verdict to the client, [`flush`](Self::flush) first.
     pub fn settle(&self, from: &Readable, offsets: Vec<i64>, verdict: Verdict) -> Result<(), ClientError> {
-        let is_release = matches!(verdict, Verdict::Release | Verdict::Undelivered);
+        let is_release = matches!(verdict, Verdict::Release | Verdict::Return | Verdict::Undelivered);
         self.has_finished_messages.fetch_or(!is_release, Ordering::Relaxed);
         let permitted = if is_release { Ok(()) } else { self.check_readable(from) };
         let verdict = if permitted.is_ok() { verdict } else { Verdict::Release };

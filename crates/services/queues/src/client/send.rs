@@ -10,6 +10,7 @@ use security::Operation;
 use super::QueueClient;
 use super::error::ClientError;
 use super::quotas::Traffic;
+use crate::push::drops::DropReason;
 
 /// The copies of a message that the client may send, one for each queue.
 pub struct Routed(Vec<(QueueId, Message)>);
@@ -66,6 +67,16 @@ impl QueueClient {
         for (queue, message) in copies {
             self.service.push.gateway.publish(queue, message, &self.inbox, ticket);
         }
+    }
+
+    /// Counts and logs a message without copies, which the front end does not return to the client.
+    pub fn drop_unroutable(&self, exchange: &Name) {
+        self.service.push.drops.count(exchange, DropReason::Unroutable, 1);
+    }
+
+    /// Counts and logs a direct message that the front end can't pass on.
+    pub fn drop_direct(&self) {
+        self.service.push.drops.count_direct();
     }
 
     /// Sends a message to the client that [listens](Self::listen) at an address of a broker. The address is a secret, so it

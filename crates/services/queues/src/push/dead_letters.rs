@@ -10,6 +10,7 @@ use amqp_routing::{QueueDefinition, route_dead_letter};
 use push_queue::{DeadLetter, Inbox, Message, Notice, QueueError, QueueId};
 use tokio::time::sleep;
 
+use crate::push::drops::DropReason;
 use crate::service::Queues;
 
 /// The first and the longest pause between attempts.
@@ -62,6 +63,9 @@ pub(super) async fn forward(
     }
     for letter in letters {
         let copies = route_dead_letter(image.topology(), &queue, &letter, now_ms);
+        if copies.is_empty() {
+            service.push.drops.count(&queue.name, DropReason::Discarded(letter.reason), 1);
+        }
         attempt.push((letter, copies));
     }
     let error = publish(&service, &mut attempt).await;

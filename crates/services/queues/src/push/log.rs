@@ -3,6 +3,7 @@
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures::FutureExt;
@@ -14,7 +15,9 @@ use partitions::Rejected;
 use push_queue::Message;
 use record::{BatchBuilder, BatchError, BatchView, Header, MAX_DECOMPRESSED_BATCH_BYTES, Records};
 use shard::Partition;
+use tokio::time::{sleep, timeout};
 
+use crate::push::reads::{Messages, Read, Unreadable};
 use crate::service::Queues;
 
 /// The bytes to read at a time, and the size of the messages after which no further batch is decompressed.
@@ -23,8 +26,19 @@ const READ_BYTES: usize = 256 << 10;
 /// The maximum size of a batch with several messages.
 const BATCH_BYTES: usize = 512 << 10;
 
-/// A range of offsets, and all messages in it.
-pub(super) type Messages = (Range<i64>, Vec<(i64, Message)>);
+/// The time for which a queue waits for messages that it can't read, so that a short failure keeps their order. It is well
+/// below the timeout of requests.
+const READ_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The pause after a failed read.
+const READ_BACKOFF: Duration = Duration::from_millis(500);
+
+/// The behaviour of a read after a failure.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum OnFailure {
+    Retry,
+    GiveUp,
+}
 
 /// The reason why messages were not appended.
 pub(super) enum AppendError {
@@ -44,24 +58,53 @@ impl From<Rejected> for AppendError {
 }
 
 impl Queues {
-    /// Reads committed messages from the start of a range. Logs and reports an error, and then returns `None`.
-    pub(super) async fn read_messages(&self, led: &LedPartition, offsets: Range<i64>) -> Option<Messages> {
+    /// Reads committed messages from the start of a range. Logs and reports an error.
+    pub(super) fn read_messages(
+        self: &Arc<Self>,
+        led: &LedPartition,
+        offsets: Range<i64>,
+        on_failure: OnFailure,
+    ) -> Read {
+        let service = self.clone();
+        let led = led.clone();
+        Box::pin(async move {
+            let mut failure = None;
+            let attempts = async {
+                loop {
+                    match service.read_once(&led, offsets.clone()).await {
+                        Err(unreadable) if on_failure == OnFailure::Retry => failure = Some(unreadable),
+                        result => return result,
+                    }
+                    sleep(READ_BACKOFF).await;
+                }
+            };
+            let result = timeout(READ_TIMEOUT, attempts).await;
+            let too_slow = || unreadable(&led, &offsets, None, "the disk or the bucket does not respond".to_owned());
+            result.unwrap_or_else(|_| Err(failure.unwrap_or_else(too_slow)))
+        })
+    }
+
+    async fn read_once(&self, led: &LedPartition, offsets: Range<i64>) -> Result<Messages, Unreadable> {
         let from = offsets.start;
         let partition = led.replica.clone();
         let result = if led.log.is_remote(from) || led.log.is_cold(from, READ_BYTES) {
-            self.env.blocking(move || read(&partition, offsets)).await
+            self.env.blocking(move || read(&partition, from..offsets.end)).await
         } else {
-            read(&partition, offsets)
+            read(&partition, offsets.clone())
         };
         match result {
+            Ok((read, _)) if read.is_empty() => {
+                Err(unreadable(led, &offsets, None, format!("the topic has no record from offset {from} on")))
+            }
             Ok(messages) => {
                 self.partitions.failed_reads.remove(led.id, from);
-                Some(messages).filter(|(offsets, _)| !offsets.is_empty())
+                Ok(messages)
             }
-            Err(LogError::OffsetOutOfRange { start, .. }) if from < start => Some((from..start, Vec::new())),
+            Err(LogError::OffsetOutOfRange { start, .. }) if from < start => Ok((from..start, Vec::new())),
             Err(err) => {
                 self.partitions.report_failed_read(&led.replica, from, &err);
-                None
+                let end = if let LogError::Corrupt { to, .. } = err { Some(to) } else { None };
+                Err(unreadable(led, &offsets, end, err.to_string()))
             }
         }
     }
@@ -83,6 +126,13 @@ impl Queues {
         let durable = self.partitions.append_in_term(led, build(messages)?).await?;
         Ok(durable.map(|result| result.map_err(AppendError::from)).boxed())
     }
+}
+
+/// Returns the first part of `offsets` as unreadable. If its end is unknown, that is the part in the bucket, or one segment.
+fn unreadable(led: &LedPartition, offsets: &Range<i64>, end: Option<i64>, reason: String) -> Unreadable {
+    let from = offsets.start;
+    let end = end.unwrap_or_else(|| led.log.tiers().local_start.max(led.log.segment_with(from).end));
+    Unreadable { offsets: from..end.min(offsets.end).max(from + 1), reason }
 }
 
 fn build(messages: &[Message]) -> Result<Bytes, AppendError> {

@@ -7,6 +7,10 @@
 //! |---|---|
 //! | `tasks`, `owner` | starts the task of a queue; that task |
 //! | `log`, `progress` | a durable queue's messages; its progress in `__share_group_state` |
+//! | `temporary`, `spill` | a temporary queue's messages; the files for those that don't fit into memory |
+//! | `reads` | the running reads of a queue |
+//! | `pool` | the limits that all queues or connections share |
+//! | `drops` | counts and logs dropped messages |
 //! | `meter` | the figures and rates of a queue |
 //! | `dead_letters` | forwards discarded messages to other queues |
 //! | `transport`, `streams` | ordered delivery of commands and events between brokers; their buffers |
@@ -17,33 +21,41 @@
 //! | `share_view` | shows a queue to the tools for share groups |
 
 pub(crate) mod dead_letters;
+pub(crate) mod drops;
 pub(crate) mod lease;
 pub(crate) mod log;
 pub(crate) mod meter;
 pub(crate) mod owner;
+pub(crate) mod pool;
 pub(crate) mod presence;
 pub(crate) mod progress;
+pub(crate) mod reads;
 pub(crate) mod relay;
 pub(crate) mod share_view;
+pub(crate) mod spill;
 pub(crate) mod streams;
 pub(crate) mod supervisor;
 pub(crate) mod tasks;
+pub(crate) mod temporary;
 pub(crate) mod transport;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::Duration;
 
 use controller::{ClusterImage, TopicImage};
 use meter::Meter;
 use model::{BrokerId, Mutex, RwLock, TopicId};
-use node::{Env, source_of};
+use node::{Node, source_of};
 use push_queue::{Command, Gateway, QueueId, Transport};
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::{Instant, timeout};
 
+use crate::push::drops::DropLog;
 use crate::push::lease::Lease;
+use crate::push::pool::Pool;
+use crate::push::spill::Spill;
 use crate::push::streams::Streams;
 
 /// The maximum time that a stop waits for connections to release their messages, and then for queues to store their
@@ -66,8 +78,17 @@ pub struct PushQueues {
     /// True if a task has ended, so that the supervisor may have to start another.
     needs_scan: AtomicBool,
     wake_supervisor: Notify,
-    /// The size of the messages of all queues in memory.
-    memory_bytes: AtomicUsize,
+    /// The messages of all temporary queues: in memory, and in the files of `spill`.
+    temporary_memory: Arc<Pool>,
+    temporary_disk: Arc<Pool>,
+    spill: Spill,
+    /// The messages on their way to queues.
+    pub(crate) incoming: Arc<Pool>,
+    /// The one client that may take more although `incoming` is exhausted, and since when.
+    pub(crate) overdraft: Mutex<Option<(u64, Instant)>>,
+    /// The messages on their way to consumers, including the caches of queues.
+    pub(crate) outgoing: Arc<Pool>,
+    pub(crate) drops: DropLog,
     streams: Streams,
     /// The last time at which this broker did not reach a majority.
     cut_off_at: Mutex<Instant>,
@@ -95,8 +116,8 @@ struct Owned {
 }
 
 impl PushQueues {
-    pub(crate) fn new(transport: Box<dyn Transport>, env: &Env) -> Self {
-        let process = env.random.number();
+    pub(crate) fn new(transport: Box<dyn Transport>, node: &Node) -> Self {
+        let process = node.env.random.number();
         PushQueues {
             gateway: Gateway::new(transport, process),
             process,
@@ -106,7 +127,13 @@ impl PushQueues {
             owned: RwLock::default(),
             needs_scan: AtomicBool::new(false),
             wake_supervisor: Notify::new(),
-            memory_bytes: AtomicUsize::new(0),
+            temporary_memory: Pool::new(node.memory.queue_bytes),
+            temporary_disk: Pool::new(node.memory.queue_bytes.saturating_mul(temporary::SPILL_FACTOR)),
+            spill: Spill::new(&node.env, node.config().data_dir().join("spill")),
+            incoming: Pool::new(node.memory.queue_buffer_bytes),
+            overdraft: Mutex::default(),
+            outgoing: Pool::new(node.memory.queue_buffer_bytes),
+            drops: DropLog::default(),
             streams: Streams::default(),
             cut_off_at: Mutex::new(Instant::now()),
             lease: Lease::new(),
@@ -141,7 +168,17 @@ impl PushQueues {
 
     /// Returns the size of the messages of all queues in memory.
     pub fn memory_bytes(&self) -> usize {
-        self.memory_bytes.load(Ordering::Relaxed)
+        self.temporary_memory.used()
+    }
+
+    /// Returns the size of the messages on their way to queues, and of those on their way to consumers.
+    pub fn buffer_bytes(&self) -> [usize; 2] {
+        [self.incoming.used(), self.outgoing.used()]
+    }
+
+    /// Returns the total of dropped messages for each reason.
+    pub fn dropped(&self) -> Vec<(&'static str, u64)> {
+        self.drops.totals()
     }
 
     pub(crate) fn object_counts(&self) -> [(&'static str, usize); 2] {
@@ -160,6 +197,7 @@ impl PushQueues {
             }
         };
         timeout(STOP_TIMEOUT, closed).await.ok();
+        self.drops.write(true);
     }
 }
 

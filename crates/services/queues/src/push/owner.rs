@@ -1,37 +1,40 @@
 //! The task of a queue that this broker owns. It feeds the state machine, and does its I/O.
 
+mod appends;
+
 use std::collections::VecDeque;
 use std::future::pending;
+use std::ops::Range;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use amqp_routing::{Change, QueueDefinition, Storage};
+use amqp_routing::{Change, QueueDefinition, Storage, is_from_broker};
 use futures::FutureExt;
 use futures::future::{BoxFuture, OptionFuture};
 use model::ErrorCode;
 use node::LedPartition;
-use partitions::wait_for_disk;
-use push_queue::{Batch, DeadLetter, Envelope, Event, Queue, QueueError, Snapshot};
+use push_queue::{Batch, DeadLetter, Drops, Envelope, Event, Queue, Snapshot, Stored};
 use shard::Wait;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::push::dead_letters::Failed;
-use crate::push::log::AppendError;
+use crate::push::drops::DropReason;
+use crate::push::log::{AppendError, OnFailure};
+use crate::push::pool::Usage;
 use crate::push::progress::StoredProgress;
+use crate::push::reads::{Read, Reads};
+use crate::push::temporary::Temporary;
 use crate::push::{Input, Owned, RETRY_BACKOFF, dead_letters};
 use crate::service::Queues;
-
-/// The maximum number of batches that are being appended. Messages gather for the next batch meanwhile.
-const MAX_APPENDS: usize = 4;
 
 /// The maximum number of reads, and of inputs, before the task does its other work.
 const MAX_READS: usize = 4;
 const MAX_INPUTS: usize = 4096;
 
-/// The pause after a failed read, and between checks of a full disk.
+/// The pause between checks of a full disk.
 const FAILURE_BACKOFF_MS: i64 = 500;
 
 /// The longest sleep. Deadlines are on the wall clock, which may be set meanwhile.
@@ -45,8 +48,10 @@ struct Owner {
     definition: Arc<QueueDefinition>,
     owned: Arc<Owned>,
     queue: Queue,
-    /// `None` for a queue in memory.
-    log: Option<Log>,
+    messages: Backing,
+    reads: Reads,
+    /// The size of the queue's cache.
+    cache: Usage,
     appends: VecDeque<(Batch, BoxFuture<'static, Result<i64, AppendError>>)>,
     /// The write of a snapshot. `None` as its result means that another leader has taken over.
     saving: Option<BoxFuture<'static, Option<StoredProgress>>>,
@@ -55,11 +60,31 @@ struct Owner {
     failed_letters: Failed,
     /// The time at which something that has failed is tried again.
     retry_ms: Option<i64>,
-    /// The part of [`PushQueues::memory_bytes`](super::PushQueues) that this queue has added.
-    counted_bytes: usize,
     /// The time of the last warning about rejected messages.
     warned: Option<Instant>,
     must_end: bool,
+}
+
+/// The place of a queue's messages.
+enum Backing {
+    Log(Log),
+    Temporary(Temporary),
+    /// Another leader has taken over, so nothing more may be written.
+    Lost,
+}
+
+impl Backing {
+    fn log(&self) -> Option<&Log> {
+        if let Backing::Log(log) = self { Some(log) } else { None }
+    }
+
+    fn read(&self, service: &Arc<Queues>, offsets: Range<i64>, on_failure: OnFailure) -> Read {
+        match self {
+            Backing::Log(log) => service.read_messages(&log.led, offsets, on_failure),
+            Backing::Temporary(temporary) => temporary.read(service, offsets),
+            Backing::Lost => pending().boxed(),
+        }
+    }
 }
 
 struct Log {
@@ -85,8 +110,10 @@ pub(super) async fn run(
 impl Owner {
     async fn open(service: Arc<Queues>, definition: Arc<QueueDefinition>, owned: Arc<Owned>) -> Option<Self> {
         let options = definition.options.clone();
-        let (queue, log) = match definition.partition() {
-            None => (Queue::in_memory(options, service.shares.now().wall_ms), None),
+        let (queue, messages) = match definition.partition() {
+            None => {
+                (Queue::temporary(options, service.shares.now().wall_ms), Backing::Temporary(Temporary::new(&service)))
+            }
             Some(partition) => {
                 let mut pause = Duration::from_millis(1); // a new partition opens within milliseconds
                 let (led, (stored, progress, horizon)) = loop {
@@ -107,30 +134,30 @@ impl Owner {
                 }
                 let gateways = gateways.into_iter().collect();
                 let now_ms = service.shares.now().wall_ms;
-                let mut queue = Queue::stored(options, progress, horizon, led.last_stable(), gateways, now_ms);
+                let state = Stored { progress, horizon, log_end: led.last_stable(), is_from_gateway: is_from_broker };
+                let mut queue = Queue::stored(options, state, gateways, now_ms);
                 if stored.state.start_offset < 0 {
                     queue.request_snapshot(); // so that tools find the queue's share group
                 }
                 owned.stored_start.store(stored.state.start_offset.max(0), Ordering::Relaxed);
-                (queue, Some(Log { led, changes, progress: stored }))
+                (queue, Backing::Log(Log { led, changes, progress: stored }))
             }
         };
-        let (appends, saving, forwarding, failed_letters, retry_ms, counted_bytes, warned, must_end) =
-            Default::default();
         Some(Owner {
+            cache: service.push.outgoing.join(),
             service,
             definition,
             owned,
             queue,
-            log,
-            appends,
-            saving,
-            forwarding,
-            failed_letters,
-            retry_ms,
-            counted_bytes,
-            warned,
-            must_end,
+            messages,
+            reads: Reads::default(),
+            appends: VecDeque::new(),
+            saving: None,
+            forwarding: None,
+            failed_letters: Failed::default(),
+            retry_ms: None,
+            warned: None,
+            must_end: false,
         })
     }
 
@@ -142,7 +169,7 @@ impl Owner {
             let now_ms = self.service.shares.now().wall_ms;
             received.drain(..).for_each(|input| self.take(input, now_ms));
             received.shrink_to(64);
-            if self.must_end || self.log.as_ref().is_some_and(|log| !log.led.holds(&self.service)) {
+            if self.must_end || self.messages.log().is_some_and(|log| !log.led.holds(&self.service)) {
                 return;
             }
             let has_more = self.work(now_ms).await;
@@ -150,7 +177,7 @@ impl Owner {
                 return;
             }
             self.send_events();
-            let step_ms = self.queue.next_step_ms().filter(|_| self.retry_ms.is_none());
+            let step_ms = self.queue.next_step_ms().filter(|_| self.retry_ms.is_none() && !self.reads.is_waiting());
             let due_ms = [step_ms, self.queue.next_snapshot_ms(), self.retry_ms, self.failed_letters.retry_ms]
                 .into_iter()
                 .flatten()
@@ -160,7 +187,7 @@ impl Owner {
                 timer.as_mut().reset(Instant::now() + Duration::from_millis(wait_ms.unsigned_abs()));
                 timer_ms = Some(due_ms);
             }
-            let changes = self.log.as_ref().filter(|_| self.appends.is_empty()).map(|log| log.changes.changed());
+            let changes = self.messages.log().filter(|_| self.appends.is_empty()).map(|log| log.changes.changed());
             tokio::select! {
                 biased;
                 Some(result) = OptionFuture::from(self.appends.front_mut().map(|(_, append)| append)) => self.appended(result),
@@ -169,6 +196,7 @@ impl Owner {
                     (self.forwarding, self.failed_letters) = (None, failed);
                     self.queue.forwarded(&letters);
                 }
+                Some(read) = self.reads.next() => self.reads.complete(&mut self.queue, read, self.service.shares.now().wall_ms),
                 _ = inputs.recv_many(&mut received, MAX_INPUTS) => {}
                 () = &mut timer, if timer_ms.is_some() => timer_ms = None,
                 Some(()) = OptionFuture::from(changes) => {}
@@ -198,7 +226,11 @@ impl Owner {
     /// Does the work that is possible now. Returns true if there is more.
     async fn work(&mut self, now_ms: i64) -> bool {
         self.retry_ms.take_if(|retry_ms| !(now_ms + 1..=now_ms + FAILURE_BACKOFF_MS).contains(retry_ms));
-        let has_more = if self.log.is_some() { self.work_on_log(now_ms).await } else { self.work_in_memory(now_ms) };
+        let has_more = match self.messages {
+            Backing::Temporary(_) => self.work_in_memory(now_ms).await,
+            _ => self.work_on_log(now_ms).await,
+        };
+        self.reads.probe(&self.queue, |offsets| self.messages.read(&self.service, offsets, OnFailure::GiveUp));
         if self.forwarding.is_none() {
             let letters = if self.failed_letters.is_full() { Vec::new() } else { self.queue.take_dead_letters() };
             if !letters.is_empty() || self.failed_letters.is_due(now_ms) {
@@ -211,123 +243,72 @@ impl Owner {
         if let Some(snapshot) = self.queue.take_snapshot(now_ms) {
             self.save(snapshot);
         }
+        if self.cache.is_exhausted() {
+            self.queue.trim_cache();
+        }
+        self.cache.set(self.queue.cache_bytes());
+        self.count_drops();
         self.owned.meter.lock().get_or_insert_default().update(self.queue.stats(), now_ms);
         has_more
     }
 
-    fn work_in_memory(&mut self, now_ms: i64) -> bool {
-        let (total, max_bytes) = (&self.service.push.memory_bytes, self.service.memory.queue_bytes);
-        self.queue.step(now_ms);
-        let mut has_rejected = false;
-        while let Some(bytes) = self.queue.next_append_bytes() {
-            // One queue may take a quarter of the memory, so that a stalled consumer does not stop the others.
-            let own = self.queue.memory_bytes();
-            let others = total.load(Ordering::Relaxed) - self.counted_bytes;
-            let free = max_bytes.saturating_sub(own + others).min((max_bytes / 4).saturating_sub(own));
-            let Some(batch) = self.queue.take_batch(free) else { break };
-            has_rejected |= bytes > free;
-            let result = if bytes > free { Err(QueueError::Full) } else { Ok(self.queue.log_end()) };
-            self.queue.appended(batch, result, now_ms);
-            self.queue.step(now_ms);
+    /// Lets the queue deliver its messages. Returns true if it has stopped early, to let other work run.
+    fn step(&mut self, now_ms: i64) -> bool {
+        for _ in 0..MAX_READS {
+            let Some(offsets) = self.queue.step(now_ms) else {
+                self.reads.cancel();
+                return false;
+            };
+            // Once the order is lost, waiting for a repair has no benefit.
+            let on_failure = if self.queue.next_unreadable(0).is_some() { OnFailure::GiveUp } else { OnFailure::Retry };
+            let from = offsets.start;
+            let read = || self.messages.read(&self.service, offsets, on_failure);
+            if !self.reads.load(&mut self.queue, from, read, now_ms) {
+                return false;
+            }
+            if self.messages.log().is_some_and(|log| !log.led.has_lease(&self.service)) {
+                break;
+            }
         }
-        total.fetch_add(self.queue.memory_bytes(), Ordering::Relaxed);
-        total.fetch_sub(std::mem::replace(&mut self.counted_bytes, self.queue.memory_bytes()), Ordering::Relaxed);
-        if has_rejected {
-            self.warn_of_rejection("its memory is full; consume faster, or make the queue durable and not exclusive");
+        true
+    }
+
+    fn count_drops(&mut self) {
+        let Drops { discarded, deleted } = self.queue.take_drops();
+        let count = |reason, count| self.service.push.drops.count(&self.definition.name, reason, count);
+        discarded.into_iter().for_each(|(reason, number)| count(DropReason::Discarded(reason), number));
+        if deleted > 0 {
+            count(DropReason::Deleted, deleted);
         }
-        false
+    }
+
+    async fn work_in_memory(&mut self, now_ms: i64) -> bool {
+        loop {
+            let has_more = self.step(now_ms);
+            if !self.append_in_memory(now_ms).await {
+                return has_more;
+            }
+        }
     }
 
     async fn work_on_log(&mut self, now_ms: i64) -> bool {
-        let Some(Log { led, .. }) = &self.log else { return false };
+        let Some(Log { led, .. }) = self.messages.log() else { return false };
         // Without the lease, another leader may be delivering the same messages.
         if !led.has_lease(&self.service) {
             self.retry_ms = Some(now_ms + RETRY_BACKOFF.as_millis() as i64);
             return false;
         }
         if self.appends.is_empty() {
-            self.queue.set_log_end(led.last_stable()); // otherwise their messages would count twice
+            self.queue.set_log_end(led.last_stable(), now_ms); // otherwise their messages would count twice
         }
         self.queue.set_log_start(led.log.log_start());
-        let mut reads = 0;
-        while let Some(from) = self.queue.step(now_ms).filter(|_| self.retry_ms.is_none() || self.queue.is_blocked()) {
-            match self.service.read_messages(led, from..self.queue.log_end()).await {
-                Some((offsets, messages)) => self.queue.load(offsets, messages, now_ms),
-                None => {
-                    self.retry_ms = Some(now_ms + FAILURE_BACKOFF_MS);
-                    break;
-                }
-            }
-            reads += 1;
-            if reads == MAX_READS || !led.has_lease(&self.service) {
-                self.append(now_ms).await;
-                return true;
-            }
-        }
+        let has_more = self.step(now_ms);
         self.append(now_ms).await;
-        false
-    }
-
-    /// Proposes the waiting messages.
-    async fn append(&mut self, now_ms: i64) {
-        while let (Some(bytes), Some(Log { led, .. })) = (self.queue.next_append_bytes(), &self.log)
-            && self.appends.len() < MAX_APPENDS
-            && !self.must_end
-        {
-            let service = &self.service;
-            wait_for_disk(&service.partitions).await;
-            let admit = |bytes| service.partitions.reserve_space(&led.here.shard, bytes);
-            self.queue.set_blocked(admit(bytes).is_err());
-            if self.queue.is_blocked() {
-                self.retry_ms.get_or_insert(now_ms + FAILURE_BACKOFF_MS);
-                return;
-            }
-            let Some(batch) = self.queue.take_batch(service.batch_bytes(led)) else { return };
-            // The rest of the batch is small enough for the disk's reserve.
-            admit(batch.messages().iter().skip(1).map(|message| message.size_bytes()).sum()).ok();
-            match service.append_messages(led, batch.messages()).await {
-                Ok(append) => self.appends.push_back((batch, append)),
-                Err(error) => self.complete(batch, Err(error)),
-            }
-        }
-    }
-
-    /// Takes the result of the oldest append.
-    fn appended(&mut self, result: Result<i64, AppendError>) {
-        if let Some((batch, _)) = self.appends.pop_front() {
-            self.complete(batch, result);
-        }
-    }
-
-    fn complete(&mut self, batch: Batch, result: Result<i64, AppendError>) {
-        let now_ms = self.service.shares.now().wall_ms;
-        match (result, &self.log) {
-            (Ok(first), Some(Log { led, .. })) => {
-                let end = first + batch.messages().len() as i64;
-                self.queue.appended(batch, Ok(first), now_ms);
-                self.queue.set_log_end(end.min(led.last_stable()));
-            }
-            (Err(AppendError::Rejected(reason)), _) => {
-                self.warn_of_rejection(&reason);
-                self.queue.appended(batch, Err(QueueError::NotStored(reason)), now_ms);
-            }
-            _ => {
-                // Later batches must not be confirmed before the gateway has sent this one again.
-                self.appends.clear();
-                self.must_end = true;
-            }
-        }
-    }
-
-    fn warn_of_rejection(&mut self, reason: &str) {
-        if self.warned.is_none_or(|warned| warned.elapsed() >= Duration::from_secs(60)) {
-            self.warned = Some(Instant::now());
-            tracing::warn!(queue = %self.definition.name, reason, "a queue rejects messages");
-        }
+        has_more
     }
 
     fn save(&mut self, snapshot: Snapshot) {
-        let Some(Log { led, progress, .. }) = &self.log else { return };
+        let Some(Log { led, progress, .. }) = self.messages.log() else { return };
         let (service, led, progress) = (self.service.clone(), led.clone(), progress.clone());
         let write = async move {
             let now_ms = service.env.clock.now_ms();
@@ -345,14 +326,14 @@ impl Owner {
 
     fn saved(&mut self, stored: Option<StoredProgress>) {
         self.saving = None;
-        match (stored, &mut self.log) {
-            (Some(stored), Some(log)) => {
+        match (stored, &mut self.messages) {
+            (Some(stored), Backing::Log(log)) => {
                 self.owned.stored_start.store(stored.state.start_offset, Ordering::Relaxed);
                 log.progress = stored;
                 self.queue.saved();
             }
-            // The stored blocks now differ from those in memory, so nothing more may be written.
-            _ => (self.log, self.must_end) = (None, true),
+            // The stored blocks now differ from those in memory.
+            _ => (self.messages, self.must_end) = (Backing::Lost, true),
         }
     }
 
@@ -385,7 +366,6 @@ impl Owner {
         if !(is_deleted && matches!(self.definition.storage, Storage::Topic { is_owned: true, .. })) {
             timeout(CLOSE_TIMEOUT, self.finish_writes(is_deleted)).await.ok();
         }
-        self.service.push.memory_bytes.fetch_sub(self.counted_bytes, Ordering::Relaxed);
         self.queue.close(is_deleted);
         self.send_events();
     }

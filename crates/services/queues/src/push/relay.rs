@@ -130,7 +130,7 @@ impl Relay {
         match command {
             Command::Attach { consumers, held } => self.attach(session, consumers, held.into_iter().collect()),
             _ if session != self.session => {}
-            Command::Settle { id, offsets, verdict, client } => {
+            Command::Settle { id, offsets, verdict, client, .. } => {
                 offsets.into_iter().for_each(|offset| self.settle(offset, verdict, client));
                 self.last_settlement = Some(id);
             }
@@ -236,7 +236,13 @@ impl Relay {
             self.next_offset += 1;
             let generation = record.state_epoch.map(|state_epoch| Generation { queue: self.topic, state_epoch });
             self.held.insert(offset, (Holder { member, generation }, record.reference()));
-            deliveries.push(Delivery { offset, is_redelivered, releases: 0, message: record.to_queue_message() });
+            deliveries.push(Delivery {
+                offset,
+                is_redelivered,
+                releases: 0,
+                returns: 0,
+                message: record.to_queue_message(),
+            });
         }
         Ok(deliveries)
     }

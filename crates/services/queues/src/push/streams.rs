@@ -36,11 +36,13 @@ impl Streams {
     pub(super) fn push(&self, to: BrokerId, envelope: Envelope) -> bool {
         let mut outgoing = self.outgoing.lock();
         let stream = outgoing.entry(to).or_default();
-        if !matches!(envelope, Envelope::Direct(..)) || stream.bytes < MAX_BYTES_FOR_DIRECT {
-            stream.bytes += size_of_envelope(&envelope);
-            stream.envelopes.push_back(envelope);
-        }
+        stream.bytes += size_of_envelope(&envelope);
+        stream.envelopes.push_back(envelope);
         !std::mem::replace(&mut stream.has_task, true)
+    }
+
+    pub(super) fn has_room_for_direct(&self, to: BrokerId) -> bool {
+        self.outgoing.lock().get(&to).is_none_or(|stream| stream.bytes < MAX_BYTES_FOR_DIRECT)
     }
 
     /// Discards what was not sent to a broker that is gone.

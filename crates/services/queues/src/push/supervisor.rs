@@ -48,6 +48,7 @@ pub async fn supervise_queues(service: Arc<Queues>) {
         }
         push.gateway.tick();
         let is_in_use = service.uses_push_queues() || service.watches_cluster();
+        push.drops.write(!is_in_use);
         let mut pause = std::pin::pin!(sleep(INTERVAL));
         loop {
             tokio::select! {

@@ -85,6 +85,12 @@ impl Queues {
         }
     }
 
+    /// Returns the offset after the acknowledged messages of a topic, if it was created for a queue.
+    pub fn end_of_history(&self, topic: TopicId) -> Option<i64> {
+        let storage = self.image().topology().queue_of_topic(topic)?.storage;
+        self.retention_limit(topic).filter(|_| matches!(storage, Storage::Topic { is_owned: true, .. }))
+    }
+
     /// Returns the offset up to which retention may delete a topic's records, if the topic belongs to a queue.
     pub fn retention_limit(&self, topic: TopicId) -> Option<i64> {
         let id = self.image().topology().queue_of_topic(topic)?.id;

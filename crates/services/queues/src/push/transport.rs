@@ -31,7 +31,9 @@ impl Queues {
         if to == self.id() {
             return self.take_envelope(to, envelope);
         }
-        if matches!(envelope, Envelope::Direct(..)) && self.is_gone(to) {
+        if matches!(envelope, Envelope::Direct(..)) && (self.is_gone(to) || !self.push.streams.has_room_for_direct(to))
+        {
+            self.push.drops.count_direct();
             return true;
         }
         if self.push.streams.push(to, envelope) {
@@ -62,7 +64,11 @@ impl Queues {
                 return self.owned_queue(queue).is_some_and(|owned| owned.mailbox.send(input).is_ok());
             }
             Envelope::Event(queue, session, event) => self.push.gateway.receive(from, queue, session, event),
-            Envelope::Direct(address, message) => self.push.gateway.receive_direct(address, message),
+            Envelope::Direct(address, message) => {
+                if !self.push.gateway.receive_direct(address, message) {
+                    self.push.drops.count_direct();
+                }
+            }
         }
         true
     }

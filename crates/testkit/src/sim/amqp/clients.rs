@@ -10,7 +10,7 @@ use tokio::io::DuplexStream;
 use tokio::time::{sleep, timeout};
 
 use super::ledger::{Ledger, is_poison};
-use super::{DEAD, ORDERED, WORK};
+use super::{DEAD, LATE, ORDERED, WORK};
 use crate::amqp::{AmqpClient, Argument, Delivery, Event};
 use crate::sim::client::Context;
 use crate::sim::promises::Rule;
@@ -112,6 +112,37 @@ impl Client {
                 world.count_many("AMQP messages confirmed", stored.len() as u64);
                 self.ledger.lock().confirmed.extend(stored.into_iter().map(|(_, number)| (*number, id)));
                 unconfirmed.retain(|message| !is_covered(message));
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) async fn use_new_bindings(mut self) {
+        while self.context.world.phase() == Phase::Faults {
+            let result = self.use_new_bindings_on_two_connections().await;
+            self.note(result);
+        }
+    }
+
+    /// A broker that was frozen has missed the newest binding, and must not confirm a message without it.
+    async fn use_new_bindings_on_two_connections(&mut self) -> io::Result<()> {
+        let world = self.context.world.clone();
+        let mut binder = self.connect().await?;
+        let mut publisher = self.connect().await?;
+        in_time(publisher.enable_confirms()).await?;
+        while world.phase() == Phase::Faults {
+            sleep(self.rng.millis(100..1_000)).await;
+            let key = world.next_number().to_string();
+            let before = in_time(binder.declare(LATE, &[])).await?;
+            in_time(binder.bind(LATE, "amq.direct", &key)).await?;
+            in_time(publisher.publish("amq.direct", &key, 0, key.as_bytes())).await?;
+            let Event::Confirm { is_stored: true, .. } = in_time(publisher.next()).await? else { return Ok(()) };
+            world.count("AMQP bindings used");
+            if in_time(binder.count(LATE)).await? <= before {
+                world.report(
+                    Rule::NotHandled,
+                    format!("the confirmed message for the new binding {key} is in no queue"),
+                );
             }
         }
         Ok(())

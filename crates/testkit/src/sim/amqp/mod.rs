@@ -1,7 +1,8 @@
 //! AMQP clients under the faults of a run.
 //!
 //! Publishers send numbered messages to a fanout exchange with two queues. Several consumers share `work`. They
-//! requeue some messages and reject others, which go to `dead`. One exclusive consumer reads `ordered`.
+//! requeue some messages and reject others, which go to `dead`. One exclusive consumer reads `ordered`. One client
+//! keeps binding `late` with new keys, and publishes with each key at another broker.
 //!
 //! | module | job |
 //! |---|---|
@@ -31,6 +32,7 @@ use ledger::Ledger;
 const WORK: &str = "work";
 const ORDERED: &str = "ordered";
 const DEAD: &str = "dead";
+const LATE: &str = "late";
 
 /// The AMQP clients of a run.
 pub(crate) struct AmqpWorkload {
@@ -55,6 +57,7 @@ impl AmqpWorkload {
         let client = || Client::new(context, &ledger);
         client().declare_all(rng.one_in(2)).await;
         (0..2).for_each(|_| drop(until_calm.spawn(client().publish())));
+        until_calm.spawn(client().use_new_bindings());
         for queue in [WORK, WORK, WORK, ORDERED, DEAD] {
             until_over.spawn(client().consume(queue));
         }

@@ -131,6 +131,7 @@ fn amqp_clients_lose_no_confirmed_message_under_all_faults() {
     (0..16).for_each(|seed| summary.add(run_with_amqp(seed, 1)));
     (0..8).for_each(|seed| summary.add(run_with_amqp(seed, 3)));
     assert!(summary.failed.is_empty() && summary.counts["AMQP messages confirmed"] > 1000, "{summary}");
+    assert!(summary.counts["AMQP bindings used"] > 100 && summary.counts["pauses"] > 0, "{summary}");
 }
 
 #[test]

@@ -128,6 +128,9 @@ pub(super) async fn describe(client: &Client, queue: &AmqpQueue) -> Result<(Deta
     for (heading, key) in [("exclusive", "exclusive"), ("auto delete", "auto_delete"), ("arguments", "arguments")] {
         details.field(heading, queue.details[key].clone());
     }
+    if let Some(problem) = queue.problem() {
+        details.field("problem", problem);
+    }
     Ok((details, table(&Listing::BINDINGS, &queue.bindings(client).await?)))
 }
 

@@ -11,7 +11,7 @@ use super::amqp::{cell, table};
 use super::topic::{Confirmed, confirm};
 use crate::web::form::{Change, position, position_input};
 use crate::web::format::{live, or_dash, rate};
-use crate::web::layout::{notice, token};
+use crate::web::layout::{notice, sentence, token};
 use crate::web::respond::Respond;
 use crate::web::urls::{Name, part};
 
@@ -41,6 +41,7 @@ pub(crate) async fn show(context: RequestContext, path: QueuePath) -> HttpResult
         header { h1 { (queue.name) } @if let Some(topic) = queue.topic() { a.button href={ "/topics/" (topic) } { "Messages" } } }
         p.none { "An AMQP queue in the virtual host " (queue.vhost) @if queue.topic().is_none() { ". Its messages are in memory" } "." }
         (live("queue", 3, &html! {
+            @if let Some(problem) = queue.problem() { div.problem.wrong { p { (sentence(&problem)) } } }
             dl.numbers {
                 div { dt { "Ready" } dd { (cell(&details["messages_ready"])) } }
                 div { dt { "Unacknowledged" } dd { (cell(&details["messages_unacknowledged"])) } }

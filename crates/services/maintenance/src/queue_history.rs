@@ -1,0 +1,93 @@
+//! Deletes the acknowledged messages of queues when a disk runs low. Nobody expects an empty queue to fill it.
+//!
+//! This concerns only topics that were created for a queue, have no retention of their own, and are not tiered. The leader
+//! decides for all replicas, so a broker whose disk runs low asks the leaders of its shards.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::join_all;
+use model::{BrokerId, RaftGroupId};
+use node::{PeerRequest, ShardReplica, kinds};
+use peer::BoxFuture;
+use serde::{Deserialize, Serialize};
+use shard::entry::{self, AdvanceStart, LogStart};
+
+use crate::service::Maintenance;
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Asks a broker to delete the history of the queues in those of these shards that it leads.
+#[derive(Serialize, Deserialize)]
+pub struct DeleteHistory {
+    /// The broker whose disk runs low.
+    sender: BrokerId,
+    shards: Vec<RaftGroupId>,
+}
+
+impl PeerRequest for DeleteHistory {
+    const KIND: u8 = kinds::DELETE_HISTORY;
+    type Service = Maintenance;
+    type Response = ();
+
+    fn answer(self, service: Arc<Maintenance>) -> BoxFuture<()> {
+        Box::pin(async move {
+            let shards = service.shards.load_full();
+            for here in self.shards.iter().filter_map(|id| shards.get(id)) {
+                if here.leading_term(service.id()).is_some() {
+                    delete_history(&service, here, self.sender).await;
+                }
+            }
+        })
+    }
+}
+
+/// Watches the free space until the broker stops.
+pub(crate) async fn run(service: Arc<Maintenance>) {
+    while !service.stop.requested_within(CHECK_INTERVAL).await {
+        if !service.partitions.disk_space.is_low() || service.image().topology().queues().next().is_none() {
+            continue;
+        }
+        let mut by_leader: BTreeMap<BrokerId, Vec<RaftGroupId>> = BTreeMap::new();
+        for id in service.shards.load().keys() {
+            if let Some(lead) = service.lead_of(*id) {
+                by_leader.entry(lead.leader).or_default().push(*id);
+            }
+        }
+        let sender = service.id();
+        // A request that fails is sent again after the next check.
+        join_all(by_leader.into_iter().map(|(to, shards)| DeleteHistory { sender, shards }.send(&service, to))).await;
+    }
+}
+
+async fn delete_history(service: &Maintenance, here: &ShardReplica, low_broker: BrokerId) {
+    let image = service.image();
+    let mut partitions = Vec::new();
+    let mut topics = Vec::new();
+    for partition in here.shard.view().all() {
+        let Some(topic) = image.topic_by_id(partition.id.topic).filter(|_| partition.is_open()) else { continue };
+        let has_retention = ["retention.ms", "retention.bytes"].iter().any(|name| topic.configs.contains_key(*name));
+        let is_kept = has_retention || service.topics.settings(topic).config.remote_storage_enable;
+        let Some(end) = service.queues.end_of_history(topic.id).filter(|_| !is_kept) else { continue };
+        let offset = partition.log.segment_with(end).start; // only whole segments free space
+        if offset > partition.log.log_start() {
+            partitions.push(LogStart { id: partition.id, offset });
+            topics.push(topic.name.clone());
+        }
+    }
+    if partitions.is_empty() {
+        return;
+    }
+    let starts = entry::advance_start(service.env.stable_clock.now_ms(), &AdvanceStart { partitions });
+    if here.shard.submit(starts).await.is_err() {
+        return;
+    }
+    for topic in topics.iter().filter(|it| service.partitions.record_warnings.allows_once(format!("history of {it}"))) {
+        tracing::warn!(
+            %topic, broker = %low_broker,
+            "a disk is low on space, so the acknowledged messages of a queue were deleted; to keep them for replays, add \
+             space or set the topic's retention.ms"
+        );
+    }
+}
