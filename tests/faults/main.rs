@@ -9,6 +9,7 @@ mod corruption;
 mod failed_sync;
 mod formats;
 mod full_disk;
+mod guarantees;
 mod journal_dir;
 mod kills;
 mod kit;

@@ -37,14 +37,14 @@ fn launch(url: &str) -> Launch {
 }
 
 /// A directory as a bucket.
-struct Nas(tempfile::TempDir);
+pub(crate) struct Nas(tempfile::TempDir);
 
 impl Nas {
-    fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Nas(tempfile::tempdir().unwrap())
     }
 
-    fn path(&self) -> &Path {
+    pub(crate) fn path(&self) -> &Path {
         self.0.path()
     }
 
@@ -52,11 +52,11 @@ impl Nas {
         format!("file://{}", self.path().display())
     }
 
-    fn launch(&self) -> Launch {
+    pub(crate) fn launch(&self) -> Launch {
         launch(&self.url())
     }
 
-    fn restoring(&self) -> Launch {
+    pub(crate) fn restoring(&self) -> Launch {
         self.launch().argument("--restore").argument(&self.url())
     }
 
@@ -87,7 +87,7 @@ fn outcome(program: Program) -> (bool, String) {
 }
 
 /// Returns a command of `tidelog` for a broker. Its arguments are separated by spaces.
-fn command(broker: &Broker, line: &str) -> Program {
+pub(crate) fn command(broker: &Broker, line: &str) -> Program {
     Program::new(binary()).args(line.split(' ')).env("TIDELOG_BOOTSTRAP", &broker.address())
 }
 
@@ -126,19 +126,19 @@ fn local_segments(broker: &Broker, topic: &str) -> usize {
 
 /// Waits until only the active segment of each of a topic's partitions is on a broker's disk.
 #[track_caller]
-fn wait_until_released(broker: &Broker, topic: &str) {
+pub(crate) fn wait_until_released(broker: &Broker, topic: &str) {
     let partitions = || fs::read_dir(broker.data_dir().join("topics").join(topic)).map_or(0, Iterator::count);
     wait_until("the segments leave the disk", || partitions() > 0 && local_segments(broker, topic) <= partitions());
 }
 
 /// Waits until `tidelog cluster status` fails with a problem that contains this string.
 #[track_caller]
-fn wait_for_problem(broker: &Broker, problem: &str) {
+pub(crate) fn wait_for_problem(broker: &Broker, problem: &str) {
     wait_until(problem, || matches!(status(broker), (false, printed) if printed.contains(problem)));
 }
 
 #[track_caller]
-fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
+pub(crate) fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
     let begun = Instant::now();
     while !is_so() {
         assert!(begun.elapsed() < LIMIT, "never happened: {what}");

@@ -1,0 +1,106 @@
+//! A read is complete or fails. Neither a bad record nor a bad client stops anything else.
+
+use std::fs;
+use std::net::{SocketAddr, TcpStream};
+
+use super::*;
+use crate::bucket::{Nas, wait_for_problem, wait_until, wait_until_released};
+use crate::kit::files::{flip, named, position_of};
+
+/// Returns the clients of the front ends with records, which have written these values.
+fn write_records(broker: &mut Broker, values: &[String]) -> Vec<Client> {
+    let mut clients = connect_all(&Target::of(broker));
+    clients.retain(|client| client.front_end.has_records());
+    each(&mut clients, |client| values.iter().for_each(|value| client.write(value)));
+    clients
+}
+
+/// Checks that a read of everything fails, and that the last value can be read all the same.
+fn read_around_failure(clients: &mut [Client], at: &Target) {
+    each(clients, |client| {
+        let mut values = Vec::new();
+        client.front_end.read(at, 0, &mut values).unwrap_err();
+        let last = client.confirmed.len() - 1;
+        client.front_end.read(at, last as i64, &mut values).ok();
+        assert!(values.iter().all(|value| client.confirmed.contains(value)), "{values:?}");
+        assert!(values.contains(&client.confirmed[last]), "{values:?}");
+    });
+}
+
+#[test]
+fn a_corrupt_batch_is_reported_and_the_other_values_are_served() {
+    let mut broker = with_all_ports(Broker::launch()).start().unwrap();
+    create_topics(&broker, "");
+    let mut clients = write_records(&mut broker, &["first", "to be corrupted", "last"].map(str::to_owned));
+    broker.stop().unwrap();
+    for client in &clients {
+        let segment = named(&broker.data_dir().join("topics").join(client.front_end.name()), ".log").remove(0);
+        flip(&segment, position_of(&segment, b"to be corrupted").unwrap());
+    }
+    broker.restart().unwrap();
+    let target = Target::of(&mut broker);
+    read_around_failure(&mut clients, &target);
+    wait_for_problem(&broker, "can't be read");
+
+    let error = amqp::Amqp.read(&target, 0, &mut Vec::new()).unwrap_err();
+    assert!(error.contains("can't be read") && error.contains(".log"), "{error}");
+    assert!(command(&broker, "queue describe amqp").run().contains("1 of the ready messages can't be read"));
+    for line in ["queue replay amqp --from start --yes", "queue purge amqp --yes", "queue delete amqp --yes"] {
+        command(&broker, line).run();
+    }
+}
+
+#[test]
+fn an_unreachable_bucket_is_reported_and_its_values_come_back_with_it() {
+    let nas = Nas::new();
+    let mut broker = with_all_ports(nas.launch()).start().unwrap();
+    create_topics(
+        &broker,
+        "--set remote.storage.enable=true --set local.retention.ms=1 --set internal.segment.bytes=1024",
+    );
+    let values: Vec<String> = (0..4).map(|number| number.to_string().repeat(700)).collect();
+    let mut clients = write_records(&mut broker, &values);
+    clients.iter().for_each(|client| wait_until_released(&broker, client.front_end.name()));
+    broker.stop().unwrap();
+    broker.restart().unwrap(); // without its caches
+    let [segments, hidden] = ["topics", "hidden"].map(|name| nas.path().join(name));
+    fs::rename(&segments, &hidden).unwrap();
+
+    let target = Target::of(&mut broker);
+    read_around_failure(&mut clients, &target);
+    wait_for_problem(&broker, "can't be read");
+    fs::rename(&hidden, &segments).unwrap();
+    each(&mut clients, |client| wait_until("all values", || client.read(&target).is_ok_and(|read| read == values)));
+}
+
+#[test]
+fn a_client_that_stops_reading_blocks_nobody_and_loses_nothing() {
+    let mut broker = with_all_ports(Broker::launch()).start().unwrap();
+    create_topics(&broker, "");
+    let target = Target::of(&mut broker);
+    let large: Vec<String> = (0..40).map(|number| format!("{number}{}", "x".repeat(500_000))).collect();
+    each(&mut write_records(&mut broker, &large), |client| {
+        let stalled = client.front_end.begin_reading(&target);
+        client.write("more");
+        assert_eq!(client.read(&target).unwrap().last().unwrap(), "more");
+        drop(stalled);
+        wait_until("all values", || client.read(&target).unwrap() == client.confirmed);
+    });
+}
+
+/// A machine that vanishes closes no socket, so only TCP keepalive ends its connections.
+#[test]
+fn every_port_probes_its_silent_clients() {
+    let mut broker = with_all_ports(Broker::launch()).start().unwrap();
+    let Target { kafka, http, amqp, .. } = Target::of(&mut broker);
+    for address in [kafka, http, amqp] {
+        let client = TcpStream::connect(&address).unwrap();
+        let port = |address: SocketAddr| format!(":{:04X}", address.port());
+        let ends = [client.peer_addr().unwrap(), client.local_addr().unwrap()].map(port);
+        let has_timer = |line: &str| {
+            let fields: Vec<&str> = line.split_whitespace().collect();
+            fields[1].ends_with(&ends[0]) && fields[2].ends_with(&ends[1]) && fields[5].starts_with("02:")
+        };
+        wait_until(&address, || fs::read_to_string("/proc/net/tcp").unwrap().lines().any(has_timer));
+    }
+}
