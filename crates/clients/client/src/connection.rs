@@ -48,6 +48,8 @@ pub(crate) struct Connection {
     given_up: Arc<Notify>,
     /// True once the broker has answered a request other than ApiVersions.
     has_responded: Arc<AtomicBool>,
+    /// The time from which new requests need another connection, because the login of this one is about to expire.
+    replace_at: Option<Instant>,
 }
 
 /// A request to send, and the channel on which its sender waits.
@@ -87,9 +89,11 @@ impl Connection {
     /// Connects, asks for the served API versions, and logs in.
     pub(crate) async fn open(address: &HostPort, options: &Arc<Options>) -> Result<Self, NotOpened> {
         // Opening is rare, and TLS makes its future large. The box keeps it out of the future of every request.
-        let connection = Box::pin(Connection::open_without_login(address, options)).await?;
+        let mut connection = Box::pin(Connection::open_without_login(address, options)).await?;
         if let Some(login) = &options.login {
-            connection.log_in(login).await.map_err(NotOpened::Wrong)?;
+            let begun = Instant::now();
+            let lifetime = connection.log_in(login).await.map_err(NotOpened::Wrong)?;
+            connection.replace_at = lifetime.and_then(|lifetime| begun.checked_add(lifetime * 3 / 4));
         }
         Ok(connection)
     }
@@ -110,6 +114,7 @@ impl Connection {
             broken,
             given_up,
             has_responded: Arc::default(),
+            replace_at: None,
         };
         connection.served = Arc::new(connection.ask_versions(limit).await.map_err(NotOpened::Wrong)?);
         Ok(connection)
@@ -120,9 +125,9 @@ impl Connection {
         &self.served
     }
 
-    /// Returns true if the connection is not known to be broken.
+    /// Returns true if the connection is not known to be broken, and its login is not about to expire.
     pub(crate) fn is_open(&self) -> bool {
-        !self.requests.is_closed()
+        !self.requests.is_closed() && self.replace_at.is_none_or(|at| Instant::now() < at)
     }
 
     /// Sends a request in the highest common version, and waits for the response.

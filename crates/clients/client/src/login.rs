@@ -1,12 +1,12 @@
 //! The login of a client by SASL.
 
 use std::fmt;
+use std::time::Duration;
 
-use bytes::Bytes;
 use model::{ErrorCode, Random, SystemRandom};
 use security::{Scram, ScramClient, plain_message};
 use wire::StrBytes;
-use wire::messages::{SaslAuthenticateRequest, SaslHandshakeRequest};
+use wire::messages::{SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest};
 
 use crate::ClientError;
 use crate::connection::Connection;
@@ -32,8 +32,8 @@ impl fmt::Debug for Login {
 }
 
 impl Connection {
-    /// Logs in. The broker accepts no other request until then.
-    pub(crate) async fn log_in(&self, login: &Login) -> Result<(), ClientError> {
+    /// Logs in. The broker accepts no other request until then. Returns the login's lifetime, if it has one.
+    pub(crate) async fn log_in(&self, login: &Login) -> Result<Option<Duration>, ClientError> {
         let what = || format!("authenticating as '{}'", login.user);
         let handshake = SaslHandshakeRequest::default().with_mechanism(StrBytes::from_string(login.mechanism.clone()));
         let answer = self.call(&handshake).await?;
@@ -49,7 +49,7 @@ impl Connection {
         };
         ClientError::check(answer.error_code, what, reason.map(StrBytes::from_string).as_ref())?;
         let Some(mechanism) = Scram::from_name(&login.mechanism) else {
-            return self.authenticate(login, plain_message(&login.user, &login.password)).await.map(drop);
+            return self.authenticate(login, plain_message(&login.user, &login.password)).await.map(lifetime);
         };
         let invalid = |reason: security::LoginError| ClientError::Invalid(format!("{} failed: {reason}", what()));
         let nonce = SystemRandom.bytes();
@@ -59,16 +59,18 @@ impl Connection {
             ScramClient::begin(mechanism, &login.user, &nonce)
         };
         let challenge = self.authenticate(login, first).await?;
-        let proof = client.answer(&login.password, &challenge).map_err(invalid)?;
-        client.finish(&self.authenticate(login, proof).await?).map_err(invalid)
+        let proof = client.answer(&login.password, &challenge.auth_bytes).map_err(invalid)?;
+        let last = self.authenticate(login, proof).await?;
+        client.finish(&last.auth_bytes).map_err(invalid)?;
+        Ok(lifetime(last))
     }
 
-    /// Sends a message of the SASL mechanism, and returns the broker's message.
-    async fn authenticate(&self, login: &Login, message: Vec<u8>) -> Result<Bytes, ClientError> {
+    /// Sends a message of the SASL mechanism, and returns the broker's response.
+    async fn authenticate(&self, login: &Login, message: Vec<u8>) -> Result<SaslAuthenticateResponse, ClientError> {
         let answer = self.call(&SaslAuthenticateRequest::default().with_auth_bytes(message.into())).await?;
         let what = || format!("authenticating as '{}'", login.user);
         ClientError::check(answer.error_code, what, None)?;
-        Ok(answer.auth_bytes)
+        Ok(answer)
     }
 
     /// Returns true if the broker requires a login. The check starts a SASL handshake, so the connection can't be used
@@ -78,4 +80,8 @@ impl Connection {
         let answer = self.call(&handshake).await;
         answer.is_ok_and(|answer| answer.error_code != ErrorCode::IllegalSaslState.code())
     }
+}
+
+fn lifetime(last: SaslAuthenticateResponse) -> Option<Duration> {
+    u64::try_from(last.session_lifetime_ms).ok().filter(|ms| *ms > 0).map(Duration::from_millis)
 }
