@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use futures::stream::{FuturesUnordered, StreamExt};
 use support::amqp::{Client, connect, publish_confirmed};
 use support::{Program, jvm_of_tools};
 use testkit::amqp::{Argument, Event};
@@ -226,12 +227,12 @@ fn an_offline_partition_fails_only_the_close_of_the_client_that_has_acknowledged
         }
         cluster.broker(leaders[0]).kill().unwrap();
 
-        let mut is_closed = Vec::new();
-        for mut worker in workers {
+        let closes = workers.into_iter().enumerate().map(async |(index, mut worker)| {
             worker.ack(1).await.unwrap();
-            is_closed.push(worker.close().await.is_ok());
-        }
-        assert_eq!(is_closed, [false, true]);
+            (index, worker.close().await.is_ok())
+        });
+        let in_order_of_completion: Vec<_> = closes.collect::<FuturesUnordered<_>>().collect().await;
+        assert_eq!(in_order_of_completion, [(1, true), (0, false)]);
     });
 }
 

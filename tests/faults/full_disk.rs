@@ -248,23 +248,25 @@ async fn an_amqp_publisher_is_blocked_on_a_full_disk_and_its_message_is_stored_l
 }
 
 #[tokio::test]
-async fn the_acknowledged_messages_of_a_queue_make_room_unless_its_topic_has_a_retention() {
+async fn the_acknowledged_messages_of_a_queue_make_room_unless_somebody_wants_them() {
     let disk = Tmpfs::of_mib(DISK_MIB);
-    let mut broker = Broker::launch().within(disk.path()).set("amqp", "127.0.0.1:0").start().unwrap();
+    let launch = Broker::launch().within(disk.path()).set("disk.reserve.bytes", 14 << 20);
+    let mut broker = launch.set("amqp", "127.0.0.1:0").start().unwrap();
     let mut client = amqp::connect(&mut broker).await;
     let test = async {
-        for queue in ["jobs", "kept", "unfinished"] {
+        for queue in ["jobs", "kept", "shared", "unfinished"] {
             client.declare(queue, &[]).await.unwrap();
             assert!(amqp::publish_confirmed(&mut client, "", queue, b"first").await);
         }
         command(&broker, "topic alter kept --set retention.ms=86400000").run();
-        for queue in ["jobs", "kept"] {
+        command(&broker, "queue create audit --topic shared").run();
+        for queue in ["jobs", "kept", "shared"] {
             let first = client.get(queue).await.unwrap().unwrap();
             client.ack(first.tag).await.unwrap();
         }
         client.consume("jobs", 1, false).await.unwrap();
-        for _ in 0..2 * DISK_MIB {
-            client.publish("", "jobs", 0, &vec![0; 1 << 20]).await.unwrap();
+        for _ in 0..32 * DISK_MIB {
+            client.publish("", "jobs", 0, &vec![0; 64 << 10]).await.unwrap();
             let tag = client.delivery().await.unwrap().tag;
             client.ack(tag).await.unwrap();
         }
@@ -272,7 +274,7 @@ async fn the_acknowledged_messages_of_a_queue_make_room_unless_its_topic_has_a_r
     tokio::time::timeout(LIMIT, test).await.unwrap();
     let reports = broker.process().wait_for_lines("acknowledged messages of a queue were deleted", 1, LIMIT).unwrap();
     assert!(reports[0].contains("topic=jobs"), "{reports:?}");
-    for topic in ["kept", "unfinished"] {
+    for topic in ["kept", "shared", "unfinished"] {
         assert_eq!(command(&broker, &format!("consume {topic} -b --no-follow")).run(), "first\n");
     }
 }

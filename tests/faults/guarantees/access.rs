@@ -49,8 +49,9 @@ impl Secured {
     }
 
     fn administer(&self, line: &str) {
-        let login = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.username=admin\nsasl.password";
-        let settings = self.file(&format!("{login}={ADMIN_PASSWORD}\n"));
+        let login = format!("PlainLoginModule required username=\"admin\" password=\"{ADMIN_PASSWORD}\";");
+        let settings = format!("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config={login}\n");
+        let settings = self.file(&settings);
         command(&self.broker, &format!("{line} --command-config {settings}")).run();
     }
 

@@ -19,7 +19,7 @@ fn write_records(broker: &mut Broker, values: &[String]) -> Vec<Client> {
 fn read_around_failure(clients: &mut [Client], at: &Target) {
     each(clients, |client| {
         let mut values = Vec::new();
-        client.front_end.read(at, 0, &mut values).unwrap_err();
+        assert!(client.front_end.read(at, 0, &mut values).is_err(), "{} values were read", values.len());
         let last = client.confirmed.len() - 1;
         client.front_end.read(at, last as i64, &mut values).ok();
         assert!(values.iter().all(|value| client.confirmed.contains(value)), "{values:?}");
@@ -62,9 +62,9 @@ fn an_unreachable_bucket_is_reported_and_its_values_come_back_with_it() {
     let mut clients = write_records(&mut broker, &values);
     clients.iter().for_each(|client| wait_until_released(&broker, client.front_end.name()));
     broker.stop().unwrap();
-    broker.restart().unwrap(); // without its caches
     let [segments, hidden] = ["topics", "hidden"].map(|name| nas.path().join(name));
     fs::rename(&segments, &hidden).unwrap();
+    broker.restart().unwrap(); // without its caches
 
     let target = Target::of(&mut broker);
     read_around_failure(&mut clients, &target);

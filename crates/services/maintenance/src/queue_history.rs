@@ -1,15 +1,15 @@
 //! Deletes the acknowledged messages of queues when a disk runs low. Nobody expects an empty queue to fill it.
 //!
-//! This concerns only topics that were created for a queue, have no retention of their own, and are not tiered. The leader
-//! decides for all replicas, so a broker whose disk runs low asks the leaders of its shards.
+//! The leader decides for all replicas, so a broker whose disk runs low asks the leaders of its shards.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use controller::TopicImage;
 use futures::future::join_all;
 use model::{BrokerId, RaftGroupId};
-use node::{PeerRequest, ShardReplica, kinds};
+use node::{PeerRequest, ShardReplica, kinds, source_of};
 use peer::BoxFuture;
 use serde::{Deserialize, Serialize};
 use shard::entry::{self, AdvanceStart, LogStart};
@@ -63,12 +63,12 @@ pub(crate) async fn run(service: Arc<Maintenance>) {
 
 async fn delete_history(service: &Maintenance, here: &ShardReplica, low_broker: BrokerId) {
     let image = service.image();
+    let read_by_other_queues: BTreeSet<&str> = image.topics().filter_map(|topic| source_of(topic)).collect();
     let mut partitions = Vec::new();
     let mut topics = Vec::new();
     for partition in here.shard.view().all() {
         let Some(topic) = image.topic_by_id(partition.id.topic).filter(|_| partition.is_open()) else { continue };
-        let has_retention = ["retention.ms", "retention.bytes"].iter().any(|name| topic.configs.contains_key(*name));
-        let is_kept = has_retention || service.topics.settings(topic).config.remote_storage_enable;
+        let is_kept = read_by_other_queues.contains(topic.name.as_str()) || asks_for_history(service, topic);
         let Some(end) = service.queues.end_of_history(topic.id).filter(|_| !is_kept) else { continue };
         let offset = partition.log.segment_with(end).start; // only whole segments free space
         if offset > partition.log.log_start() {
@@ -90,4 +90,11 @@ async fn delete_history(service: &Maintenance, here: &ShardReplica, low_broker: 
              space or set the topic's retention.ms"
         );
     }
+}
+
+/// Returns true if a topic's settings show that somebody wants its old records.
+fn asks_for_history(service: &Maintenance, topic: &Arc<TopicImage>) -> bool {
+    let config = &service.topics.settings(topic).config;
+    let has_retention = ["retention.ms", "retention.bytes"].iter().any(|name| topic.configs.contains_key(*name));
+    has_retention || config.cleanup_policy.compact || config.remote_storage_enable
 }

@@ -42,10 +42,11 @@ impl QueueClient {
     }
 
     /// Returns true if this is the one client that may exceed the limit. Incomplete messages would otherwise wait for each
-    /// other forever.
+    /// other forever. A client keeps its bytes when its turn expires, so turns stop expiring once these add up.
     fn takes_overdraft(&self) -> bool {
         let mut overdraft = self.service.push.overdraft.lock();
-        let expired = overdraft.take_if(|(_, since)| since.elapsed() >= OVERDRAFT_TIMEOUT);
+        let expired =
+            overdraft.take_if(|(_, since)| since.elapsed() >= OVERDRAFT_TIMEOUT && !self.input.is_far_exceeded());
         if expired.is_some_and(|(holder, _)| holder == self.peer.connection) {
             return false;
         }

@@ -47,6 +47,11 @@ impl Usage {
         self.pool.used() >= self.pool.limit
     }
 
+    /// Returns true if the users hold twice the limit or more.
+    pub(crate) fn is_far_exceeded(&self) -> bool {
+        self.pool.used() / 2 >= self.pool.limit
+    }
+
     /// Returns the bytes that this user may add. It gets at most a quarter of the pool, so that it can't stop the others.
     pub(crate) fn free_share(&self) -> usize {
         let limit = self.pool.limit;

@@ -47,6 +47,8 @@ struct Relay {
     /// The verdicts that are not stored yet, and the id of their last command.
     verdicts: BTreeMap<VerdictKey, Unstored>,
     last_settlement: Option<u64>,
+    /// The clients that wait for their verdicts, by the id of their request.
+    flushes: BTreeMap<u64, Option<u64>>,
 }
 
 /// The member that has got a record.
@@ -93,6 +95,7 @@ pub(super) async fn run(service: Arc<Queues>, topic: Arc<TopicImage>, inputs: &m
         next_offset: 0,
         verdicts: BTreeMap::new(),
         last_settlement: None,
+        flushes: BTreeMap::new(),
     };
     let mut received = Vec::new();
     loop {
@@ -102,11 +105,12 @@ pub(super) async fn run(service: Arc<Queues>, topic: Arc<TopicImage>, inputs: &m
                 Input::Check if relayed(&relay.service.image(), relay.id).is_none() => {
                     return relay.send(Event::Deleted);
                 }
-                Input::Stop => return drop(relay.flush(|_| true).await),
+                Input::Stop => return relay.stop().await,
                 Input::Check | Input::Lose(_) => {}
             }
         }
         relay.store_verdicts().await;
+        relay.answer_flushes();
         let mut has_delivered = true;
         for _ in 0..relay.members.len() {
             has_delivered = has_delivered && relay.deliver().await;
@@ -139,8 +143,9 @@ impl Relay {
             }
             Command::Request { id, request, client } => {
                 self.store_verdicts().await;
-                let result = self.answer(request, client).await;
-                self.send(Event::Reply { id, result });
+                if let Some(result) = self.answer(id, request, client).await.transpose() {
+                    self.send(Event::Reply { id, result });
+                }
             }
             Command::Publish { id, .. } => self.send(Event::Published { id, result: Err(only_consumed()) }),
             Command::Absent => {}
@@ -157,10 +162,12 @@ impl Relay {
             self.members.insert(consumer.id, Member { consumer, turn: 0, locks });
         }
         self.session = session;
+        self.flushes.clear();
         self.send(Event::Attached { lost: Vec::new() });
     }
 
-    async fn answer(&mut self, request: Request, client: Option<u64>) -> Result<Reply, QueueError> {
+    /// Returns `None` if the reply comes later.
+    async fn answer(&mut self, id: u64, request: Request, client: Option<u64>) -> Result<Option<Reply>, QueueError> {
         let mut reply = Reply { consumers: self.members.len() as u64, ..Reply::default() };
         match request {
             Request::Subscribe(consumer) => {
@@ -175,10 +182,13 @@ impl Relay {
             }
             Request::Count { is_use: true } => reply.ready = self.count().await?,
             Request::Count { is_use: false } => {}
-            Request::Flush => self.flush(|it| it.client == client).await?,
+            Request::Flush => {
+                self.flushes.insert(id, client);
+                return Ok(None);
+            }
             Request::Purge | Request::Seek(_) | Request::Delete { .. } => return Err(only_consumed()),
         }
-        Ok(reply)
+        Ok(Some(reply))
     }
 
     fn send(&self, event: Event) {
@@ -269,17 +279,31 @@ impl Relay {
         self.verdicts.entry(key).or_insert_with(new).records.push(record);
     }
 
-    /// Returns when the selected verdicts are durable.
-    async fn flush(&mut self, selects: impl Fn(&VerdictKey) -> bool) -> Result<(), QueueError> {
-        self.store_verdicts().await;
-        while let Some(since) = self.verdicts.iter().filter(|(it, _)| selects(it)).map(|(_, it)| it.since).min() {
-            if since.elapsed() >= FLUSH_TIMEOUT {
-                return Err(QueueError::Unavailable);
+    /// Returns the outcome of a flush of the selected verdicts, or `None` while it must wait for them.
+    fn flushed(&self, selects: impl Fn(&VerdictKey) -> bool) -> Option<Result<Reply, QueueError>> {
+        match self.verdicts.iter().filter(|(key, _)| selects(key)).map(|(_, it)| it.since).min() {
+            None => Some(Ok(Reply::default())),
+            Some(since) => (since.elapsed() >= FLUSH_TIMEOUT).then_some(Err(QueueError::Unavailable)),
+        }
+    }
+
+    fn answer_flushes(&mut self) {
+        for (id, client) in std::mem::take(&mut self.flushes) {
+            match self.flushed(|key| key.client == client) {
+                Some(result) => self.send(Event::Reply { id, result }),
+                None => drop(self.flushes.insert(id, client)),
             }
+        }
+    }
+
+    /// Returns when all verdicts are durable, or have waited too long.
+    async fn stop(&mut self) {
+        self.store_verdicts().await;
+        while self.flushed(|_| true).is_none() {
             sleep(RETRY_BACKOFF).await;
             self.store_verdicts().await;
         }
-        Ok(())
+        self.answer_flushes();
     }
 
     /// Sends the verdicts to the leaders of their records, and keeps those that have failed for a later call.

@@ -41,6 +41,7 @@ pub(super) struct Spilled {
     file: Arc<SpillFile>,
     position: u64,
     pub(super) bytes: usize,
+    checksum: u32,
 }
 
 impl Spill {
@@ -62,7 +63,12 @@ impl Spill {
         let spilled = messages.iter().map(|message| {
             let position = next;
             next += message.size_bytes() as u64;
-            Spilled { file: file.clone(), position, bytes: message.size_bytes() }
+            Spilled {
+                file: file.clone(),
+                position,
+                bytes: message.size_bytes(),
+                checksum: crc32fast::hash(message.buffer()),
+            }
         });
         Ok(spilled.collect())
     }
@@ -87,13 +93,17 @@ pub(super) struct SpillReader(Option<(Arc<SpillFile>, Arc<dyn File>)>);
 
 impl SpillReader {
     /// Reads a message. Blocks.
-    pub(super) fn read(&mut self, Spilled { file, position, bytes }: Spilled) -> io::Result<Message> {
+    pub(super) fn read(&mut self, Spilled { file, position, bytes, checksum }: Spilled) -> io::Result<Message> {
         let handle = match self.0.take() {
             Some((last, handle)) if Arc::ptr_eq(&last, &file) => handle,
             _ => file.env.disk.open(&file.path, Open::Read)?,
         };
         let mut buffer = vec![0; bytes];
         handle.read_exact_at(&mut buffer, position)?;
+        if crc32fast::hash(&buffer) != checksum {
+            let reason = format!("{} is corrupt at byte {position}", file.path.display());
+            return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
+        }
         self.0 = Some((file, handle));
         Message::from_buffer(buffer.into()).ok_or_else(|| io::ErrorKind::InvalidData.into())
     }
