@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use support::LIMIT;
 use testkit::process::{Child, binary};
 
-use crate::control_plane::request;
+use crate::control_plane::{request, wait_for};
 use crate::dns::RESOLVER;
 use support::network::{HOST, connect};
 
@@ -123,7 +123,9 @@ pub(crate) fn secret(name: &str) -> BTreeMap<String, Vec<u8>> {
 fn account(name: &str) -> BTreeMap<String, Vec<u8>> {
     let token = format!("/api/v1/namespaces/default/serviceaccounts/{name}/token");
     let token = request("POST", &token, Some(json!({ "spec": {} }))).unwrap();
-    let authority = request("GET", "/api/v1/namespaces/default/configmaps/kube-root-ca.crt", None).unwrap();
+    // A controller publishes it some time after the start, so a kubelet retries.
+    let path = "/api/v1/namespaces/default/configmaps/kube-root-ca.crt";
+    let authority = wait_for("the cluster's CA certificate", || request("GET", path, None));
     let files = [
         ("token", text(&token["status"]["token"])),
         ("ca.crt", text(&authority["data"]["ca.crt"])),
