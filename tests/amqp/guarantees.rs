@@ -38,7 +38,7 @@ fn wait_for_drop(broker: &mut Broker, subject: &str, reason: &str) {
 #[test]
 fn a_nack_uses_up_no_delivery_and_each_dropped_message_is_logged() {
     with_timeout(async {
-        let mut broker = launch().start().unwrap();
+        let mut broker = launch().env("TIDELOG_LOG", "warn,queues=info").start().unwrap();
         let mut client = connect(&mut broker).await;
         client.declare("jobs", &[("x-queue-type", Argument::Text("quorum"))]).await.unwrap();
         assert!(publish_confirmed(&mut client, "", "jobs", b"job").await);

@@ -40,7 +40,7 @@ pub(crate) fn write_known_records(address: &str) {
 }
 
 /// Publishes 6 messages to the exclusive queue `replies` and to two queues that the server names. Consumes 3 of
-/// `replies`, and acknowledges one. The queues last as long as the returned connection.
+/// `replies`, and acknowledges one. One more message is unroutable. The queues last as long as the returned connection.
 pub(crate) async fn fill_amqp_queues(broker: &mut Broker) -> Client {
     let mut client = connect(broker).await;
     for queue in ["replies", "", ""] {
@@ -50,6 +50,7 @@ pub(crate) async fn fill_amqp_queues(broker: &mut Broker) -> Client {
     for _ in 0..6 {
         assert!(publish_confirmed(&mut client, "amq.fanout", "", &VALUE).await);
     }
+    assert!(publish_confirmed(&mut client, "amq.topic", "nobody", &VALUE).await);
     client.consume("replies", 2, false).await.unwrap();
     client.delivery().await.unwrap();
     client.ack(1).await.unwrap();
