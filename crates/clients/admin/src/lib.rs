@@ -29,13 +29,14 @@ mod user;
 
 pub use amqp::{AmqpQueue, Listing, import_definitions};
 pub use health::{ClusterState, Problem, UnderReplicated};
-pub use json::{InputRecord, JsonFields, JsonObject, JsonValues, RecordJson};
+pub use json::{InputRecord, JsonFields, JsonObject, JsonValues, MessageJson, RecordJson};
 pub use plain::plain_value;
 pub use progress::{PartitionProgress, group_positions, group_progress};
 pub use queue::{
     ATTEMPTS, DEAD_LETTERS, DeadLetter, NewQueue, PendingDeadLetters, Redriven, count_dead_letters, create_queue,
-    dead_letter_topic, dead_letters_left, delete_queue, drop_dead_letters, parse_dead_letter, purge_queue,
-    queue_of_dead_letter, redrive, redrive_one, source_topic, sources_of_queues, take_dead_letter, workers,
+    dead_letter_topic, dead_letters_left, delete_queue, drop_dead_letters, own_topic_name, parse_dead_letter,
+    purge_queue, queue_of_dead_letter, redrive, redrive_one, source_topic, sources_of_queues, take_dead_letter,
+    workers,
 };
 pub use registry::{Decoder, Encoded, SchemaError, SchemaUse, Schemas};
 pub use reset::{Reset, ResetOffset, move_group, reset_offsets};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use mirror_api::{Request, Response, Status};
-use wire::messages::admin::{AdminRequest, mirror_response};
+use wire::messages::admin::{AdminRequest, payload_of};
 
 use crate::{Client, ClientError};
 
@@ -41,7 +41,7 @@ impl Client {
             response => response?,
         };
         ClientError::check(response.error_code, || "a request about mirrors".to_owned(), None)?;
-        match mirror_response(&response).map(|body| mirror_api::decode(body)).transpose() {
+        match payload_of(&response).map(|body| mirror_api::decode(body)).transpose() {
             Ok(Some(Response::Failed(err))) | Err(err) => Err(ClientError::Invalid(err)),
             Ok(response) => Ok(response),
         }

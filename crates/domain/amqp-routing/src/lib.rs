@@ -26,7 +26,7 @@ mod topology;
 pub use dead_letter::{name_of_reason, route_dead_letter};
 pub use definitions::{Binding, Definition, Destination, Exchange, ExchangeKind, Key, Name, QueueDefinition, Storage};
 pub use properties::{MalformedProperties, Properties, Property};
-pub use record::{Content, Route, Stored, is_from_broker, keys_in, to_json, to_text, without};
+pub use record::{Content, Route, Stored, is_encoded_header, is_from_broker, keys_in, to_json, to_text, without};
 pub use routing::{DELAY_HEADER, Target};
 pub use table::{Field, Fields, MalformedTable, Table, TableBuilder, Value, Values};
 pub use topic_names::topic_prefix;

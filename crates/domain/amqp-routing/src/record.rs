@@ -151,6 +151,11 @@ impl<'a> Stored<'a> {
     }
 }
 
+/// Returns true for the headers that only AMQP's consumers need: the encoded properties, and the keys that they must not see.
+pub fn is_encoded_header(name: &[u8]) -> bool {
+    name == PROPERTIES || name == BLIND_KEY
+}
+
 /// Returns true if a broker has built the message, and so has set its timestamp.
 pub fn is_from_broker(message: &Message) -> bool {
     message.header(PROPERTIES).is_some()

@@ -105,6 +105,8 @@ pub enum Request {
     Delete { if_unused: bool, if_empty: bool },
     /// Returns when all earlier settlements of the same client are durable.
     Flush,
+    /// Restarts the lock of a held message. It is sent only to owners with locks, which run at the gateway.
+    Extend(i64),
 }
 
 /// The response to any request.

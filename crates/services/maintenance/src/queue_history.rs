@@ -46,7 +46,7 @@ impl PeerRequest for DeleteHistory {
 /// Watches the free space until the broker stops.
 pub(crate) async fn run(service: Arc<Maintenance>) {
     while !service.stop.requested_within(CHECK_INTERVAL).await {
-        if !service.partitions.disk_space.is_low() || service.image().topology().queues().next().is_none() {
+        if !service.partitions.disk_space.is_low() {
             continue;
         }
         let mut by_leader: BTreeMap<BrokerId, Vec<RaftGroupId>> = BTreeMap::new();
@@ -63,14 +63,23 @@ pub(crate) async fn run(service: Arc<Maintenance>) {
 
 async fn delete_history(service: &Maintenance, here: &ShardReplica, low_broker: BrokerId) {
     let image = service.image();
-    let read_by_other_queues: BTreeSet<&str> = image.topics().filter_map(|topic| source_of(topic)).collect();
+    let read_by_other_queues: BTreeSet<&str> = image
+        .topics()
+        .filter_map(|queue| {
+            let source = image.topic(source_of(queue)?)?;
+            (source.configs.get("queue.owner").map(String::as_str) != Some(queue.name.as_str()))
+                .then(|| source.name.as_str())
+        })
+        .collect();
     let mut partitions = Vec::new();
     let mut topics = Vec::new();
     for partition in here.shard.view().all() {
         let Some(topic) = image.topic_by_id(partition.id.topic).filter(|_| partition.is_open()) else { continue };
         let is_kept = read_by_other_queues.contains(topic.name.as_str()) || asks_for_history(service, topic);
-        let Some(end) = service.queues.end_of_history(topic.id).filter(|_| !is_kept) else { continue };
-        let offset = partition.log.segment_with(end).start; // only whole segments free space
+        let Some(finished) = service.queues.finished_in(partition.id).filter(|it| it.is_own_topic && !is_kept) else {
+            continue;
+        };
+        let offset = partition.log.segment_with(finished.end).start; // only whole segments free space
         if offset > partition.log.log_start() {
             partitions.push(LogStart { id: partition.id, offset });
             topics.push(topic.name.clone());

@@ -49,7 +49,7 @@ async fn enforce(service: &Maintenance, here: &ShardReplica) {
             TimestampType::LogAppendTime => log.retention_start_by_append_time(now_ms, ms, bytes),
         };
         // A queue keeps its unfinished messages, however old they are.
-        let limit = service.queues.retention_limit(topic.id).unwrap_or(i64::MAX);
+        let limit = service.queues.finished_in(partition.id).map_or(i64::MAX, |finished| finished.end);
         let start = start.map(|start| start.min(limit)).filter(|start| *start > log.log_start());
         partitions.extend(start.map(|offset| LogStart { id: partition.id, offset }));
     }

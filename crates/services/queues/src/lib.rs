@@ -10,10 +10,12 @@
 //! |---|---|
 //! | `service` | the state that all modules share |
 //! | `client` | the interface for front ends |
+//! | `session` | answers `tidelog queue send`, `receive` and `work` |
 //! | `calls` | answers the requests of other brokers |
 //! | `shares` | share groups, at the leaders of their partitions |
 //! | `lanes` | lets plain consumer groups read a share group |
 //! | `push` | runs the push queues |
+//! | `retention` | the records that queues still need |
 //! | `group_offsets` | commits and deletes the offsets of consumer groups |
 //! | `deleted_topics` | removes what groups have stored about deleted topics |
 
@@ -23,7 +25,9 @@ mod deleted_topics;
 mod group_offsets;
 mod lanes;
 mod push;
+mod retention;
 mod service;
+mod session;
 mod shares;
 
 pub use client::buffers::{BufferLimits, FREE_INPUT_BYTES};
@@ -43,7 +47,9 @@ pub use lanes::viewers::Viewer;
 pub use push::meter::Meter;
 pub use push::supervisor::supervise_queues;
 pub use push::{PushQueues, Unavailable};
+pub use retention::Finished;
 pub use service::Queues;
+pub use session::QueueSession;
 pub use shares::Shares;
 pub use shares::acknowledge::{Acknowledgements, acknowledged};
 pub use shares::acquire::Taken;

@@ -183,7 +183,7 @@ fn libraries_are_used_only_by_the_crates_that_may() {
             ],
             "what computes or blocks on files is not asynchronous",
         ),
-        ("hyper", &["httpd", "access", "bucket"], "one crate serves HTTP; the others fetch keys and objects"),
+        ("hyper", &["httpd", "access", "bucket", "tidelog"], "one crate serves HTTP; the others are its clients"),
         (
             "axum",
             &["console", "http-common", "http-records", "schema-registry", "httpd", "tidelog"],

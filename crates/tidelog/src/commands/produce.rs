@@ -14,11 +14,12 @@ use record::Compression;
 use tokio::io::AsyncBufReadExt;
 
 mod encoder;
-mod format;
-mod input;
+pub(super) mod format;
+pub(super) mod input;
 mod lines;
-mod parser;
+pub(super) mod parser;
 mod progress;
+pub(super) mod sink;
 
 use crate::commands::Failure;
 use crate::commands::connect::Connect;
@@ -30,6 +31,7 @@ use input::Input;
 use lines::Lines;
 use parser::Parser;
 use progress::Progress;
+use sink::Sink;
 
 /// Arguments of `tidelog produce`.
 #[derive(Args)]
@@ -100,7 +102,7 @@ impl Produce {
     }
 
     async fn produce(&self, client: Client) -> Result<(), Failure> {
-        let mut stop = Stop::new()?;
+        let stop = Stop::new()?;
         // The files are opened first, so a wrong file name has no effect on the cluster.
         let mut inputs = input::open_all(&self.files).await?;
         for file in inputs.iter_mut().filter(|input| !self.whole && !input.is_standard_input()) {
@@ -114,24 +116,9 @@ impl Produce {
         if self.files.is_empty() && io::stdin().is_terminal() && !self.whole {
             print_if_terminal("one record per line; end with Ctrl-D");
         }
-        let mut producer = Producer::start(client, topic, self.options()).await?;
-        let mut progress = Progress::new(&inputs);
-        let read = tokio::select! {
-            read = self.send_all(inputs, encoder, &mut producer, &mut progress) => read,
-            () = stop.next_signal() => Ok(()),
-        };
-        // Records read before an error or before Ctrl-C are still written. A second Ctrl-C ends the wait.
-        let flushed = tokio::select! {
-            flushed = producer.flush() => flushed,
-            () = stop.next_signal() => Ok(producer.written()),
-        };
-        progress.end();
-        let records = producer.written().records;
-        match (read, flushed) {
-            (Ok(()), Ok(_)) => self.report(records),
-            (Err(err), _) => Err(format!("{err} ({records} records were written)").into()),
-            (_, Err(err)) => Err(format!("{err} ({records} records were written)").into()),
-        }
+        let sink = Sink::Topic(Box::new(Producer::start(client, topic, self.options()).await?));
+        let parser = Parser::new(&self.input_format, self.partition, encoder);
+        self.report(write_all(inputs, self.whole, &parser, sink, stop).await?)
     }
 
     async fn topic(&self, client: &Client) -> Result<Topic, Failure> {
@@ -171,33 +158,56 @@ impl Produce {
         print_if_terminal(&format!("{records} written to {}", self.topic));
         Ok(())
     }
+}
 
-    async fn send_all(
-        &self,
-        inputs: Vec<Input>,
-        encoder: Option<Encoder>,
-        producer: &mut Producer,
-        progress: &mut Progress,
-    ) -> Result<(), Failure> {
-        let parser = Parser::new(&self.input_format, self.partition, encoder);
-        for input in inputs {
-            if self.whole {
-                let name = input.name.clone();
-                let value = input.read_whole().await?;
-                parser.send_whole(&name, &value, producer).await?;
-                progress.read(value.len(), producer);
-            } else {
-                send_lines(input, &parser, producer, progress).await?
-            }
+/// Writes each line of the inputs, or with `whole` each input, as a record. Returns the number of records.
+pub(super) async fn write_all(
+    inputs: Vec<Input>,
+    whole: bool,
+    parser: &Parser<'_>,
+    mut sink: Sink,
+    mut stop: Stop,
+) -> Result<u64, Failure> {
+    let mut progress = Progress::new(&inputs);
+    let read = tokio::select! {
+        read = send_all(inputs, whole, parser, &mut sink, &mut progress) => read,
+        () = stop.next_signal() => Ok(()),
+    };
+    // Records read before an error or before Ctrl-C are still written. A second Ctrl-C ends the wait.
+    let flushed = tokio::select! {
+        flushed = sink.flush() => flushed,
+        () = stop.next_signal() => Ok(()),
+    };
+    progress.end();
+    let records = sink.written();
+    let result = read.and(flushed.map_err(Failure::from));
+    result.map(|()| records).map_err(|err| format!("{err} ({records} records were written)").into())
+}
+
+async fn send_all(
+    inputs: Vec<Input>,
+    whole: bool,
+    parser: &Parser<'_>,
+    sink: &mut Sink,
+    progress: &mut Progress,
+) -> Result<(), Failure> {
+    for input in inputs {
+        if whole {
+            let name = input.name.clone();
+            let value = input.read_whole().await?;
+            parser.send_whole(&name, &value, sink).await?;
+            progress.read(value.len(), sink);
+        } else {
+            send_lines(input, parser, sink, progress).await?
         }
-        Ok(())
     }
+    Ok(())
 }
 
 async fn send_lines(
     mut input: Input,
     parser: &Parser<'_>,
-    producer: &mut Producer,
+    sink: &mut Sink,
     progress: &mut Progress,
 ) -> Result<(), Failure> {
     if input.is_standard_input() {
@@ -217,9 +227,10 @@ async fn send_lines(
         let text = converted.as_ref().map_or(chunk, String::as_bytes);
         // An empty chunk means the end of the input.
         if length == 0 || !text.is_empty() {
-            parser.send_lines(&of_file(&name), &mut lines, text, producer).await?;
+            parser.send_lines(&of_file(&name), &mut lines, text, sink).await?;
+            sink.end_chunk().await?;
         }
-        progress.read(length, producer);
+        progress.read(length, sink);
         if length == 0 {
             return Ok(());
         }

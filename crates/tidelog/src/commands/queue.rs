@@ -1,6 +1,7 @@
 //! `tidelog queue`: work queues, with an acknowledgement for each record.
 
 use std::error::Error;
+use std::time::Duration;
 
 use admin::Listing;
 use clap::Subcommand;
@@ -10,7 +11,10 @@ mod create;
 mod delete;
 mod describe;
 mod purge;
+mod receive;
 mod redrive;
+mod send;
+mod work;
 mod workers;
 
 use amqp::{Import, ListAmqp, Replay};
@@ -18,22 +22,52 @@ use create::Create;
 use delete::Delete;
 use describe::{Describe, List};
 use purge::Purge;
+use receive::Receive;
 use redrive::Redrive;
+use work::Work;
 use workers::Workers;
+
+/// The time for which one request waits for a message.
+const POLL_TIME: Duration = Duration::from_millis(500);
 
 /// Subcommands of `tidelog queue`.
 #[derive(Subcommand)]
 pub(crate) enum Queue {
-    /// Create a queue for the records of a topic, which any Kafka client can read
+    /// Create a queue, with a topic of its own or for the records of an existing one
     #[command(
         after_help = "Workers read the queue as a topic, in one consumer group. Each worker gets the next available record, and acknowledges it by committing its offset. Producers write to the source topic, not to the queue.
 
 Examples:
+  tidelog queue create jobs
   tidelog queue create work --topic orders --workers 20 --lock 10m
   tidelog queue create mails --topic mails-out --backoff 10s
   tidelog queue create images --topic uploads --order key --from-beginning"
     )]
     Create(Box<Create>),
+    /// Send messages to a queue
+    #[command(after_help = "\
+The command ends when all messages are on the disks of a majority.
+
+Examples:
+  tidelog queue send jobs 'resize cat.jpg'
+  ls *.jpg | tidelog queue send jobs --delay 10m
+  tidelog queue send jobs --whole < cat.jpg")]
+    Send(Box<send::Send>),
+    /// Print the next messages of a queue, and acknowledge them
+    #[command(after_help = "\
+Each message is followed by a line end, and is acknowledged once it is printed. An empty queue prints nothing, and is no error. \
+To acknowledge a message only after it was processed, use `tidelog queue work`.")]
+    Receive(Box<Receive>),
+    /// Run a command for each message of a queue, or post it to a URL
+    #[command(after_help = "\
+The command gets the body on its standard input, and QUEUE_NAME, QUEUE_ATTEMPT and QUEUE_KEY in its environment. Exit code 0, or \
+a status of 2xx, acknowledges the message. Anything else fails this attempt. Ctrl-C or SIGTERM lets the running jobs finish, and a \
+second one ends them.
+
+Examples:
+  tidelog queue work jobs --concurrency 4 -- ./resize.sh
+  tidelog queue work jobs --url http://localhost:8080/jobs --job-timeout 5m")]
+    Work(Box<Work>),
     /// List queues, other share groups and AMQP queues, with their record counts
     #[command(alias = "ls")]
     List(List),
@@ -52,10 +86,10 @@ worker gets the record if it is not acknowledged.")]
     Redrive(Box<Redrive>),
     /// Discard all pending records of queues; the records stay in their source topics
     Purge(Purge),
-    /// Delete queues with their settings and their progress; the records stay in their topics
+    /// Delete queues with their settings and their progress
     #[command(
         alias = "rm",
-        after_help = "An AMQP queue is deleted with its messages, unless its topic existed before it."
+        after_help = "A topic that was created for a queue is deleted with it. Any other topic keeps its records."
     )]
     Delete(Delete),
     /// Deliver the messages of an AMQP queue again, from an offset or a time
@@ -77,6 +111,9 @@ impl Queue {
     pub(crate) fn run(self) -> Result<(), Box<dyn Error>> {
         match self {
             Queue::Create(create) => create.connect.run(|client| create.run(client)),
+            Queue::Send(send) => send.connect.run(|client| send.run(client)),
+            Queue::Receive(receive) => receive.connect.run(|client| receive.run(client)),
+            Queue::Work(work) => work.connect.run(|client| work.run(client)),
             Queue::List(list) => list.connect.run(|client| list.print(client)),
             Queue::Describe(describe) => describe.connect.run(|client| describe.print(client)),
             Queue::Workers(workers) => workers.connect.run(|client| workers.print(client)),

@@ -7,4 +7,4 @@ mod write;
 
 pub use object::{JsonFields, JsonObject};
 pub use read::{InputRecord, JsonValues};
-pub use write::RecordJson;
+pub use write::{MessageJson, RecordJson};

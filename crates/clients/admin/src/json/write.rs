@@ -2,6 +2,7 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use queue_api::{Message, Received};
 use record::{Header, RecordView};
 use serde::ser::{Serialize, SerializeMap, SerializeSeq, SerializeStruct, Serializer};
 
@@ -25,6 +26,29 @@ impl Serialize for RecordJson<'_> {
         object.serialize_field("key", &self.record.key.map(JsonBytes))?;
         object.serialize_field("value", &self.record.value.map(JsonBytes))?;
         object.serialize_field("headers", &JsonHeaders(self.record))?;
+        object.end()
+    }
+}
+
+/// A received message as a JSON object. Its content has the same keys as a record's.
+pub struct MessageJson<'a> {
+    /// The queue's name.
+    pub queue: &'a str,
+    /// The message.
+    pub received: &'a Received,
+}
+
+impl Serialize for MessageJson<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let Message { key, body, headers } = &self.received.message;
+        let headers: Vec<_> =
+            headers.iter().map(|(key, value)| JsonHeader(Header { key, value: Some(value) })).collect();
+        let mut object = serializer.serialize_struct("Message", 5)?;
+        object.serialize_field("queue", self.queue)?;
+        object.serialize_field("attempt", &self.received.attempt)?;
+        object.serialize_field("key", &(!key.is_empty()).then(|| JsonBytes(key)))?;
+        object.serialize_field("value", &JsonBytes(body))?;
+        object.serialize_field("headers", &headers)?;
         object.end()
     }
 }

@@ -7,7 +7,7 @@ use client::{Client, ClientError, NewTopic, OffsetAt, Resource, SettingChange};
 use config::{ALLOWS_DEAD_LETTERS, DEAD_LETTER_TOPIC};
 use model::ErrorCode;
 
-use super::{ATTEMPTS, DEAD_LETTERS, SOURCE_TOPIC, offsets_at, own_settings, source_topic};
+use super::{ATTEMPTS, DEAD_LETTERS, OWNER, SOURCE_TOPIC, is_own_topic, offsets_at, own_settings, source_topic};
 
 /// A queue to create.
 #[derive(Clone, Debug)]
@@ -16,6 +16,8 @@ pub struct NewQueue {
     pub name: String,
     /// The topic whose records the queue delivers.
     pub topic: String,
+    /// True if that topic is created for the queue.
+    pub is_own_topic: bool,
     /// The maximum number of workers that can hold records at the same time.
     pub workers: i32,
     /// The maximum number of deliveries of a record.
@@ -34,13 +36,24 @@ pub struct NewQueue {
     pub from_beginning: bool,
 }
 
+/// Returns the name of the topic for a queue that gets its own.
+pub fn own_topic_name(queue: &str) -> String {
+    format!("{queue}-messages")
+}
+
 /// Creates a queue. Returns false if it exists already for the same topic, and `may_exist` is true.
 ///
 /// # Errors
 /// Returns the cluster's error, or the reason why the queue can't be created as requested.
 pub async fn create_queue(client: &Client, new: &NewQueue, may_exist: bool) -> Result<bool, ClientError> {
     let NewQueue { name, topic, .. } = new;
-    let at = if new.from_beginning { OffsetAt::Start } else { OffsetAt::End };
+    if new.is_own_topic {
+        if client.topic(name).await.is_ok() {
+            return exists(client, new, may_exist).await;
+        }
+        create_own_topic(client, new).await?;
+    }
+    let at = if new.from_beginning || new.is_own_topic { OffsetAt::Start } else { OffsetAt::End };
     let starts = offsets_at(client, topic, at).await?;
     if let Some(source) = source_topic(client, topic).await? {
         let err = format!("{topic} is already a queue: create {name} for its source topic, {source}");
@@ -78,6 +91,22 @@ pub async fn create_queue(client: &Client, new: &NewQueue, may_exist: bool) -> R
     match client.create_topic(&queue).await {
         Err(err) if err.code() == Some(ErrorCode::TopicAlreadyExists) => exists(client, new, may_exist).await,
         created => created.map(|_| true),
+    }
+}
+
+/// Creates the topic of a queue, unless an interrupted call has done that.
+async fn create_own_topic(client: &Client, NewQueue { name, topic, .. }: &NewQueue) -> Result<(), ClientError> {
+    let settings = vec![(OWNER.to_owned(), name.clone())];
+    match client
+        .create_topic(&NewTopic { name: topic.clone(), partitions: Some(1), replication_factor: None, settings })
+        .await
+    {
+        Err(err) if err.code() == Some(ErrorCode::TopicAlreadyExists) => {
+            let reason =
+                format!("the topic {topic} exists: choose another name, or deliver its records with --topic {topic}");
+            if is_own_topic(client, name, topic).await? { Ok(()) } else { Err(ClientError::Invalid(reason)) }
+        }
+        created => created.map(drop),
     }
 }
 

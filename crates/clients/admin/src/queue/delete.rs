@@ -1,10 +1,11 @@
-//! Deleting a queue: the topic that workers read, the share group with its progress, and its settings.
+//! Deleting a queue: the topic that workers read, the share group with its progress, and its settings. A source topic is
+//! deleted only if it was created for the queue.
 
 use client::{Client, ClientError, Resource, SettingChange};
 use config::redrive_group;
 use model::ErrorCode;
 
-use super::{own_settings, workers};
+use super::{is_own_topic, own_settings, own_topic_name, workers};
 
 /// Deletes a queue, or a plain share group. An interrupted call can be repeated, because the group, which defines the
 /// queue, is deleted last.
@@ -12,7 +13,7 @@ use super::{own_settings, workers};
 /// # Errors
 /// Returns the cluster's error, or an error if the queue still has members.
 pub async fn delete_queue(client: &Client, queue: &str) -> Result<(), ClientError> {
-    client.share_group(queue).await?;
+    let partitions = client.share_group(queue).await?;
     let state = client.groups().await?.into_iter().find(|group| group.id == queue).map(|group| group.state);
     if state.is_some_and(|state| state != "Empty") {
         return Err(ClientError::Invalid(format!("{queue} has members: stop them first")));
@@ -20,6 +21,10 @@ pub async fn delete_queue(client: &Client, queue: &str) -> Result<(), ClientErro
     // A topic with the same name as the share group is not necessarily a queue. Such a topic is kept.
     if workers(client, queue).await?.is_some() {
         client.delete_topic(queue).await?;
+    }
+    let own_topic = own_topic_name(queue);
+    if partitions.iter().any(|it| it.topic == own_topic) && is_own_topic(client, queue, &own_topic).await? {
+        client.delete_topic(&own_topic).await?;
     }
     let group = Resource::Group(queue.to_owned());
     let own = own_settings(client, &group).await?.into_iter();

@@ -11,7 +11,7 @@ mod delete;
 mod purge;
 mod redrive;
 
-pub use create::{NewQueue, create_queue};
+pub use create::{NewQueue, create_queue, own_topic_name};
 pub use dead_letters::{
     DeadLetter, PendingDeadLetters, count_dead_letters, dead_letter_topic, dead_letters_left, drop_dead_letters,
     parse_dead_letter, queue_of_dead_letter, take_dead_letter,
@@ -28,6 +28,9 @@ pub const DEAD_LETTERS: &str = "errors.deadletterqueue.topic.name";
 
 /// The topic setting that names the topic whose records a queue delivers.
 const SOURCE_TOPIC: &str = "queue.topic";
+
+/// The topic setting that names the queue for which a topic was created.
+const OWNER: &str = "queue.owner";
 
 /// Returns a queue's maximum number of workers, which is the partition count of its own topic. Returns `None` for a
 /// share group without such a topic.
@@ -50,6 +53,12 @@ pub async fn source_topic(client: &Client, topic: &str) -> Result<Option<String>
     // Only this setting is requested, because any user who may read the topic may see it.
     let source = client.setting(&Resource::Topic(topic.to_owned()), SOURCE_TOPIC).await?;
     Ok(source.and_then(|setting| setting.value).filter(|source| !source.is_empty()))
+}
+
+/// Returns true if a topic was created for a queue.
+async fn is_own_topic(client: &Client, queue: &str, topic: &str) -> Result<bool, ClientError> {
+    let owner = client.setting(&Resource::Topic(topic.to_owned()), OWNER).await?;
+    Ok(owner.and_then(|setting| setting.value).is_some_and(|owner| owner == queue))
 }
 
 /// Maps each queue among these topics to its source topic. The map is empty if the request fails.

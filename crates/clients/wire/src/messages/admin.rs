@@ -15,7 +15,7 @@ const METHOD: i32 = 10_001;
 const TARGET: i32 = 10_002;
 const STATUS: i32 = 10_003;
 const BODY: i32 = 10_004;
-const MIRROR: i32 = 10_005;
+const PAYLOAD: i32 = 10_005;
 
 /// A request of an administrator's tool.
 pub enum AdminRequest {
@@ -33,6 +33,8 @@ pub enum AdminRequest {
     Management(ManagementRequest),
     /// A request about mirrors, in the format of the crate `mirror-api`.
     Mirror(Bytes),
+    /// A request that sends or receives messages, in the format of the crate `queue-api`.
+    Queue(Bytes),
 }
 
 impl AdminRequest {
@@ -47,7 +49,8 @@ impl AdminRequest {
             Self::Management(ManagementRequest { method, target, body }) => {
                 ("__amqp", Vec::new(), vec![(METHOD, method.into()), (TARGET, target.into()), (BODY, body)])
             }
-            Self::Mirror(body) => ("__mirror", Vec::new(), vec![(MIRROR, body)]),
+            Self::Mirror(body) => ("__mirror", Vec::new(), vec![(PAYLOAD, body)]),
+            Self::Queue(body) => ("__queue", Vec::new(), vec![(PAYLOAD, body)]),
         };
         let partitions = partitions.into_iter().map(|index| PartitionData::default().with_partition_index(index));
         let topic = TopicData::default()
@@ -73,7 +76,8 @@ impl AdminRequest {
             "__amqp" => {
                 Self::Management(ManagementRequest { method: text(METHOD)?, target: text(TARGET)?, body: field(BODY)? })
             }
-            "__mirror" => Self::Mirror(field(MIRROR)?),
+            "__mirror" => Self::Mirror(field(PAYLOAD)?),
+            "__queue" => Self::Queue(field(PAYLOAD)?),
             _ => return None,
         })
     }
@@ -115,12 +119,12 @@ impl ManagementResponse {
     }
 }
 
-/// Returns the Kafka response that carries a response about mirrors.
-pub fn wrap_mirror_response(body: Bytes) -> DescribeQuorumResponse {
-    DescribeQuorumResponse::default().with_unknown_tagged_field(MIRROR, body)
+/// Returns the Kafka response that carries a response about mirrors or queues.
+pub fn wrap_payload(body: Bytes) -> DescribeQuorumResponse {
+    DescribeQuorumResponse::default().with_unknown_tagged_field(PAYLOAD, body)
 }
 
-/// Returns the response about mirrors that a Kafka response carries, if any.
-pub fn mirror_response(response: &DescribeQuorumResponse) -> Option<&Bytes> {
-    response.unknown_tagged_fields.get(&MIRROR)
+/// Returns the response about mirrors or queues that a Kafka response carries, if any.
+pub fn payload_of(response: &DescribeQuorumResponse) -> Option<&Bytes> {
+    response.unknown_tagged_fields.get(&PAYLOAD)
 }

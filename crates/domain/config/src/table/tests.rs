@@ -124,6 +124,7 @@ const READ_AS_TEXT: &[&str] = &[
     "follower.replication.throttled.replicas",
     "internal.segment.bytes",
     "leader.replication.throttled.replicas",
+    "queue.owner",
     "queue.prefetch",
     "queue.topic",
 ];

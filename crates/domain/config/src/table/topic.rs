@@ -83,6 +83,8 @@ pub(super) const SETTINGS: &[Setting] = &[
         .works("Number of replicas that must have a record before it is acknowledged with `acks=all`, at most the number of replicas of the topic. A majority always has it, so only higher values have an effect: then writes are rejected while fewer replicas are in sync."),
     boolean("preallocate").default("false").inherits(&[from("log.preallocate")])
         .idle(NOT_PREALLOCATED, "Reserves the full disk space of a new segment at once."),
+    string("queue.owner").default("").internal()
+        .works("The queue for which this topic was created. Retention keeps the records that this queue has not finished, and the topic is deleted with it. `tidelog queue create` sets it. Kafka does not have this setting."),
     int("queue.prefetch").default("1").between(1, 10_000).internal()
         .works("Number of records that a consumer of a queue gets before it must acknowledge one. Kafka does not have this setting."),
     string("queue.topic").default("").internal()

@@ -57,7 +57,7 @@ impl Queue {
                 return Ok(Err(QueueError::NotEmpty));
             }
             Request::Delete { .. } => self.must_be_deleted = true,
-            Request::Count { .. } | Request::Unsubscribe(_) | Request::Flush => {}
+            Request::Count { .. } | Request::Unsubscribe(_) | Request::Flush | Request::Extend(_) => {}
         }
         Ok(Ok(reply))
     }

@@ -44,6 +44,12 @@ impl DeferredRecords {
         self.waiting.len()
     }
 
+    /// Returns the lowest offset.
+    pub(super) fn first(&self) -> Option<i64> {
+        let first_due = self.due.range(0, i64::MAX).next().map(|(offset, _)| offset);
+        self.waiting.keys().next().copied().into_iter().chain(first_due).min()
+    }
+
     /// Adds a waiting record, and marks it as unsaved.
     pub(super) fn add(&mut self, offset: i64, due_ms: i64, deliveries: i16, rank: u32) {
         self.unsaved.insert(offset, Some(LaterRecord { due_ms, deliveries, rank, delivery: Delivery::Available }));

@@ -200,6 +200,11 @@ impl InFlight {
         self.runs.start()
     }
 
+    /// Returns the first unfinished offset. Delayed records may be before the start offset.
+    pub fn first_unfinished(&self) -> i64 {
+        self.later.first().map_or(self.start(), |first| first.min(self.start()))
+    }
+
     /// Returns the state to persist; this writes nothing. `written` lists the records whose dead letters are written
     /// together with this state. The returned state already shows them as archived.
     pub fn stored(&self, written: &[Undeliverable]) -> Stored {

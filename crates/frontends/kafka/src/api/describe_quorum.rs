@@ -20,7 +20,7 @@ use model::{ErrorCode, RaftGroupId};
 use node::{Effect, MemberReport, Problem, Report};
 use security::Operation::Describe;
 use tokio::time::Instant;
-use wire::messages::admin::{AdminRequest, wrap_mirror_response};
+use wire::messages::admin::{AdminRequest, wrap_payload};
 use wire::messages::broker_status::BrokerStatus;
 use wire::messages::describe_quorum_response::{Listener, Node, PartitionData, ReplicaState, TopicData};
 use wire::messages::{BrokerId, DescribeQuorumRequest, DescribeQuorumResponse, describe_quorum_request};
@@ -35,8 +35,8 @@ use crate::request::text::text;
 const CLUSTER: &str = "CLUSTER";
 
 pub(crate) fn guard(request: &mut DescribeQuorumRequest, access: &Access) -> Guard<DescribeQuorumResponse> {
-    if matches!(AdminRequest::decode(request), Some(AdminRequest::Management(_))) {
-        return Guard::Pass; // the management API checks each queue and exchange
+    if matches!(AdminRequest::decode(request), Some(AdminRequest::Management(_) | AdminRequest::Queue(_))) {
+        return Guard::Pass; // these check each queue and exchange
     }
     Guard::require(access.cluster(Describe), |error| DescribeQuorumResponse::default().with_error_code(error.code()))
 }
@@ -66,9 +66,12 @@ pub(crate) async fn handle(context: Context, request: DescribeQuorumRequest) -> 
             let client_id = context.client_id.as_ref().map(ToString::to_string);
             return (context.peer.kafka.management)(context.peer.peer.clone(), client_id, request).await.wrap();
         }
+        Some(AdminRequest::Queue(body)) => {
+            return wrap_payload(context.peer.queue_session.answer(&broker.queues, &context.peer, &body).await.into());
+        }
         Some(AdminRequest::Mirror(body)) => {
             return match mirror::answer(&broker.mirrors, context.client(), &body).await {
-                Ok(body) => wrap_mirror_response(body.into()),
+                Ok(body) => wrap_payload(body.into()),
                 Err(error) => DescribeQuorumResponse::default().with_error_code(error.code()),
             };
         }

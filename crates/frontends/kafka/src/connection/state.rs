@@ -6,6 +6,7 @@ use std::sync::atomic::AtomicBool;
 
 use access::Peer;
 use groups::Memberships;
+use queues::QueueSession;
 
 use crate::connection::redirects::Redirects;
 use crate::front_end::Kafka;
@@ -25,6 +26,8 @@ pub(crate) struct KafkaPeer {
     pub(crate) rejected_batches: Arc<RejectedBatches>,
     /// Tracks the requests on this connection that should have gone to another broker.
     pub(crate) redirects: Arc<Redirects>,
+    /// The state of `tidelog queue receive` and `work`.
+    pub(crate) queue_session: Arc<QueueSession>,
 }
 
 impl KafkaPeer {
@@ -34,6 +37,7 @@ impl KafkaPeer {
             has_committed: Arc::default(),
             rejected_batches: Arc::default(),
             redirects: Arc::default(),
+            queue_session: Arc::default(),
             kafka,
             peer,
         }

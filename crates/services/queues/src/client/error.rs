@@ -58,7 +58,7 @@ pub enum ClientError {
 
 impl ClientError {
     /// Returns the error for a failed request to a queue.
-    pub(super) fn of_queue(name: &Name, error: QueueError) -> Self {
+    pub(crate) fn of_queue(name: &Name, error: QueueError) -> Self {
         match error {
             QueueError::Deleted => ClientError::NoQueue(name.clone()),
             other => ClientError::Queue(name.clone(), other),

@@ -133,6 +133,11 @@ impl QueueClient {
         self.connection.as_ref().map(|connection| connection.number)
     }
 
+    /// Returns the timestamp for a new message.
+    pub fn now_ms(&self) -> i64 {
+        self.service.shares.now().wall_ms
+    }
+
     /// Returns all exchanges, queues and bindings. Show the client only those that it [may see](Self::may_see).
     pub fn topology(&self) -> Arc<Topology> {
         self.service.image().topology().clone()

@@ -78,6 +78,22 @@ impl QueueClient {
         Ok(reply)
     }
 
+    /// Returns the time after which a queue delivers a held message again, or `None` if it waits for the verdict.
+    pub fn lock_ms(&self, from: &Readable) -> Option<u64> {
+        let settings = || self.service.shares.settings_of(&self.service, &from.queue.name.name);
+        matches!(from.queue.engine, Engine::ShareGroup(_)).then(|| settings().limits.lock_ms.unsigned_abs())
+    }
+
+    /// Restarts the lock of a held message, if its queue has locks.
+    pub async fn extend(&self, from: &Readable, offset: i64) -> Result<(), ClientError> {
+        self.check_readable(from)?;
+        if self.lock_ms(from).is_some() {
+            let reply = self.request(from.queue.id, Request::Extend(offset)).await;
+            reply.map_err(|error| ClientError::of_queue(&from.queue.name, error))?;
+        }
+        Ok(())
+    }
+
     /// Returns when the messages that a queue has sent to the client's consumers so far are among its notices.
     pub fn await_deliveries(&self, from: &Readable) -> Pending {
         self.request(from.queue.id, Request::Count { is_use: false })

@@ -11,6 +11,7 @@ use node::{ByLeader, Outcome, PeerRequest, kinds, source_of};
 use peer::BoxFuture;
 use serde::{Deserialize, Serialize};
 use shard::Wait;
+use share::{AcknowledgedBatch, Acknowledgement};
 use tokio::time::{Instant, timeout_at};
 
 use crate::lanes::reference::{ClientTag, Reference};
@@ -27,7 +28,7 @@ pub(crate) const MAX_WAIT: Duration = Duration::from_secs(2);
 /// The backoff after a request to a leader has failed.
 pub(super) const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 
-/// A request to the leader of source partitions (`Take`, `Settle`, `Wait`), or to the leader of a lane (`Commit`, `Clear`).
+/// A request to the leader of source partitions (`Take`, `Settle`, `Renew`, `Wait`), or to the leader of a lane (`Commit`, `Clear`).
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Order {
     Take {
@@ -47,6 +48,11 @@ pub(crate) enum Order {
         /// Earlier versions do not send it.
         #[serde(default)]
         generation: Option<Generation>,
+    },
+    Renew {
+        queue: String,
+        member: String,
+        record: (PartitionId, i64),
     },
     Wait {
         queue: String,
@@ -153,6 +159,17 @@ impl Queues {
         join_all(orders).await.into_iter().try_for_each(|settled| settled.map(drop))
     }
 
+    /// Restarts the lock of a record.
+    pub(crate) async fn renew(
+        self: &Arc<Self>,
+        queue: &str,
+        member: String,
+        record: Reference,
+    ) -> Result<(), ErrorCode> {
+        let order = Order::Renew { queue: queue.to_owned(), member, record: (record.partition, record.offset) };
+        self.send_order(self.leader_at(record.partition)?, order).await.map(drop)
+    }
+
     /// Waits until the source topic may have an available record for a queue.
     pub(crate) async fn wait_for_source(self: &Arc<Self>, queue: &str, source: &str, deadline: Instant) {
         let at_most = deadline.saturating_duration_since(Instant::now()).min(MAX_WAIT);
@@ -186,6 +203,13 @@ impl Queues {
             Order::Settle { queue, member, records, verdict, generation } => {
                 let member = Member { group: queue.into(), id: member.into() };
                 self.settle_local(&member, records, verdict, generation).await.map(|()| Vec::new())
+            }
+            Order::Renew { queue, member, record: (partition, offset) } => {
+                let member = Member { group: queue.into(), id: member.into() };
+                let settings = self.shares.settings_of(self, &member.group);
+                let batch = AcknowledgedBatch { first: offset, last: offset, each: vec![Acknowledgement::Renew] };
+                let results = self.acknowledge(&member, &settings, [(partition, Ok(vec![batch]))].into()).await;
+                results.into_values().try_for_each(|result| result).map(|()| Vec::new())
             }
             Order::Wait { queue, partitions, at_most_ms } => {
                 let deadline = Instant::now() + Duration::from_millis(at_most_ms);

@@ -74,7 +74,7 @@ pub struct PushQueues {
     pub(crate) unavailable: watch::Sender<Option<Unavailable>>,
     /// False if this broker may have missed changes of the cluster image.
     is_current: AtomicBool,
-    owned: RwLock<BTreeMap<QueueId, Arc<Owned>>>,
+    pub(crate) owned: RwLock<BTreeMap<QueueId, Arc<Owned>>>,
     /// True if a task has ended, so that the supervisor may have to start another.
     needs_scan: AtomicBool,
     wake_supervisor: Notify,
@@ -107,12 +107,12 @@ pub enum Unavailable {
 }
 
 /// A queue that this broker owns.
-struct Owned {
+pub(crate) struct Owned {
     mailbox: mpsc::UnboundedSender<Input>,
     /// The figures, once the queue is open.
     meter: Mutex<Option<Meter>>,
     /// The first unfinished offset in the stored progress.
-    stored_start: AtomicI64,
+    pub(crate) stored_start: AtomicI64,
 }
 
 impl PushQueues {

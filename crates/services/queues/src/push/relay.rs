@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use controller::TopicImage;
 use futures::future::join_all;
-use model::{PartitionId, TopicId, Verdict};
+use model::{ErrorCode, PartitionId, TopicId, Verdict};
 use node::source_of;
 use push_queue::{Command, Consumer, ConsumerId, Delivery, Envelope, Event, QueueError, QueueId, Reply, Request};
 use tokio::sync::mpsc::UnboundedReceiver;
@@ -175,12 +175,18 @@ impl Relay {
             }
             Request::Unsubscribe(consumer) => drop(self.members.remove(&consumer)),
             Request::Take => {
-                reply.ready = self.count().await?;
                 let member = ConsumerId(client.unwrap_or_else(|| self.service.push.gateway.unique_number()));
                 reply.delivery = self.take(member, 1, &Worker::default()).await?.pop();
-                reply.ready = reply.ready.saturating_sub(reply.delivery.is_some().into());
+                // A partition without a leader does not keep the others' records back, but the queue must not look empty.
+                let (ready, is_complete) = self.count().await;
+                reply.ready =
+                    if is_complete || reply.delivery.is_some() { ready } else { return Err(QueueError::Unavailable) };
             }
-            Request::Count { is_use: true } => reply.ready = self.count().await?,
+            Request::Extend(offset) => self.extend(offset).await?,
+            Request::Count { is_use: true } => match self.count().await {
+                (ready, true) => reply.ready = ready,
+                (_, false) => return Err(QueueError::Unavailable),
+            },
             Request::Count { is_use: false } => {}
             Request::Flush => {
                 self.flushes.insert(id, client);
@@ -210,8 +216,7 @@ impl Relay {
     async fn deliver(&mut self) -> bool {
         let Some((id, spare)) = self.next_consumer().map(|it| (it.id, it.spare_messages())) else { return false };
         let worker = Worker { client_id: "AMQP".to_owned(), host: format!("broker {}", self.service.id()) };
-        let lock_ms = self.service.shares.settings_of(&self.service, &self.group).limits.lock_ms;
-        let until = Instant::now() + Duration::from_millis(lock_ms.unsigned_abs());
+        let until = self.end_of_new_lock();
         let deliveries = self.take(id, MAX_BATCH.min(spare as usize), &worker).await.unwrap_or_default();
         let has_any = !deliveries.is_empty();
         for delivery in deliveries {
@@ -242,14 +247,15 @@ impl Relay {
         };
         let mut deliveries = Vec::with_capacity(records.len());
         for record in records {
-            let (offset, is_redelivered) = (self.next_offset, record.deliveries > 1);
+            let offset = self.next_offset;
+            let releases = u32::try_from(record.deliveries - 1).unwrap_or(0);
             self.next_offset += 1;
             let generation = record.state_epoch.map(|state_epoch| Generation { queue: self.topic, state_epoch });
             self.held.insert(offset, (Holder { member, generation }, record.reference()));
             deliveries.push(Delivery {
                 offset,
-                is_redelivered,
-                releases: 0,
+                is_redelivered: releases > 0,
+                releases,
                 returns: 0,
                 message: record.to_queue_message(),
             });
@@ -257,16 +263,34 @@ impl Relay {
         Ok(deliveries)
     }
 
+    fn end_of_new_lock(&self) -> Instant {
+        let lock_ms = self.service.shares.settings_of(&self.service, &self.group).limits.lock_ms;
+        Instant::now() + Duration::from_millis(lock_ms.unsigned_abs())
+    }
+
+    async fn extend(&mut self, offset: i64) -> Result<(), QueueError> {
+        let lost = |reason: &str| QueueError::NotStored(format!("the lock can't be extended: {reason}"));
+        let (Holder { member, .. }, record) = *self.held.get(&offset).ok_or_else(|| lost("the message is not held"))?;
+        let until = self.end_of_new_lock();
+        match self.service.renew(&self.group, self.name_of(member), record).await {
+            Ok(()) => {}
+            Err(ErrorCode::InvalidRecordState | ErrorCode::InvalidRequest) => return Err(lost("it has ended")),
+            Err(error) => return Err(lost(error.name())),
+        }
+        self.members.entry(member).and_modify(|member| drop(member.locks.insert(offset, until)));
+        Ok(())
+    }
+
     fn name_of(&self, member: ConsumerId) -> String {
         format!("amqp-{}-{}", self.service.id(), member.0)
     }
 
-    /// Returns the number of records that the share group has available.
-    async fn count(&self) -> Result<u64, QueueError> {
+    /// Returns the number of records that the share group has available, and true if all partitions are counted.
+    async fn count(&self) -> (u64, bool) {
         let partitions: Vec<_> = self.service.image().topic(&self.source).into_iter().flat_map(|it| it.ids()).collect();
         let described = self.service.describe_shares(&self.group, partitions.iter().copied()).await;
         let ready = described.values().map(|partition| partition.counts().ready.unsigned_abs()).sum();
-        if described.len() == partitions.len() { Ok(ready) } else { Err(QueueError::Unavailable) }
+        (ready, described.len() == partitions.len())
     }
 
     fn settle(&mut self, offset: i64, verdict: Verdict, client: Option<u64>) {

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 
 use amqp_routing::{QueueDefinition, Storage};
 use controller::TopicImage;
-use model::{Mutex, TopicId};
+use model::Mutex;
 use push_queue::{Command, Envelope, Event, QueueId};
 use tokio::sync::mpsc;
 
@@ -83,17 +83,5 @@ impl Queues {
                 self.send_envelope(gateway, Envelope::Event(id, session, Event::Detached));
             }
         }
-    }
-
-    /// Returns the offset after the acknowledged messages of a topic, if it was created for a queue.
-    pub fn end_of_history(&self, topic: TopicId) -> Option<i64> {
-        let storage = self.image().topology().queue_of_topic(topic)?.storage;
-        self.retention_limit(topic).filter(|_| matches!(storage, Storage::Topic { is_owned: true, .. }))
-    }
-
-    /// Returns the offset up to which retention may delete a topic's records, if the topic belongs to a queue.
-    pub fn retention_limit(&self, topic: TopicId) -> Option<i64> {
-        let id = self.image().topology().queue_of_topic(topic)?.id;
-        Some(self.push.owned.read().get(&id).map_or(0, |owned| owned.stored_start.load(Ordering::Relaxed)))
     }
 }

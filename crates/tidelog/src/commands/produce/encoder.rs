@@ -7,7 +7,7 @@ use schemas::{Json, Schema, Selector, Shown, payload};
 use crate::commands::Failure;
 
 /// A schema and its id, which is prefixed to each encoded value.
-pub(super) struct Encoder {
+pub(in crate::commands) struct Encoder {
     id: i32,
     schema: Schema,
 }

@@ -5,7 +5,7 @@ use clap::{Args, ValueEnum};
 
 /// The arguments for the format of the input.
 #[derive(Args)]
-pub(super) struct InputFormat {
+pub(in crate::commands) struct InputFormat {
     /// text: each line is a record; json: each line is an object, as `tidelog consume --output json` prints it
     #[arg(long, short, value_enum, default_value_t = Format::Text, value_name = "FORMAT", hide_possible_values = true)]
     pub(super) input: Format,
@@ -29,13 +29,29 @@ pub(super) struct InputFormat {
     pub(super) keep_partitions: bool,
 }
 
+impl InputFormat {
+    /// Returns the format in which each line is a value.
+    pub(in crate::commands) fn plain(key: Option<String>, headers: Vec<(String, String)>) -> Self {
+        let input = Format::Text;
+        InputFormat {
+            input,
+            key_separator: None,
+            headers_separator: None,
+            null: None,
+            key,
+            headers,
+            keep_partitions: false,
+        }
+    }
+}
+
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(super) enum Format {
     Text,
     Json,
 }
 
-fn parse_header(text: &str) -> Result<(String, String), String> {
+pub(in crate::commands) fn parse_header(text: &str) -> Result<(String, String), String> {
     match text.split_once('=') {
         Some((key, value)) if !key.is_empty() => Ok((key.to_owned(), value.to_owned())),
         _ => Err("use KEY=VALUE, such as source=shop".to_owned()),

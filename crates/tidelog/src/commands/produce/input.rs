@@ -20,7 +20,7 @@ pub(super) const STANDARD_INPUT: &str = "standard input";
 const MAX_WHOLE_BYTES: u64 = MAX_LINE_BYTES as u64;
 
 /// An open file, or standard input.
-pub(super) struct Input {
+pub(in crate::commands) struct Input {
     pub(super) name: String,
     pub(super) bytes: BufReader<Box<dyn AsyncRead + Send + Unpin>>,
     /// The size, if it is known.
@@ -49,7 +49,7 @@ pub(super) async fn open_all(files: &[String]) -> Result<Vec<Input>, Failure> {
     Ok(inputs)
 }
 
-fn standard_input() -> Input {
+pub(in crate::commands) fn standard_input() -> Input {
     let size_bytes = std::fs::metadata("/dev/stdin").ok().filter(std::fs::Metadata::is_file).map(|file| file.len());
     Input { name: STANDARD_INPUT.to_owned(), bytes: buffered(tokio::io::stdin()), size_bytes, utf16: None }
 }
@@ -69,6 +69,12 @@ fn buffered(bytes: impl AsyncRead + Send + Unpin + 'static) -> BufReader<Box<dyn
 }
 
 impl Input {
+    /// Returns an input with the text of an argument.
+    pub(in crate::commands) fn of_argument(text: &str) -> Self {
+        let bytes = BufReader::with_capacity(0, Box::new(io::Cursor::new(text.to_owned())) as Box<_>);
+        Input { name: "the message".to_owned(), bytes, size_bytes: None, utf16: None }
+    }
+
     pub(super) fn is_standard_input(&self) -> bool {
         self.name == STANDARD_INPUT
     }

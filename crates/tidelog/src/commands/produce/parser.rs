@@ -3,17 +3,18 @@
 use std::borrow::Cow;
 
 use admin::{InputRecord, JsonValues};
-use client::{Producer, Record};
+use client::Record;
 use memchr::memmem::Finder;
 use record::Header;
 
 use super::encoder::Encoder;
 use super::format::{Format, InputFormat};
 use super::lines::{Lines, MAX_LINE_BYTES};
+use super::sink::Sink;
 use crate::commands::Failure;
 
 /// Parses lines in the format that the command-line arguments specify.
-pub(super) struct Parser<'a> {
+pub(in crate::commands) struct Parser<'a> {
     input_format: &'a InputFormat,
     key_separator: Option<Finder<'a>>,
     headers_separator: Option<Finder<'a>>,
@@ -28,7 +29,11 @@ type Bytes<'l> = Cow<'l, [u8]>;
 
 impl<'a> Parser<'a> {
     /// Creates a parser whose records go to `partition`. If that is `None`, the producer chooses the partition.
-    pub(super) fn new(input_format: &'a InputFormat, partition: Option<i32>, encoder: Option<Encoder>) -> Self {
+    pub(in crate::commands) fn new(
+        input_format: &'a InputFormat,
+        partition: Option<i32>,
+        encoder: Option<Encoder>,
+    ) -> Self {
         let header = |(key, value): &'a (String, String)| Header { key: key.as_bytes(), value: Some(value.as_bytes()) };
         Parser {
             key_separator: input_format.key_separator.as_ref().map(Finder::new),
@@ -47,13 +52,13 @@ impl<'a> Parser<'a> {
         prefix: &str,
         lines: &mut Lines,
         mut chunk: &[u8],
-        producer: &mut Producer,
+        sink: &mut Sink,
     ) -> Result<(), Failure> {
         let is_end = chunk.is_empty();
         while let Some(line) = if is_end { lines.last() } else { lines.next(&mut chunk) } {
             let parsed = self.parse(line.bytes).map_err(|err| format!("{prefix}line {} {err}", line.number))?;
             if let Some(parsed) = parsed {
-                producer.send(to_record(&parsed, &parsed.headers_with(&self.headers))).await?;
+                sink.send(to_record(&parsed, &parsed.headers_with(&self.headers))).await?;
             }
         }
         match lines.too_long() {
@@ -63,9 +68,9 @@ impl<'a> Parser<'a> {
     }
 
     /// Sends the content of the file `name` as one record.
-    pub(super) async fn send_whole(&self, name: &str, content: &[u8], producer: &mut Producer) -> Result<(), Failure> {
+    pub(super) async fn send_whole(&self, name: &str, content: &[u8], sink: &mut Sink) -> Result<(), Failure> {
         let parsed = self.whole(content).map_err(|err| format!("{name} {err}"))?;
-        let sent = producer.send(to_record(&parsed, &parsed.headers_with(&self.headers))).await;
+        let sent = sink.send(to_record(&parsed, &parsed.headers_with(&self.headers))).await;
         Ok(sent.map_err(|err| format!("{name}: {err}"))?)
     }
 

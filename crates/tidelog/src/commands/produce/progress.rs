@@ -3,10 +3,10 @@
 use std::io::{self, IsTerminal};
 use std::time::Duration;
 
-use client::Producer;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 use super::input::Input;
+use super::sink::Sink;
 
 /// The time before the bar appears. Most commands end earlier.
 const DELAY_BEFORE_BAR: Duration = Duration::from_secs(1);
@@ -37,13 +37,13 @@ impl Progress {
     }
 
     /// Adds bytes that were read and sent.
-    pub(super) fn read(&mut self, bytes: usize, producer: &Producer) {
+    pub(super) fn read(&mut self, bytes: usize, sink: &Sink) {
         let Some(bar) = &self.bar else { return };
         if !self.is_shown && bar.elapsed() >= DELAY_BEFORE_BAR {
             bar.set_draw_target(ProgressDrawTarget::stderr());
             self.is_shown = true;
         }
-        bar.set_message(format!("{} records written", producer.written().records));
+        bar.set_message(format!("{} records written", sink.written()));
         bar.inc(bytes as u64);
     }
 

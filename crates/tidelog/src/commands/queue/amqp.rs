@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use admin::{AmqpQueue, Listing, Target, import_definitions, parse_target};
 use clap::Args;
 use client::Client;
+use queue_api::QueueName;
 use serde_json::json;
 
 use super::super::Failure;
@@ -63,6 +64,10 @@ pub(crate) struct Import {
 }
 
 impl Vhost {
+    pub(super) fn name_of(&self, queue: &str) -> QueueName {
+        QueueName { vhost: self.vhost.clone().unwrap_or_else(|| "/".to_owned()), name: queue.to_owned() }
+    }
+
     /// Returns the AMQP queue that a name means. Without `--vhost`, a share group with this name has precedence.
     pub(super) async fn find(&self, client: &Client, name: &str) -> Result<Option<AmqpQueue>, Failure> {
         match &self.vhost {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use admin::{NewQueue, create_queue, parse_duration};
+use admin::{NewQueue, create_queue, own_topic_name, parse_duration};
 use clap::{Args, ValueEnum};
 use client::Client;
 use serde_json::json;
@@ -16,9 +16,9 @@ use super::super::output::{Output, count};
 pub(crate) struct Create {
     /// Name of the queue: the topic that workers read
     queue: String,
-    /// The source topic, whose records the queue delivers
+    /// The source topic, whose records the queue delivers [default: a new topic, QUEUE-messages]
     #[arg(long, value_name = "TOPIC")]
-    topic: String,
+    topic: Option<String>,
     /// Maximum number of workers that can hold records at the same time
     #[arg(long, value_name = "N", default_value_t = 10, value_parser = clap::value_parser!(i32).range(1..=10_000))]
     workers: i32,
@@ -85,7 +85,7 @@ impl Order {
 impl Create {
     pub(super) async fn run(&self, client: Client) -> Result<(), Failure> {
         let new = self.new_queue();
-        let (queue, topic) = (&self.queue, &self.topic);
+        let (queue, topic) = (&self.queue, &new.topic);
         let mut report = self.output.step_report();
         if !create_queue(&client, &new, self.if_not_exists).await? {
             let line = format!("{queue} exists, and delivers the records of {topic}");
@@ -113,7 +113,8 @@ impl Create {
         let dead_letters = || self.dead_letters.clone().unwrap_or_else(|| format!("{}-dead", self.queue));
         NewQueue {
             name: self.queue.clone(),
-            topic: self.topic.clone(),
+            topic: self.topic.clone().unwrap_or_else(|| own_topic_name(&self.queue)),
+            is_own_topic: self.topic.is_none(),
             workers: self.workers,
             attempts: self.attempts,
             dead_letters: (!self.no_dead_letters).then(dead_letters),

@@ -30,7 +30,7 @@ pub(crate) struct Delete {
 impl Delete {
     pub(super) async fn run(&self, client: Client) -> Result<(), Failure> {
         self.confirm.ask(&format!(
-            "This deletes the queues and their progress, and the messages of AMQP queues: {}",
+            "This deletes the queues and their progress, and the topics that were created for them: {}",
             self.queues.join(", ")
         ))?;
         let mut report = self.output.step_report();

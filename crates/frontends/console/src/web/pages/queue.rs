@@ -179,7 +179,7 @@ pub(crate) async fn delete_form(context: RequestContext, Path(Name(name)): Path<
     let partitions = context.client.share_group(&name).await?;
     let left = Records::of(&partitions).left;
     context.show("Delete a queue", &left, |left| {
-        let about = html! { p { "The queue's progress will be deleted. Its unacknowledged records (" (or_dash(*left, number)) ") stay in the source topic. Workers that read the queue will get \
+        let about = html! { p { "The queue's progress will be deleted. Its unacknowledged records (" (or_dash(*left, number)) ") stay in the source topic, unless that was created for the queue and is deleted with it. Workers that read the queue will get \
              errors." } };
         confirm(&context, &name, &format!("Delete the queue {name}?"), about, "Delete the queue")
     })

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use admin::{NewQueue, create_queue, parse_duration, workers};
+use admin::{NewQueue, create_queue, own_topic_name, parse_duration, workers};
 use axum::Extension;
 use axum::extract::Query;
 use client::{Client, OffsetAt, ShareFigures, SharePartition};
@@ -144,6 +144,7 @@ fn view(queues: &Queues, listed: &Listed) -> Markup {
 #[derive(Deserialize)]
 pub(crate) struct New {
     name: String,
+    #[serde(default)]
     topic: String,
     #[serde(default)]
     workers: String,
@@ -169,7 +170,7 @@ pub(crate) async fn form(context: RequestContext) -> HttpResult {
         form.fields method="post" action="/queues" {
             (token(&context))
             label { "Name" input name="name" required maxlength="200" pattern="[A-Za-z0-9._\\-]+" autofocus autocomplete="off"; small { "Workers subscribe to this name as if it were a topic. Any Kafka client works." } }
-            label { "Source topic" input name="topic" required list="topics" autocomplete="off"; small { "The topic that your producers write to" } }
+            label { "Source topic" input name="topic" list="topics" autocomplete="off"; small { "The topic that your producers write to. Leave it empty to create one for the queue." } }
             datalist #topics { @for topic in topics.iter().take(1_000) { option value=(topic) {} } }
             label { "Maximum workers" input name="workers" type="number" min="1" max="10000" value="10"; }
             label { "Attempts" input name="attempts" type="number" min="2" max="10" value="5"; small { "After the last attempt, a record becomes a dead letter." } }
@@ -189,8 +190,10 @@ pub(crate) async fn create(Change(context, new): Change<New>) -> HttpResult {
         text => parse_duration(text).map(Some).map_err(|reason| Failure::Field(field, reason)),
     };
     let name = new.name.trim().to_owned();
+    let topic = new.topic.trim();
     let queue = NewQueue {
-        topic: new.topic.trim().to_owned(),
+        topic: if topic.is_empty() { own_topic_name(&name) } else { topic.to_owned() },
+        is_own_topic: topic.is_empty(),
         workers: optional("workers", &new.workers)?.unwrap_or(10),
         attempts: optional("attempts", &new.attempts)?.unwrap_or(5),
         dead_letters: new.drop.is_none().then(|| format!("{name}-dead")),

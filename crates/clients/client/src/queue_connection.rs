@@ -1,0 +1,75 @@
+//! Sends and receives the messages of any queue. Only Tidelog answers these requests.
+
+use std::time::Duration;
+
+use model::ErrorCode;
+use queue_api::{Message, Outcome, QueueName, Received, Request, Response};
+use wire::messages::admin::{AdminRequest, payload_of};
+
+use crate::{Client, ClientError};
+
+/// The time that a broker may wait for a queue's leader, in addition to the client's timeout.
+const LEADER_TIME: Duration = Duration::from_secs(30);
+
+/// A connection for one queue. It holds at most one message, which returns to the queue when the connection ends.
+pub struct QueueConnection {
+    client: Client,
+    queue: QueueName,
+}
+
+impl QueueConnection {
+    /// Creates a connection of its own. It does not connect yet.
+    pub fn new(client: &Client, queue: QueueName) -> Self {
+        QueueConnection { client: client.another(), queue }
+    }
+
+    /// Adds messages to a push queue, and returns when they are durable.
+    ///
+    /// # Errors
+    /// Returns the cluster's error. Some of the messages may have been stored then.
+    pub async fn send(&self, messages: Vec<Message>) -> Result<(), ClientError> {
+        self.call("sending to", &Request::Send(self.queue.clone(), messages), Duration::ZERO).await.map(drop)
+    }
+
+    /// Takes the next message, if one comes within `wait`. Retries transient errors.
+    ///
+    /// # Errors
+    /// Returns the cluster's error.
+    pub async fn receive(&self, wait: Duration) -> Result<Option<Received>, ClientError> {
+        let wait_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
+        let request = Request::Receive { queue: self.queue.clone(), wait_ms };
+        self.client.retry().run(|| self.call("receiving from", &request, wait)).await
+    }
+
+    /// Restarts the lock of the held message.
+    ///
+    /// # Errors
+    /// Fails if the lock or the connection has ended. Another worker may then get the message.
+    pub async fn extend(&self) -> Result<(), ClientError> {
+        self.call("holding a message of", &Request::Extend, Duration::ZERO).await.map(drop)
+    }
+
+    /// Ends the hold on the message, and returns when that is durable.
+    ///
+    /// # Errors
+    /// Returns the cluster's error. The message may then be delivered again.
+    pub async fn settle(&self, outcome: Outcome) -> Result<(), ClientError> {
+        self.call("acknowledging a message of", &Request::Settle(outcome), Duration::ZERO).await.map(drop)
+    }
+
+    async fn call(&self, action: &str, request: &Request, wait: Duration) -> Result<Option<Received>, ClientError> {
+        let request = AdminRequest::Queue(queue_api::encode(request).into()).encode();
+        let limit = self.client.options().timeout + LEADER_TIME + wait;
+        let response = self.client.any_broker().await?.call_within(&request, limit).await?;
+        let unsupported = "this broker can't do that: it is Apache Kafka, or an older Tidelog";
+        let payload = payload_of(&response).ok_or_else(|| ClientError::Invalid(unsupported.to_owned()))?;
+        match queue_api::decode(payload).map_err(ClientError::Invalid)? {
+            Response::Done => Ok(None),
+            Response::Received(received) => Ok(Some(received)),
+            Response::Failed { code, reason } => {
+                let what = format!("{action} the queue {}", self.queue.name);
+                Err(ClientError::rejected(what, ErrorCode::from_code(code), Some(reason)))
+            }
+        }
+    }
+}

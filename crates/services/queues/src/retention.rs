@@ -1,0 +1,39 @@
+//! The records that queues still need, which retention must keep.
+
+use std::sync::atomic::Ordering;
+
+use amqp_routing::Storage;
+use model::PartitionId;
+use node::source_of;
+
+use crate::service::Queues;
+
+/// The topic setting that names the share group's queue for which a topic was created.
+const OWNER: &str = "queue.owner";
+
+/// The progress of a queue in a partition that this broker leads.
+#[derive(Clone, Copy)]
+pub struct Finished {
+    /// The offset before which the queue has finished all records. It is 0 while the queue is not open here.
+    pub end: i64,
+    /// True if the topic was created for the queue.
+    pub is_own_topic: bool,
+}
+
+impl Queues {
+    /// Returns the progress of the queue that protects its unfinished records in a partition, if there is one.
+    pub fn finished_in(&self, partition: PartitionId) -> Option<Finished> {
+        let image = self.image();
+        if let Some(queue) = image.topology().queue_of_topic(partition.topic) {
+            let end = self.push.owned.read().get(&queue.id).map_or(0, |it| it.stored_start.load(Ordering::Relaxed));
+            return Some(Finished {
+                end,
+                is_own_topic: matches!(queue.storage, Storage::Topic { is_owned: true, .. }),
+            });
+        }
+        let topic = image.topic_by_id(partition.topic)?;
+        let queue = image.topic(topic.configs.get(OWNER)?).filter(|it| source_of(it) == Some(topic.name.as_str()))?;
+        let end = self.first_unfinished(queue.name.as_str(), partition).unwrap_or(0);
+        Some(Finished { end, is_own_topic: true })
+    }
+}

@@ -1,0 +1,197 @@
+//! `tidelog queue work`: runs a job for each message of any queue.
+//!
+//! Each concurrent job has a connection of its own, so a job that waits for the broker delays no other.
+//!
+//! | module | job |
+//! |---|---|
+//! | `command`, `webhook` | the two kinds of jobs |
+
+mod command;
+mod webhook;
+
+use std::ffi::OsString;
+use std::time::Duration;
+
+use admin::parse_duration;
+use clap::Args;
+use client::{Client, ClientError, QueueConnection};
+use futures::future::join_all;
+use queue_api::{Outcome, Received};
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+
+use super::super::Failure;
+use super::super::connect::Connect;
+use super::super::output::print_if_terminal;
+use super::super::produce::format::parse_header;
+use super::super::stop::Stop;
+use super::POLL_TIME;
+use super::amqp::Vhost;
+use webhook::Webhook;
+
+/// The longest time between two extensions of a lock. They also keep the connection from being closed as idle.
+const MAX_EXTEND_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The first and the longest backoff for a queue that has none.
+const FIRST_BACKOFF: Duration = Duration::from_secs(1);
+const MAX_BACKOFF: Duration = Duration::from_secs(30);
+
+/// The pause before the next message while the URL can't be reached.
+const UNREACHABLE_BACKOFF: Duration = Duration::from_secs(2);
+
+/// Arguments of `tidelog queue work`.
+#[derive(Args)]
+pub(crate) struct Work {
+    /// Name of the queue
+    queue: String,
+    /// The command with its arguments
+    #[arg(last = true, value_name = "COMMAND", required_unless_present = "url")]
+    command: Vec<OsString>,
+    /// Post each message to this URL, instead of running a command
+    #[arg(long, value_name = "URL", conflicts_with = "command")]
+    url: Option<String>,
+    /// A header for each request to the URL; may be given several times
+    #[arg(long = "header", value_name = "KEY=VALUE", value_parser = parse_header, conflicts_with = "command")]
+    headers: Vec<(String, String)>,
+    /// Number of jobs that run at the same time
+    #[arg(long, short, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=500))]
+    concurrency: u16,
+    /// End a job that takes longer than this, and count it as failed [default: no limit]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
+    job_timeout: Option<Duration>,
+    #[command(flatten)]
+    vhost: Vhost,
+    #[command(flatten)]
+    pub(super) connect: Connect,
+}
+
+/// The reason why a job has not succeeded.
+enum JobError {
+    Failed(String),
+    /// The job could not begin, but the next one may.
+    Unreachable(String),
+    /// No job can begin.
+    Fatal(String),
+}
+
+/// The state that all jobs share.
+struct Worker<'a> {
+    arguments: &'a Work,
+    webhook: Option<Webhook>,
+    /// True once no further job may begin.
+    is_stopping: watch::Sender<bool>,
+}
+
+impl Work {
+    pub(super) async fn run(&self, client: Client) -> Result<(), Failure> {
+        let webhook = self.url.as_deref().map(|url| Webhook::new(url, &self.headers)).transpose()?;
+        let worker = Worker { arguments: self, webhook, is_stopping: watch::Sender::new(false) };
+        let mut stop = Stop::new()?;
+        let signals = async {
+            stop.next_signal().await;
+            worker.is_stopping.send_replace(true);
+            print_if_terminal("waiting for the running jobs; press Ctrl-C again to end them");
+            stop.next_signal().await;
+        };
+        let slots = (0..self.concurrency).map(async |_| {
+            let result = worker.run_jobs(&QueueConnection::new(&client, self.vhost.name_of(&self.queue))).await;
+            worker.is_stopping.send_replace(true);
+            result
+        });
+        print_if_terminal(&format!("waiting for the messages of {}; stop with Ctrl-C", self.queue));
+        tokio::select! {
+            results = join_all(slots) => results.into_iter().collect(),
+            () = signals => Err("the running jobs were ended, and their messages will be delivered again".into()),
+        }
+    }
+}
+
+impl Worker<'_> {
+    /// Runs one job after another, until the worker stops.
+    async fn run_jobs(&self, connection: &QueueConnection) -> Result<(), Failure> {
+        while !*self.is_stopping.borrow() {
+            // A receive that is given up could use up an attempt, so only one that hangs is.
+            let received = tokio::select! {
+                received = connection.receive(POLL_TIME) => received,
+                () = async { self.stopping().await; sleep(2 * POLL_TIME).await } => break,
+            };
+            match received {
+                Ok(Some(_)) if *self.is_stopping.borrow() => connection.settle(Outcome::NotStarted).await?,
+                Ok(Some(received)) => self.process(connection, &received).await?,
+                Ok(None) => {}
+                Err(error @ ClientError::GaveUp { .. }) => eprintln!("tidelog: {error}; trying again"),
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Ok(())
+    }
+
+    async fn process(&self, connection: &QueueConnection, received: &Received) -> Result<(), Failure> {
+        let result = while_locked(connection, received, self.run_job(received)).await;
+        let outcome = match &result {
+            Ok(()) => Outcome::Done,
+            Err(JobError::Failed(reason)) => {
+                eprintln!("tidelog: attempt {} of a job has failed: {reason}", received.attempt);
+                if received.lock_ms.is_none() {
+                    let factor = 2_u32.saturating_pow(received.attempt.saturating_sub(1));
+                    self.pause(FIRST_BACKOFF.saturating_mul(factor).min(MAX_BACKOFF)).await;
+                }
+                Outcome::Failed
+            }
+            Err(JobError::Unreachable(_) | JobError::Fatal(_)) => Outcome::NotStarted,
+        };
+        if let Err(error) = connection.settle(outcome).await {
+            eprintln!("tidelog: {error}; the message may be delivered again");
+        }
+        match result {
+            Err(JobError::Unreachable(reason)) => {
+                eprintln!("tidelog: {reason}; trying again");
+                self.pause(UNREACHABLE_BACKOFF).await;
+            }
+            Err(JobError::Fatal(reason)) => return Err(reason.into()),
+            Ok(()) | Err(JobError::Failed(_)) => {}
+        }
+        Ok(())
+    }
+
+    async fn run_job(&self, received: &Received) -> Result<(), JobError> {
+        let Work { queue, command, job_timeout, .. } = self.arguments;
+        let job = async {
+            match &self.webhook {
+                Some(webhook) => webhook.post(queue, received).await,
+                None => command::run(command, queue, received).await,
+            }
+        };
+        let too_long = |_| Err(JobError::Failed("it took longer than --job-timeout".to_owned()));
+        timeout(job_timeout.unwrap_or(Duration::MAX), job).await.unwrap_or_else(too_long)
+    }
+
+    async fn pause(&self, duration: Duration) {
+        timeout(duration, self.stopping()).await.ok();
+    }
+
+    async fn stopping(&self) {
+        self.is_stopping.subscribe().wait_for(|is_stopping| *is_stopping).await.ok();
+    }
+}
+
+/// Runs a job, and extends the lock of its message meanwhile.
+async fn while_locked<T>(connection: &QueueConnection, received: &Received, job: impl Future<Output = T>) -> T {
+    let interval =
+        received.lock_ms.map_or(MAX_EXTEND_INTERVAL, |ms| Duration::from_millis(ms / 3).min(MAX_EXTEND_INTERVAL));
+    let extend = async {
+        let mut has_warned = false;
+        loop {
+            sleep(interval).await;
+            if let Err(error) = connection.extend().await
+                && !std::mem::replace(&mut has_warned, true)
+            {
+                eprintln!("tidelog: {error}; another worker may run this job too");
+            }
+        }
+    };
+    tokio::select! {
+        result = job => result,
+        never = extend => never,
+    }
+}
