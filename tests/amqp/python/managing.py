@@ -68,7 +68,12 @@ assert 'group="queue:orders"' in http("/metrics", accept="text/plain")[1]
 assert [(it["ready"], it["in_work"]) for it in listed("list") if it["vhost"] == "/"] == [(2, 1)]
 assert listed("describe", "orders")["bindings"][0]["key"] == "order.#"
 assert [(it["queue"], it["prefetch"]) for it in listed("consumers")] == [("orders", 1)]
-assert "tidelog queue consumers" in tidelog("queue", "workers", "orders", fails=True)
+assert [(it["member"], it["host"]) for it in listed("workers", "orders")] == [(held.consumer_tag, "127.0.0.1")]
+assert listed("workers", "orders", "--vhost", "copy") == []
+described = listed("describe", "orders")
+assert described["oldest"] and (described["in_work"], described["dead_letters"]) == (1, None), described
+assert [it["member"] for it in http("/amqp/queues/~~2F~/orders")[1]["connected"]] == [held.consumer_tag]
+assert "has no dead-letter queue" in tidelog("queue", "redrive", "orders", fails=True)
 assert "shop" in [it["exchange"] for it in listed("exchanges")]
 assert "no AMQP queue 'orders'" in tidelog("queue", "describe", "orders", "--vhost", "north", fails=True)
 
@@ -87,6 +92,38 @@ assert http("/amqp/queues/~~2F~/orders/replay", "POST", b"from=2")[0] == 200
 assert drain(channel, "orders") == ["c"]
 
 assert "no message at or after" in tidelog("queue", "replay", "orders", "--from", "99", "--yes", fails=True)
+
+# Dead letters are counted, and redriven from the command line and from the console.
+channel.queue_declare("failed", durable=True)
+channel.queue_declare("jobs", durable=True, arguments={"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "failed"})
+for job in "xyz":
+    channel.basic_publish("", "jobs", job)
+    channel.basic_reject(eventually(lambda: channel.basic_get("jobs")[0]).delivery_tag, requeue=False)
+eventually(lambda: listed("describe", "jobs")["dead"] == 3)
+assert {it["queue"]: it["dead"] for it in listed("list") if it["vhost"] == "/"} == {"failed": None, "jobs": 3, "orders": None}
+assert http("/queues?find=jobs")[1]["queues"][0]["dead_letters"] == 3
+assert listed("redrive", "jobs", "--count", "1") == [{"queue": "jobs", "dead_letters": "failed", "moved": 1, "skipped": 0}]
+assert http("/amqp/queues/~~2F~/jobs/redrive", "POST", b"limit=2&from=failed")[0] == 200
+assert (drain(channel, "jobs"), drain(channel, "failed")) == (["x", "y", "z"], [])
+
+# A temporary queue is listed last, and offers only what needs no topic.
+channel.queue_declare("a-reply", exclusive=True)
+channel.basic_publish("", "a-reply", "pong")
+reply = eventually(lambda: (row := http("/queues")[1]["queues"][-1])["ready"] and row)
+assert (reply["queue"], reply["topics"], reply["peek"]) == ("a-reply", [], None), reply
+html = http(reply["url"], accept="text/html")[1]
+assert "Purge the queue" in html and "Replay" not in html, html
+
+# A queue for Kafka clients counts its AMQP consumers once, whether or not they hold a message.
+tidelog("queue", "create", "mixed")
+tag = channel.basic_consume("mixed", lambda *_: None)
+assert listed("describe", "mixed")["consumers"] == 1
+assert http("/topics/mixed-messages/send", "POST", b"value=job")[0] == 200
+eventually(lambda: listed("describe", "mixed")["in_work"])
+assert [(it["protocol"], it["member"]) for it in http("/queues/mixed")[1]["connected"]] == [("AMQP", tag)]
+channel.basic_cancel(tag)
+channel.queue_delete("a-reply")
+tidelog("queue", "delete", "jobs", "failed", "mixed", "--yes")
 
 # A dead letter for a full queue waits, is counted, and blocks no other.
 channel.exchange_declare("dead")

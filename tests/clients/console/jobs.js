@@ -96,7 +96,7 @@ async function seesWhyAGroupLags(page) {
 async function sendsDeadLettersBack(page) {
   await page.goto("/queues");
   assert.equal(await page.textContent("td[data-label='Dead letters']"), "3");
-  await page.locator("td[data-label='Finished/s']:text-is('0')").waitFor();
+  await page.locator("tbody tr:first-child td[data-label='Finished/s']:text-is('0')").waitFor();
   await isForEverybody(page);
   await page.click(`main a:text-is("${QUEUE}")`);
   await says(page, "exceeded the delivery limit");

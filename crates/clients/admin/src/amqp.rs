@@ -3,14 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use client::{Client, ClientError, ManagementRequest, ManagementResponse, NO_AMQP, OffsetAt};
-use config::AMQP_GROUP_PREFIX;
+use client::{Client, ClientError, ManagementRequest, ManagementResponse, NO_AMQP};
 use model::ErrorCode;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
-
-use crate::progress::offsets_of;
-use crate::{Reset, Target, reset_offsets};
 
 /// A list of the management API, and the columns in which tables show it.
 pub struct Listing {
@@ -96,6 +92,7 @@ impl Listing {
 }
 
 /// An AMQP queue, as it was when it was looked up.
+#[derive(Clone)]
 pub struct AmqpQueue {
     /// The virtual host.
     pub vhost: String,
@@ -103,6 +100,8 @@ pub struct AmqpQueue {
     pub name: String,
     /// The declaration and the figures.
     pub details: Value,
+    /// The number of ready messages in its dead-letter queues. `None` if it has none, or if one of them can't be counted.
+    pub(crate) dead_letters: Option<i64>,
 }
 
 impl AmqpQueue {
@@ -111,12 +110,44 @@ impl AmqpQueue {
     /// # Errors
     /// Returns the cluster's error.
     pub async fn find(client: &Client, vhost: &str, name: &str) -> Result<Option<Self>, ClientError> {
-        match call(client, &format!("describing the queue {name}"), "GET", &["queues", vhost, name], Vec::new()).await {
-            Err(err) if err.code() == Some(ErrorCode::UnknownTopicOrPartition) => Ok(None),
-            details => {
-                Ok(details?.map(|details| AmqpQueue { vhost: vhost.to_owned(), name: name.to_owned(), details }))
-            }
+        let what = format!("describing the queue {name}");
+        let details = match call(client, &what, "GET", &["queues", vhost, name], Vec::new()).await {
+            Err(err) if err.code() == Some(ErrorCode::UnknownTopicOrPartition) => None,
+            details => details?,
+        };
+        let Some(mut queue) = details.map(AmqpQueue::of) else { return Ok(None) };
+        if queue.dead_letter_queues().next().is_some() {
+            let listed = AmqpQueue::list(client, Some(vhost)).await.unwrap_or_default();
+            queue.dead_letters = listed.iter().find(|it| it.name == name).and_then(|it| it.dead_letters);
         }
+        Ok(Some(queue))
+    }
+
+    /// Returns the queues of one virtual host, or of all.
+    pub(crate) async fn list(client: &Client, vhost: Option<&str>) -> Result<Vec<Self>, ClientError> {
+        let path: Vec<&str> = std::iter::once("queues").chain(vhost).collect();
+        let Some(Value::Array(objects)) = call(client, "listing the queues", "GET", &path, Vec::new()).await? else {
+            return Ok(Vec::new());
+        };
+        let mut queues: Vec<AmqpQueue> = objects.into_iter().map(AmqpQueue::of).collect();
+        let ready =
+            |it: &AmqpQueue| Some(((it.vhost.clone(), it.name.clone()), it.details["messages_ready"].as_i64()?));
+        let ready: BTreeMap<(String, String), i64> = queues.iter().filter_map(ready).collect();
+        for queue in queues.iter_mut().filter(|queue| queue.dead_letter_queues().next().is_some()) {
+            let counts = queue.dead_letter_queues().map(|name| ready.get(&(queue.vhost.clone(), name.to_owned())));
+            queue.dead_letters = counts.sum();
+        }
+        Ok(queues)
+    }
+
+    fn of(details: Value) -> Self {
+        let text = |key: &str| details[key].as_str().unwrap_or_default().to_owned();
+        AmqpQueue { vhost: text("vhost"), name: text("name"), dead_letters: None, details }
+    }
+
+    /// Returns the queues of the same virtual host to which the dead-letter exchange can route.
+    pub fn dead_letter_queues(&self) -> impl Iterator<Item = &str> {
+        self.details["dead_letter_queues"].as_array().into_iter().flatten().filter_map(Value::as_str)
     }
 
     /// Returns the topic with the queue's messages, or `None` if they are in memory.
@@ -139,42 +170,12 @@ impl AmqpQueue {
         Ok(bindings.as_array().cloned().unwrap_or_default())
     }
 
-    /// Discards the ready messages. They stay in the topic.
-    ///
-    /// # Errors
-    /// Returns the cluster's error.
-    pub async fn purge(&self, client: &Client) -> Result<(), ClientError> {
+    pub(crate) async fn purge(&self, client: &Client) -> Result<(), ClientError> {
         self.call(client, "purging", "DELETE", Some("contents")).await.map(drop)
     }
 
-    /// Deletes the queue, and its topic if that was created for it.
-    ///
-    /// # Errors
-    /// Returns the cluster's error.
-    pub async fn delete(&self, client: &Client) -> Result<(), ClientError> {
+    pub(crate) async fn delete(&self, client: &Client) -> Result<(), ClientError> {
         self.call(client, "deleting", "DELETE", None).await.map(drop)
-    }
-
-    /// Makes the queue continue at a position of its topic, and returns that offset. Earlier messages count as processed.
-    ///
-    /// # Errors
-    /// Returns the cluster's error, or an error if the queue has no topic, or no message from that position on.
-    pub async fn replay(&self, client: &Client, from: Target) -> Result<i64, ClientError> {
-        let in_memory = || format!("{} keeps its messages in memory, so it can't be replayed", self.name);
-        let topic = self.topic().ok_or_else(|| ClientError::Invalid(in_memory()))?;
-        let partition = (topic.to_owned(), 0);
-        let planned =
-            reset_offsets(client, &BTreeMap::new(), std::slice::from_ref(&partition), Reset::To(from)).await?;
-        let (offset, ends) =
-            (planned[&partition].to, offsets_of(client, std::slice::from_ref(&partition), OffsetAt::End).await?);
-        if ends.get(&partition) == Some(&offset) {
-            let name = &self.name;
-            return Err(ClientError::Invalid(format!(
-                "{name} has no message at or after that position; choose an earlier one"
-            )));
-        }
-        client.move_share_group(&format!("{AMQP_GROUP_PREFIX}{topic}"), &[(partition, offset)].into()).await?;
-        Ok(offset)
     }
 
     async fn call(&self, client: &Client, verb: &str, method: &str, part: Option<&str>) -> Result<Value, ClientError> {

@@ -8,7 +8,7 @@
 //! | `json` | reading and writing records as JSON |
 //! | `plain` | values of settings with units |
 //! | `progress` | a group's committed offsets, lag and partition assignment |
-//! | `queue` | creating and deleting queues, and handling their dead letters |
+//! | `queue` | queues of every kind: their status, workers and dead letters, and the operations on them |
 //! | `registry` | the schemas of a cluster, and values that were written with them |
 //! | `reset` | moving the committed offsets of a group |
 //! | `user` | creating a user with its ACLs, and the settings for its clients |
@@ -33,10 +33,10 @@ pub use json::{InputRecord, JsonFields, JsonObject, JsonValues, MessageJson, Rec
 pub use plain::plain_value;
 pub use progress::{PartitionProgress, group_positions, group_progress};
 pub use queue::{
-    ATTEMPTS, DEAD_LETTERS, DeadLetter, NewQueue, PendingDeadLetters, Redriven, count_dead_letters, create_queue,
-    dead_letter_topic, dead_letters_left, delete_queue, drop_dead_letters, own_topic_name, parse_dead_letter,
-    purge_queue, queue_of_dead_letter, redrive, redrive_one, source_topic, sources_of_queues, take_dead_letter,
-    workers,
+    ATTEMPTS, ConnectedWorkers, DEAD_LETTERS, DeadLetter, MessageCounts, NewQueue, PendingDeadLetters, Queue,
+    QueueStatus, Redriven, Worker, create_queue, dead_letter_topic, dead_letters_left, drop_dead_letters,
+    own_topic_name, parse_dead_letter, queue_of_dead_letter, redrive_one, source_topic, sources_of_queues,
+    take_dead_letter,
 };
 pub use registry::{Decoder, Encoded, SchemaError, SchemaUse, Schemas};
 pub use reset::{Reset, ResetOffset, move_group, reset_offsets};

@@ -17,9 +17,9 @@ use crate::web::History;
 use crate::web::broker_history::BrokerHistory;
 use crate::web::layout::{SCRIPT, STYLES};
 use crate::web::pages::{
-    access, amqp, amqp_queue, api, clients, cluster, dead_letters, download, group, groups, login, mirrors,
-    move_offsets, new_user, overview, queue, queues, record, records, send, settings, subject, subjects, topic, topics,
-    transactions, users,
+    access, amqp, api, clients, cluster, dead_letters, download, group, groups, login, mirrors, move_offsets,
+    new_queue, new_user, overview, queue, queue_actions, queues, record, records, send, settings, subject, subjects,
+    topic, topics, transactions, users,
 };
 
 /// The time for which a page retries a lookup. After that, it shows what is available.
@@ -73,18 +73,24 @@ impl Console {
             .route("/groups/{group}", get(group::show))
             .route("/groups/{group}/move", get(move_offsets::form).post(move_offsets::commit))
             .route("/groups/{group}/delete", get(group::delete_form).post(group::delete))
-            .route("/queues", get(queues::show).post(queues::create))
-            .route("/new/queue", get(queues::form))
+            .route("/queues", get(queues::show).post(new_queue::create))
+            .route("/new/queue", get(new_queue::form))
             .route("/queues/{queue}", get(queue::show))
             .route("/queues/{queue}/redrive", get(dead_letters::redrive_form).post(dead_letters::redrive_chosen))
             .route("/queues/{queue}/drop", get(dead_letters::drop_form).post(dead_letters::drop_all))
-            .route("/queues/{queue}/delete", get(queue::delete_form).post(queue::delete))
-            .route("/amqp", get(amqp::queues))
+            .route("/queues/{queue}/delete", get(queue_actions::delete_form).post(queue_actions::delete))
+            .route("/queues/{queue}/purge", get(queue_actions::purge_form).post(queue_actions::purge))
+            .route("/queues/{queue}/replay", post(queue_actions::replay))
+            .route("/amqp", get(amqp::list))
             .route("/amqp/{list}", get(amqp::list))
-            .route("/amqp/queues/{vhost}/{queue}", get(amqp_queue::show))
-            .route("/amqp/queues/{vhost}/{queue}/replay", post(amqp_queue::replay))
-            .route("/amqp/queues/{vhost}/{queue}/purge", get(amqp_queue::purge_form).post(amqp_queue::purge))
-            .route("/amqp/queues/{vhost}/{queue}/delete", get(amqp_queue::delete_form).post(amqp_queue::delete))
+            .route("/amqp/queues/{vhost}/{queue}", get(queue::show))
+            .route(
+                "/amqp/queues/{vhost}/{queue}/redrive",
+                get(dead_letters::redrive_form).post(dead_letters::redrive_chosen),
+            )
+            .route("/amqp/queues/{vhost}/{queue}/replay", post(queue_actions::replay))
+            .route("/amqp/queues/{vhost}/{queue}/purge", get(queue_actions::purge_form).post(queue_actions::purge))
+            .route("/amqp/queues/{vhost}/{queue}/delete", get(queue_actions::delete_form).post(queue_actions::delete))
             .route("/registry", get(subjects::show).post(subjects::set_default_compatibility))
             .route("/registry/{subject}", get(subject::show).post(subject::set_compatibility))
             .route("/clients", get(clients::show))

@@ -13,17 +13,19 @@ mod describe;
 mod purge;
 mod receive;
 mod redrive;
+mod replay;
 mod send;
 mod work;
 mod workers;
 
-use amqp::{Import, ListAmqp, Replay};
+use amqp::{Import, ListAmqp};
 use create::Create;
 use delete::Delete;
 use describe::{Describe, List};
 use purge::Purge;
 use receive::Receive;
 use redrive::Redrive;
+use replay::Replay;
 use work::Work;
 use workers::Workers;
 
@@ -68,23 +70,24 @@ Examples:
   tidelog queue work jobs --concurrency 4 -- ./resize.sh
   tidelog queue work jobs --url http://localhost:8080/jobs --job-timeout 5m")]
     Work(Box<Work>),
-    /// List queues, other share groups and AMQP queues, with their record counts
+    /// List all queues, including share groups and AMQP queues, with their message counts
     #[command(alias = "ls")]
     List(List),
-    /// Show the record counts of queues by state: ready, in flight, delayed, failed, dead
+    /// Show the message counts of queues by state, their consumers, and the age of the oldest message
     #[command(alias = "show")]
     Describe(Describe),
-    /// Show the records in flight, with their worker, delivery attempt and lock expiry
+    /// Show the messages in flight, with their worker, delivery attempt and lock expiry
     #[command(after_help = "\
 The oldest records come first, up to a hundred entries for each partition of the topic. `until` is the time at which another \
-worker gets the record if it is not acknowledged.")]
+worker gets the record if it is not acknowledged. An AMQP queue has no locks, so it lists its consumers.")]
     Workers(Workers),
-    /// Write dead letters back to their source topics, so that the queue delivers them again
-    #[command(after_help = "The records are appended to their source topics, with their keys, values and headers, \
-                            but without queue.delay.ms. Other consumers of these topics get them again too. If the \
-                            command is interrupted, run it again to resume.")]
+    /// Return the dead letters of a queue, so that it delivers them again
+    #[command(after_help = "\
+The records are appended to their source topics, with their keys, values and headers, but without queue.delay.ms. Other consumers \
+of these topics get them again too. An AMQP queue gets its messages back from the queues behind its dead-letter exchange. If the \
+command is interrupted, run it again to resume.")]
     Redrive(Box<Redrive>),
-    /// Discard all pending records of queues; the records stay in their source topics
+    /// Discard all pending messages of queues; the records stay in their topics
     Purge(Purge),
     /// Delete queues with their settings and their progress
     #[command(
@@ -92,8 +95,10 @@ worker gets the record if it is not acknowledged.")]
         after_help = "A topic that was created for a queue is deleted with it. Any other topic keeps its records."
     )]
     Delete(Delete),
-    /// Deliver the messages of an AMQP queue again, from an offset or a time
-    #[command(after_help = "Consumers may stay connected. Ready messages before the position are skipped.")]
+    /// Deliver the messages of a queue again, from an offset or a time
+    #[command(after_help = "\
+Unfinished messages before the position are skipped. `start` is the first record of the topic, even if the queue is newer. An offset \
+needs a topic with one partition. Workers may stay connected, except the members of a share group.")]
     Replay(Replay),
     /// Declare the exchanges, queues and bindings of a RabbitMQ definitions file
     Import(Import),

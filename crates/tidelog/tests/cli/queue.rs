@@ -153,6 +153,39 @@ fn a_purged_queue_delivers_only_later_records() {
 }
 
 #[test]
+fn a_replayed_queue_delivers_its_records_again() {
+    let broker = start_broker();
+    let at = &broker.address();
+    run(at, &["queue", "create", "work"]);
+    write(at, "work-messages", "one\ntwo\n");
+    assert!(json(at, &["queue", "describe", "work"])["oldest"].is_string());
+    let work = ["consume", "work", "--group", "workers", "--no-follow"];
+    assert_eq!(run(at, &work).lines().count(), 2);
+    assert_eq!(json(at, &["queue", "describe", "work"])["oldest"], json!(null));
+    assert_eq!(run(at, &["queue", "replay", "work", "--from", "1"]), "work continues at offset 1\n");
+    assert_eq!(run(at, &work), "two\n");
+    assert!(fail(at, &["queue", "replay", "work", "--from", "end"]).contains("no message at or after"));
+    assert_eq!(fail(at, &["queue", "replay", "work-dead", "--from", "start"]), "work-dead is a topic, not a queue");
+}
+
+#[test]
+fn a_share_group_with_several_partitions_is_replayed_and_purged() {
+    let broker = start_broker();
+    let at = &broker.address();
+    run(at, &["topic", "create", "orders", "--partitions", "2"]);
+    run(at, &["config", "set", "group", "tasters", "share.auto.offset.reset=earliest"]);
+    write(at, "orders", "one\ntwo\n");
+    run(at, &["consume", "orders", "--share", "tasters", "--count", "2"]);
+    let ready = || json(at, &["queue", "describe", "tasters"])["ready"].clone();
+    assert!(fail(at, &["queue", "replay", "tasters", "--from", "1"]).contains("an offset is ambiguous"));
+    let replayed = json(at, &["queue", "replay", "tasters", "--from", "start"]);
+    assert_eq!(replayed[0]["partitions"][1], json!({ "topic": "orders", "partition": 1, "offset": 0 }));
+    assert_eq!(ready(), json!(2));
+    run(at, &["queue", "purge", "tasters"]);
+    assert_eq!(ready(), json!(0));
+}
+
+#[test]
 fn an_invalid_queue_is_rejected_with_a_hint() {
     let broker = start_broker();
     let at = &broker.address();

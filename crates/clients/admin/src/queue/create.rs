@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client::{Client, ClientError, NewTopic, OffsetAt, Resource, SettingChange};
-use config::{ALLOWS_DEAD_LETTERS, DEAD_LETTER_TOPIC};
+use config::{ALLOWS_DEAD_LETTERS, DEAD_LETTER_TOPIC, QUEUE_OWNER, QUEUE_SEGMENT_BYTES};
 use model::ErrorCode;
 
-use super::{ATTEMPTS, DEAD_LETTERS, OWNER, SOURCE_TOPIC, is_own_topic, offsets_at, own_settings, source_topic};
+use super::{ATTEMPTS, DEAD_LETTERS, SOURCE_TOPIC, is_own_topic, offsets_at, own_settings, source_topic};
 
 /// A queue to create.
 #[derive(Clone, Debug)]
@@ -96,7 +96,8 @@ pub async fn create_queue(client: &Client, new: &NewQueue, may_exist: bool) -> R
 
 /// Creates the topic of a queue, unless an interrupted call has done that.
 async fn create_own_topic(client: &Client, NewQueue { name, topic, .. }: &NewQueue) -> Result<(), ClientError> {
-    let settings = vec![(OWNER.to_owned(), name.clone())];
+    let settings =
+        vec![(QUEUE_OWNER.to_owned(), name.clone()), ("segment.bytes".to_owned(), QUEUE_SEGMENT_BYTES.to_string())];
     match client
         .create_topic(&NewTopic { name: topic.clone(), partitions: Some(1), replication_factor: None, settings })
         .await

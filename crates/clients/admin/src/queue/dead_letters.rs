@@ -142,7 +142,7 @@ pub async fn dead_letters_left(
 ///
 /// # Errors
 /// Returns the cluster's error.
-pub async fn count_dead_letters(client: &Client, queue: &str, topic: &str) -> Result<i64, ClientError> {
+pub(super) async fn count_dead_letters(client: &Client, queue: &str, topic: &str) -> Result<i64, ClientError> {
     Ok(dead_letters_left(client, queue, topic).await?.values().map(PendingDeadLetters::count).sum())
 }
 

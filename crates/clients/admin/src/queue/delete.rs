@@ -5,21 +5,21 @@ use client::{Client, ClientError, Resource, SettingChange};
 use config::redrive_group;
 use model::ErrorCode;
 
-use super::{is_own_topic, own_settings, own_topic_name, workers};
+use super::{is_own_topic, max_workers, own_settings, own_topic_name};
 
 /// Deletes a queue, or a plain share group. An interrupted call can be repeated, because the group, which defines the
 /// queue, is deleted last.
 ///
 /// # Errors
 /// Returns the cluster's error, or an error if the queue still has members.
-pub async fn delete_queue(client: &Client, queue: &str) -> Result<(), ClientError> {
+pub(super) async fn delete_queue(client: &Client, queue: &str) -> Result<(), ClientError> {
     let partitions = client.share_group(queue).await?;
     let state = client.groups().await?.into_iter().find(|group| group.id == queue).map(|group| group.state);
     if state.is_some_and(|state| state != "Empty") {
         return Err(ClientError::Invalid(format!("{queue} has members: stop them first")));
     }
     // A topic with the same name as the share group is not necessarily a queue. Such a topic is kept.
-    if workers(client, queue).await?.is_some() {
+    if max_workers(client, queue).await?.is_some() {
         client.delete_topic(queue).await?;
     }
     let own_topic = own_topic_name(queue);

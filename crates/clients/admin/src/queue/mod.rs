@@ -1,24 +1,30 @@
-//! Queues. A queue is a topic that delivers the records of another topic (its source), with per-record
-//! acknowledgements.
+//! Queues. A queue delivers each message of a topic to one worker. [`Queue`] has the operations for every kind.
+//!
+//! A queue from `tidelog queue create` is a share group, and a topic with the same name from which Kafka clients read the
+//! records of another topic (its source).
 
 use std::collections::BTreeMap;
 
 use client::{Client, ClientError, OffsetAt, Resource, SettingSource, Topic, TopicPartition};
 
+mod any;
 mod create;
 mod dead_letters;
 mod delete;
-mod purge;
 mod redrive;
+mod seek;
+mod status;
+mod workers;
 
+pub use any::Queue;
 pub use create::{NewQueue, create_queue, own_topic_name};
 pub use dead_letters::{
-    DeadLetter, PendingDeadLetters, count_dead_letters, dead_letter_topic, dead_letters_left, drop_dead_letters,
-    parse_dead_letter, queue_of_dead_letter, take_dead_letter,
+    DeadLetter, PendingDeadLetters, dead_letter_topic, dead_letters_left, drop_dead_letters, parse_dead_letter,
+    queue_of_dead_letter, take_dead_letter,
 };
-pub use delete::delete_queue;
-pub use purge::purge_queue;
-pub use redrive::{Redriven, redrive, redrive_one};
+pub use redrive::{Redriven, redrive_one};
+pub use status::{MessageCounts, QueueStatus};
+pub use workers::{ConnectedWorkers, Worker};
 
 /// The group setting with the maximum number of deliveries of a record.
 pub const ATTEMPTS: &str = "share.delivery.count.limit";
@@ -29,15 +35,9 @@ pub const DEAD_LETTERS: &str = "errors.deadletterqueue.topic.name";
 /// The topic setting that names the topic whose records a queue delivers.
 const SOURCE_TOPIC: &str = "queue.topic";
 
-/// The topic setting that names the queue for which a topic was created.
-const OWNER: &str = "queue.owner";
-
 /// Returns a queue's maximum number of workers, which is the partition count of its own topic. Returns `None` for a
 /// share group without such a topic.
-///
-/// # Errors
-/// Returns the cluster's error.
-pub async fn workers(client: &Client, queue: &str) -> Result<Option<usize>, ClientError> {
+async fn max_workers(client: &Client, queue: &str) -> Result<Option<usize>, ClientError> {
     let topic = match client.topic(queue).await {
         Err(ClientError::UnknownTopic { .. }) => return Ok(None),
         topic => topic?,
@@ -57,7 +57,7 @@ pub async fn source_topic(client: &Client, topic: &str) -> Result<Option<String>
 
 /// Returns true if a topic was created for a queue.
 async fn is_own_topic(client: &Client, queue: &str, topic: &str) -> Result<bool, ClientError> {
-    let owner = client.setting(&Resource::Topic(topic.to_owned()), OWNER).await?;
+    let owner = client.setting(&Resource::Topic(topic.to_owned()), config::QUEUE_OWNER).await?;
     Ok(owner.and_then(|setting| setting.value).is_some_and(|owner| owner == queue))
 }
 

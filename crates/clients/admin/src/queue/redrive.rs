@@ -33,7 +33,7 @@ pub struct Redriven {
 ///
 /// # Errors
 /// Returns the cluster's error, or an error if the queue has no dead-letter topic.
-pub async fn redrive(
+pub(super) async fn redrive(
     client: &Client,
     queue: &str,
     limit: Option<u64>,

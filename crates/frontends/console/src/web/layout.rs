@@ -20,12 +20,11 @@ pub(crate) const SCRIPT: &str = concat!(
 static ASSET_VERSION: LazyLock<u32> = LazyLock::new(|| murmur2([STYLES, SCRIPT].concat().as_bytes()));
 
 /// The entries of the navigation: the first path segment of a page, and its label.
-const NAVIGATION: [(&str, &str); 12] = [
+const NAVIGATION: [(&str, &str); 11] = [
     ("", "Overview"),
     ("topics", "Topics"),
     ("groups", "Groups"),
     ("queues", "Queues"),
-    ("amqp", "AMQP"),
     ("registry", "Schemas"),
     ("transactions", "Transactions"),
     ("mirrors", "Mirrors"),
@@ -46,6 +45,7 @@ fn navigation(url: &str, login: Option<(&str, &str)>) -> Markup {
     let current = match url {
         "/new/topic" => "topics",
         "/new/queue" => "queues",
+        _ if url.starts_with("/amqp") => "queues",
         _ => url.split(['/', '?']).nth(1).unwrap_or_default(),
     };
     html! {

@@ -3,6 +3,7 @@
 //! Pages write their links from the console's root, as in `/topics`. These become relative before they are sent, so
 //! the console works under any path of a reverse proxy without knowing that path.
 
+use admin::Queue;
 use serde::{Deserialize, Deserializer};
 
 /// A name in a URL path, as [`part`] writes it.
@@ -42,6 +43,18 @@ fn percent_encode(text: &str) -> String {
 /// Returns the URL of a record's page.
 pub(crate) fn record_url(topic: &str, partition: i32, offset: i64) -> String {
     format!("/topics/{}/{partition}/{offset}", part(topic))
+}
+
+/// Returns the URL of a queue's page.
+pub(crate) fn queue_url(queue: &Queue) -> String {
+    match queue.vhost() {
+        Some(vhost) => amqp_queue_url(vhost, queue.name()),
+        None => format!("/queues/{}", part(queue.name())),
+    }
+}
+
+pub(crate) fn amqp_queue_url(vhost: &str, name: &str) -> String {
+    format!("/amqp/queues/{}/{}", part(vhost), part(name))
 }
 
 /// Converts `target`, which starts at the console's root, to a link that is relative to the page `current`.

@@ -50,7 +50,8 @@ fn resolve(page: &str, link: &str) -> String {
     format!("/{}", segments.join("/"))
 }
 
-/// Creates a queue named `new` with ten jobs, one of which a worker holds, and a dead letter.
+/// Creates a queue named `new` with ten jobs, one of which a worker holds, and a dead letter. Also creates two AMQP
+/// queues: the second takes the dead letters of the first.
 async fn populate(site: &Site) {
     site.create_topic("jobs", 1).await;
     site.change("/queues", &[("name", "new"), ("topic", "jobs"), ("workers", "2"), ("lock", "1h")]).await;
@@ -74,6 +75,13 @@ async fn populate(site: &Site) {
     let headers = headers.each_ref().map(|(key, value)| Header { key: key.as_bytes(), value: Some(value.as_bytes()) });
     letter.push(1000, None, Some(b"failed"), &headers);
     client.append(&client.topic("new-dead").await.unwrap(), 0, letter.build().unwrap()).await.unwrap();
+    let arguments = r#"{"x-dead-letter-exchange":"","x-dead-letter-routing-key":"failed"}"#;
+    for (queue, arguments) in [("mails", arguments), ("failed", "{}")] {
+        let declaration = format!(r#"{{"durable":true,"arguments":{arguments}}}"#);
+        assert_eq!(site.request(&format!("PUT /api/queues/%2F/{queue}"), &declaration).await.0, 204);
+        site.change(&format!("/topics/{queue}/send"), &[("value", "hello")]).await;
+        while site.json(&format!("/amqp/queues/~~2F~/{queue}")).await["ready"] != 1 {}
+    }
     for user in ["access", "new"] {
         client.set_password(user, "password").await.unwrap();
     }
@@ -103,11 +111,14 @@ async fn every_link_leads_to_a_page_and_no_page_changes_anything() {
         assert!(status == 400 && reason.contains("is a queue"), "{path}: {status} {reason}");
     }
     assert_eq!(state(&site.client).await, before);
+    assert_eq!(site.json("/amqp/queues/~~2F~/mails").await["queue"]["message_stats"]["deliver_get"], 0);
 
     let titles = GROUPS.map(|group| maud::html! { h1 { (group) } }.into_string());
     let others = [
         "This topic is a queue",
         "Redrive 1 dead letter",
+        "Redrive the dead letters of mails?",
+        "Purge the queue new?",
         "Remove the user access?",
         "<h1>a/b.proto",
         "New topic</h1>",

@@ -4,6 +4,7 @@
 mod crawl;
 mod logins;
 mod pages;
+mod queues;
 mod reads;
 mod records;
 mod registry;

@@ -1,6 +1,5 @@
 //! `tidelog queue delete`: deletes the topic that workers read, the share group with its progress, and its settings.
 
-use admin::delete_queue;
 use clap::Args;
 use client::Client;
 use serde_json::json;
@@ -44,9 +43,6 @@ impl Delete {
     }
 
     async fn delete(&self, client: &Client, name: &str) -> Result<(), Failure> {
-        match self.vhost.find(client, name).await? {
-            Some(queue) => Ok(queue.delete(client).await?),
-            None => Ok(delete_queue(client, name).await?),
-        }
+        Ok(self.vhost.find(client, name).await?.delete(client).await?)
     }
 }

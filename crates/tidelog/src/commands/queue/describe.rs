@@ -1,6 +1,6 @@
-//! `tidelog queue list` and `tidelog queue describe`: the records of queues by their state.
+//! `tidelog queue list` and `tidelog queue describe`: the messages of queues by their state.
 
-use admin::{ATTEMPTS, DEAD_LETTERS, Listing, count_dead_letters, dead_letter_topic, workers};
+use admin::{ATTEMPTS, AmqpQueue, ConnectedWorkers, DEAD_LETTERS, Listing, MessageCounts, Queue, QueueStatus};
 use clap::Args;
 use client::{Client, Resource, ShareFigures, SharePartition};
 use model::{Clock, SystemClock};
@@ -10,9 +10,6 @@ use super::super::Failure;
 use super::super::connect::Connect;
 use super::super::output::{Details, Output, Table};
 use super::amqp::{self, Vhost};
-
-/// The type of share groups in a list of groups, as Kafka writes it.
-const SHARE_GROUP: &str = "share";
 
 /// Arguments of `tidelog queue list`.
 #[derive(Args)]
@@ -40,44 +37,22 @@ pub(crate) struct Describe {
 impl List {
     pub(super) async fn print(&self, client: Client) -> Result<(), Failure> {
         let headings = ["queue", "topic", "workers", "ready", "in work", "delayed", "failed", "dead", "vhost"];
-        let amqp_queues = Listing::QUEUES.fetch(&client).await?;
-        let columns = headings.len() - usize::from(amqp_queues.is_empty());
-        let mut table = Table::new("queues", &headings[..columns]).columns_in_pipe(7);
-        for group in client.groups().await?.into_iter().filter(|group| group.kind.eq_ignore_ascii_case(SHARE_GROUP)) {
-            let partitions = client.share_group(&group.id).await?;
-            let mut topics: Vec<&str> = partitions.iter().map(|partition| partition.topic.as_str()).collect();
-            topics.dedup(); // they are sorted
-            // Unknown for a group without a dead-letter topic, and if that topic does not exist.
-            let dead = match dead_letter_topic(&client, &group.id).await {
-                Ok(Some(letters)) => count_dead_letters(&client, &group.id, &letters).await.ok(),
-                _ => None,
-            };
-            let row = [
-                group.id.as_str().into(),
-                topics.join(",").into(),
-                workers(&client, &group.id).await.ok().flatten().into(),
-                sum(&partitions, |figures| figures.ready).into(),
-                sum(&partitions, |figures| figures.acquired).into(),
-                sum(&partitions, |figures| figures.later).into(),
-                sum(&partitions, |figures| figures.failed).into(),
-                dead.into(),
-                Value::Null,
-            ];
-            table.row(row.into_iter().take(columns));
+        let (queues, error) = Queue::list(&client).await?;
+        if let Some(err) = error {
+            return Err(err.into());
         }
-        for queue in amqp_queues {
-            let keys = [
-                "name",
-                "topic",
-                "consumers",
-                "messages_ready",
-                "messages_unacknowledged",
-                "",
-                "messages_dlx",
-                "",
-                "vhost",
-            ];
-            table.row(keys.map(|key| queue[key].clone()));
+        let has_vhosts = queues.iter().any(|queue| queue.vhost().is_some());
+        let columns = headings.len() - usize::from(!has_vhosts);
+        let mut table = Table::new("queues", &headings[..columns]).columns_in_pipe(7);
+        for queue in &queues {
+            let status = queue.summary(&client).await?;
+            let (topic, workers, counts) = match queue {
+                Queue::Share(_) => (status.topics.join(",").into(), status.max_workers.into(), known_counts(&status)),
+                Queue::Amqp(queue) => (queue.topic().into(), queue.details["consumers"].clone(), status.counts),
+            };
+            let counts = [counts.ready, counts.in_work, counts.delayed, counts.failed, status.dead_letters];
+            let row = [queue.name().into(), topic, workers].into_iter().chain(counts.map(Value::from));
+            table.row(row.chain([queue.vhost().into()]).take(columns));
         }
         Ok(self.output.print_table(&table)?)
     }
@@ -85,28 +60,81 @@ impl List {
 
 impl Describe {
     pub(super) async fn print(&self, client: Client) -> Result<(), Failure> {
-        let mut queues = Vec::new();
-        for queue in &self.queues {
-            queues.push(match self.vhost.find(&client, queue).await? {
-                Some(queue) => amqp::describe(&client, &queue).await?,
-                None => describe_one(&client, queue).await?,
-            });
+        let mut described = Vec::new();
+        for name in &self.queues {
+            let queue = self.vhost.find(&client, name).await?;
+            let status = queue.status(&client).await?;
+            let (mut details, table) = match &queue {
+                Queue::Share(_) => describe_share(&client, &queue, &status).await?,
+                Queue::Amqp(queue) => describe_amqp(&client, queue, &status).await?,
+            };
+            details.field("oldest", status.oldest().and_then(|(since_ms, _)| age(since_ms, SystemClock.now_ms())));
+            described.push((details, table));
         }
-        Ok(self.output.print_all(&queues)?)
+        Ok(self.output.print_all(&described)?)
     }
 }
 
-async fn describe_one(client: &Client, queue: &str) -> Result<(Details, Table), Failure> {
-    let partitions = client.share_group(queue).await?;
-    let settings = client.settings(&Resource::Group(queue.to_owned())).await?;
+/// Returns the figures and the partitions of a share group.
+async fn describe_share(client: &Client, queue: &Queue, status: &QueueStatus) -> Result<(Details, Table), Failure> {
+    let settings = client.settings(&Resource::Group(queue.name().to_owned())).await?;
     let setting = |name: &str| {
         let found = settings.iter().find(|setting| setting.name == name);
         found.and_then(|setting| setting.value.clone()).filter(|value| !value.is_empty())
     };
+    let counts = known_counts(status);
+    let mut details = Details::new();
+    details.field("queue", queue.name());
+    details.field("workers", status.max_workers);
+    details.field("attempts", setting(ATTEMPTS));
+    details.field("ready", counts.ready);
+    details.field("in work", counts.in_work);
+    details.field("delayed", counts.delayed);
+    details.field("failed", counts.failed);
+    add_dead_letters(&mut details, status, setting(DEAD_LETTERS));
+    if let Some(problem) = status.partitions.iter().find_map(|partition| partition.problem.clone()) {
+        details.field("problem", problem);
+    }
+    let uncounted = status.partitions.iter().filter(|partition| partition.figures.is_none()).count();
+    if uncounted > 0 {
+        details.field("partitions not counted", uncounted);
+    }
+    details.field("consumers", ConnectedWorkers::fetch(client, [status]).await.count(queue, status));
+    Ok((details, partition_table(&status.partitions)))
+}
+
+/// Returns the figures and the bindings of an AMQP queue.
+async fn describe_amqp(client: &Client, queue: &AmqpQueue, status: &QueueStatus) -> Result<(Details, Table), Failure> {
+    let mut details = Details::new();
+    for ((heading, _), value) in Listing::QUEUES.columns.iter().zip(Listing::QUEUES.row(&queue.details)) {
+        details.field(heading, value);
+    }
+    for (heading, key) in [("exclusive", "exclusive"), ("auto delete", "auto_delete"), ("arguments", "arguments")] {
+        details.field(heading, queue.details[key].clone());
+    }
+    if let Some(problem) = queue.problem() {
+        details.field("problem", problem);
+    }
+    details.field("in work", status.counts.in_work);
+    details.field("delayed", status.counts.delayed);
+    details.field("failed", status.counts.failed);
+    let destinations = queue.dead_letter_queues().collect::<Vec<_>>().join(",");
+    add_dead_letters(&mut details, status, Some(destinations).filter(|names| !names.is_empty()));
+    Ok((details, amqp::table(&Listing::BINDINGS, &queue.bindings(client).await?)))
+}
+
+fn add_dead_letters(details: &mut Details, status: &QueueStatus, destination: Option<String>) {
+    if destination.is_some() {
+        details.field("dead", status.dead_letters);
+    }
+    details.field("dead letters", destination);
+}
+
+fn partition_table(partitions: &[SharePartition]) -> Table {
     let mut table =
         Table::new("partitions", &["topic", "partition", "ready", "in work", "delayed", "failed", "oldest"]);
     let now_ms = SystemClock.now_ms();
-    for partition in &partitions {
+    for partition in partitions {
         let figures = partition.figures;
         let figure = |figure: fn(&ShareFigures) -> i64| Value::from(figures.as_ref().map(figure));
         table.row([
@@ -119,33 +147,12 @@ async fn describe_one(client: &Client, queue: &str) -> Result<(Details, Table), 
             figures.and_then(|figures| age(figures.oldest_ms, now_ms)).into(),
         ]);
     }
-    let mut details = Details::new();
-    details.field("queue", queue);
-    details.field("workers", workers(client, queue).await.ok().flatten());
-    details.field("attempts", setting(ATTEMPTS));
-    details.field("ready", sum(&partitions, |figures| figures.ready));
-    details.field("in work", sum(&partitions, |figures| figures.acquired));
-    details.field("delayed", sum(&partitions, |figures| figures.later));
-    details.field("failed", sum(&partitions, |figures| figures.failed));
-    let dead_letters = setting(DEAD_LETTERS);
-    if let Some(topic) = &dead_letters {
-        // The number stays unknown if, for example, the dead-letter topic does not exist.
-        details.field("dead", count_dead_letters(client, queue, topic).await.ok());
-    }
-    details.field("dead letters", dead_letters);
-    if let Some(problem) = partitions.iter().find_map(|partition: &SharePartition| partition.problem.clone()) {
-        details.field("problem", problem);
-    }
-    let uncounted = partitions.iter().filter(|partition| partition.figures.is_none()).count();
-    if uncounted > 0 {
-        details.field("partitions not counted", uncounted);
-    }
-    Ok((details, table))
+    table
 }
 
-/// Returns the number of records in a state, in all partitions.
-fn sum(partitions: &[SharePartition], figure: fn(&ShareFigures) -> i64) -> i64 {
-    partitions.iter().filter_map(|partition| partition.figures.as_ref().map(figure)).sum()
+/// Adds up the partitions of a share group whose leaders have responded.
+fn known_counts(status: &QueueStatus) -> MessageCounts {
+    MessageCounts::of(&status.partitions.iter().filter(|it| it.figures.is_some()).cloned().collect::<Vec<_>>())
 }
 
 /// Formats the age of a record, such as `12s` or `3h`. Returns `None` for -1, which means there is no record.

@@ -1,6 +1,5 @@
 //! `tidelog queue purge`: skips all records that a queue has.
 
-use admin::purge_queue;
 use clap::Args;
 use client::Client;
 use serde_json::json;
@@ -41,9 +40,6 @@ impl Purge {
     }
 
     async fn purge(&self, client: &Client, name: &str) -> Result<(), Failure> {
-        match self.vhost.find(client, name).await? {
-            Some(queue) => Ok(queue.purge(client).await?),
-            None => Ok(purge_queue(client, name).await?),
-        }
+        Ok(self.vhost.find(client, name).await?.purge(client).await?)
     }
 }

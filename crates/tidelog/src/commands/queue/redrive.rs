@@ -1,6 +1,6 @@
-//! `tidelog queue redrive`: writes dead letters to the topics that they came from.
+//! `tidelog queue redrive`: returns dead letters to their queue.
 
-use admin::{Redriven, dead_letter_topic, redrive};
+use admin::Redriven;
 use clap::Args;
 use client::Client;
 use serde_json::json;
@@ -8,6 +8,7 @@ use serde_json::json;
 use super::super::Failure;
 use super::super::connect::Connect;
 use super::super::output::{Output, count, print_if_terminal};
+use super::amqp::Vhost;
 
 /// Arguments of `tidelog queue redrive`.
 #[derive(Args)]
@@ -17,6 +18,11 @@ pub(crate) struct Redrive {
     /// Stop after this many records
     #[arg(long, short = 'n', value_name = "N")]
     count: Option<u64>,
+    /// The AMQP queue with the dead letters, if they go to several
+    #[arg(long, value_name = "QUEUE")]
+    from: Option<String>,
+    #[command(flatten)]
+    vhost: Vhost,
     #[command(flatten)]
     output: Output,
     #[command(flatten)]
@@ -30,10 +36,11 @@ impl Redrive {
             Some(problem) => eprintln!("{problem}"),
             None => print_if_terminal(&format!("{} so far", letters(so_far.moved))),
         };
-        let Redriven { moved, skipped } = redrive(&client, &self.queue, self.count, progress).await?;
-        let topic = dead_letter_topic(&client, &self.queue).await?;
+        let queue = self.vhost.find(&client, &self.queue).await?;
+        let Redriven { moved, skipped } = queue.redrive(&client, self.from.as_deref(), self.count, progress).await?;
+        let from = self.from.clone().unwrap_or(queue.dead_letter_destinations(&client).await?.join(","));
         let mut report = self.output.step_report();
-        let done = json!({ "queue": self.queue, "dead_letters": topic, "moved": moved, "skipped": skipped });
+        let done = json!({ "queue": self.queue, "dead_letters": from, "moved": moved, "skipped": skipped });
         report.step(&format!("{} redriven", letters(moved)), done)?;
         report.end(Ok(()))
     }

@@ -1,6 +1,6 @@
-//! `tidelog queue workers`: the records in flight, and who has them.
+//! `tidelog queue workers`: the messages in flight with their workers, or the consumers of an AMQP queue.
 
-use admin::{AmqpQueue, print_moment};
+use admin::{ConnectedWorkers, Queue, print_moment};
 use clap::Args;
 use client::Client;
 use serde_json::Value;
@@ -8,12 +8,15 @@ use serde_json::Value;
 use super::super::Failure;
 use super::super::connect::Connect;
 use super::super::output::{Output, Table};
+use super::amqp::Vhost;
 
 /// Arguments of `tidelog queue workers`.
 #[derive(Args)]
 pub(crate) struct Workers {
     /// Name of the queue, or of another share group
     queue: String,
+    #[command(flatten)]
+    vhost: Vhost,
     #[command(flatten)]
     output: Output,
     #[command(flatten)]
@@ -24,13 +27,20 @@ impl Workers {
     pub(super) async fn print(&self, client: Client) -> Result<(), Failure> {
         let headings = ["client", "host", "topic", "partition", "offset", "records", "attempt", "until", "member"];
         let mut table = Table::new("workers", &headings).columns_in_text(8);
-        let partitions = match client.share_group(&self.queue).await {
-            Err(_) if AmqpQueue::find(&client, "/", &self.queue).await?.is_some() => {
-                return Err(format!("{} is an AMQP queue: see `tidelog queue consumers`", self.queue).into());
+        let queue = self.vhost.find(&client, &self.queue).await?;
+        let status = queue.summary(&client).await?;
+        if let Queue::Amqp(amqp) = &queue {
+            let connected = ConnectedWorkers::fetch(&client, [&status]).await;
+            if let Some(err) = connected.error {
+                return Err(err.into());
             }
-            partitions => partitions?,
-        };
-        for partition in partitions {
+            for worker in connected.of(&queue, &status) {
+                let client = [worker.client.into(), worker.host.into(), amqp.topic().into()];
+                let no_lock = std::iter::repeat_n(Value::Null, 5);
+                table.row(client.into_iter().chain(no_lock).chain([worker.member.into()]));
+            }
+        }
+        for partition in &status.partitions {
             for lock in &partition.locks {
                 let known = |text: &str| Some(text).filter(|text| !text.is_empty()).map_or(Value::Null, Value::from);
                 table.row([

@@ -1,22 +1,16 @@
 //! Checks a queue.
 
-use admin::{count_dead_letters, dead_letter_topic, source_topic};
+use admin::{Queue, source_topic};
 use client::{Client, ClientError, SharePartition};
 
 use super::{RETENTION_SETTINGS, SOON, Warning, retention_ms};
 use crate::web::format::{count, now_ms, span};
 use crate::web::urls::part;
 
-/// Returns the number of a queue's pending dead letters, or `None` if it has no dead-letter topic.
-pub(crate) async fn dead_letter_count(client: &Client, queue: &str) -> Result<Option<i64>, ClientError> {
-    let Some(topic) = dead_letter_topic(client, queue).await? else { return Ok(None) };
-    count_dead_letters(client, queue, &topic).await.map(Some)
-}
-
 pub(super) async fn warning(client: &Client, queue: &str) -> Result<Option<Warning>, ClientError> {
     let warning = match problem(client, queue, &client.share_group(queue).await?).await? {
         Some(problem) => Some(Warning::new(format!("the queue {queue} has a problem"), &problem)),
-        None => dead_letter_count(client, queue).await?.filter(|dead| *dead > 0).map(|dead| {
+        None => Queue::Share(queue.to_owned()).count_dead_letters(client).await?.filter(|dead| *dead > 0).map(|dead| {
             let what = format!("the queue {queue} has {}", count(dead, "dead letter"));
             Warning::new(what, "fix the cause and redrive them, or drop them")
         }),

@@ -1,28 +1,35 @@
-//! The lists of AMQP's queues, exchanges, bindings, connections and consumers.
+//! The tabs with AMQP's exchanges, bindings, connections and consumers.
+
+use std::sync::Arc;
 
 use admin::Listing;
+use axum::Extension;
 use axum::extract::{Path, Query};
 use http_common::{Failure, HttpResult, RequestContext};
 use maud::{Markup, html};
 use serde_json::{Value, json};
 
-use super::amqp_queue::url;
+use super::queues;
+use crate::web::History;
 use crate::web::format::{Listed, dash, live, number};
 use crate::web::layout::{scope, sentence};
 use crate::web::respond::Respond;
+use crate::web::urls::amqp_queue_url;
 
 const LISTINGS: [Listing; 5] =
     [Listing::QUEUES, Listing::EXCHANGES, Listing::BINDINGS, Listing::CONNECTIONS, Listing::CONSUMERS];
 
-pub(crate) async fn queues(context: RequestContext, Query(listed): Query<Listed>) -> HttpResult {
-    show(context, &Listing::QUEUES, listed).await
-}
-
 pub(crate) async fn list(
     context: RequestContext,
-    Path(name): Path<String>,
+    history: Extension<Arc<History>>,
+    name: Option<Path<String>>,
     Query(listed): Query<Listed>,
 ) -> HttpResult {
+    let name = name.as_ref().map_or(Listing::QUEUES.name, |Path(name)| name);
+    // Scripts get only the AMQP queues here, with RabbitMQ's keys. Browsers get the list of all queues.
+    if name == Listing::QUEUES.name && !context.wants_json() {
+        return queues::show(context, history, Query(listed)).await;
+    }
     let listing = LISTINGS.into_iter().find(|listing| listing.name == name);
     show(context, &listing.ok_or_else(|| Failure::Missing("there is no page at this URL".to_owned()))?, listed).await
 }
@@ -31,15 +38,12 @@ async fn show(context: RequestContext, listing: &Listing, listed: Listed) -> Htt
     let mut all = listing.fetch(&context.client).await?;
     all.retain(|object| listing.row(object).iter().filter_map(Value::as_str).any(|text| listed.matches(text)));
     let shown = listed.cut(&all);
-    context.show("AMQP", &json!({ "count": all.len(), listing.name: shown }), |_| html! {
-        h1 { "AMQP" }
-        nav.tabs aria-label="AMQP" { @for Listing { name, .. } in LISTINGS {
-            a href={ "/amqp/" (name) } aria-current=[(name == listing.name).then_some("page")] { (label(name)) }
-        } }
+    context.show(&label(listing.name), &json!({ "count": all.len(), listing.name: shown }), |_| html! {
+        (queues::heading(&format!("/amqp/{}", listing.name)))
         (listed.form(listing.name))
         (live("amqp", 3, &html! {
             @if all.is_empty() {
-                p.none { "There are no " (listing.name) @if !listed.find.is_empty() { " that match this filter" } ". RabbitMQ's clients create them." }
+                p.none { "There are no AMQP " (listing.name) @if !listed.find.is_empty() { " that match this filter" } ". RabbitMQ's clients create them." }
             } @else { (table(listing, &shown)) }
             (listed.pages(all.len()))
         }))
@@ -58,8 +62,7 @@ pub(super) fn table(listing: &Listing, objects: &[Value]) -> Markup {
             } } }
             tbody { @for row in &rows { tr { @for (column, value) in row.iter().enumerate() {
                 td.number[is_number(column)] { @match (listing.columns[column].0, value.as_str(), row[1].as_str()) {
-                    ("queue", Some(name), Some(vhost)) => a href=(url(vhost, name)) { (name) },
-                    ("topic", Some(topic), _) => a href={ "/topics/" (topic) } { (topic) },
+                    ("queue", Some(name), Some(vhost)) => a href=(amqp_queue_url(vhost, name)) { (name) },
                     ("exchange", Some(""), _) => span.none { "(default)" },
                     _ => (cell(value)),
                 } }

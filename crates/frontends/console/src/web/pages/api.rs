@@ -66,9 +66,17 @@ const ADDRESSES: &[Address] = &[
         what: "A preview of an offset reset",
         fields: &[("to", "start, end, an offset, or a time"), ("topic", "one topic"), ("partition", "one partition")],
     },
-    Address { path: "/queues", what: "Queues, and their records by state", fields: LISTED },
-    Address { path: "/queues/{queue}", what: "A queue, and its dead letters", fields: &[] },
-    Address { path: "/amqp", what: "AMQP queues, and their messages by state", fields: LISTED },
+    Address {
+        path: "/queues",
+        what: "All queues, with their messages by state, rates, workers and dead letters. `url` is the page of each",
+        fields: LISTED,
+    },
+    Address {
+        path: "/queues/{queue}",
+        what: "A queue or a share group, with its workers and dead letters. POST to its `/purge`, `/redrive`, `/replay` or `/delete` to change it",
+        fields: &[],
+    },
+    Address { path: "/amqp", what: "Only the AMQP queues, with RabbitMQ's keys", fields: LISTED },
     Address {
         path: "/amqp/{list}",
         what: "AMQP's queues, exchanges, bindings, connections or consumers",
@@ -76,7 +84,7 @@ const ADDRESSES: &[Address] = &[
     },
     Address {
         path: "/amqp/queues/{vhost}/{queue}",
-        what: "An AMQP queue, with its bindings and consumers",
+        what: "An AMQP queue, with the same keys and actions as any other queue. `queue` has RabbitMQ's keys",
         fields: &[],
     },
     Address { path: "/registry", what: "Subjects of the schema registry", fields: LISTED },
@@ -148,7 +156,8 @@ mod tests {
     #[test]
     fn every_page_with_data_is_described() {
         // Forms, files and the way in have no data of their own.
-        const OTHERS: [&str; 19] = [
+        const OTHERS: [&str; 21] = [
+            "/amqp/queues/{vhost}/{queue}/redrive",
             "/amqp/queues/{vhost}/{queue}/purge",
             "/amqp/queues/{vhost}/{queue}/delete",
             "/login",
@@ -163,6 +172,7 @@ mod tests {
             "/queues/{queue}/redrive",
             "/tidelog-ca.pem",
             "/queues/{queue}/drop",
+            "/queues/{queue}/purge",
             "/queues/{queue}/delete",
             "/users/new",
             "/users/{user}/remove",

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use admin::{
-    PendingDeadLetters, dead_letter_topic, dead_letters_left, drop_dead_letters, parse_dead_letter, redrive,
+    AmqpQueue, PendingDeadLetters, Queue, dead_letter_topic, dead_letters_left, drop_dead_letters, parse_dead_letter,
     redrive_one,
 };
 use axum::extract::Path;
@@ -11,16 +11,16 @@ use http_common::{Failure, HttpResult, RequestContext};
 use maud::{Markup, html};
 use serde::{Deserialize, Serialize};
 
+use super::queue_actions::{QueuePath, find};
 use super::topic::{Confirmed, confirm};
 use crate::web::browse::content::Content;
 use crate::web::browse::reader::TopicReader;
 use crate::web::browse::row::Part;
 use crate::web::form::Change;
 use crate::web::format::{count, date_time, number, or_dash};
-use crate::web::health::queues::dead_letter_count;
 use crate::web::layout::{notice, token};
 use crate::web::respond::Respond;
-use crate::web::urls::{Name, part, record_url};
+use crate::web::urls::{Name, amqp_queue_url, part, queue_url, record_url};
 
 /// The maximum number of dead letters on the page.
 const MAX_SHOWN: usize = 50;
@@ -32,7 +32,7 @@ const LINE_BYTES: usize = 300;
 pub(super) struct DeadLetters {
     topic: String,
     /// The number of dead letters that have not been redriven or dropped.
-    pub(super) count: i64,
+    count: i64,
     /// The oldest of those dead letters.
     letters: Vec<DeadLetterRow>,
 }
@@ -129,6 +129,20 @@ pub(super) fn view(context: &RequestContext, base_url: &str, dead: &DeadLetters)
     }
 }
 
+/// Shows where the dead letters of an AMQP queue are. They are ordinary messages of other queues.
+pub(super) fn view_amqp(queue: &AmqpQueue, base_url: &str, pending: Option<i64>) -> Markup {
+    html! {
+        @if queue.dead_letter_queues().next().is_some() {
+            h2 { "Dead letters" }
+            div.actions {
+                @if pending != Some(0) { a.button href={ (base_url) "/redrive" } { "Redrive all…" } }
+                span.none { "They are stored in" }
+                @for name in queue.dead_letter_queues().take(MAX_SHOWN) { a href=(amqp_queue_url(&queue.vhost, name)) { (name) } }
+            }
+        }
+    }
+}
+
 /// Returns a reason in plain words, if it is one of Kafka's.
 fn reason(text: &str) -> &str {
     match text {
@@ -145,41 +159,55 @@ pub(crate) struct Chosen {
     letter: String,
     /// The maximum number to redrive: as many as the user has confirmed.
     limit: Option<u64>,
+    /// The queue with the dead letters, if those of an AMQP queue go to several.
+    from: Option<String>,
 }
 
-pub(crate) async fn redrive_form(context: RequestContext, Path(Name(name)): Path<Name>) -> HttpResult {
-    let pending = dead_letter_count(&context.client, &name).await?.unwrap_or(0);
+pub(crate) async fn redrive_form(context: RequestContext, path: Path<QueuePath>) -> HttpResult {
+    let queue = find(&context, path).await?;
+    let name = queue.name();
+    let pending = queue.count_dead_letters(&context.client).await?.unwrap_or(0);
     context.show("Redrive the dead letters", &pending, |pending| {
         html! {
             h1 { "Redrive the dead letters of " (name) "?" }
             p {
-                strong { (count(*pending, "dead letter")) } " will be appended to the source topic as new records. "
-                "All queues and consumers of that topic get them, not only " (name) ". This can't be undone."
+                @match queue {
+                    Queue::Share(_) => {
+                        strong { (count(*pending, "dead letter")) } " will be appended to the source topic as new records. "
+                        "All queues and consumers of that topic get them, not only " (name) "."
+                    }
+                    Queue::Amqp(_) => { "Up to " strong { (count(*pending, "dead letter")) } " will be moved back into " (name) "." }
+                }
+                " This can't be undone."
             }
             form.actions method="post" {
                 (token(&context))
                 input type="hidden" name="limit" value=(pending);
+                @if let Queue::Amqp(queue) = &queue { @if queue.dead_letter_queues().count() > 1 {
+                    label { "From " select name="from" { @for name in queue.dead_letter_queues() { option value=(name) { (name) } } } }
+                } }
                 button.danger { "Redrive " (count(*pending, "dead letter")) }
-                a href={ "/queues/" (part(&name)) } { "Cancel" }
+                a href=(queue_url(&queue)) { "Cancel" }
             }
         }
     })
 }
 
-pub(crate) async fn redrive_chosen(
-    Path(Name(name)): Path<Name>,
-    Change(context, chosen): Change<Chosen>,
-) -> HttpResult {
+pub(crate) async fn redrive_chosen(path: Path<QueuePath>, Change(context, chosen): Change<Chosen>) -> HttpResult {
+    let queue = find(&context, path).await?;
     if chosen.letter.is_empty() {
-        let done = redrive(&context.client, &name, chosen.limit, |_, _| {}).await?;
+        let done = queue.redrive(&context.client, chosen.from.as_deref(), chosen.limit, |_, _| {}).await?;
         if done.skipped > 0 && context.is_browser {
             let skipped =
                 format!("skipped {} without a copy of the deleted original", count(done.skipped, "dead letter"));
             let view = html! { h1 { (count(done.moved, "dead letter")) " redriven" } (notice(&skipped)) };
-            return context.show(&name, &(), |()| view);
+            return context.show(queue.name(), &(), |()| view);
         }
-        return context.done(&format!("/queues/{}", part(&name)));
+        return context.done(&queue_url(&queue));
     }
+    let Queue::Share(name) = &queue else {
+        return Err(Failure::Invalid("an AMQP queue redrives its dead letters in order: use limit instead".to_owned()));
+    };
     let position = chosen
         .letter
         .split_once(':')
@@ -187,11 +215,11 @@ pub(crate) async fn redrive_chosen(
     let unknown =
         || Failure::Invalid(format!("'{}' is not the position of a dead letter: use PARTITION:OFFSET", chosen.letter));
     let (partition, offset) = position.ok_or_else(unknown)?;
-    if !redrive_one(&context.client, &name, partition, offset).await? {
+    if !redrive_one(&context.client, name, partition, offset).await? {
         let reason = "this dead letter has no copy of the original record, which was deleted";
         return Err(Failure::Invalid(reason.to_owned()));
     }
-    context.done(&format!("/queues/{}", part(&name)))
+    context.done(&queue_url(&queue))
 }
 
 pub(crate) async fn drop_form(context: RequestContext, Path(Name(name)): Path<Name>) -> HttpResult {

@@ -3,7 +3,6 @@
 
 pub(crate) mod access;
 pub(crate) mod amqp;
-pub(crate) mod amqp_queue;
 pub(crate) mod api;
 pub(crate) mod clients;
 pub(crate) mod cluster;
@@ -14,9 +13,12 @@ pub(crate) mod groups;
 pub(crate) mod login;
 pub(crate) mod mirrors;
 pub(crate) mod move_offsets;
+pub(crate) mod new_queue;
 pub(crate) mod new_user;
 pub(crate) mod overview;
 pub(crate) mod queue;
+pub(crate) mod queue_actions;
+mod queue_figures;
 pub(crate) mod queues;
 pub(crate) mod record;
 pub(crate) mod records;

@@ -1,26 +1,31 @@
-//! The list of queues, and creating a queue.
+//! The list of all queues, and the tabs that lead from it to AMQP's other objects.
 
 use std::sync::Arc;
-use std::time::Duration;
 
-use admin::{NewQueue, create_queue, own_topic_name, parse_duration, workers};
+use admin::{ConnectedWorkers, Queue, QueueStatus};
 use axum::Extension;
 use axum::extract::Query;
-use client::{Client, OffsetAt, ShareFigures, SharePartition};
+use client::Client;
 use futures::future::join_all;
-use http_common::{Failure, HttpResult, RequestContext};
+use http_common::{HttpResult, RequestContext};
 use maud::{Markup, html};
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
-use super::groups::is_share;
+use super::queue_figures::Figures;
 use crate::web::History;
-use crate::web::form::{Change, optional};
-use crate::web::format::{Listed, count, live, number, or_dash, rate};
+use crate::web::format::{Listed, count, live, number, or_dash, rate, span};
 use crate::web::health::cluster::missing_coordinators;
-use crate::web::health::queues::dead_letter_count;
-use crate::web::layout::{notice, scope, token};
+use crate::web::layout::{notice, scope};
 use crate::web::respond::Respond;
-use crate::web::urls::part;
+
+/// The URL and the label of each tab.
+const TABS: [(&str, &str); 5] = [
+    ("/queues", "Queues"),
+    ("/amqp/exchanges", "Exchanges"),
+    ("/amqp/bindings", "Bindings"),
+    ("/amqp/connections", "Connections"),
+    ("/amqp/consumers", "Consumers"),
+];
 
 #[derive(Serialize)]
 struct Queues {
@@ -32,39 +37,9 @@ struct Queues {
 #[derive(Serialize)]
 struct Row {
     queue: String,
-    topics: Vec<String>,
-    /// The maximum number of concurrent workers. `None` for a share group that has no topic of its own.
-    workers: Option<usize>,
     #[serde(flatten)]
-    records: Records,
+    figures: Figures,
     dead_letters: Option<i64>,
-    /// The rates since the list was opened, over up to ten minutes. `None` during the first seconds.
-    written_per_second: Option<f64>,
-    finished_per_second: Option<f64>,
-}
-
-/// The number of records of a queue in each state. Apache Kafka reports only their sum.
-#[derive(Clone, Copy, Default, Serialize)]
-pub(super) struct Records {
-    /// The number of unacknowledged records.
-    pub(super) left: Option<i64>,
-    pub(super) ready: Option<i64>,
-    pub(super) in_work: Option<i64>,
-    pub(super) delayed: Option<i64>,
-    pub(super) failed: Option<i64>,
-}
-
-impl Records {
-    pub(super) fn of(partitions: &[SharePartition]) -> Self {
-        let sum = |figure: fn(&ShareFigures) -> i64| partitions.iter().map(|it| it.figures.as_ref().map(figure)).sum();
-        Records {
-            left: partitions.iter().map(|it| it.lag).sum(),
-            ready: sum(|it| it.ready),
-            in_work: sum(|it| it.acquired),
-            delayed: sum(|it| it.later),
-            failed: sum(|it| it.failed),
-        }
-    }
 }
 
 pub(crate) async fn show(
@@ -73,44 +48,57 @@ pub(crate) async fn show(
     Query(listed): Query<Listed>,
 ) -> HttpResult {
     let client = &context.client;
-    let all = client.groups().await?.into_iter().filter(|group| is_share(&group.kind) && listed.matches(&group.id));
-    let all: Vec<String> = all.map(|group| group.id).collect();
-    let rows = join_all(listed.cut(&all).into_iter().map(|queue| row(client, &history, queue))).await;
+    let (mut all, error) = Queue::list(client).await?;
+    all.retain(|queue| listed.matches(queue.name()));
+    // Temporary queues come last, because there may be one for each connection.
+    all.sort_by(|one, other| (one.is_temporary(), one.name()).cmp(&(other.is_temporary(), other.name())));
+    let missing_amqp = error.map(|err| format!("AMQP queues are missing from this list: {err}"));
     let queues = Queues {
         count: all.len(),
-        queues: rows,
-        missing: missing_coordinators(&context.client, "__consumer_offsets").await,
+        queues: rows(client, &history, &listed.cut(&all)).await,
+        missing: missing_coordinators(client, "__consumer_offsets").await.or(missing_amqp),
     };
     context.show("Queues", &queues, |queues| html! { (view(queues, &listed)) (scope(&context)) })
 }
 
-async fn row(client: &Client, history: &History, queue: String) -> Row {
-    let (partitions, workers, dead_letters) =
-        tokio::join!(client.share_group(&queue), workers(client, &queue), dead_letter_count(client, &queue));
-    let records = partitions.as_deref().map(Records::of).unwrap_or_default();
-    let partitions = partitions.unwrap_or_default();
-    let mut topics: Vec<String> = partitions.iter().map(|it| it.topic.clone()).collect();
-    topics.dedup(); // they are sorted
-    let sources: Vec<_> = join_all(topics.iter().map(|name| client.topic(name))).await.into_iter().flatten().collect();
-    let ends = client.known_offsets(&sources, OffsetAt::End).await;
-    let end: Option<i64> = partitions.iter().map(|it| ends.get(&(it.topic.clone(), it.partition))).sum();
-    let speed = records.left.zip(end).and_then(|(unfinished, end)| history.lags.add_queue(&queue, unfinished, end));
-    Row {
-        queue,
-        topics,
-        workers: workers.ok().flatten(),
-        records,
-        dead_letters: dead_letters.ok().flatten(),
-        written_per_second: speed.map(|speed| speed.written),
-        finished_per_second: speed.map(|speed| speed.read),
+async fn rows(client: &Client, history: &History, queues: &[Queue]) -> Vec<Row> {
+    let statuses = join_all(queues.iter().map(|queue| queue.status(client))).await;
+    let statuses: Vec<QueueStatus> = statuses.into_iter().map(Result::unwrap_or_default).collect();
+    // AMQP queues count their own consumers.
+    let connected = if queues.iter().any(|queue| matches!(queue, Queue::Share(_))) {
+        ConnectedWorkers::fetch(client, &statuses).await
+    } else {
+        ConnectedWorkers::default()
+    };
+    join_all(queues.iter().zip(&statuses).map(|(queue, status)| row(client, history, queue, status, &connected))).await
+}
+
+async fn row(
+    client: &Client,
+    history: &History,
+    queue: &Queue,
+    status: &QueueStatus,
+    connected: &ConnectedWorkers,
+) -> Row {
+    let figures = Figures::of(client, history, queue, status, connected).await;
+    Row { queue: queue.name().to_owned(), figures, dead_letters: status.dead_letters }
+}
+
+/// Returns the heading and the tabs. `current` is the URL of the selected tab.
+pub(super) fn heading(current: &str) -> Markup {
+    html! {
+        header { h1 { "Queues" } a.button href="/new/queue" { "New queue" } }
+        nav.tabs aria-label="Queues" { @for (url, label) in TABS {
+            a href=(url) aria-current=[(url == current).then_some("page")] { (label) }
+        } }
     }
 }
 
 fn view(queues: &Queues, listed: &Listed) -> Markup {
+    let has_vhosts = queues.queues.iter().any(|row| row.figures.vhost.as_ref().is_some_and(|vhost| vhost != "/"));
     html! {
-        header { h1 { "Queues" } a.button href="/new/queue" { "New queue" } }
-        p.none { "A queue delivers the records of a topic to workers, which acknowledge each record individually. A \
-                  failed record is delivered again, and becomes a dead letter after the last attempt." }
+        (heading("/queues"))
+        p.none { "A queue delivers each message of a topic to one worker, and waits for its acknowledgement." }
         (listed.form("a queue"))
         (live("queues", 3, &html! {
             @if let Some(missing) = &queues.missing { (notice(missing)) }
@@ -119,19 +107,12 @@ fn view(queues: &Queues, listed: &Listed) -> Markup {
             } @else {
                 table {
                     thead { tr {
-                        th { "Queue" } th { "Source topic" } th.number { "Ready" } th.number { "In flight" }
-                        th.number { "Delayed" } th.number { "Dead letters" } th.number { "New/s" } th.number { "Finished/s" }
+                        th { "Queue" } @if has_vhosts { th { "Virtual host" } }
+                        th { "Topic" } th.number { "Workers" } th.number { "Ready" } th.number { "In flight" }
+                        th.number { "Delayed" } th.number { "Oldest" } th.number { "Dead letters" } th.number { "New/s" }
+                        th.number { "Finished/s" } th {}
                     } }
-                    tbody { @for it in &queues.queues { tr {
-                        td { a href={ "/queues/" (part(&it.queue)) } { (it.queue) } }
-                        td { (it.topics.join(", ")) }
-                        td.number { (or_dash(it.records.ready.or(it.records.left), number)) }
-                        td.number { (or_dash(it.records.in_work, number)) }
-                        td.number { (or_dash(it.records.delayed, number)) }
-                        td.number.wrong[it.dead_letters > Some(0)] { (or_dash(it.dead_letters, number)) }
-                        td.number { (or_dash(it.written_per_second, rate)) }
-                        td.number { (or_dash(it.finished_per_second, rate)) }
-                    } } }
+                    tbody { @for row in &queues.queues { (view_row(row, has_vhosts)) } }
                 }
             }
             (listed.pages(queues.count))
@@ -140,70 +121,19 @@ fn view(queues: &Queues, listed: &Listed) -> Markup {
     }
 }
 
-/// The fields of a new queue.
-#[derive(Deserialize)]
-pub(crate) struct New {
-    name: String,
-    #[serde(default)]
-    topic: String,
-    #[serde(default)]
-    workers: String,
-    #[serde(default)]
-    attempts: String,
-    #[serde(default)]
-    pause: String,
-    #[serde(default)]
-    lock: String,
-    #[serde(default)]
-    order: String,
-    #[serde(default)]
-    drop: Option<String>,
-    #[serde(default)]
-    from_beginning: Option<String>,
-}
-
-pub(crate) async fn form(context: RequestContext) -> HttpResult {
-    let topics = context.client.topics().await?;
-    let topics: Vec<&str> = topics.iter().filter(|topic| !topic.is_internal).map(|topic| topic.name.as_str()).collect();
-    context.show("New queue", &(), |()| html! {
-        h1 { "New queue" }
-        form.fields method="post" action="/queues" {
-            (token(&context))
-            label { "Name" input name="name" required maxlength="200" pattern="[A-Za-z0-9._\\-]+" autofocus autocomplete="off"; small { "Workers subscribe to this name as if it were a topic. Any Kafka client works." } }
-            label { "Source topic" input name="topic" list="topics" autocomplete="off"; small { "The topic that your producers write to. Leave it empty to create one for the queue." } }
-            datalist #topics { @for topic in topics.iter().take(1_000) { option value=(topic) {} } }
-            label { "Maximum workers" input name="workers" type="number" min="1" max="10000" value="10"; }
-            label { "Attempts" input name="attempts" type="number" min="2" max="10" value="5"; small { "After the last attempt, a record becomes a dead letter." } }
-            label { "Retry backoff" input name="pause" value="5s"; small { "It doubles with each attempt." } }
-            label { "Lock duration" input name="lock" placeholder="30s"; small { "When the lock expires, another worker gets the record." } }
-            label { "Order" select name="order" { option value="" { "as written" } option value="key" { "in order per key" } option value="priority" { "by the header queue.priority" } } }
-            label.check { input type="checkbox" name="from_beginning" value="true"; "Also deliver the records that are already in the topic" }
-            label.check { input type="checkbox" name="drop" value="true"; "Drop records that fail, instead of keeping them as dead letters" }
-            button.main { "Create" }
-        }
-    })
-}
-
-pub(crate) async fn create(Change(context, new): Change<New>) -> HttpResult {
-    let time = |field: &'static str, text: &str| match text.trim() {
-        "" => Ok(None),
-        text => parse_duration(text).map(Some).map_err(|reason| Failure::Field(field, reason)),
-    };
-    let name = new.name.trim().to_owned();
-    let topic = new.topic.trim();
-    let queue = NewQueue {
-        topic: if topic.is_empty() { own_topic_name(&name) } else { topic.to_owned() },
-        is_own_topic: topic.is_empty(),
-        workers: optional("workers", &new.workers)?.unwrap_or(10),
-        attempts: optional("attempts", &new.attempts)?.unwrap_or(5),
-        dead_letters: new.drop.is_none().then(|| format!("{name}-dead")),
-        pause: time("pause", &new.pause)?.unwrap_or(Duration::from_secs(5)),
-        lock: time("lock", &new.lock)?,
-        order: ["key", "priority"].into_iter().find(|order| *order == new.order),
-        prefetch: 1,
-        from_beginning: new.from_beginning.is_some(),
-        name,
-    };
-    create_queue(&context.client, &queue, false).await?;
-    context.done(&format!("/queues/{}", part(&queue.name)))
+fn view_row(Row { queue, figures: it, dead_letters }: &Row, has_vhosts: bool) -> Markup {
+    html! { tr {
+        td { a href=(it.url) { (queue) } }
+        @if has_vhosts { td { (it.vhost.as_deref().unwrap_or("/")) } }
+        td { @if it.vhost.is_some() && it.topics.is_empty() { span.none { "temporary" } } @else { (it.topics.join(", ")) } }
+        td.number { (or_dash(it.connected_workers.map(u64::cast_signed), number)) }
+        td.number { (or_dash(it.counts.ready.or(it.counts.left), number)) }
+        td.number { (or_dash(it.counts.in_work, number)) }
+        td.number { (or_dash(it.counts.delayed, number)) }
+        td.number { (or_dash(it.oldest_ms, span)) }
+        td.number.wrong[*dead_letters > Some(0)] { (or_dash(*dead_letters, number)) }
+        td.number { (or_dash(it.written_per_second, rate)) }
+        td.number { (or_dash(it.finished_per_second, rate)) }
+        td { @if let Some(peek) = &it.peek { a href=(peek) { "Peek" } } }
+    } }
 }
