@@ -1,10 +1,13 @@
 //! The guarantees that only AMQP needs. `tests/faults/guarantees` has those of all protocols.
 
+use std::time::Duration;
+
 use rustix::process::Signal;
-use support::LIMIT;
 use support::amqp::{connect, publish_confirmed};
+use support::{LIMIT, Program};
 use testkit::amqp::{Argument, Event};
-use testkit::process::{Broker, Cluster};
+use testkit::process::{Broker, Cluster, binary};
+use tokio::time::timeout;
 
 use crate::{launch, with_timeout};
 
@@ -113,5 +116,61 @@ fn publishers_that_exceed_the_memory_for_buffers_take_turns_and_lose_nothing() {
         }
         drop(hasty);
         while owner.count("99").await.unwrap() < 500 {}
+    });
+}
+
+#[test]
+fn unfinished_messages_keep_no_other_publisher_waiting_for_long() {
+    with_timeout(async {
+        // The buffers get 4 MiB.
+        let mut broker = launch().set("memory.limit.bytes", 128 << 20).start().unwrap();
+        let mut publisher = connect(&mut broker).await;
+        let stream = tokio::net::TcpStream::connect(broker.amqp_address().unwrap()).await.unwrap();
+        let mut idle = support::amqp::Client::open(stream).await.unwrap();
+        publisher.declare("jobs", &[]).await.unwrap();
+        idle.enable_transactions().await.unwrap();
+        idle.publish("", "jobs", 0, &vec![0; 9 << 20]).await.unwrap();
+        idle.count("jobs").await.unwrap();
+
+        publisher.publish("", "jobs", 0, &vec![0; 1 << 20]).await.unwrap();
+        while !matches!(publisher.next().await.unwrap(), Event::Confirm { is_stored: true, .. }) {}
+        let error = idle.commit().await.unwrap_err().to_string();
+        assert!(error.contains("RESOURCE_ERROR") && error.contains("other clients wait"), "{error}");
+        assert_eq!(publisher.count("jobs").await.unwrap(), 1);
+    });
+}
+
+#[test]
+fn a_held_record_of_a_queue_for_kafka_clients_is_marked_as_redelivered_after_a_kill() {
+    with_timeout(async {
+        let mut broker = launch().start().unwrap();
+        for command in [&["queue", "create", "jobs"][..], &["queue", "send", "jobs", "held", "new"]] {
+            Program::new(binary()).args(command).args(["--bootstrap", &broker.address()]).run();
+        }
+        let mut client = connect(&mut broker).await;
+        assert!(!client.get("jobs").await.unwrap().unwrap().is_redelivered);
+        broker.kill().unwrap();
+        broker.restart().unwrap();
+        let mut client = connect(&mut broker).await;
+        for (body, is_redelivered) in [("held", true), ("new", false)] {
+            let delivery = client.get("jobs").await.unwrap().unwrap();
+            assert_eq!((&delivery.body[..], delivery.is_redelivered), (body.as_bytes(), is_redelivered));
+        }
+    });
+}
+
+#[test]
+fn a_blocked_publisher_without_heartbeats_loses_its_exclusive_queue_when_it_dies() {
+    with_timeout(async {
+        // One queue gets 2 MiB of memory, and 32 MiB of disk.
+        let mut broker = launch().set("memory.limit.bytes", 128 << 20).start().unwrap();
+        let mut blocked = connect(&mut broker).await;
+        blocked.declare_exclusive("private").await.unwrap();
+        while publish_confirmed(&mut blocked, "", "private", &vec![0; 1 << 20]).await {}
+        // A write stalls once the broker has stopped reading, so the broker can't see the end of the stream.
+        let body = vec![0; 1 << 20];
+        while timeout(Duration::from_secs(1), blocked.publish("", "private", 0, &body)).await.is_ok() {}
+        drop(blocked);
+        while connect(&mut broker).await.declare_exclusive("private").await.is_err() {}
     });
 }

@@ -48,19 +48,23 @@ for queue, arguments in [("limited", {"x-max-length": 3}), ("counted", {})]:
     eventually(lambda: channel.queue_declare(queue, passive=True).method.message_count == 3)
     assert drain(channel, queue) == ["first", "record", "last"]
 
-# Messages that wait behind an open transaction count towards the limit.
+# Messages overtake an open transaction, whose records are neither counted nor purged.
 channel.queue_declare("strict", durable=True, arguments={"x-max-length": 2, "x-overflow": "reject-publish"})
-producer.begin_transaction()
-producer.produce("strict", "aborted")
-producer.flush()
-for body in "ab":
-    channel.basic_publish("", "strict", body)
-try:
-    channel.basic_publish("", "strict", "c")
-    raise AssertionError("a message beyond the limit was confirmed")
-except pika.exceptions.NackError:
-    producer.abort_transaction()
-assert eventually(lambda: drain(channel, "strict")) == ["a", "b"]
+for end, expected in [(producer.abort_transaction, []), (producer.commit_transaction, ["open"])]:
+    producer.begin_transaction()
+    producer.produce("strict", "open")
+    producer.flush()
+    for body in "ab":
+        channel.basic_publish("", "strict", body)
+    try:
+        channel.basic_publish("", "strict", "c")
+        raise AssertionError("a message beyond the limit was confirmed")
+    except pika.exceptions.NackError:
+        assert channel.queue_declare("strict", passive=True).method.message_count == 2
+    assert channel.basic_get("strict", auto_ack=True)[2] == b"a"
+    assert channel.queue_purge("strict").method.message_count == 1
+    end()
+    assert not expected or eventually(lambda: drain(channel, "strict")) == expected
 for body in "de":
     channel.basic_publish("", "strict", body)
 assert "can't be compacted" in tidelog("topic", "alter", "limited", "--set", "cleanup.policy=compact", fails=True)

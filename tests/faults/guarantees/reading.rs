@@ -51,6 +51,23 @@ fn a_corrupt_batch_is_reported_and_the_other_values_are_served() {
 }
 
 #[test]
+fn a_queue_for_kafka_clients_delivers_past_a_corrupt_batch_and_keeps_it() {
+    let mut broker = Broker::launch().start().unwrap();
+    command(&broker, "queue create jobs").run();
+    for value in ["first", "to-be-corrupted", "last"] {
+        command(&broker, &format!("queue send jobs {value}")).run();
+    }
+    broker.stop().unwrap();
+    let segment = named(&broker.data_dir().join("topics").join("jobs-messages"), ".log").remove(0);
+    flip(&segment, position_of(&segment, b"to-be-corrupted").unwrap());
+    broker.restart().unwrap();
+    assert_eq!(command(&broker, "queue receive jobs --count 2 --wait 1m").run(), "first\nlast\n");
+    wait_for_problem(&broker, "jobs-messages-0");
+    let described = command(&broker, "queue describe jobs").run();
+    assert!(described.contains("ready\t1") || described.contains("delayed\t1"), "{described}");
+}
+
+#[test]
 fn an_unreachable_bucket_is_reported_and_its_values_come_back_with_it() {
     let nas = Nas::new();
     let mut broker = with_all_ports(nas.launch()).start().unwrap();

@@ -38,7 +38,8 @@ impl QueueConnection {
     pub async fn receive(&self, wait: Duration) -> Result<Option<Received>, ClientError> {
         let wait_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
         let request = Request::Receive { queue: self.queue.clone(), wait_ms };
-        self.client.retry().run(|| self.call("receiving from", &request, wait)).await
+        let response = self.client.retry().run(|| self.call("receiving from", &request, wait)).await?;
+        Ok(if let Response::Received(received) = response { Some(received) } else { None })
     }
 
     /// Restarts the lock of the held message.
@@ -57,19 +58,36 @@ impl QueueConnection {
         self.call("acknowledging a message of", &Request::Settle(outcome), Duration::ZERO).await.map(drop)
     }
 
-    async fn call(&self, action: &str, request: &Request, wait: Duration) -> Result<Option<Received>, ClientError> {
+    /// Moves up to `limit` dead letters of a push queue back into it, and returns their number. `from` names their queue,
+    /// which is needed only if there are several.
+    ///
+    /// # Errors
+    /// Returns the cluster's error. No dead letter is lost then, and another call continues.
+    pub async fn redrive(&self, from: Option<&str>, limit: u64) -> Result<u64, ClientError> {
+        let mut total = 0;
+        loop {
+            let from = from.map(str::to_owned);
+            let request = Request::Redrive { queue: self.queue.clone(), from, limit: limit - total };
+            match self.call("redriving", &request, Duration::ZERO).await? {
+                Response::Redriven { moved, is_complete: false } => total += moved,
+                Response::Redriven { moved, is_complete: true } => return Ok(total + moved),
+                _ => return Err(ClientError::Invalid("the broker has not reported the redrive".to_owned())),
+            }
+        }
+    }
+
+    async fn call(&self, action: &str, request: &Request, wait: Duration) -> Result<Response, ClientError> {
         let request = AdminRequest::Queue(queue_api::encode(request).into()).encode();
         let limit = self.client.options().timeout + LEADER_TIME + wait;
         let response = self.client.any_broker().await?.call_within(&request, limit).await?;
         let unsupported = "this broker can't do that: it is Apache Kafka, or an older Tidelog";
         let payload = payload_of(&response).ok_or_else(|| ClientError::Invalid(unsupported.to_owned()))?;
         match queue_api::decode(payload).map_err(ClientError::Invalid)? {
-            Response::Done => Ok(None),
-            Response::Received(received) => Ok(Some(received)),
             Response::Failed { code, reason } => {
                 let what = format!("{action} the queue {}", self.queue.name);
                 Err(ClientError::rejected(what, ErrorCode::from_code(code), Some(reason)))
             }
+            response => Ok(response),
         }
     }
 }

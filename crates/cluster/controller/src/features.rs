@@ -27,6 +27,7 @@ pub const FEATURES: &[Feature] = &[
     Feature { name: GROUP_VERSION, min: 0, max: 1, kafka: 1 },
     Feature { name: METADATA_VERSION, min: 7, max: 33, kafka: 33 },
     Feature { name: MIRROR_VERSION, min: 0, max: 1, kafka: 0 },
+    Feature { name: QUEUE_VERSION, min: 0, max: 1, kafka: 0 },
     Feature { name: SHARE_VERSION, min: 0, max: 2, kafka: 2 },
     Feature { name: STREAMS_VERSION, min: 0, max: 1, kafka: 1 },
     Feature { name: TRANSACTION_VERSION, min: 0, max: 2, kafka: 2 },
@@ -37,6 +38,9 @@ pub const AMQP_VERSION: &str = "amqp.version";
 
 /// The feature for mirrors, which level 1 enables. Kafka does not have it.
 pub const MIRROR_VERSION: &str = "mirror.version";
+
+/// The feature for queues. Level 1 stores the delayed records beyond a partition's limit. Kafka does not have it.
+pub const QUEUE_VERSION: &str = "queue.version";
 
 /// The feature for groups. Level 1 enables consumer groups (KIP-848).
 pub const GROUP_VERSION: &str = "group.version";
@@ -91,7 +95,9 @@ mod tests {
 
     #[test]
     fn no_level_is_promised_that_kafka_does_not_know() {
-        for feature in FEATURES.iter().filter(|feature| ![AMQP_VERSION, MIRROR_VERSION].contains(&feature.name)) {
+        for feature in
+            FEATURES.iter().filter(|feature| ![AMQP_VERSION, MIRROR_VERSION, QUEUE_VERSION].contains(&feature.name))
+        {
             assert!(feature.min <= feature.max && feature.max <= feature.kafka, "{feature:?}");
         }
         assert!(FEATURES.is_sorted_by_key(|feature| feature.name));

@@ -56,8 +56,8 @@ pub use command::{
 pub use controller::{Config, Controller, Environment, LostPartition, MirroredSpec, Reassignment, TopicResult};
 pub use error::{ControllerError, SubmitError};
 pub use features::{
-    AMQP_VERSION, FEATURES, Feature, FinalizedFeatures, GROUP_VERSION, METADATA_VERSION, MIRROR_VERSION, SHARE_VERSION,
-    STREAMS_VERSION, feature, initial_levels, supported,
+    AMQP_VERSION, FEATURES, Feature, FinalizedFeatures, GROUP_VERSION, METADATA_VERSION, MIRROR_VERSION, QUEUE_VERSION,
+    SHARE_VERSION, STREAMS_VERSION, feature, initial_levels, supported,
 };
 pub use format::FormatError;
 pub use forward::{Alone, Forward, ForwardError, Forwarding};

@@ -1,6 +1,6 @@
 //! A partition as the whole broker sees it: the shard's state machine writes to it, fetches read from it.
 
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, MutexGuard};
 
 use coordinator::{GroupStore, TransactionStore};
@@ -132,6 +132,7 @@ pub struct Partition {
     transactions: Mutex<Transactions>,
     /// The first offset of an open transaction, or `i64::MAX`. Readers need no lock for it.
     first_unstable_offset: AtomicI64,
+    has_transactions: AtomicBool,
     waiters: Waiters,
     known: Mutex<KnownProducers>,
     /// The shard's clock at the newest append since start, or -1. Used for reports only.
@@ -161,6 +162,7 @@ impl Partition {
             coordinator,
             transactions: Mutex::default(),
             first_unstable_offset: i64::MAX.into(),
+            has_transactions: false.into(),
             waiters: Waiters::default(),
             known: Mutex::new(known),
             last_append_ms: AtomicI64::new(-1),
@@ -236,6 +238,14 @@ impl Partition {
         let mut transactions = self.transactions();
         change(&mut transactions);
         self.first_unstable_offset.store(transactions.first_unstable_offset(), Ordering::Release);
+        if !(transactions.open().is_empty() && transactions.aborted().is_empty()) {
+            self.has_transactions.store(true, Ordering::Release);
+        }
+    }
+
+    /// Returns true if a transaction has been open since the partition was loaded, or the log has an aborted one.
+    pub fn has_transactions(&self) -> bool {
+        self.has_transactions.load(Ordering::Acquire)
     }
 
     /// Returns the first offset of an open transaction, or `i64::MAX`.

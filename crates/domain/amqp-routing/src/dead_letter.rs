@@ -118,11 +118,11 @@ fn is_cycle(headers: Fields<'_>, queue: &str) -> bool {
 }
 
 /// Returns the entries of `x-death`, the newest first.
-fn deaths(headers: Fields<'_>) -> impl Iterator<Item = Fields<'_>> {
+pub(crate) fn deaths(headers: Fields<'_>) -> impl Iterator<Item = Fields<'_>> {
     let deaths = headers.get(DEATHS).and_then(|it| if let Value::Array(deaths) = it { Some(deaths) } else { None });
     deaths.into_iter().flatten().filter_map(|it| if let Value::Table(death) = it { Some(death) } else { None })
 }
 
-fn text<'a>(death: Fields<'a>, name: &str) -> Option<&'a str> {
+pub(crate) fn text<'a>(death: Fields<'a>, name: &str) -> Option<&'a str> {
     death.get(name)?.as_str()
 }

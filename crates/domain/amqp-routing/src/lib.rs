@@ -9,13 +9,14 @@
 //! | `topology` | all definitions, and the changes to them |
 //! | `routing` | finds the queues for a message |
 //! | `properties`, `record` | the properties of a message; its form as a Kafka record |
-//! | `dead_letter` | routes discarded and delayed messages |
+//! | `dead_letter`, `redrive` | routes discarded and delayed messages; finds and restores dead letters |
 //! | `topic_names` | the name of a queue's topic |
 
 mod dead_letter;
 mod definitions;
 mod properties;
 mod record;
+mod redrive;
 mod routing;
 mod table;
 #[cfg(test)]
@@ -27,6 +28,7 @@ pub use dead_letter::{name_of_reason, route_dead_letter};
 pub use definitions::{Binding, Definition, Destination, Exchange, ExchangeKind, Key, Name, QueueDefinition, Storage};
 pub use properties::{MalformedProperties, Properties, Property};
 pub use record::{Content, Route, Stored, is_encoded_header, is_from_broker, keys_in, to_json, to_text, without};
+pub use redrive::restore_dead_letter;
 pub use routing::{DELAY_HEADER, Target};
 pub use table::{Field, Fields, MalformedTable, Table, TableBuilder, Value, Values};
 pub use topic_names::topic_prefix;

@@ -145,6 +145,11 @@ impl Topology {
         .map(|binding| &binding.source)
     }
 
+    /// Returns the bindings to a destination.
+    pub(crate) fn bindings_to(&self, destination: &Destination) -> impl Iterator<Item = &Binding> + use<'_> {
+        self.by_destination.get(destination).into_iter().flat_map(|bindings| bindings.iter().map(Arc::as_ref))
+    }
+
     /// Returns true if a binding exists.
     pub fn has_binding(&self, binding: &Binding) -> bool {
         self.routes.get(&route_key(&binding.source, &binding.key)).is_some_and(|bindings| bindings.contains(binding))

@@ -92,7 +92,10 @@ pub use listeners::{Listener, is_secret};
 pub use load::{Flags, Property, Sources, environment_name, is_reserved, parse_properties};
 pub use model::{DEFAULT_PORT, HostPort};
 pub use origin::Origin;
-pub use queue::{ALLOWS_DEAD_LETTERS, AMQP_GROUP_PREFIX, DEAD_LETTER_TOPIC, queue_of_redrive_group, redrive_group};
+pub use queue::{
+    ALLOWS_DEAD_LETTERS, AMQP_GROUP_PREFIX, DEAD_LETTER_TOPIC, QUEUE_OWNER, QUEUE_SEGMENT_BYTES,
+    queue_of_redrive_group, redrive_group,
+};
 pub use reference::reference_page;
 pub use rule::Rule;
 pub use setting::{Inherit, Kind, Setting, Support, UpdateMode};

@@ -13,6 +13,12 @@ pub const DEAD_LETTER_TOPIC: [(&str, &str); 5] = [
     ("retention.bytes", "-1"),
 ];
 
+/// The name of the topic setting that names the queue for which `tidelog queue create` has created a topic.
+pub const QUEUE_OWNER: &str = "queue.owner";
+
+/// The size of the segments of a queue's own topic. Its acknowledged messages free their space only as whole segments.
+pub const QUEUE_SEGMENT_BYTES: i32 = 64 << 20;
+
 /// The share group that stores the progress of an AMQP queue has this prefix, and then the name of the queue's topic.
 /// No topic has a colon in its name, so this is never the group of a queue for Kafka clients.
 pub const AMQP_GROUP_PREFIX: &str = "queue:";

@@ -32,6 +32,15 @@ pub enum Request {
     Extend,
     /// Ends the hold on the message. The response comes when that is durable.
     Settle(Outcome),
+    /// Moves some dead letters of a push queue back into it. Repeat it on the same connection until it is complete.
+    Redrive {
+        /// The queue.
+        queue: QueueName,
+        /// The queue with the dead letters. It is needed only if they are routed to several queues.
+        from: Option<String>,
+        /// The maximum number to move.
+        limit: u64,
+    },
 }
 
 /// The outcome for a held message.
@@ -52,6 +61,13 @@ pub enum Response {
     Done,
     /// The message that the connection holds now.
     Received(Received),
+    /// The progress of a redrive.
+    Redriven {
+        /// The number of dead letters that this request has moved.
+        moved: u64,
+        /// True if none is left, or the limit is reached.
+        is_complete: bool,
+    },
     /// The request has failed.
     Failed {
         /// Kafka's code for the error.

@@ -12,7 +12,7 @@ use bytes::{Buf, BytesMut};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use model::Stream;
-use queues::{Notices, QueueClient, Traffic};
+use queues::{Notices, QueueClient, Reading, Traffic};
 use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::time::{Instant, Sleep, sleep, timeout};
 
@@ -38,6 +38,13 @@ const MAX_READ_BYTES: usize = 256 << 10;
 
 /// The pause after which a connection asks again for memory that other connections hold.
 const MEMORY_BACKOFF: Duration = Duration::from_millis(20);
+
+/// The wait for memory after which a client is told that it is blocked. Shorter waits are normal under load.
+const BLOCKED_AFTER: Duration = Duration::from_secs(2);
+
+/// The interval at which a client without heartbeats gets one anyway while its socket is not read. Only a failed write
+/// shows that such a client has died.
+const PROBE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// An output buffer that has grown beyond [`MIN_READ_BYTES`] is freed after this long.
 const TRIM_INTERVAL: Duration = Duration::from_secs(1);
@@ -67,6 +74,8 @@ pub(crate) async fn serve(amqp: &Arc<Amqp>, peer: Peer, mut stream: Box<dyn Stre
                 output_capacity: 0,
                 trim: None,
                 memory_wait: None,
+                waiting_since: None,
+                probe: None,
                 throttles: [None, None],
             };
             poll_fn(|task| connection.poll(task)).await;
@@ -153,7 +162,10 @@ struct Connection<'a> {
     /// The size to which the output buffer has grown, and the time at which it is freed.
     output_capacity: usize,
     trim: Option<Pin<Box<Sleep>>>,
+    /// The time of the next request for memory, and that of the first one that has failed.
     memory_wait: Option<Pin<Box<Sleep>>>,
+    waiting_since: Option<Instant>,
+    probe: Option<Pin<Box<Sleep>>>,
     /// The ends of the pauses that quotas impose, for each kind of [`Traffic`].
     throttles: [Option<Pin<Box<Sleep>>>; 2],
 }
@@ -259,7 +271,7 @@ impl Connection<'_> {
         has_written
     }
 
-    /// Frees a large output buffer, and reports the buffers to the broker. Returns true if reading may continue now.
+    /// Frees a large output buffer, and reports the buffers to the broker. Returns true if there is new work.
     fn poll_buffers(&mut self, task: &mut task::Context<'_>) -> bool {
         while self.output_capacity > MIN_READ_BYTES && has_passed(&mut self.trim, TRIM_INTERVAL, task) {
             let output = &mut self.session.output().bytes;
@@ -268,10 +280,33 @@ impl Connection<'_> {
             }
         }
         let could_read = self.may_read();
-        if !self.session.report_buffers(self.output_capacity) {
-            while has_passed(&mut self.memory_wait, MEMORY_BACKOFF, task) {}
+        let reading = self.session.report_buffers(self.output_capacity);
+        while reading != Reading::Allowed && has_passed(&mut self.memory_wait, MEMORY_BACKOFF, task) {}
+        self.waiting_since = (reading == Reading::Waiting).then(|| self.waiting_since.unwrap_or_else(Instant::now));
+        let output_bytes = self.session.output().bytes.len();
+        self.session.set_lacks_memory(self.waiting_since.is_some_and(|since| since.elapsed() >= BLOCKED_AFTER));
+        if reading == Reading::Stalled && could_read {
+            let reason = "other clients wait for the memory of an unfinished message or transaction; finish it sooner";
+            self.session.fail(Code::ResourceError.because(reason), MethodId::default());
+            return true;
         }
-        self.may_read() && !could_read
+        self.probe(task);
+        (self.may_read() && !could_read) || self.session.output().bytes.len() > output_bytes
+    }
+
+    fn probe(&mut self, task: &mut task::Context<'_>) {
+        if self.heartbeat.is_some() || self.may_read() {
+            self.probe = None;
+            return;
+        }
+        while has_passed(&mut self.probe, PROBE_INTERVAL, task) {
+            if self.session.output().is_closed {
+                self.session.disconnect(None);
+                task.waker().wake_by_ref();
+            } else if self.session.output().bytes.is_empty() {
+                self.session.output().heartbeat();
+            }
+        }
     }
 
     /// Charges the CPU time of a round, and begins the pauses that the client's quotas impose. Returns true if a pause was so

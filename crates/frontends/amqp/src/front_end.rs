@@ -10,8 +10,9 @@ use bytes::Bytes;
 use model::{BoxFuture, Mutex};
 use node::{Node, PeerRequest, kinds};
 use push_queue::ConsumerId;
+use queues::SessionConsumer;
 
-use crate::reports::{ClientInfo, ConnectionReport, ConsumerInfo, QueueReport, Report, ReportRequest};
+use crate::reports::{ClientInfo, ConnectionReport, ConsumerInfo, QueueReport, Report, ReportRequest, SessionReport};
 
 /// The AMQP front end of a broker.
 pub struct Amqp {
@@ -73,7 +74,13 @@ impl Amqp {
                 }
                 return report;
             }
-            ReportRequest::Connections => None,
+            ReportRequest::Connections => {
+                for SessionConsumer { queue, address, member } in self.broker.queues.session_consumers.lock().values() {
+                    let peer = (address.ip().to_canonical().to_string(), address.port());
+                    report.sessions.push(SessionReport { queue: queue.clone(), peer, member: member.clone() });
+                }
+                None
+            }
             ReportRequest::Closed(name) => Some(name),
         };
         for Open { peer, opened_ms, client, consumers } in self.connections.lock().values() {

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use amqp_routing::Table;
+use amqp_routing::{Name, Table};
 use model::BrokerId;
 use push_queue::{QueueId, Stats};
 use serde::{Deserialize, Serialize};
@@ -28,6 +28,19 @@ pub(crate) struct Report {
     pub(crate) queues: Vec<QueueReport>,
     /// The requested connections.
     pub(crate) connections: Vec<ConnectionReport>,
+    /// The consumers on the Kafka port, if connections are requested.
+    pub(crate) sessions: Vec<SessionReport>,
+}
+
+/// A consumer of `tidelog queue work` or `receive`.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct SessionReport {
+    /// Its queue.
+    pub(crate) queue: Name,
+    /// The client's IP address and port.
+    pub(crate) peer: (String, u16),
+    /// The member id in its locks.
+    pub(crate) member: String,
 }
 
 /// A queue, at its owner.

@@ -10,6 +10,7 @@ use std::task::Poll;
 use bytes::{Buf, BytesMut};
 use futures::StreamExt;
 use push_queue::Notice;
+use queues::Reading;
 
 use crate::channel::{Channel, Completed, Done, Shared, channel_of_ticket};
 use crate::codec::{Frame, Method, MethodId, Output, Payload, Response};
@@ -73,10 +74,10 @@ impl Session {
         !self.shared.is_abandoned && (self.shared.has_room_for_input() || self.phase != Phase::Open)
     }
 
-    /// Tells the broker the size of the connection's buffers. Returns false if reading must wait for other connections.
-    pub(crate) fn report_buffers(&mut self, output_capacity: usize) -> bool {
+    /// Tells the broker the size of the connection's buffers.
+    pub(crate) fn report_buffers(&mut self, output_capacity: usize) -> Reading {
         self.shared.report_buffers(output_capacity);
-        self.shared.limits.may_read
+        self.shared.limits.reading
     }
 
     pub(crate) fn has_ended(&self) -> bool {
@@ -154,7 +155,7 @@ impl Session {
             Notice::Published(ticket, _) => Some(channel_of_ticket(*ticket)),
             Notice::Delivery(consumer, _) | Notice::Cancelled(consumer) => self.shared.channel_of(consumer.0),
             Notice::Direct(address, _) => self.shared.channel_of(*address),
-            Notice::Blocked => return self.set_blocked(true),
+            Notice::Blocked => return self.set_blocked(true, self.shared.lacks_memory),
             Notice::Lost => {
                 let reason = "this broker was unreachable, and its unacknowledged messages were requeued; reconnect";
                 return self.fail(Code::ConnectionForced.because(reason), MethodId::default());
@@ -177,11 +178,18 @@ impl Session {
         }
     }
 
-    fn set_blocked(&mut self, is_blocked: bool) {
-        if std::mem::replace(&mut self.shared.is_blocked, is_blocked) != is_blocked && self.shared.client.takes_blocked
-        {
-            let response = if is_blocked { Response::Blocked { reason: "low on disk" } } else { Response::Unblocked };
-            self.shared.output.method(0, response);
+    pub(crate) fn set_lacks_memory(&mut self, lacks_memory: bool) {
+        self.set_blocked(self.shared.is_blocked, lacks_memory);
+    }
+
+    fn set_blocked(&mut self, lacks_disk: bool, lacks_memory: bool) {
+        let shared = &mut self.shared;
+        let was_blocked = shared.is_blocked || shared.lacks_memory;
+        shared.is_blocked = lacks_disk;
+        shared.lacks_memory = lacks_memory;
+        if shared.client.takes_blocked && was_blocked != (lacks_disk || lacks_memory) {
+            let reason = if lacks_disk { "low on disk" } else { "low on memory" };
+            shared.output.method(0, if was_blocked { Response::Unblocked } else { Response::Blocked { reason } });
         }
     }
 
@@ -251,7 +259,7 @@ impl Session {
             }
         }
         if self.shared.unconfirmed_bytes == 0 {
-            self.set_blocked(false);
+            self.set_blocked(false, self.shared.lacks_memory);
         }
         if self.phase == Phase::ClosingChannels && self.channels.is_empty() {
             let context = self.shared.context.clone();

@@ -67,8 +67,7 @@ async fn delete_history(service: &Maintenance, here: &ShardReplica, low_broker: 
         .topics()
         .filter_map(|queue| {
             let source = image.topic(source_of(queue)?)?;
-            (source.configs.get("queue.owner").map(String::as_str) != Some(queue.name.as_str()))
-                .then(|| source.name.as_str())
+            queues::owner_of(&image, source).is_none_or(|owner| owner.id != queue.id).then(|| source.name.as_str())
         })
         .collect();
     let mut partitions = Vec::new();

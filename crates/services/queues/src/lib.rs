@@ -10,7 +10,7 @@
 //! |---|---|
 //! | `service` | the state that all modules share |
 //! | `client` | the interface for front ends |
-//! | `session` | answers `tidelog queue send`, `receive` and `work` |
+//! | `session` | answers `tidelog queue send`, `receive`, `work` and `redrive` |
 //! | `calls` | answers the requests of other brokers |
 //! | `shares` | share groups, at the leaders of their partitions |
 //! | `lanes` | lets plain consumer groups read a share group |
@@ -30,7 +30,7 @@ mod service;
 mod session;
 mod shares;
 
-pub use client::buffers::{BufferLimits, FREE_INPUT_BYTES};
+pub use client::buffers::{BufferLimits, Buffers, FREE_INPUT_BYTES, Reading};
 pub use client::error::ClientError;
 pub use client::exchanges::Bindable;
 pub use client::queues::{DeleteIf, Queue, QueueCounts};
@@ -47,9 +47,9 @@ pub use lanes::viewers::Viewer;
 pub use push::meter::Meter;
 pub use push::supervisor::supervise_queues;
 pub use push::{PushQueues, Unavailable};
-pub use retention::Finished;
+pub use retention::{Finished, owner_of};
 pub use service::Queues;
-pub use session::QueueSession;
+pub use session::{QueueSession, SessionConsumer};
 pub use shares::Shares;
 pub use shares::acknowledge::{Acknowledgements, acknowledged};
 pub use shares::acquire::Taken;

@@ -3,13 +3,12 @@
 use std::sync::atomic::Ordering;
 
 use amqp_routing::Storage;
+use config::QUEUE_OWNER;
+use controller::{ClusterImage, TopicImage};
 use model::PartitionId;
 use node::source_of;
 
 use crate::service::Queues;
-
-/// The topic setting that names the share group's queue for which a topic was created.
-const OWNER: &str = "queue.owner";
 
 /// The progress of a queue in a partition that this broker leads.
 #[derive(Clone, Copy)]
@@ -32,8 +31,14 @@ impl Queues {
             });
         }
         let topic = image.topic_by_id(partition.topic)?;
-        let queue = image.topic(topic.configs.get(OWNER)?).filter(|it| source_of(it) == Some(topic.name.as_str()))?;
+        let queue = owner_of(&image, topic)?;
         let end = self.first_unfinished(queue.name.as_str(), partition).unwrap_or(0);
         Some(Finished { end, is_own_topic: true })
     }
+}
+
+/// Returns the queue for which `tidelog queue create` has created a topic.
+pub fn owner_of<'a>(image: &'a ClusterImage, topic: &TopicImage) -> Option<&'a TopicImage> {
+    let queue: &TopicImage = image.topic(topic.configs.get(QUEUE_OWNER)?)?;
+    (source_of(queue) == Some(topic.name.as_str())).then_some(queue)
 }

@@ -1,17 +1,21 @@
 //! The state of all queues on this broker.
 
+use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::sync::Arc;
 
 use access::AccessControl;
 use backup_sync::BackupSync;
 use groups::Groups;
+use model::Mutex;
 use node::Node;
 use partitions::Partitions;
+use push_queue::ConsumerId;
 
 use crate::lanes::Lanes;
 use crate::push::PushQueues;
 use crate::push::transport::BrokerTransport;
+use crate::session::SessionConsumer;
 use crate::shares::Shares;
 
 /// The queues of a broker.
@@ -27,6 +31,8 @@ pub struct Queues {
     pub lanes: Lanes,
     /// The push queues.
     pub push: PushQueues,
+    /// The consumers of `tidelog queue work` and `receive` that are connected to this broker.
+    pub session_consumers: Mutex<BTreeMap<ConsumerId, SessionConsumer>>,
 }
 
 impl Queues {
@@ -41,7 +47,17 @@ impl Queues {
         Arc::new_cyclic(|this| {
             let push = PushQueues::new(Box::new(BrokerTransport::new(this.clone())), &node);
             let shares = Shares::new(&node.env);
-            Queues { push, shares, lanes: Lanes::default(), node, access, backups, partitions, groups }
+            Queues {
+                push,
+                shares,
+                lanes: Lanes::default(),
+                session_consumers: Mutex::default(),
+                node,
+                access,
+                backups,
+                partitions,
+                groups,
+            }
         })
     }
 

@@ -17,6 +17,7 @@ mod positions;
 mod problems;
 mod produce;
 mod queue;
+mod queue_messages;
 mod queue_safety;
 mod schema;
 mod security;

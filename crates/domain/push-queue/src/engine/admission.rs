@@ -77,13 +77,9 @@ impl Queue {
     /// Takes the result of appending a batch: the offset of its first message, or the reason why it was not stored.
     pub fn appended(&mut self, batch: Batch, result: Result<i64, QueueError>, now_ms: i64) {
         let Batch { origins, messages } = batch;
-        let (count, body_bytes) = (messages.len() as u64, messages.iter().map(|it| it.body().len() as u64).sum());
-        match result {
-            Ok(first) if self.options.overflow != Overflow::DiscardNext => {
-                self.behind_transaction.push_back((first + count as i64, count, body_bytes));
-            }
-            _ => self.appending = (self.appending.0 - count, self.appending.1 - body_bytes),
-        }
+        let (count, body_bytes) =
+            (messages.len() as u64, messages.iter().map(|it| it.body().len() as u64).sum::<u64>());
+        self.appending = (self.appending.0 - count, self.appending.1 - body_bytes);
         for origin in origins {
             self.send(origin, Event::Published { id: origin.id, result: result.clone().map(drop) });
         }
@@ -96,25 +92,13 @@ impl Queue {
         if first == self.read_to && !self.is_recovering() && self.has_room_to_read_ahead() {
             self.load(first..end, (first..).zip(messages).collect(), now_ms);
         }
-        if !self.is_stored {
-            self.log_end = end;
-        }
-        self.forget_readable();
-    }
-
-    /// Stops counting the batches that the queue's length includes now.
-    fn forget_readable(&mut self) {
-        while let Some((_, count, body_bytes)) = self.behind_transaction.pop_front_if(|(end, ..)| *end <= self.log_end)
-        {
-            self.appending = (self.appending.0 - count, self.appending.1 - body_bytes);
-        }
+        self.log_end = self.log_end.max(end);
     }
 
     /// Sets the offset after the last message that can be read.
     pub fn set_log_end(&mut self, log_end: i64, now_ms: i64) {
         self.note_other_writers(log_end, now_ms);
         self.log_end = self.log_end.max(log_end);
-        self.forget_readable();
     }
 
     /// Notes that this owner has not appended the offsets before `end` that it did not know yet.

@@ -59,6 +59,7 @@ impl Queue {
     /// Other offsets in the range have no message, for example because they are transaction markers.
     pub fn load(&mut self, offsets: Range<i64>, messages: Vec<(i64, Message)>, now_ms: i64) {
         let is_next = offsets.start <= self.read_to; // otherwise they are read ahead for a dead letter
+        let has_just_committed = self.remove_uncommitted(&offsets);
         let is_needed = offsets.start != self.read_to || self.ready.is_empty();
         if is_needed && self.cache.bytes > CACHE_BYTES {
             self.cache = Cache::default();
@@ -72,8 +73,10 @@ impl Queue {
             if !self.progress.is_unfinished(offset) {
                 continue;
             }
-            if is_next && offset >= self.read_to {
-                self.index(offset, &message);
+            if has_just_committed {
+                self.index(offset, &message, Some(now_ms));
+            } else if is_next && offset >= self.read_to {
+                self.index(offset, &message, None);
             }
             if is_needed || self.cache.bytes < CACHE_BYTES {
                 self.cache.insert(offset, message);
@@ -102,9 +105,10 @@ impl Queue {
         }
     }
 
-    fn index(&mut self, offset: i64, message: &Message) {
+    fn index(&mut self, offset: i64, message: &Message, committed_ms: Option<i64>) {
         let ttl_ms = message.number(TTL_HEADER).into_iter().chain(self.options.ttl_ms).min();
-        let expires_ms = ttl_ms.map_or(i64::MAX, |ms| self.arrivals.time_of(offset, message).saturating_add(ms));
+        let arrived_ms = || committed_ms.unwrap_or_else(|| self.arrivals.time_of(offset, message));
+        let expires_ms = ttl_ms.map_or(i64::MAX, |ms| arrived_ms().saturating_add(ms));
         let rank = match self.options.order {
             Order::Arrival => 0,
             Order::Priority(max) => -message.number(PRIORITY_HEADER).unwrap_or(0).clamp(0, i64::from(max)),
@@ -183,6 +187,7 @@ impl Queue {
     /// Makes all messages from an offset on unread.
     pub(super) fn read_again(&mut self, offset: i64) {
         self.remove_from_index(&(offset..i64::MAX));
+        self.forget_uncommitted_from(offset);
         self.unread_dead.extend(self.dead.iter().map(|(dead, _)| *dead).filter(|dead| *dead >= offset));
         self.read_to = self.next_to_read(offset);
     }
@@ -201,7 +206,7 @@ impl Queue {
     pub(super) fn needs_reading(&self) -> Option<i64> {
         let looks_for_gaps = self.has_other_writers && self.has_room_to_read_ahead();
         let is_needed = self.ready.is_empty() || self.indexes_all() || looks_for_gaps;
-        (self.read_to < self.log_end && is_needed).then_some(self.read_to)
+        self.first_ended().or((self.read_to < self.log_end && is_needed).then_some(self.read_to))
     }
 
     /// Returns true if a message enters the index only when it is read.

@@ -14,6 +14,7 @@
 //! | `index` | the ready messages, and the cache of their bodies |
 //! | `arrivals` | the times from which TTLs count |
 //! | `unreadable` | sets messages aside that can't be read |
+//! | `uncommitted` | reads past the records of open transactions |
 //! | `dispatch` | delivers, expires and discards the next message |
 //! | `consumers` | chooses the consumer for the next message |
 //! | `requests` | answers requests |
@@ -29,6 +30,7 @@ mod saving;
 mod sessions;
 #[cfg(test)]
 mod tests;
+mod uncommitted;
 mod unreadable;
 
 use std::cmp::Reverse;
@@ -77,6 +79,10 @@ pub struct Queue {
     /// The start and the end of each range of offsets that can't be read, and the last reason.
     unreadable: BTreeMap<i64, i64>,
     read_error: String,
+    /// The start and the end of each range of uncommitted records. All are below `read_to`.
+    uncommitted: BTreeMap<i64, i64>,
+    /// The offset before which all transactions have ended.
+    last_stable: i64,
     ready: BinaryHeap<Reverse<Entry>>,
     /// The size of the bodies in `ready`.
     ready_bytes: u64,
@@ -91,11 +97,8 @@ pub struct Queue {
     cache: Cache,
     /// The publishes that wait to be appended.
     incoming: VecDeque<(Origin, Message)>,
-    /// The number and the body bytes of the messages that are being appended, or are in `behind_transaction`.
+    /// The number and the body bytes of the messages that are being appended.
     appending: (u64, u64),
-    /// The batches that wait behind an open transaction in a queue that rejects on overflow: the offset after each
-    /// one, its number of messages, and their body bytes.
-    behind_transaction: VecDeque<(i64, u64, u64)>,
     is_blocked: bool,
     consumers: Consumers,
     had_consumer: bool,
@@ -222,6 +225,8 @@ impl Queue {
             arrivals: Arrivals::new(log_end, is_from_gateway, now_ms),
             unreadable: BTreeMap::new(),
             read_error: String::new(),
+            uncommitted: BTreeMap::new(),
+            last_stable: 0,
             ready: BinaryHeap::new(),
             ready_bytes: 0,
             held: BTreeMap::new(),
@@ -231,7 +236,6 @@ impl Queue {
             cache: Cache::default(),
             incoming: VecDeque::new(),
             appending: (0, 0),
-            behind_transaction: VecDeque::new(),
             is_blocked: false,
             consumers: Consumers::default(),
             had_consumer: false,

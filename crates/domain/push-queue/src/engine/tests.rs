@@ -20,6 +20,8 @@ struct Fixture {
     letters: Vec<DeadLetter>,
     /// The offsets that can't be read.
     corrupt: Range<i64>,
+    /// The offsets of an open transaction.
+    open: Range<i64>,
     /// The result of the last request.
     reply: Option<Result<Reply, QueueError>>,
     now_ms: i64,
@@ -37,6 +39,7 @@ impl Fixture {
             blocks: BTreeMap::new(),
             letters: Vec::new(),
             corrupt: 0..0,
+            open: 0..0,
             reply: None,
             now_ms: 0,
         };
@@ -90,6 +93,11 @@ impl Fixture {
                     self.queue.set_aside(start..self.corrupt.end.min(end), "corrupt".to_owned());
                     continue;
                 }
+                if self.open.contains(&start) {
+                    self.queue.pass_uncommitted(start..self.open.end.min(end));
+                    continue;
+                }
+                let end = if start < self.open.start { end.min(self.open.start) } else { end };
                 let end = end.min(start + 100).min(if start < self.corrupt.start { self.corrupt.start } else { end });
                 let messages = (start..end).map(|it| (it, self.log[it as usize].clone())).collect();
                 self.queue.load(start..end, messages, self.now_ms);
@@ -280,4 +288,22 @@ fn each_message_is_finished_once_whatever_becomes_unreadable() {
         }
         assert!(ready.is_empty(), "seed {seed}");
     }
+}
+
+#[test]
+fn messages_overtake_an_open_transaction_which_is_neither_counted_nor_purged() {
+    let mut stored = Fixture::new(Options::default(), 600);
+    stored.open = 300..310;
+    for _ in 0..2 {
+        stored.change_owner();
+        stored.queue.set_last_stable(300);
+        GATEWAYS.into_iter().for_each(|gateway| drop(stored.attach(gateway, &[])));
+        assert_eq!(stored.count(), 590);
+    }
+    stored.request(Request::Seek(305)).unwrap();
+    assert_eq!(stored.request(Request::Purge).unwrap().ready, 290);
+    assert_eq!(stored.count(), 0);
+    stored.open = 0..0;
+    stored.queue.set_last_stable(600);
+    assert_eq!(offsets(&stored.consume(GATEWAYS[0], 99)), Vec::from_iter(300..310));
 }

@@ -10,6 +10,7 @@ use super::index::MAX_INDEXED;
 impl Queue {
     /// Takes the failure of a read that [`Queue::step`] has asked for. `offsets` is the first part of that range.
     pub fn set_aside(&mut self, offsets: Range<i64>, reason: String) {
+        self.remove_uncommitted(&offsets);
         self.remove_from_index(&offsets);
         match self.unreadable.range_mut(..offsets.start).next_back() {
             Some((_, end)) if *end == offsets.start && reason == self.read_error => *end = offsets.end,
@@ -48,9 +49,11 @@ impl Queue {
         next
     }
 
-    /// Returns the offsets to read from `offset` on, which end before the next range that was set aside.
+    /// Returns the offsets to read from `offset` on, which end before the next range that was set aside. A range of
+    /// uncommitted records is read by itself.
     pub(super) fn readable_from(&self, offset: i64) -> Range<i64> {
-        offset..self.unreadable.range(offset..).next().map_or(self.log_end, |(start, _)| *start)
+        let end = self.unreadable.range(offset..).next().map_or(self.log_end, |(start, _)| *start);
+        offset..self.uncommitted.get(&offset).copied().unwrap_or(end)
     }
 
     /// Returns the number of ready messages that are set aside, in the ranges that begin at or after `from`.

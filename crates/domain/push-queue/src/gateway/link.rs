@@ -110,12 +110,20 @@ impl Link {
         if self.is_blocked {
             if self.publish_bytes > MAX_BLOCKED_BYTES {
                 let error = QueueError::NotStored("the queue's broker has no disk space left for it".to_owned());
-                return drop(inbox.send(Notice::Published(ticket, Err(error))));
+                return self.confirm(gateway, inbox, ticket, Err(error));
             }
             inbox.send(Notice::Blocked).ok();
         }
         self.publish_bytes += message.size_bytes();
         self.begin(gateway, OperationKind::Publish(message, ticket), inbox);
+    }
+
+    fn confirm(&self, gateway: &Gateway, inbox: &Inbox, ticket: u64, result: Result<(), QueueError>) {
+        // The broker retries its own messages, and a queue counts those that exceed its limit.
+        if inbox.client.is_some() && matches!(result, Err(QueueError::NotStored(_) | QueueError::Unavailable)) {
+            gateway.transport.count_unstored(self.queue);
+        }
+        inbox.send(Notice::Published(ticket, result)).ok();
     }
 
     pub(super) fn request(&mut self, gateway: &Gateway, request: Request, inbox: &Inbox, reply: Replier) {
@@ -247,7 +255,7 @@ impl Link {
 
     fn complete(&mut self, gateway: &Gateway, id: u64, result: Result<Reply, QueueError>) {
         let taken = result.as_ref().ok().and_then(|reply| Some(reply.delivery.as_ref()?.offset));
-        let holder = self.operations.remove(&id).and_then(|operation| self.answer(operation, result));
+        let holder = self.operations.remove(&id).and_then(|operation| self.answer(gateway, operation, result));
         match (taken, holder) {
             (Some(offset), Some(inbox)) => drop(self.held.insert(offset, inbox)),
             (Some(offset), None) => self.send_verdict(gateway, vec![offset], Verdict::Undelivered, None),
@@ -256,12 +264,12 @@ impl Link {
     }
 
     /// Passes a result to the caller. Returns its inbox if it was still waiting for the reply to a request.
-    fn answer(&mut self, operation: Operation, result: Result<Reply, QueueError>) -> Option<Inbox> {
+    fn answer(&mut self, gateway: &Gateway, operation: Operation, result: Result<Reply, QueueError>) -> Option<Inbox> {
         let Operation { kind, inbox, .. } = operation;
         match kind {
             OperationKind::Publish(message, ticket) => {
                 self.publish_bytes -= message.size_bytes();
-                inbox.send(Notice::Published(ticket, result.map(drop))).ok();
+                self.confirm(gateway, &inbox, ticket, result.map(drop));
                 None
             }
             OperationKind::Request(request, replier) => {
@@ -315,10 +323,10 @@ impl Link {
     }
 
     /// Fails all operations and cancels all consumers, because the queue was deleted.
-    pub(super) fn delete(&mut self) {
+    pub(super) fn delete(&mut self, gateway: &Gateway) {
         (self.is_deleted, self.session) = (true, None);
         for (_, operation) in std::mem::take(&mut self.operations) {
-            self.answer(operation, Err(QueueError::Deleted));
+            self.answer(gateway, operation, Err(QueueError::Deleted));
         }
         for (id, (_, inbox)) in std::mem::take(&mut self.consumers) {
             inbox.send(Notice::Cancelled(id)).ok();

@@ -29,6 +29,9 @@ pub trait Transport: Send + Sync {
     /// call the gateway for a command.
     fn send(&self, to: BrokerId, envelope: Envelope) -> bool;
 
+    /// Reports a message that was not stored, because its queue had no space or no owner. Its client may have left.
+    fn count_unstored(&self, queue: QueueId);
+
     /// Returns the milliseconds on a monotonic clock.
     fn steady_ms(&self) -> i64;
 }
@@ -186,7 +189,7 @@ impl Gateway {
     /// Cancels the consumers and operations of the queues that no longer exist.
     pub fn forget_deleted(&self) {
         let is_deleted = |queue: &QueueId| self.transport.owner_of(*queue) == Err(QueueError::Deleted);
-        self.queues().into_iter().filter(is_deleted).for_each(|queue| self.with_link(queue, Link::delete));
+        self.queues().into_iter().filter(is_deleted).for_each(|queue| self.with_link(queue, |link| link.delete(self)));
     }
 
     /// Looks for missing owners, and fails operations that have timed out. Call it several times per second.
@@ -207,7 +210,7 @@ impl Gateway {
         let mut link = link.lock();
         change(&mut link);
         if link.is_deleted() {
-            link.delete();
+            link.delete(self);
             self.links.write().remove(&queue);
         } else if link.starts_waiting() {
             self.watched.lock().insert(queue);

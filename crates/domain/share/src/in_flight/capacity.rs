@@ -16,14 +16,17 @@ impl InFlight {
     /// Returns true if the caller may read ahead. Rereading records that are already in the window, to learn their
     /// traits, is always allowed.
     pub fn has_space(&self, limits: &ShareLimits) -> bool {
-        let has_space = self.may_grow(limits) && self.runs.unfinished() < MAX_READ_AHEAD && !self.is_later_full();
+        let has_space = self.may_grow(limits) && self.runs.unfinished() < MAX_READ_AHEAD && !self.is_later_full(limits);
         has_space || self.known() < self.runs.end()
     }
 
-    /// Returns true if there are [`MAX_LATER`] deferred records. Records further on in the log must then wait, even if
-    /// they are due.
-    pub fn is_later_full(&self) -> bool {
-        self.later.len() >= MAX_LATER
+    /// Returns true if there are so many deferred records that those further on in the log must wait, even if they are due.
+    /// A group that passes over delayed records has further room for the backoff of failed ones.
+    pub fn is_later_full(&self, limits: &ShareLimits) -> bool {
+        if limits.may_pass_over {
+            return self.later.len() >= MAX_LATER + MAX_LATER / 2;
+        }
+        self.later.len() >= MAX_LATER || self.overflow.is_some()
     }
 
     /// Returns true if the number of unfinished records is below the group's limit. Records that are not due yet don't

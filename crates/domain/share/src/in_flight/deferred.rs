@@ -208,6 +208,11 @@ impl DeferredRecords {
         self.due.insert(run, rank);
     }
 
+    /// Adds a change for the store that stands for no record.
+    pub(super) fn store_only(&mut self, offset: i64, entry: Option<LaterRecord>) {
+        self.unsaved.insert(offset, entry);
+    }
+
     pub(super) fn unsaved(&self) -> &BTreeMap<i64, Option<LaterRecord>> {
         &self.unsaved
     }

@@ -7,6 +7,9 @@ use super::{Failure, InFlight, Now, ShareLimits};
 /// The largest backward jump of the wall clock that does not cause retry backoffs to be adjusted.
 const MAX_CLOCK_NOISE_MS: i64 = 1000;
 
+/// The time after which a record that can't be read is tried again.
+const UNREADABLE_BACKOFF_MS: i64 = 10_000;
+
 /// A range of consecutive records: (first offset, last offset, delivery count).
 pub(super) type Selected = (i64, i64, i16);
 
@@ -71,6 +74,16 @@ impl InFlight {
         }
     }
 
+    /// Defers an available record that can't be read, without using up an attempt. Returns false if it stays available:
+    /// its key is unknown, so an order by key allows no record to overtake it.
+    pub fn put_off(&mut self, offset: i64, now: Now, limits: &ShareLimits) -> bool {
+        let runs = self.later.due().range(offset, offset).chain(self.runs.overlapping(offset, offset));
+        let deliveries = runs.filter(|(_, run)| run.state == State::Available).map(|(_, run)| run.deliveries).next();
+        let Some(deliveries) = deliveries.filter(|_| limits.may_set_aside && !limits.by_key) else { return false };
+        self.postpone(offset, offset, deliveries, now.wall_ms.saturating_add(UNREADABLE_BACKOFF_MS));
+        true
+    }
+
     /// Returns the subranges of `first..=last` that a member holds.
     pub(super) fn held_by(&self, member: &str, first: i64, last: i64) -> Vec<Selected> {
         let all = self.runs.overlapping(first, last).chain(self.later.due().range(first, last));
@@ -84,6 +97,7 @@ impl InFlight {
         self.failures.deleted += deleted;
         self.failures.any |= deleted > 0;
         self.forget_ranks(i64::MIN, offset - 1);
+        self.took_back_to(offset);
     }
 
     /// Fails records permanently: they wait to be dead-lettered, or are dropped if there is no dead-letter topic. The

@@ -15,6 +15,8 @@ pub struct ShareLimits {
     /// True if acquired records may be moved out of a full window. This requires brokers that can store records outside
     /// the window.
     pub may_set_aside: bool,
+    /// True if records may overtake the delayed ones for which there is no room. An order by key does not allow that.
+    pub may_pass_over: bool,
     /// The backoff before a redelivery.
     pub pause: Pause,
     /// True if the records of a key are delivered in their order (`queue.order=key`).

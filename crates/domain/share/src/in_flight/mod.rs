@@ -29,6 +29,7 @@
 //! | `runs` | the window |
 //! | `deferred` | the deferred records, which are outside the window |
 //! | `due` | the deferred records whose time has come, with indexes |
+//! | `overflow` | the delayed records beyond the limit |
 //! | `capacity` | decides if more records may be in flight; sets held records aside |
 //! | `choice` | delivers records by key or by priority |
 //! | `locks` | lists which member holds which records |
@@ -43,6 +44,7 @@ mod limits;
 mod locks;
 #[cfg(test)]
 mod long_jobs;
+mod overflow;
 mod runs;
 #[cfg(test)]
 mod tests;
@@ -58,12 +60,13 @@ use deferred::DeferredRecords;
 pub use failures::Failures;
 pub use limits::{Pause, ShareLimits};
 pub use locks::Lock;
+use overflow::{OVERFLOW_OFFSET, Overflow};
 pub use runs::Failure;
 use runs::{Run, Runs, State};
 
 /// The maximum number of deferred records per partition. The partition's leader and the group's coordinator keep them
-/// in memory, about 150 bytes per record in total. At the limit, the group gets no records beyond the last deferred
-/// one, so the limit is high. Tests use a lower limit.
+/// in memory, about 150 bytes per record in total. Further delayed records may be
+/// delivered late (see `overflow`). Tests use a lower limit.
 pub const MAX_LATER: usize = if cfg!(test) { 1_000 } else { 1_000_000 };
 
 /// A point in time on two clocks.
@@ -128,6 +131,7 @@ pub struct Acquired {
 pub struct InFlight {
     runs: Runs,
     later: DeferredRecords,
+    overflow: Option<Overflow>,
     /// The ranks of the unfinished records in the window that have one.
     ranks: BTreeMap<i64, u32>,
     /// The offset up to which the caller has read ahead. The traits of all records before it are known.
@@ -158,7 +162,16 @@ impl InFlight {
     pub fn begin(offset: i64) -> Self {
         let later = DeferredRecords::default();
         let (ranks, failures) = (BTreeMap::new(), Failures::default());
-        InFlight { runs: Runs::new(offset), later, ranks, known: offset, turn: 0, failures, clock_offset_ms: i64::MAX }
+        InFlight {
+            runs: Runs::new(offset),
+            later,
+            overflow: None,
+            ranks,
+            known: offset,
+            turn: 0,
+            failures,
+            clock_offset_ms: i64::MAX,
+        }
     }
 
     /// Creates the window from a stored state, after a leader change. All records that are neither acknowledged nor
@@ -187,6 +200,10 @@ impl InFlight {
             });
         }
         for (offset, mut record) in later {
+            if offset == OVERFLOW_OFFSET {
+                flight.overflow = Some(Overflow::restore(&record));
+                continue;
+            }
             let (state, deliveries) = restored(record.delivery, record.deliveries);
             record.deliveries = deliveries;
             let waits = record.delivery == Delivery::Available && record.due_ms > 0;
@@ -202,7 +219,7 @@ impl InFlight {
 
     /// Returns the first unfinished offset. Delayed records may be before the start offset.
     pub fn first_unfinished(&self) -> i64 {
-        self.later.first().map_or(self.start(), |first| first.min(self.start()))
+        self.later.first().into_iter().chain(self.overflow.map(|overflow| overflow.next)).fold(self.start(), i64::min)
     }
 
     /// Returns the state to persist; this writes nothing. `written` lists the records whose dead letters are written
@@ -235,7 +252,8 @@ impl InFlight {
     /// Returns four record counts: available, acquired, not due yet, and waiting to be dead-lettered.
     pub fn count(&self) -> [i64; 4] {
         let [available, acquired, archiving] = self.later.due().counts();
-        let mut count = [available, acquired, self.later.waiting() as i64, archiving];
+        let delayed = self.later.waiting() as i64 + self.count_passed_over().map_or(0, i64::from);
+        let mut count = [available, acquired, delayed, archiving];
         for (first, run) in self.runs.iter() {
             let state = match run.state {
                 State::Available => 0,
@@ -266,7 +284,7 @@ impl InFlight {
     /// Returns true if records outside the window are available, or are waiting to become due. Members must then
     /// acquire single records ([`InFlight::choose`]), because [`InFlight::acquire`] looks only at the window.
     pub fn has_later(&self) -> bool {
-        self.later.waiting() > 0 || self.later.due().available().next().is_some()
+        self.later.waiting() > 0 || self.overflow.is_some() || self.later.due().available().next().is_some()
     }
 
     /// Returns up to `max` records that are waiting to be dead-lettered.

@@ -11,6 +11,7 @@ pub(super) const LIMITS: ShareLimits = ShareLimits {
     lock_ms: 10,
     has_dead_letters: false,
     may_set_aside: true,
+    may_pass_over: false,
     pause: Pause { first_ms: 0, factor: 1, max_ms: 0 },
     by_key: false,
 };
@@ -415,9 +416,38 @@ fn a_partition_has_no_more_delayed_records_than_memory_allows() {
         flight.learn(offset, Traits { due_ms: 100 + offset, rank: 0 }, at(0));
         flight.learned(offset + 1);
     }
-    assert!(flight.is_later_full() && !flight.has_space(&LIMITS));
+    assert!(flight.is_later_full(&LIMITS) && !flight.has_space(&LIMITS));
     flight.next(at(100), &LIMITS);
     flight.acquire_one(0, &mut acquirer("a", 100, 1, LIMITS)).unwrap();
     flight.acknowledge("a", &batch_of_one(0, Acknowledgement::Accept), at(100), &LIMITS).unwrap();
     assert!(flight.has_space(&LIMITS), "there is room again when one is done");
+}
+
+#[test]
+fn delayed_records_beyond_the_limit_block_no_others_and_survive_a_leader_change() {
+    let limits = ShareLimits { may_pass_over: true, ..LIMITS };
+    let traits = Traits { due_ms: 100, rank: 0 };
+    let limit = MAX_LATER as i64;
+    let mut flight = InFlight::begin(0);
+    for offset in 0..limit + 2 {
+        assert_eq!(flight.pass_over(offset, &limits), offset >= limit);
+        if offset < limit {
+            flight.learn(offset, traits, at(0));
+        }
+    }
+    assert!(flight.has_space(&limits) && !flight.has_space(&LIMITS));
+    flight.learn(limit + 2, Traits::default(), at(0));
+    assert_eq!(flight.choose(Order::Log, 9), [limit + 2]);
+
+    let Stored { start, batches, later, .. } = flight.stored(&[]);
+    let state = ShareState { start_offset: start, batches, ..ShareState::default() };
+    let mut flight = InFlight::restore(&state, later.into_iter().map(|(at, it)| (at, it.unwrap())), &limits);
+    assert_eq!((flight.count(), flight.passed_over()), ([1, 0, limit + 2, 0], None));
+    flight.settle_one("a", 0, model::Verdict::Accept, at(100), &limits);
+    assert_eq!(flight.passed_over(), Some(limit..limit + 3));
+    flight.take_back(limit, traits);
+    flight.took_back_to(limit + 3);
+    assert_eq!((flight.count(), flight.count_passed_over()), ([1, 0, limit, 0], None));
+    assert_eq!(flight.take_failures().deleted, 1, "the second pass has missed one");
+    assert_eq!(flight.stored(&[]).later.last(), Some(&(OVERFLOW_OFFSET, None)));
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
-use queues::{BufferLimits, FREE_INPUT_BYTES, QueueClient};
+use queues::{BufferLimits, Buffers, FREE_INPUT_BYTES, QueueClient, Reading};
 
 use super::Done;
 use crate::codec::{MethodId, Output};
@@ -46,6 +46,8 @@ pub(crate) struct Shared {
     pub(crate) limits: BufferLimits,
     /// True while unconfirmed messages wait for disk space.
     pub(crate) is_blocked: bool,
+    /// True while reading has waited long for memory that other connections hold.
+    pub(crate) lacks_memory: bool,
     pub(crate) is_throttled: bool,
     /// True once the connection ends. Each channel then closes after its last method.
     pub(crate) is_closing: bool,
@@ -69,8 +71,9 @@ impl Shared {
             unconfirmed_bytes: 0,
             incomplete_bytes: 0,
             gets: 0,
-            limits: context.queues.report_buffers(0, 0),
+            limits: context.queues.report_buffers(Buffers::default()),
             is_blocked: false,
+            lacks_memory: false,
             is_throttled: false,
             is_closing: false,
             is_abandoned: false,
@@ -96,14 +99,19 @@ impl Shared {
     pub(crate) fn report_buffers(&mut self, output_capacity: usize) {
         // The queues may have used all their credit by now.
         let waiting_bytes = if self.is_congested() { self.window_bytes() as usize * self.receivers.len() } else { 0 };
-        let input_bytes = self.backlog_bytes + self.unconfirmed_bytes + self.incomplete_bytes;
-        self.limits = self.queues().report_buffers(input_bytes, output_capacity + waiting_bytes);
+        self.limits = self.queues().report_buffers(Buffers {
+            incomplete_bytes: self.incomplete_bytes,
+            in_flight_bytes: self.backlog_bytes + self.unconfirmed_bytes,
+            output_bytes: output_capacity + waiting_bytes,
+        });
     }
 
     /// Returns true if the connection has room for more input.
     pub(crate) fn has_room_for_input(&self) -> bool {
         let in_flight_bytes = self.backlog_bytes + self.unconfirmed_bytes;
-        self.limits.may_read && in_flight_bytes < MAX_IN_FLIGHT_BYTES && self.output.bytes.len() < MAX_OUTPUT_BYTES
+        self.limits.reading != Reading::Waiting
+            && in_flight_bytes < MAX_IN_FLIGHT_BYTES
+            && self.output.bytes.len() < MAX_OUTPUT_BYTES
     }
 
     /// Returns true if another message may be routed. A small one can have thousands of copies.

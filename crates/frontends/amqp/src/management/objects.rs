@@ -1,11 +1,11 @@
-//! The JSON of a queue, an exchange, a binding, a connection and a consumer. The keys are RabbitMQ's, except `topic` and
-//! `messages_unreadable`.
+//! The JSON of a queue, an exchange, a binding, a connection and a consumer. The keys are RabbitMQ's, except `topic`,
+//! `messages_unreadable`, `dead_letter_queues` and the `protocol` of a consumer.
 
 use amqp_routing::{Binding, Destination, Exchange, Name, QueueDefinition, Table, Topology};
 use model::BrokerId;
 use serde_json::{Value, json};
 
-use crate::reports::{ConnectionReport, ConsumerInfo, QueueReport};
+use crate::reports::{ConnectionReport, ConsumerInfo, QueueReport, SessionReport};
 
 /// Returns the declaration of a queue, as in a definitions file.
 pub(crate) fn queue(queue: &QueueDefinition) -> Value {
@@ -107,6 +107,18 @@ pub(crate) fn consumer(connection: &ConnectionReport, consumer: &ConsumerInfo) -
             "peer_host": connection.peer.0,
             "peer_port": connection.peer.1,
         },
+    })
+}
+
+/// Returns a consumer that does not use AMQP.
+pub(crate) fn session(SessionReport { queue, peer, member }: &SessionReport) -> Value {
+    json!({
+        "queue": { "name": queue.name, "vhost": queue.vhost },
+        "consumer_tag": member,
+        "ack_required": true,
+        "prefetch_count": 1,
+        "protocol": "Tidelog",
+        "channel_details": { "connection_name": "tidelog queue", "peer_host": peer.0, "peer_port": peer.1 },
     })
 }
 

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use crate::management::cluster::Cluster;
 use crate::management::objects;
 use crate::management::request::{Error, Query, Response, Target, name};
-use crate::reports::{ConnectionReport, QueueReport, ReportRequest};
+use crate::reports::{ConnectionReport, QueueReport, ReportRequest, SessionReport};
 
 /// The default and the maximum size of a page, as in RabbitMQ.
 const PAGE_SIZE: usize = 100;
@@ -23,12 +23,13 @@ struct View {
     topology: Arc<Topology>,
     queues: BTreeMap<QueueId, QueueReport>,
     connections: Vec<ConnectionReport>,
+    sessions: Vec<SessionReport>,
 }
 
 pub(crate) async fn answer(cluster: Cluster, target: Target) -> Result<Response, Error> {
     let amqp = cluster.amqp.clone();
     let topology = cluster.queues.topology();
-    let mut view = View { cluster, topology, queues: BTreeMap::new(), connections: Vec::new() };
+    let mut view = View { cluster, topology, queues: BTreeMap::new(), connections: Vec::new(), sessions: Vec::new() };
     match target.path()[..] {
         ["queues", vhost, queue] => view.ask_for_queues(Some(view.queue(vhost, queue)?.id)).await,
         ["queues"] | ["queues", _] => view.ask_for_queues(None).await,
@@ -56,7 +57,9 @@ impl View {
         let client = self.cluster.queues.client();
         client.require_on_cluster(Operation::Describe).map_err(|_| Error::needs_cluster_acl("Describe"))?;
         for report in self.cluster.ask_all(ReportRequest::Connections).await {
-            self.connections.extend(report.map_err(Error::Unavailable)?.connections);
+            let report = report.map_err(Error::Unavailable)?;
+            self.connections.extend(report.connections);
+            self.sessions.extend(report.sessions);
         }
         Ok(())
     }
@@ -96,16 +99,24 @@ impl View {
                 connection.ok_or_else(|| Error::NotFound(format!("no connection '{name}'")))
             }
             ["consumers"] | ["consumers", _] => {
-                let connections = self.connections.iter().filter(|it| vhost.is_none_or(|of| *of == *it.client.vhost));
-                let mut consumers: Vec<_> =
-                    connections.flat_map(|of| of.consumers.iter().map(move |it| (of, it))).collect();
-                consumers.retain(|(of, it)| {
-                    self.cluster.queues.may_see(&Name { vhost: of.client.vhost.clone(), name: it.queue.clone() })
-                });
-                list(query, consumers, |(_, it)| &it.queue, |(of, it)| Ok(objects::consumer(of, it)))
+                let consumers = self.consumers(vhost);
+                list(query, consumers.iter().collect(), |(queue, _)| &queue.name, |(_, object)| Ok(object.clone()))
             }
             _ => Err(Error::unsupported()),
         }
+    }
+
+    fn consumers(&self, vhost: Option<&str>) -> Vec<(Name, Value)> {
+        let sessions = self.sessions.iter().map(|session| (session.queue.clone(), objects::session(session)));
+        let mut all: Vec<_> = sessions.collect();
+        for connection in &self.connections {
+            for consumer in &connection.consumers {
+                let queue = Name { vhost: connection.client.vhost.clone(), name: consumer.queue.clone() };
+                all.push((queue, objects::consumer(connection, consumer)));
+            }
+        }
+        all.retain(|(queue, _)| self.is_listed(queue, vhost));
+        all
     }
 
     fn is_listed(&self, name: &Name, vhost: Option<&str>) -> bool {
@@ -144,7 +155,10 @@ impl View {
         let report = if needs_figures { Some(self.report(queue)?) } else { self.queues.get(&queue.id) };
         let image = self.cluster.amqp.image();
         let topic = queue.partition().and_then(|partition| Some(image.topic_by_id(partition.topic)?.name.to_string()));
-        Ok(objects::live_queue(queue, topic, report))
+        let mut object = objects::live_queue(queue, topic, report);
+        let visible = self.topology.dead_letter_queues(queue).into_iter().filter(|name| self.is_listed(name, None));
+        object["dead_letter_queues"] = visible.map(|name| &*name.name).collect();
+        Ok(object)
     }
 
     fn report(&self, queue: &QueueDefinition) -> Result<&QueueReport, Error> {

@@ -91,9 +91,10 @@ impl DiskSpace {
         live_bytes > 7 * eighth && held_bytes < 6 * eighth
     }
 
-    /// Counts bytes that will be written. If they do not fit, the disk is treated as full until the next measurement.
+    /// Counts bytes that will be written twice: to the journal, and to a segment. If they do not fit, the disk is treated
+    /// as full until the next measurement.
     fn reserve(&self, bytes: u64) -> bool {
-        let less = |remaining: u64| remaining.checked_sub(bytes);
+        let less = |remaining: u64| remaining.checked_sub(2 * bytes);
         let taken = self.left_bytes.fetch_update(Ordering::Relaxed, Ordering::Relaxed, less).is_ok();
         if !taken {
             self.set_full(true);

@@ -2,17 +2,22 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use controller::ClusterImage;
 use log::LogError;
 use model::{ErrorCode, Mutex, PartitionId};
 use node::Problem;
 use shard::Partition;
+use tokio::time::Instant;
 
 use crate::service::Partitions;
 
 /// The maximum number of partitions that are remembered. Any further failures would only share the same cause.
 const MAX_PARTITIONS: usize = 100;
+
+/// The time after which a failure is forgotten unless it repeats. Its reader has then skipped the records, or uses another broker.
+const MAX_AGE: Duration = Duration::from_secs(60);
 
 impl Partitions {
     /// Logs a failed read from `offset` on, lists it as a problem, and requests a repair. Returns the client's error code.
@@ -44,16 +49,16 @@ pub fn log_error_code(error: &LogError) -> ErrorCode {
 pub struct FailedReads {
     /// False while `failed` is empty, so that a successful read takes no lock.
     has_any: AtomicBool,
-    /// The offset of the last failed read of each partition, and the reason.
-    failed: Mutex<BTreeMap<PartitionId, (i64, String)>>,
+    /// The offset of the last failed read of each partition, the reason, and the time.
+    failed: Mutex<BTreeMap<PartitionId, (i64, String, Instant)>>,
 }
 
 impl FailedReads {
     /// Notes that the records from this offset on can't be read.
-    pub(crate) fn add(&self, partition: PartitionId, offset: i64, reason: &dyn std::fmt::Display) {
+    pub fn add(&self, partition: PartitionId, offset: i64, reason: &dyn std::fmt::Display) {
         let mut failed = self.failed.lock();
         if failed.len() < MAX_PARTITIONS || failed.contains_key(&partition) {
-            failed.insert(partition, (offset, reason.to_string()));
+            failed.insert(partition, (offset, reason.to_string(), Instant::now()));
             self.has_any.store(true, Ordering::Relaxed);
         }
     }
@@ -64,7 +69,7 @@ impl FailedReads {
             return;
         }
         let mut failed = self.failed.lock();
-        if failed.get(&partition).is_some_and(|(known, _)| *known == offset) {
+        if failed.get(&partition).is_some_and(|(known, ..)| *known == offset) {
             failed.remove(&partition);
         }
         self.has_any.store(!failed.is_empty(), Ordering::Relaxed);
@@ -73,8 +78,8 @@ impl FailedReads {
     /// Returns the problem, unless there is none. Partitions that were deleted are forgotten.
     pub fn problem(&self, image: &ClusterImage) -> Option<Problem> {
         let mut failed = self.failed.lock();
-        failed.retain(|partition, _| image.partition(*partition).is_some());
-        let (partition, (offset, reason)) = failed.first_key_value()?;
+        failed.retain(|partition, (.., time)| image.partition(*partition).is_some() && time.elapsed() < MAX_AGE);
+        let (partition, (offset, reason, _)) = failed.first_key_value()?;
         let name = image.topic_by_id(partition.topic).map(|topic| topic.name.to_string()).unwrap_or_default();
         let more = match failed.len() {
             1 => String::new(),

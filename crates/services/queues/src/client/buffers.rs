@@ -1,5 +1,10 @@
 //! Keeps the buffers of all clients within the broker's memory limit. A front end reports them after each round of work.
+//!
+//! At the limit, incomplete messages would wait for each other forever. So one client at a time has a *turn*, in which its
+//! input may grow beyond the limit. A client keeps its bytes when its turn expires, so from twice the limit on, a turn lasts
+//! until the client has finished or stalls.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -9,47 +14,104 @@ use super::QueueClient;
 /// The input that a client may always hold, so that small messages and acknowledgements never wait for other clients.
 pub const FREE_INPUT_BYTES: usize = 64 << 10;
 
-/// The time after which a client that has not finished a large message must let another one try.
-const OVERDRAFT_TIMEOUT: Duration = Duration::from_secs(5);
+/// The length of a turn, and the time without progress after which a client has stalled.
+const TURN_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The sizes of a client's buffers.
+#[derive(Clone, Copy, Default)]
+pub struct Buffers {
+    /// The messages that only the client can finish, because they are incomplete or uncommitted.
+    pub incomplete_bytes: usize,
+    /// The messages on their way to queues.
+    pub in_flight_bytes: usize,
+    /// The messages on their way to the client.
+    pub output_bytes: usize,
+}
 
 /// The room that a client has for its buffers.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct BufferLimits {
-    /// False if the client's socket must not be read now. Ask again soon.
-    pub may_read: bool,
+    /// The permission to read the client's socket.
+    pub reading: Reading,
     /// True if the client should have as few unconfirmed messages as it can.
     pub is_input_tight: bool,
     /// True if it should be sent as few messages ahead as it can.
     pub is_output_tight: bool,
 }
 
+/// The permission to read a client's socket. Unless it is `Allowed`, report the buffers again soon.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Reading {
+    /// The socket may be read.
+    Allowed,
+    /// The socket may be read, although the memory is used up.
+    HasTurn,
+    /// The socket must not be read.
+    Waiting,
+    /// The client has the turn and sends nothing, while others wait for it. Close the connection.
+    Stalled,
+}
+
+/// The permission of one client to exceed the limit.
+pub(crate) struct Turn {
+    connection: u64,
+    begun: Instant,
+    /// The last time at which the client's input grew, or waited for queues.
+    active: Instant,
+    /// True once another client has asked for the turn.
+    is_wanted: bool,
+}
+
 impl QueueClient {
-    /// Takes the size of the client's messages on their way to queues, and of those on their way to the client.
-    pub fn report_buffers(&self, input_bytes: usize, output_bytes: usize) -> BufferLimits {
+    /// Takes the sizes of the client's buffers.
+    pub fn report_buffers(&self, buffers: Buffers) -> BufferLimits {
+        let input_bytes = buffers.incomplete_bytes + buffers.in_flight_bytes;
         let was_large = self.input.bytes() >= FREE_INPUT_BYTES;
-        let is_large = input_bytes >= FREE_INPUT_BYTES;
         self.input.set(input_bytes);
-        self.output.set(output_bytes);
-        if was_large && !is_large {
-            self.service.push.overdraft.lock().take_if(|(holder, _)| *holder == self.peer.connection);
-        }
+        self.output.set(buffers.output_bytes);
         let is_input_tight = self.input.is_exhausted();
-        BufferLimits {
-            may_read: !is_input_tight || !is_large || self.takes_overdraft(),
-            is_input_tight,
-            is_output_tight: self.output.is_exhausted(),
+        let mut reading = Reading::Allowed;
+        if is_input_tight && input_bytes >= FREE_INPUT_BYTES {
+            let has_grown = input_bytes > self.permitted_input_bytes.load(Ordering::Relaxed);
+            reading = self.ask_for_turn(has_grown, buffers.in_flight_bytes > 0);
+        } else if was_large {
+            self.service.push.turn.lock().take_if(|turn| turn.connection == self.peer.connection);
         }
+        if reading != Reading::Waiting {
+            self.permitted_input_bytes.store(input_bytes, Ordering::Relaxed);
+        }
+        BufferLimits { reading, is_input_tight, is_output_tight: self.output.is_exhausted() }
     }
 
-    /// Returns true if this is the one client that may exceed the limit. Incomplete messages would otherwise wait for each
-    /// other forever. A client keeps its bytes when its turn expires, so turns stop expiring once these add up.
-    fn takes_overdraft(&self) -> bool {
-        let mut overdraft = self.service.push.overdraft.lock();
-        let expired =
-            overdraft.take_if(|(_, since)| since.elapsed() >= OVERDRAFT_TIMEOUT && !self.input.is_far_exceeded());
-        if expired.is_some_and(|(holder, _)| holder == self.peer.connection) {
-            return false;
+    /// A client whose input does not grow needs no turn, so an idle transaction keeps nobody waiting.
+    fn ask_for_turn(&self, has_grown: bool, waits_for_queues: bool) -> Reading {
+        let connection = self.peer.connection;
+        let now = Instant::now();
+        let mut turn = self.service.push.turn.lock();
+        match &mut *turn {
+            Some(own) if own.connection == connection => {
+                if has_grown || waits_for_queues {
+                    own.active = now;
+                }
+                if self.input.is_far_exceeded() {
+                    let is_stalled = own.is_wanted && now - own.active >= TURN_TIMEOUT;
+                    return if is_stalled { Reading::Stalled } else { Reading::HasTurn };
+                }
+                if now - own.begun < TURN_TIMEOUT {
+                    return Reading::HasTurn;
+                }
+                *turn = None;
+                if has_grown { Reading::Waiting } else { Reading::Allowed }
+            }
+            _ if !has_grown => Reading::Allowed,
+            Some(other) => {
+                other.is_wanted = true;
+                Reading::Waiting
+            }
+            None => {
+                *turn = Some(Turn { connection, begun: now, active: now, is_wanted: false });
+                Reading::HasTurn
+            }
         }
-        overdraft.get_or_insert_with(|| (self.peer.connection, Instant::now())).0 == self.peer.connection
     }
 }

@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 
 use amqp_routing::{Change, Definition, Destination, Name, QueueDefinition, Storage};
 use backup_sync::{BackupSync, Confirmed};
-use config::TopicConfig;
+use config::{QUEUE_SEGMENT_BYTES, TopicConfig};
 use controller::{Layout, SubmitError, TopicImage, TopicSpec};
 use model::{ErrorCode, TopicName};
 use node::is_queue;
@@ -17,9 +17,6 @@ use super::error::ClientError;
 
 /// The size of the largest record in a queue's own topic: a body of 16 MiB, and its properties both encoded and as text.
 const MAX_RECORD_BYTES: usize = 18 << 20;
-
-/// The size of the segments of a queue's own topic. Its acknowledged messages free their space only as whole segments.
-const SEGMENT_BYTES: i32 = 64 << 20;
 
 /// The number of attempts while other clients create and delete the same topic.
 const MAX_ATTEMPTS: usize = 5;
@@ -168,8 +165,8 @@ impl QueueClient {
         configs.insert("cleanup.policy".to_owned(), "delete".to_owned());
         configs.insert("max.message.bytes".to_owned(), MAX_RECORD_BYTES.to_string());
         let defaults = TopicConfig::from_stored(&configs, &self.service.config());
-        if defaults.segment_bytes > SEGMENT_BYTES && !defaults.remote_storage_enable {
-            configs.insert("segment.bytes".to_owned(), SEGMENT_BYTES.to_string());
+        if defaults.segment_bytes > QUEUE_SEGMENT_BYTES && !defaults.remote_storage_enable {
+            configs.insert("segment.bytes".to_owned(), QUEUE_SEGMENT_BYTES.to_string());
         }
         let replication_factor = self.service.layout_defaults().replication_factor;
         TopicSpec { name, layout: Layout::Spread { partitions: 1, replication_factor }, configs }

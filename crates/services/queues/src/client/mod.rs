@@ -29,10 +29,11 @@ pub(crate) mod receive;
 pub(crate) mod send;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
 use access::{Client, Peer};
 use amqp_routing::{Change, Topology};
+use buffers::Buffers;
 use controller::AMQP_VERSION;
 use error::ClientError;
 use push_queue::{Inbox, Notice, Pending, QueueId, Request};
@@ -65,6 +66,8 @@ pub struct QueueClient {
     /// The size of its buffers.
     input: Usage,
     output: Usage,
+    /// The size of its input when it last had permission to read.
+    permitted_input_bytes: AtomicUsize,
 }
 
 /// The state of a client that stays connected.
@@ -119,6 +122,7 @@ impl QueueClient {
             permitted_version: AtomicU64::new(u64::MAX),
             has_finished_messages: AtomicBool::new(false),
             throttles: Throttles::default(),
+            permitted_input_bytes: AtomicUsize::new(0),
         };
         (client, notices)
     }
@@ -187,7 +191,7 @@ impl QueueClient {
 impl Drop for QueueClient {
     fn drop(&mut self) {
         self.service.push.gateway.leave(&self.inbox);
-        self.report_buffers(0, 0); // ends an overdraft
+        self.report_buffers(Buffers::default()); // ends its turn
         if let Some(Connection { number, has_exclusive_queues, .. }) = &self.connection {
             self.service.push.remove_connection(*number, has_exclusive_queues.load(Ordering::Relaxed));
         }

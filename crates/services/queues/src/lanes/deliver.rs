@@ -16,6 +16,7 @@ use crate::lanes::lane::Lane;
 use crate::lanes::prefetch::PrefetchLimit;
 use crate::lanes::reference::{CLIENT_HEADER, ClientTag, Reference};
 use crate::lanes::source::RETRY_BACKOFF;
+use crate::lanes::source::Taker;
 use crate::lanes::take::{ATTEMPT, Message};
 use crate::service::Queues;
 
@@ -68,7 +69,9 @@ impl Lane {
             0 => Vec::new(),
             _ => {
                 let lane = self.partition.id.index;
-                service.take_records(&self.queue, &self.member, &self.source, lane, max_count, &limit.worker).await?
+                service
+                    .take_records(&self.queue, &self.member, &self.source, Taker::Lane(lane), max_count, &limit.worker)
+                    .await?
             }
         };
         if messages.is_empty() {

@@ -39,6 +39,9 @@ pub(crate) enum Order {
         /// The consumer of the lane. Earlier versions do not send it.
         #[serde(default)]
         worker: Worker,
+        /// True if the delivery counts must be durable first. Earlier versions do not send it.
+        #[serde(default)]
+        saves_counts: bool,
     },
     Settle {
         queue: String,
@@ -69,6 +72,14 @@ pub(crate) enum Order {
     Clear {
         lane: PartitionId,
     },
+}
+
+/// The receiver of taken records.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Taker {
+    Lane(i32),
+    /// The relay, whose clients are told if a record may have been delivered before, even by an earlier leader.
+    Relay,
 }
 
 impl PeerRequest for Order {
@@ -108,11 +119,12 @@ impl Queues {
         queue: &Arc<str>,
         member: &Arc<str>,
         source: &str,
-        lane: i32,
+        taker: Taker,
         most: usize,
         worker: &Worker,
     ) -> Result<Vec<Message>, ErrorCode> {
         let mut leaders: Vec<(BrokerId, Vec<PartitionId>)> = self.leaders_of(source).into_iter().collect();
+        let lane = if let Taker::Lane(lane) = taker { lane } else { 0 };
         let turn = usize::try_from(lane).unwrap_or(0).wrapping_add(self.lanes.next_turn());
         let count = leaders.len().max(1);
         leaders.rotate_left(turn % count);
@@ -123,7 +135,15 @@ impl Queues {
             partitions.rotate_left(first);
             let queue = queue.to_string();
             let member = member.to_string();
-            let order = Order::Take { queue, member, partitions, most: most - taken.len(), worker: worker.clone() };
+            let saves_counts = taker == Taker::Relay;
+            let order = Order::Take {
+                queue,
+                member,
+                partitions,
+                most: most - taken.len(),
+                worker: worker.clone(),
+                saves_counts,
+            };
             match self.send_order(leader, order).await {
                 Ok(messages) => taken.extend(messages),
                 Err(err) => failed = Err(err),
@@ -197,8 +217,10 @@ impl Queues {
     /// Executes an order for partitions that this broker leads.
     async fn execute(self: &Arc<Self>, order: Order) -> Result<Vec<Message>, ErrorCode> {
         match order {
-            Order::Take { queue, member, partitions, most, worker } => {
-                self.take_local(Member { group: queue.into(), id: member.into() }, partitions, most, worker).await
+            Order::Take { queue, member, partitions, most, worker, saves_counts } => {
+                let member = Member { group: queue.into(), id: member.into() };
+                let messages = self.take_local(&member, partitions, most, worker).await?;
+                if saves_counts { self.save_counts(&member, messages).await } else { Ok(messages) }
             }
             Order::Settle { queue, member, records, verdict, generation } => {
                 let member = Member { group: queue.into(), id: member.into() };

@@ -1,9 +1,10 @@
 //! Acquires and decodes records for a lane, which is one partition of a queue. This code runs on the leader of the
 //! source topic's partitions.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use futures::future::try_join_all;
 use model::{ErrorCode, PartitionId, Verdict};
 use record::{BatchError, BatchView, Header, MAX_DECOMPRESSED_BATCH_BYTES, Records};
 use serde::{Deserialize, Serialize};
@@ -69,7 +70,7 @@ impl Queues {
     /// Acquires records in partitions that this broker leads. Returns at once if there are none.
     pub(super) async fn take_local(
         self: &Arc<Self>,
-        member: Member,
+        member: &Member,
         partitions: Vec<PartitionId>,
         max_records: usize,
         worker: Worker,
@@ -85,12 +86,12 @@ impl Queues {
             worker,
             disconnected: None,
         };
-        // Fetches again if all acquired offsets were gaps left by compaction.
+        let mut last_error = Ok(());
+        // Fetches again if all acquired offsets were gaps left by compaction, or corrupt.
         loop {
             let mut messages = Vec::new();
-            let mut last_error = Ok(());
-            let mut has_gaps = false;
-            for (partition, taken) in self.share_fetch(&member, &settings, &fetch).await {
+            let mut may_have_more = false;
+            for (partition, taken) in self.share_fetch(member, &settings, &fetch).await {
                 let taken = match taken {
                     Ok(taken) => taken,
                     Err(reason) => {
@@ -102,25 +103,47 @@ impl Queues {
                 if let (Some((code, reason)), Some(first)) = (decoded.reason, decoded.corrupt.first()) {
                     tracing::error!(%partition, offset = first, %reason, "a corrupt batch stays in its queue until it is repaired");
                     self.repair_requests.add(partition, *first);
+                    self.partitions.failed_reads.add(partition, *first, &reason);
                     last_error = Err(code);
                 }
-                has_gaps |= !decoded.gaps.is_empty();
+                may_have_more |= !decoded.gaps.is_empty();
                 messages.extend(decoded.messages);
-                for (offsets, verdict) in [(decoded.gaps, Verdict::Gap), (decoded.corrupt, Verdict::Undelivered)] {
+                for (offsets, verdict) in [(&decoded.gaps, Verdict::Gap), (&decoded.corrupt, Verdict::Undelivered)] {
                     if !offsets.is_empty() {
-                        let records = offsets.into_iter().map(|offset| (partition, offset)).collect();
-                        self.settle_local(&member, records, verdict, None).await?;
+                        let records = offsets.iter().map(|offset| (partition, *offset)).collect();
+                        self.settle_local(member, records, verdict, None).await?;
                     }
+                }
+                if !decoded.corrupt.is_empty() {
+                    let shared = self.share_partition(&member.group, partition, &settings).await?;
+                    may_have_more |= shared.put_off(&decoded.corrupt, self.shares.now(), &settings);
                 }
             }
             if !messages.is_empty() {
                 return Ok(messages);
             }
-            last_error?;
-            if !has_gaps {
-                return Ok(messages);
+            if !may_have_more {
+                return last_error.map(|()| messages);
             }
         }
+    }
+
+    /// Returns taken records when their delivery counts are durable, and otherwise gives them back.
+    pub(super) async fn save_counts(
+        self: &Arc<Self>,
+        member: &Member,
+        messages: Vec<Message>,
+    ) -> Result<Vec<Message>, ErrorCode> {
+        let settings = self.shares.settings_of(self, &member.group);
+        let partitions: BTreeSet<PartitionId> = messages.iter().map(|message| message.partition).collect();
+        let settings = &settings;
+        let save = |id| async move { self.share_partition(&member.group, id, settings).await?.save_counts(self).await };
+        if let Err(error) = try_join_all(partitions.into_iter().map(save)).await {
+            let records = messages.iter().map(|message| (message.partition, message.offset)).collect();
+            self.settle_local(member, records, Verdict::Undelivered, None).await?;
+            return Err(error);
+        }
+        Ok(messages)
     }
 }
 

@@ -21,6 +21,8 @@ pub(crate) enum DropReason {
     Discarded(DeadReason),
     /// Its record was deleted from the queue's topic.
     Deleted,
+    /// Its queue had no space for it, or no leader.
+    NotStored,
     /// Its exchange has no binding for it.
     Unroutable,
     /// It is a direct message whose receiver has left, or does not read.
@@ -28,12 +30,13 @@ pub(crate) enum DropReason {
 }
 
 impl DropReason {
-    const ALL: [DropReason; 7] = [
+    const ALL: [DropReason; 8] = [
         DropReason::Discarded(DeadReason::Rejected),
         DropReason::Discarded(DeadReason::Expired),
         DropReason::Discarded(DeadReason::Overflow),
         DropReason::Discarded(DeadReason::ReleasedTooOften),
         DropReason::Deleted,
+        DropReason::NotStored,
         DropReason::Unroutable,
         DropReason::NoReceiver,
     ];
@@ -43,6 +46,7 @@ impl DropReason {
         match self {
             DropReason::Discarded(reason) => amqp_routing::name_of_reason(reason),
             DropReason::Deleted => "deleted",
+            DropReason::NotStored => "not_stored",
             DropReason::Unroutable => "unroutable",
             DropReason::NoReceiver => "no_receiver",
         }
@@ -112,7 +116,9 @@ fn log(Name { vhost, name }: &Name, why: DropReason, count: u64) {
             queue = ?name, ?vhost, count, reason,
             "messages were dropped; to keep them, give the queue a dead-letter exchange with a bound queue"
         ),
-        DropReason::Deleted => tracing::warn!(queue = ?name, ?vhost, count, reason, "messages were dropped"),
+        DropReason::Deleted | DropReason::NotStored => {
+            tracing::warn!(queue = ?name, ?vhost, count, reason, "messages were dropped")
+        }
         DropReason::Discarded(_) => tracing::info!(queue = ?name, ?vhost, count, reason, "messages were dropped"),
         DropReason::Unroutable => tracing::info!(exchange = ?name, ?vhost, count, reason, "messages were dropped"),
         DropReason::NoReceiver => tracing::info!(count, reason, "messages were dropped"),

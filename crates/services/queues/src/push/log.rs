@@ -13,11 +13,11 @@ use model::ErrorCode;
 use node::LedPartition;
 use partitions::Rejected;
 use push_queue::Message;
-use record::{BatchBuilder, BatchError, BatchView, Header, MAX_DECOMPRESSED_BATCH_BYTES, Records};
+use record::{BatchBuilder, BatchError, BatchHeader, BatchView, Header, MAX_DECOMPRESSED_BATCH_BYTES, Records};
 use shard::Partition;
 use tokio::time::{sleep, timeout};
 
-use crate::push::reads::{Messages, Read, Unreadable};
+use crate::push::reads::{Loaded, Read, Unreadable};
 use crate::service::Queues;
 
 /// The bytes to read at a time, and the size of the messages after which no further batch is decompressed.
@@ -58,7 +58,7 @@ impl From<Rejected> for AppendError {
 }
 
 impl Queues {
-    /// Reads committed messages from the start of a range. Logs and reports an error.
+    /// Reads messages from the start of a range. Logs and reports an error.
     pub(super) fn read_messages(
         self: &Arc<Self>,
         led: &LedPartition,
@@ -79,12 +79,16 @@ impl Queues {
                 }
             };
             let result = timeout(READ_TIMEOUT, attempts).await;
-            let too_slow = || unreadable(&led, &offsets, None, "the disk or the bucket does not respond".to_owned());
+            let too_slow = || {
+                let reason = "the disk or the bucket does not respond".to_owned();
+                service.partitions.failed_reads.add(led.id, offsets.start, &reason);
+                unreadable(&led, &offsets, None, reason)
+            };
             result.unwrap_or_else(|_| Err(failure.unwrap_or_else(too_slow)))
         })
     }
 
-    async fn read_once(&self, led: &LedPartition, offsets: Range<i64>) -> Result<Messages, Unreadable> {
+    async fn read_once(&self, led: &LedPartition, offsets: Range<i64>) -> Result<Loaded, Unreadable> {
         let from = offsets.start;
         let partition = led.replica.clone();
         let result = if led.log.is_remote(from) || led.log.is_cold(from, READ_BYTES) {
@@ -93,14 +97,16 @@ impl Queues {
             read(&partition, offsets.clone())
         };
         match result {
-            Ok((read, _)) if read.is_empty() => {
+            Ok(Loaded::Messages(read, _)) if read.is_empty() => {
                 Err(unreadable(led, &offsets, None, format!("the topic has no record from offset {from} on")))
             }
             Ok(messages) => {
                 self.partitions.failed_reads.remove(led.id, from);
                 Ok(messages)
             }
-            Err(LogError::OffsetOutOfRange { start, .. }) if from < start => Ok((from..start, Vec::new())),
+            Err(LogError::OffsetOutOfRange { start, .. }) if from < start => {
+                Ok(Loaded::Messages(from..start, Vec::new()))
+            }
             Err(err) => {
                 self.partitions.report_failed_read(&led.replica, from, &err);
                 let end = if let LogError::Corrupt { to, .. } = err { Some(to) } else { None };
@@ -148,21 +154,33 @@ fn build(messages: &[Message]) -> Result<Bytes, AppendError> {
 }
 
 /// Reads messages from the start of a range. Blocks.
-fn read(partition: &Partition, offsets: Range<i64>) -> Result<Messages, LogError> {
+fn read(partition: &Partition, offsets: Range<i64>) -> Result<Loaded, LogError> {
     let Range { start: from, end: to } = offsets;
     let range = ReadRange { from, to, max_bytes: READ_BYTES as u64, min_one_batch: true, may_wait: true };
-    let committed = partition.fetch_committed(&range)?;
-    let Some(chunk) = committed.fetched.chunks.first() else { return Ok((from..from, Vec::new())) };
+    let is_stable = from < partition.last_stable();
+    let (fetched, aborted) = if is_stable {
+        partition.fetch_committed(&range).map(|committed| (committed.fetched, committed.aborted))?
+    } else {
+        (partition.log.fetch(&range)?, Vec::new())
+    };
+    let Some(chunk) = fetched.chunks.first() else { return Ok(Loaded::Messages(from..from, Vec::new())) };
     let bytes = chunk.read().map_err(|error| partition.log.chunk_error(error))?;
+    let is_uncommitted = |bytes: &[u8]| {
+        let attributes = BatchHeader::copy_of(bytes).map(|head| head.attributes());
+        !is_stable && attributes.is_some_and(|it| it.is_transactional() && !it.is_control())
+    };
+    if let Some(last) = BatchView::all(&bytes).take_while(|batch| is_uncommitted(batch.bytes())).last() {
+        return Ok(Loaded::Uncommitted(from..to.min(last.head().last_offset() + 1)));
+    }
     let mut rest = &bytes[..];
     let mut end = from;
     let mut messages = Vec::new();
     let mut size = 0;
-    while !rest.is_empty() && end < to && size < READ_BYTES {
+    while !rest.is_empty() && end < to && size < READ_BYTES && (end == from || !is_uncommitted(rest)) {
         let decoded = BatchView::split_first(rest).and_then(|(batch, after)| {
             batch.verify_crc()?;
             let head = batch.head();
-            let is_hidden = head.attributes().is_control() || committed.aborted.iter().any(|it| it.has(&head));
+            let is_hidden = head.attributes().is_control() || aborted.iter().any(|it| it.has(&head));
             Ok((if is_hidden { Vec::new() } else { decode(&batch, from..to)? }, head.last_offset() + 1, after))
         });
         match decoded {
@@ -178,7 +196,7 @@ fn read(partition: &Partition, offsets: Range<i64>) -> Result<Messages, LogError
             }
         }
     }
-    Ok((from..end, messages))
+    Ok(Loaded::Messages(from..end, messages))
 }
 
 fn decode(batch: &BatchView<'_>, offsets: Range<i64>) -> Result<Vec<(i64, Message)>, BatchError> {

@@ -52,6 +52,7 @@ use push_queue::{Command, Gateway, QueueId, Transport};
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::{Instant, timeout};
 
+use crate::client::buffers::Turn;
 use crate::push::drops::DropLog;
 use crate::push::lease::Lease;
 use crate::push::pool::Pool;
@@ -84,8 +85,8 @@ pub struct PushQueues {
     spill: Spill,
     /// The messages on their way to queues.
     pub(crate) incoming: Arc<Pool>,
-    /// The one client that may take more although `incoming` is exhausted, and since when.
-    pub(crate) overdraft: Mutex<Option<(u64, Instant)>>,
+    /// The one client that may take more although `incoming` is exhausted.
+    pub(crate) turn: Mutex<Option<Turn>>,
     /// The messages on their way to consumers, including the caches of queues.
     pub(crate) outgoing: Arc<Pool>,
     pub(crate) drops: DropLog,
@@ -131,7 +132,7 @@ impl PushQueues {
             temporary_disk: Pool::new(node.memory.queue_bytes.saturating_mul(temporary::SPILL_FACTOR)),
             spill: Spill::new(&node.env, node.config().data_dir().join("spill")),
             incoming: Pool::new(node.memory.queue_buffer_bytes),
-            overdraft: Mutex::default(),
+            turn: Mutex::default(),
             outgoing: Pool::new(node.memory.queue_buffer_bytes),
             drops: DropLog::default(),
             streams: Streams::default(),

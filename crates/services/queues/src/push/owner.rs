@@ -134,7 +134,7 @@ impl Owner {
                 }
                 let gateways = gateways.into_iter().collect();
                 let now_ms = service.shares.now().wall_ms;
-                let state = Stored { progress, horizon, log_end: led.last_stable(), is_from_gateway: is_from_broker };
+                let state = Stored { progress, horizon, log_end: led.log.log_end(), is_from_gateway: is_from_broker };
                 let mut queue = Queue::stored(options, state, gateways, now_ms);
                 if stored.state.start_offset < 0 {
                     queue.request_snapshot(); // so that tools find the queue's share group
@@ -299,7 +299,10 @@ impl Owner {
             return false;
         }
         if self.appends.is_empty() {
-            self.queue.set_log_end(led.last_stable(), now_ms); // otherwise their messages would count twice
+            self.queue.set_log_end(led.log.log_end(), now_ms); // otherwise their messages would count twice
+        }
+        if led.has_transactions() {
+            self.queue.set_last_stable(led.last_stable());
         }
         self.queue.set_log_start(led.log.log_start());
         let has_more = self.step(now_ms);

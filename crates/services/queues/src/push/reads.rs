@@ -11,11 +11,16 @@ use tokio::time::sleep;
 /// The pause between two attempts to read messages that are set aside.
 const PROBE_INTERVAL: Duration = Duration::from_secs(2);
 
-/// A range of offsets, and all messages in it.
-pub(super) type Messages = (Range<i64>, Vec<(i64, Message)>);
+/// The result of a read.
+pub(super) enum Loaded {
+    /// A range of offsets, and all messages in it.
+    Messages(Range<i64>, Vec<(i64, Message)>),
+    /// Records of transactions, at or after the last stable offset.
+    Uncommitted(Range<i64>),
+}
 
 /// A read from the start of a range.
-pub(super) type Read = BoxFuture<'static, Result<Messages, Unreadable>>;
+pub(super) type Read = BoxFuture<'static, Result<Loaded, Unreadable>>;
 
 /// The offsets that a read has failed on.
 pub(super) struct Unreadable {
@@ -35,7 +40,7 @@ pub(super) struct Reads {
 
 /// The result of one of the [`Reads`].
 pub(super) enum Completed {
-    Needed(Result<Messages, Unreadable>),
+    Needed(Result<Loaded, Unreadable>),
     Probe { is_readable: bool },
 }
 
@@ -91,7 +96,8 @@ impl Reads {
             Completed::Needed(result) => {
                 self.needed = None;
                 match result {
-                    Ok((offsets, messages)) => queue.load(offsets, messages, now_ms),
+                    Ok(Loaded::Messages(offsets, messages)) => queue.load(offsets, messages, now_ms),
+                    Ok(Loaded::Uncommitted(offsets)) => queue.pass_uncommitted(offsets),
                     Err(Unreadable { offsets, reason }) => queue.set_aside(offsets, reason),
                 }
             }

@@ -18,6 +18,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::lanes::reference::Reference;
 use crate::lanes::source::MAX_WAIT;
+use crate::lanes::source::Taker;
 use crate::push::{Input, RETRY_BACKOFF, relay_id, relayed};
 use crate::service::Queues;
 use crate::shares::open::Generation;
@@ -129,6 +130,13 @@ pub(super) async fn run(service: Arc<Queues>, topic: Arc<TopicImage>, inputs: &m
     }
 }
 
+impl Queues {
+    /// Returns the member id with which a consumer of this broker locks records.
+    pub(crate) fn relay_member(&self, consumer: ConsumerId) -> String {
+        format!("amqp-{}-{}", self.id(), consumer.0)
+    }
+}
+
 impl Relay {
     async fn handle(&mut self, session: u64, command: Command) {
         match command {
@@ -215,7 +223,7 @@ impl Relay {
     /// Sends records to the next consumer. Returns false if there were none, or if no consumer can take any.
     async fn deliver(&mut self) -> bool {
         let Some((id, spare)) = self.next_consumer().map(|it| (it.id, it.spare_messages())) else { return false };
-        let worker = Worker { client_id: "AMQP".to_owned(), host: format!("broker {}", self.service.id()) };
+        let worker = self.worker_of(id);
         let until = self.end_of_new_lock();
         let deliveries = self.take(id, MAX_BATCH.min(spare as usize), &worker).await.unwrap_or_default();
         let has_any = !deliveries.is_empty();
@@ -237,13 +245,18 @@ impl Relay {
         max_count: usize,
         worker: &Worker,
     ) -> Result<Vec<Delivery>, QueueError> {
-        let name = self.name_of(member).into();
+        let name = self.service.relay_member(member).into();
         if self.verdicts.values().map(|it| it.records.len()).sum::<usize>() >= MAX_UNSTORED_VERDICTS {
             return back_off().await;
         }
-        let Ok(records) = self.service.take_records(&self.group, &name, &self.source, 0, max_count, worker).await
-        else {
-            return back_off().await;
+        let taken = self.service.take_records(&self.group, &name, &self.source, Taker::Relay, max_count, worker).await;
+        let records = match taken {
+            Ok(records) => records,
+            Err(ErrorCode::CorruptMessage | ErrorCode::KafkaStorageError) => {
+                let reason = "its next message can't be read; see `tidelog cluster status`";
+                return back_off().await.map_err(|_| QueueError::NotStored(reason.to_owned()));
+            }
+            Err(_) => return back_off().await,
         };
         let mut deliveries = Vec::with_capacity(records.len());
         for record in records {
@@ -272,17 +285,22 @@ impl Relay {
         let lost = |reason: &str| QueueError::NotStored(format!("the lock can't be extended: {reason}"));
         let (Holder { member, .. }, record) = *self.held.get(&offset).ok_or_else(|| lost("the message is not held"))?;
         let until = self.end_of_new_lock();
-        match self.service.renew(&self.group, self.name_of(member), record).await {
+        match self.service.renew(&self.group, self.service.relay_member(member), record).await {
             Ok(()) => {}
             Err(ErrorCode::InvalidRecordState | ErrorCode::InvalidRequest) => return Err(lost("it has ended")),
             Err(error) => return Err(lost(error.name())),
         }
-        self.members.entry(member).and_modify(|member| drop(member.locks.insert(offset, until)));
+        if let Some(member) = self.members.get_mut(&member) {
+            member.locks.insert(offset, until);
+        }
         Ok(())
     }
 
-    fn name_of(&self, member: ConsumerId) -> String {
-        format!("amqp-{}-{}", self.service.id(), member.0)
+    fn worker_of(&self, consumer: ConsumerId) -> Worker {
+        match self.service.session_consumers.lock().get(&consumer) {
+            Some(session) => Worker::new(Some("tidelog"), session.address.ip().to_canonical()),
+            None => Worker { client_id: "AMQP".to_owned(), host: format!("broker {}", self.service.id()) },
+        }
     }
 
     /// Returns the number of records that the share group has available, and true if all partitions are counted.
@@ -335,7 +353,7 @@ impl Relay {
         let now = Instant::now();
         let due: Vec<_> = self.verdicts.extract_if(.., |_, it| it.next_attempt <= now).collect();
         let attempts = due.into_iter().map(|(key @ VerdictKey { holder, verdict, .. }, unstored)| {
-            let (service, group, name) = (&self.service, &self.group, self.name_of(holder.member));
+            let (service, group, name) = (&self.service, &self.group, self.service.relay_member(holder.member));
             async move {
                 let stored = service.settle(group, &name, &unstored.records, verdict, holder.generation).await;
                 stored.is_err().then(|| (key, Unstored { next_attempt: Instant::now() + RETRY_BACKOFF, ..unstored }))

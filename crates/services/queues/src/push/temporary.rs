@@ -10,7 +10,7 @@ use futures::future::ready;
 use push_queue::Message;
 
 use crate::push::pool::Usage;
-use crate::push::reads::{Read, Unreadable};
+use crate::push::reads::{Loaded, Read, Unreadable};
 use crate::push::spill::{SpillReader, Spilled};
 use crate::service::Queues;
 
@@ -107,7 +107,7 @@ impl Temporary {
         }
         let needs_disk = chosen.iter().any(|(_, kept)| matches!(kept, Kept::Spilled(_)));
         let load = move || match load(chosen) {
-            Ok(messages) => Ok((offsets, messages)),
+            Ok(messages) => Ok(Loaded::Messages(offsets, messages)),
             Err(err) => Err(Unreadable { offsets, reason: format!("a file in the directory spill: {err}") }),
         };
         if !needs_disk {

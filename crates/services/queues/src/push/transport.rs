@@ -13,6 +13,7 @@ use push_queue::{Envelope, Event, QueueError, QueueId, Transport};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
+use crate::push::drops::DropReason;
 use crate::push::{Input, RETRY_BACKOFF, relayed};
 use crate::service::Queues;
 
@@ -133,6 +134,14 @@ impl Transport for BrokerTransport {
 
     fn send(&self, to: BrokerId, envelope: Envelope) -> bool {
         self.service.upgrade().is_some_and(|service| service.send_envelope(to, envelope))
+    }
+
+    fn count_unstored(&self, queue: QueueId) {
+        if let Some(service) = self.service.upgrade()
+            && let Some(queue) = service.image().topology().queue_by_id(queue)
+        {
+            service.push.drops.count(&queue.name, DropReason::NotStored, 1);
+        }
     }
 
     fn steady_ms(&self) -> i64 {

@@ -17,24 +17,13 @@ use disk::{Chunk, ChunkReader};
 use log::{AbortedTransaction, LogError, ReadRange};
 use model::ErrorCode;
 use partitions::{RemoteRequest, log_error_code};
-use record::{BatchHeader, BatchView, HEADER_BYTES};
-use share::{Acquired, Acquirer, InFlight, Now};
-use tokio::time::Instant;
+use record::{BatchHeader, HEADER_BYTES};
+use share::{Acquired, Acquirer, InFlight};
 
 use crate::service::Queues;
 use crate::shares::partition::SharePartition;
+use crate::shares::read_ahead::AHEAD_BYTES;
 use crate::shares::settings::ShareSettings;
-
-/// The maximum number of bytes that one request reads ahead.
-const AHEAD_BYTES: usize = 1 << 20;
-
-/// Changes to delayed records are normally saved with the next acknowledgement. Once this many are unsaved, a save
-/// starts without waiting for an acknowledgement.
-const MAX_UNSAVED_CHANGES: usize = 1_000;
-
-/// The maximum number of read-ahead rounds for describing a group. This keeps the request fast, and lets it count up to
-/// 20,000 delayed records that no member has fetched yet. Any further records are counted as ready.
-const MAX_LOOKS: usize = 20;
 
 /// Records that a member has acquired.
 #[derive(Default)]
@@ -66,7 +55,8 @@ impl SharePartition {
             Some(Err(error)) => return (to, Err(error)),
             Some(Ok(true)) | None => {}
         }
-        let (to, taken) = if next.is_some_and(|next| self.partition.log.is_cold(next, max_bytes)) {
+        let has_second_pass = self.flight().records.passed_over().is_some();
+        let (to, taken) = if has_second_pass || next.is_some_and(|next| self.partition.log.is_cold(next, max_bytes)) {
             let (this, settings) = (self.clone(), settings.clone());
             service.env.blocking(move || this.read_and_acquire(to, max_bytes, whole_batches, &settings)).await
         } else {
@@ -108,54 +98,6 @@ impl SharePartition {
                 Err(log_error_code(&error))
             }
         }
-    }
-
-    /// Saves the changes to delayed records if too many of them are unsaved.
-    pub(super) async fn save_many_changes(self: &Arc<Self>, service: &Arc<Queues>) {
-        let must_save = {
-            let mut flight = self.flight();
-            let must_save = flight.records.unsaved() >= MAX_UNSAVED_CHANGES;
-            flight.version += u64::from(must_save); // `save` writes nothing otherwise
-            must_save
-        };
-        if must_save && let Err(err) = self.save(service).await {
-            tracing::debug!(group = %self.key.group, err = err.name(), "delayed records are not saved yet");
-        }
-    }
-
-    /// Reads ahead, so that new delayed records are counted as delayed even before a member fetches.
-    pub(super) async fn look_ahead(
-        self: &Arc<Self>,
-        service: &Arc<Queues>,
-        settings: &ShareSettings,
-        deadline: Instant,
-    ) {
-        self.save_many_changes(service).await; // with as many as wait now, nothing more is read
-        for _ in 0..MAX_LOOKS {
-            if Instant::now() >= deadline {
-                return;
-            }
-            let this = self.clone();
-            let settings = settings.clone();
-            let now = service.shares.now();
-            if !service.env.blocking(move || this.look_ahead_once(now, &settings)).await {
-                return;
-            }
-            self.save_many_changes(service).await;
-        }
-    }
-
-    /// Expires locks and delays, and reads ahead, as one fetch request would. Returns false if nothing was read.
-    pub(super) fn look_ahead_once(&self, now: Now, settings: &ShareSettings) -> bool {
-        let records = &mut self.flight().records;
-        records.next(now, &settings.limits);
-        if !settings.may_delay {
-            return false;
-        }
-        records.forget_before(self.partition.log.log_start());
-        let before = records.known();
-        // A read error is ignored here. The next member that fetches will get it.
-        self.read_ahead(records, now, settings).is_ok() && records.known() > before
     }
 
     /// Reads and acquires records. May wait for the disk, and holds the lock on the records in flight meanwhile.
@@ -222,6 +164,10 @@ impl SharePartition {
             let is_read = batches.range(..=offset).next_back().is_some_and(|(_, batch)| has(batch, offset));
             let batch = match if is_read { Ok(None) } else { self.batch_at(offset) } {
                 Err(_) if !acquired.is_empty() => break, // the next request gets the error
+                Err(error @ LogError::Corrupt { .. }) => {
+                    records.put_off(offset, to.now, &to.limits);
+                    return Err(error);
+                }
                 batch => batch?,
             };
             if !is_read && batch.is_none() {
@@ -251,43 +197,6 @@ impl SharePartition {
             follows
         });
         Ok(Taken { records: batches.into_values().map(Chunk::from).collect(), acquired, ..Taken::default() })
-    }
-
-    /// Reads new records, and registers each one's due time and its key or priority in `records`. Stops when the group
-    /// reaches its limit of records in flight, or when there are too many unsaved changes.
-    fn read_ahead(&self, records: &mut InFlight, now: Now, settings: &ShareSettings) -> Result<(), LogError> {
-        let mut remaining = AHEAD_BYTES;
-        while remaining > 0 && records.has_space(&settings.limits) && records.unsaved() < MAX_UNSAVED_CHANGES {
-            let from = records.known();
-            let (chunks, aborted) = self.read(from, remaining, settings.only_committed)?;
-            if chunks.is_empty() {
-                break;
-            }
-            for chunk in &chunks {
-                // Only the batches that there is room for are copied from the file.
-                let mut reader = ChunkReader::new(chunk);
-                let mut at = 0;
-                let failed = |error| self.partition.log.chunk_error(error);
-                while let Some(head) = head_at(&mut reader, at, chunk.len()).map_err(failed)? {
-                    if !records.has_space(&settings.limits) {
-                        return Ok(());
-                    }
-                    let Ok(batch) = BatchView::new(reader.get(at, head.size_bytes()).map_err(failed)?) else { break };
-                    at += head.size_bytes();
-                    remaining = remaining.saturating_sub(head.size_bytes());
-                    let first = head.base_offset().max(records.known());
-                    let last = head.last_offset();
-                    records.skip(records.known(), first - 1); // compaction has removed them
-                    if head.attributes().is_control() || aborted.iter().any(|aborted| aborted.has(&head)) {
-                        records.skip(first, last);
-                    } else {
-                        self.add_batch(records, &batch, first, now, settings);
-                    }
-                    records.learned(last + 1);
-                }
-            }
-        }
-        Ok(())
     }
 
     /// Returns the batch that contains `offset`, or `None` if the log no longer has it.
@@ -323,7 +232,7 @@ impl SharePartition {
 }
 
 /// Returns the header of the batch at `at` in a chunk of `len` bytes, or `None` if no whole batch begins there.
-fn head_at(reader: &mut ChunkReader<'_>, at: usize, len: usize) -> io::Result<Option<BatchHeader>> {
+pub(super) fn head_at(reader: &mut ChunkReader<'_>, at: usize, len: usize) -> io::Result<Option<BatchHeader>> {
     let head = BatchHeader::copy_of(reader.get(at, HEADER_BYTES)?);
     Ok(head.filter(|head| (HEADER_BYTES..=len - at).contains(&head.size_bytes())))
 }

@@ -16,7 +16,7 @@ use peer::BoxFuture;
 use record::{BatchHeader, HEADER_BYTES};
 use serde::{Deserialize, Serialize};
 use shard::Partition;
-use share::{Lock, MAX_LATER, ShareLimits};
+use share::{InFlight, Lock, MAX_LATER, ShareLimits};
 use tokio::time::{Instant, timeout};
 
 use crate::push::share_view::OwnedShare;
@@ -222,24 +222,30 @@ fn timestamp_at(Partition { log, .. }: &Partition, offset: i64) -> Option<i64> {
     Some(BatchHeader::copy_of(ChunkReader::new(first.chunks.first()?).get(0, HEADER_BYTES).ok()?)?.base_timestamp())
 }
 
+fn delay_problem(records: &InFlight, limits: &ShareLimits) -> Option<String> {
+    let effect = match records.count_passed_over() {
+        _ if records.is_later_full(limits) => "others wait behind them".to_owned(),
+        passed_over => format!("{} more may be delivered late", passed_over?),
+    };
+    Some(format!("{MAX_LATER} records of a partition are delayed, and {effect}: add partitions"))
+}
+
 impl SharePartition {
     fn describe(&self, limits: &ShareLimits) -> Described {
         let log = &self.partition.log;
         let end = log.log_end();
-        let (mut count, start, next, is_later_full, is_stalled) = {
+        let (mut count, start, next, delay_problem, is_stalled) = {
             let records = &mut self.flight().records;
             records.forget_before(log.log_start()); // retention or DeleteRecords has removed them
             let is_stalled =
                 records.end() < end && !records.has_free_slot(limits) && !records.may_have_deliverable(limits);
-            (records.count(), records.start(), records.end(), records.is_later_full(), is_stalled)
+            (records.count(), records.start(), records.end(), delay_problem(records, limits), is_stalled)
         };
         count[0] += (end - next).max(0); // records that nobody has asked for yet are available
         let oldest_ms = if start < end { timestamp_at(&self.partition, start).unwrap_or(-1) } else { -1 };
         let problem = self.dead_letter_problem.lock().clone();
         let problem = problem.map(|reason| format!("dead letters can't be written: {reason}"));
-        let too_many_wait =
-            || format!("{MAX_LATER} records of a partition are delayed, and others wait behind them: add partitions");
-        let problem = problem.or_else(|| is_later_full.then(too_many_wait));
+        let problem = problem.or(delay_problem);
         let no_slot = || {
             let setting = "share.partition.max.record.locks";
             let held = count[1];

@@ -39,8 +39,11 @@ impl SharePartition {
         settings: &ShareSettings,
     ) {
         let last = batch.head().last_offset();
+        let first_new = records.end();
         records.extend(last);
-        if !settings.reads_headers_or_keys() {
+        // The second pass must find the same delays as this one, even if the group has turned them off meanwhile.
+        let reads_delays = settings.may_delay || records.count_passed_over().is_some();
+        if !(reads_delays || settings.reads_headers_or_keys()) {
             return;
         }
         // Records that can't be read, and those after them, are delivered as if they had no key and no headers.
@@ -53,8 +56,11 @@ impl SharePartition {
             }
             records.skip(next, record.offset - 1); // compaction has removed them
             next = record.offset + 1;
-            let traits = traits_of(&record, settings, |mistake| self.warn_of_header(record.offset, mistake));
-            if traits != Traits::default() {
+            let warn = |mistake: &str| self.warn_of_header(record.offset, mistake);
+            let traits = traits_of(&record, settings.order, reads_delays, warn);
+            let may_pass_over = record.offset >= first_new && has_delay(&record, traits);
+            let is_passed_over = may_pass_over && records.pass_over(record.offset, &settings.limits);
+            if !is_passed_over && traits != Traits::default() {
                 records.learn(record.offset, traits, now);
             }
         }
@@ -70,21 +76,37 @@ impl SharePartition {
     }
 }
 
+/// Defers the records of a batch that the group has passed over.
+pub(super) fn take_back_batch(records: &mut InFlight, batch: &BatchView<'_>, order: Order) {
+    let Ok(decoded) = Records::of(batch, MAX_DECOMPRESSED_BATCH_BYTES) else { return };
+    for record in (&decoded).into_iter().map_while(Result::ok) {
+        let traits = traits_of(&record, order, true, |_| {});
+        if has_delay(&record, traits) {
+            records.take_back(record.offset, traits);
+        }
+    }
+}
+
+/// The result does not depend on the current time.
+fn has_delay(record: &RecordView<'_>, traits: Traits) -> bool {
+    traits.due_ms > record.timestamp.max(0)
+}
+
 /// Returns the due time and rank of a record. Calls `warn` for each header that is likely a mistake.
-fn traits_of(record: &RecordView<'_>, settings: &ShareSettings, warn: impl Fn(&str)) -> Traits {
-    let reads_priority = settings.order == Order::Priority;
+fn traits_of(record: &RecordView<'_>, order: Order, reads_delays: bool, warn: impl Fn(&str)) -> Traits {
+    let reads_priority = order == Order::Priority;
     let (mut due_ms, mut delay_ms, mut priority) = (None, None, None);
     for header in record.headers.iter() {
         let text = || str::from_utf8(header.value?).ok();
         let number = || text()?.trim().parse::<i64>().ok();
         match header.key {
-            DELAY_MS if settings.may_delay => {
+            DELAY_MS if reads_delays => {
                 delay_ms = text().and_then(parse_short_ms);
                 if delay_ms.is_none() {
                     warn(BAD_DELAY);
                 }
             }
-            DUE_MS if settings.may_delay => {
+            DUE_MS if reads_delays => {
                 due_ms = number();
                 if due_ms.is_none_or(|due_ms| (1..MIN_PLAUSIBLE_DUE_MS).contains(&due_ms)) {
                     warn(BAD_DUE);
@@ -101,7 +123,7 @@ fn traits_of(record: &RecordView<'_>, settings: &ShareSettings, warn: impl Fn(&s
             _ => {}
         }
     }
-    let rank = match settings.order {
+    let rank = match order {
         Order::Log => 0,
         // The hash is stored with delayed records, so it can't change. 0 stands for a record without a key.
         Order::Key => record.key.map_or(0, |key| crc32fast::hash(key).max(1)),

@@ -13,7 +13,7 @@
 //! | `acknowledge` | the acknowledgements of a request |
 //! | `open`, `partition` | all groups in the partitions that this broker leads; one group in one partition |
 //! | `save` | changes the records in flight of a group, and writes its state |
-//! | `acquire` | reads records, and locks them for a member |
+//! | `acquire`, `read_ahead` | reads records, and locks them for a member; reads them early for their headers |
 //! | `headers` | the due time, key and priority of a record |
 //! | `failures` | counts failed deliveries, and reports dropped records |
 //! | `dead_letters` | writes a copy of each record that is no longer delivered (KIP-1191) |
@@ -40,7 +40,8 @@ pub(crate) mod min_bytes;
 pub(crate) mod offsets;
 pub(crate) mod open;
 pub(crate) mod partition;
-pub(crate) mod save;
+pub(crate) mod read_ahead;
+mod save;
 pub(crate) mod sessions;
 pub(crate) mod settings;
 pub(crate) mod state;

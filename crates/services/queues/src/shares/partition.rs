@@ -62,6 +62,12 @@ impl SharePartition {
         self.flight.lock()
     }
 
+    /// Lets later records overtake some that can't be read. Returns false if the group must keep its order.
+    pub(crate) fn put_off(&self, offsets: &[i64], now: Now, settings: &ShareSettings) -> bool {
+        let records = &mut self.flight().records;
+        offsets.iter().filter(|offset| records.put_off(**offset, now, &settings.limits)).count() > 0
+    }
+
     /// Returns true if there may be a record for a member. Also releases the records of expired locks, and makes
     /// delayed records available that are due.
     pub(crate) fn has_free_records(&self, now: Now, settings: &ShareSettings) -> bool {
@@ -74,7 +80,7 @@ impl SharePartition {
         }
         // Otherwise the leader reads ahead and chooses. There may be a record that it has not read yet.
         let has_unread = records.has_space(&settings.limits) && records.known() < end;
-        has_unread || !records.choose(settings.order, 1).is_empty()
+        has_unread || records.passed_over().is_some() || !records.choose(settings.order, 1).is_empty()
     }
 }
 

@@ -134,6 +134,12 @@ impl SharePartition {
         }
     }
 
+    /// Writes the delivery counts of the records that members hold.
+    pub(crate) async fn save_counts(self: &Arc<Self>, service: &Arc<Queues>) -> Result<(), ErrorCode> {
+        self.flight().version += 1;
+        self.save(service).await
+    }
+
     /// Writes the group's state, with all changes so far. Writes nothing if the current version is already saved.
     pub(super) async fn save(self: &Arc<Self>, service: &Arc<Queues>) -> Result<(), ErrorCode> {
         let up_to = self.flight().version;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use config::{BrokerConfig, group_value, parse_iso_8601_ms};
-use controller::{ClusterImage, Resource, SHARE_VERSION, Settings};
+use controller::{ClusterImage, QUEUE_VERSION, Resource, SHARE_VERSION, Settings};
 use model::RwLock;
 use node::Node;
 use share::{Order, Pause, ShareLimits};
@@ -122,6 +122,7 @@ impl ShareSettings {
                 lock_ms: number("share.record.lock.duration.ms", 30_000),
                 has_dead_letters: dead_letters.is_some(),
                 may_set_aside: is_allowed,
+                may_pass_over: image.features().level(QUEUE_VERSION) >= 1 && order != Order::Key,
                 pause: Pause {
                     first_ms,
                     factor: number("queue.retry.pause.factor", 2),

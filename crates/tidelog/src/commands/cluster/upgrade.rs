@@ -73,6 +73,7 @@ pub(super) fn upgrade_text(upgrades: &[FeatureUpgrade]) -> String {
 /// The gains of each level of a feature.
 const GAINS: &[(&str, i16, &str)] = &[
     ("group.version", 1, "consumer groups for which the broker assigns partitions (KIP-848)"),
+    ("queue.version", 1, "queues that continue behind more than a million delayed records"),
     ("share.version", 1, "queues and share groups (KIP-932)"),
     ("share.version", 2, "dead letters, delays and backoff for queues"),
     ("streams.version", 1, "groups of Kafka Streams for which the broker assigns tasks (KIP-1071)"),

@@ -71,7 +71,7 @@ fn buffered(bytes: impl AsyncRead + Send + Unpin + 'static) -> BufReader<Box<dyn
 impl Input {
     /// Returns an input with the text of an argument.
     pub(in crate::commands) fn of_argument(text: &str) -> Self {
-        let bytes = BufReader::with_capacity(0, Box::new(io::Cursor::new(text.to_owned())) as Box<_>);
+        let bytes = BufReader::with_capacity(1, Box::new(io::Cursor::new(text.to_owned())) as Box<_>);
         Input { name: "the message".to_owned(), bytes, size_bytes: None, utf16: None }
     }
 

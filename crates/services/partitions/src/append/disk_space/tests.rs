@@ -25,11 +25,11 @@ fn admits(room: &DiskSpace, live_bytes: u64, bytes: u64) -> bool {
 #[test]
 fn writes_admitted_between_two_checks_leave_the_reserve_free() {
     let room = room();
-    room.set_available(34 * MIB, false);
+    room.set_available(36 * MIB, false); // each byte goes to the journal and to a segment
     assert!(admits(&room, 0, MIB) && admits(&room, 0, MIB - 1));
     assert!(!admits(&room, 0, 2), "that would be a byte of the reserve");
     assert!(!admits(&room, 0, 1), "full until the next look");
-    room.set_available(40 * MIB, false);
+    room.set_available(48 * MIB, false);
     assert!(admits(&room, 0, 8 * MIB));
 }
 

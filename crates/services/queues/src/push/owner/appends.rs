@@ -76,11 +76,7 @@ impl Owner {
     fn complete(&mut self, batch: Batch, result: Result<i64, AppendError>) {
         let now_ms = self.service.shares.now().wall_ms;
         match (result, self.messages.log()) {
-            (Ok(first), Some(Log { led, .. })) => {
-                let end = first + batch.messages().len() as i64;
-                self.queue.appended(batch, Ok(first), now_ms);
-                self.queue.set_log_end(end.min(led.last_stable()), now_ms);
-            }
+            (Ok(first), Some(_)) => self.queue.appended(batch, Ok(first), now_ms),
             (Err(AppendError::Rejected(reason)), _) => self.reject(batch, reason, now_ms),
             _ => {
                 // Later batches must not be confirmed before the gateway has sent this one again.

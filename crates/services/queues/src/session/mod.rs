@@ -1,5 +1,9 @@
 //! Answers the requests of `queue-api` on one connection, for clients that send or receive by request and response.
 
+mod redrive;
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,6 +12,7 @@ use amqp_routing::{Fields, Name};
 use model::{ErrorCode, Verdict};
 use push_queue::{Consumer, ConsumerId, Credit, Delivery, Message, Notice, QueueError};
 use queue_api::{ByteBuf, Outcome, QueueName, Received, Request, Response};
+use redrive::Redrive;
 use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
 
@@ -25,10 +30,22 @@ const MAX_WAIT: Duration = Duration::from_secs(20);
 #[derive(Default)]
 pub struct QueueSession(Mutex<Option<Open>>);
 
+/// A connection that waits for the messages of a queue, as operators see it.
+pub struct SessionConsumer {
+    /// The queue.
+    pub queue: Name,
+    /// The client's address.
+    pub address: SocketAddr,
+    /// The member id in its locks.
+    pub member: String,
+}
+
 struct Open {
+    service: Arc<Queues>,
     client: QueueClient,
     notices: Notices,
     source: Option<Source>,
+    redrive: Option<Redrive>,
 }
 
 /// The queue from which a connection receives.
@@ -52,9 +69,11 @@ impl QueueSession {
             let mut open = match state.take() {
                 Some(open) => open,
                 None => service.connect(peer.clone()).await.map(|(client, notices)| Open {
+                    service: service.clone(),
                     client,
                     notices,
                     source: None,
+                    redrive: None,
                 })?,
             };
             let response = open.answer(request).await?;
@@ -92,37 +111,42 @@ impl Open {
                 }
             }
             Request::Settle(outcome) => self.settle(outcome).await?,
+            Request::Redrive { queue, from, limit } => return self.redrive(&name_of(queue), from, limit).await,
         }
         Ok(Response::Done)
     }
 
     async fn send(&mut self, queue: Name, messages: &[queue_api::Message]) -> Result<(), Failure> {
+        let now_ms = self.client.now_ms();
+        let build = |queue_api::Message { key, body, headers }: &queue_api::Message| {
+            Message::new(now_ms, key, body, headers.iter().map(|(name, value)| (&name[..], &value[..])))
+        };
+        self.store(&queue, messages.iter().map(build).collect()).await?.into_iter().collect()
+    }
+
+    /// Adds messages to a queue. Returns the result of each one, when all are durable or have failed.
+    async fn store(&mut self, queue: &Name, messages: Vec<Message>) -> Result<Vec<Result<(), Failure>>, Failure> {
         if self.source.is_some() {
             return Err(invalid("a connection that receives can't send"));
         }
-        let now_ms = self.client.now_ms();
-        for queue_api::Message { key, body, headers } in messages {
-            let build =
-                |_| Message::new(now_ms, key, body, headers.iter().map(|(name, value)| (&name[..], &value[..])));
-            let routed =
-                self.client.route(&queue.sibling(""), std::slice::from_ref(&queue.name), Fields::default(), build)?;
-            if routed.copies() == 0 {
-                return Err(ClientError::NoQueue(queue).into());
-            }
-            self.client.send(routed, 0);
+        let (exchange, keys) = (queue.sibling(""), std::slice::from_ref(&queue.name));
+        let route = |message: &Message| self.client.route(&exchange, keys, Fields::default(), |_| message.clone());
+        let all: Vec<_> = messages.iter().map(route).collect::<Result<_, _>>()?;
+        if all.iter().any(|routed| routed.copies() == 0) {
+            return Err(ClientError::NoQueue(queue.clone()).into());
         }
-        let mut unconfirmed = messages.len();
-        while unconfirmed > 0 {
-            if let Some(Notice::Published(_, result)) = self.notices.recv().await {
-                result.map_err(|error| ClientError::of_queue(&queue, error))?;
-                unconfirmed -= 1;
+        (0..).zip(all).for_each(|(ticket, routed)| self.client.send(routed, ticket));
+        let mut results = BTreeMap::new();
+        while results.len() < messages.len() {
+            if let Some(Notice::Published(ticket, result)) = self.notices.recv().await {
+                results.insert(ticket, result.map_err(|error| ClientError::of_queue(queue, error).into()));
             }
         }
-        Ok(())
+        Ok(results.into_values().collect())
     }
 
     async fn receive(&mut self, queue: Name, wait: Duration) -> Result<Option<Received>, Failure> {
-        let Open { client, notices, source } = self;
+        let Open { service, client, notices, source, .. } = self;
         let source = match source {
             Some(source) => source,
             None => source.insert(Source {
@@ -141,6 +165,9 @@ impl Open {
         }
         let consumer = source.consumer.unwrap_or_else(|| client.new_consumer_id());
         if source.consumer.replace(consumer).is_none() {
+            let address = client.client().peer.address;
+            let listed = SessionConsumer { queue: queue.clone(), address, member: service.relay_member(consumer) };
+            service.session_consumers.lock().insert(consumer, listed);
             client.subscribe(&source.readable, Consumer::new(consumer, 0, false)).await?;
         }
         client.grant(
@@ -205,6 +232,12 @@ impl Open {
 impl Drop for Open {
     /// A message that has arrived after the last request must not use up an attempt.
     fn drop(&mut self) {
+        if let Some(redrive) = self.redrive.take() {
+            redrive.return_held(&self.client);
+        }
+        if let Some(consumer) = self.source.as_ref().and_then(|source| source.consumer) {
+            self.service.session_consumers.lock().remove(&consumer);
+        }
         self.notices.close();
         while let Ok(notice) = self.notices.try_recv() {
             if let Notice::Delivery(_, held) = notice {
