@@ -64,6 +64,7 @@ fn a_queue_for_kafka_clients_delivers_past_a_corrupt_batch_and_keeps_it() {
     assert_eq!(command(&broker, "queue receive jobs --count 2 --wait 1m").run(), "first\nlast\n");
     wait_for_problem(&broker, "jobs-messages-0");
     let described = command(&broker, "queue describe jobs").run();
+    assert!(described.contains("offset 1 can't be read"), "{described}");
     assert!(described.contains("ready\t1") || described.contains("delayed\t1"), "{described}");
 }
 

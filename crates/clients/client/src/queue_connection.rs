@@ -1,5 +1,6 @@
 //! Sends and receives the messages of any queue. Only Tidelog answers these requests.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use model::ErrorCode;
@@ -15,20 +16,28 @@ const LEADER_TIME: Duration = Duration::from_secs(30);
 pub struct QueueConnection {
     client: Client,
     queue: QueueName,
+    has_connected: AtomicBool,
 }
 
 impl QueueConnection {
     /// Creates a connection of its own. It does not connect yet.
     pub fn new(client: &Client, queue: QueueName) -> Self {
-        QueueConnection { client: client.another(), queue }
+        QueueConnection { client: client.another(), queue, has_connected: AtomicBool::new(false) }
     }
 
-    /// Adds messages to a push queue, and returns when they are durable.
+    /// Returns a second connection to the same queue.
+    pub fn another(&self) -> Self {
+        let has_connected = AtomicBool::new(self.has_connected.load(Ordering::Relaxed));
+        QueueConnection { has_connected, ..QueueConnection::new(&self.client, self.queue.clone()) }
+    }
+
+    /// Adds messages to a push queue, and returns when they are durable. Retries transient errors, which may store them twice.
     ///
     /// # Errors
     /// Returns the cluster's error. Some of the messages may have been stored then.
     pub async fn send(&self, messages: Vec<Message>) -> Result<(), ClientError> {
-        self.call("sending to", &Request::Send(self.queue.clone(), messages), Duration::ZERO).await.map(drop)
+        let request = Request::Send(self.queue.clone(), messages);
+        self.retrying("sending to", &request, Duration::ZERO).await.map(drop)
     }
 
     /// Takes the next message, if one comes within `wait`. Retries transient errors.
@@ -38,7 +47,7 @@ impl QueueConnection {
     pub async fn receive(&self, wait: Duration) -> Result<Option<Received>, ClientError> {
         let wait_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
         let request = Request::Receive { queue: self.queue.clone(), wait_ms };
-        let response = self.client.retry().run(|| self.call("receiving from", &request, wait)).await?;
+        let response = self.retrying("receiving from", &request, wait).await?;
         Ok(if let Response::Received(received) = response { Some(received) } else { None })
     }
 
@@ -72,6 +81,22 @@ impl QueueConnection {
                 Response::Redriven { moved, is_complete: false } => total += moved,
                 Response::Redriven { moved, is_complete: true } => return Ok(total + moved),
                 _ => return Err(ClientError::Invalid("the broker has not reported the redrive".to_owned())),
+            }
+        }
+    }
+
+    /// Once a broker has answered, the addresses and the protocol are known to be right. So any failure to reach one is transient.
+    async fn retrying(&self, action: &str, request: &Request, wait: Duration) -> Result<Response, ClientError> {
+        let mut retry = self.client.retry();
+        loop {
+            match self.call(action, request, wait).await {
+                Ok(response) => {
+                    self.has_connected.store(true, Ordering::Relaxed);
+                    return Ok(response);
+                }
+                Err(error @ (ClientError::Rejected { .. } | ClientError::Invalid(_))) => retry.after(error).await?,
+                Err(error) if self.has_connected.load(Ordering::Relaxed) => retry.after_any(error).await?,
+                Err(error) => retry.after(error).await?,
             }
         }
     }

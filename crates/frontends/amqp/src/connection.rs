@@ -178,9 +178,7 @@ impl Connection<'_> {
             let begun = self.queues.client().access.has_quotas().then(Instant::now);
             let mut has_progressed = self.poll_read(task);
             has_progressed |= self.session.receive(&mut self.input);
-            while let Poll::Ready(Some(notice)) = self.notices.poll_recv(task) {
-                self.session.notice(notice);
-            }
+            self.poll_notices(task);
             while let Poll::Ready(result) = self.session.poll_job(task) {
                 // A reply must not overtake the deliveries that its queue has sent before it.
                 while let Ok(notice) = self.notices.try_recv() {
@@ -201,6 +199,15 @@ impl Connection<'_> {
         }
         task.waker().wake_by_ref();
         Poll::Pending
+    }
+
+    /// Each poll uses up some of the task's budget, without which it can't write. So only an empty channel is polled.
+    fn poll_notices(&mut self, task: &mut task::Context<'_>) {
+        let mut wait =
+            |notices: &mut Notices| if let Poll::Ready(notice) = notices.poll_recv(task) { notice } else { None };
+        while let Some(notice) = self.notices.try_recv().ok().or_else(|| wait(&mut self.notices)) {
+            self.session.notice(notice);
+        }
     }
 
     fn poll_timers(&mut self, task: &mut task::Context<'_>) {

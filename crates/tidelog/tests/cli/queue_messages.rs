@@ -1,5 +1,6 @@
 //! `tidelog queue send`, `receive` and `work`, with both kinds of queues.
 
+use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
 use std::path::Path;
@@ -20,8 +21,19 @@ fn start_with_queues() -> Broker {
     run(at, &["queue", "create", "created", "--attempts", "2", "--backoff", "1ms", "--lock", "10m"]);
     let arguments = json!({ "x-delivery-limit": 1, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead" });
     let queue = |name, arguments| json!({ "name": name, "vhost": "/", "durable": true, "arguments": arguments });
+    let limited = json!({
+        "x-max-length": 1,
+        "x-overflow": "reject-publish-dlx",
+        "x-dead-letter-exchange": "",
+        "x-dead-letter-routing-key": "dead",
+    });
     let mut file = tempfile::NamedTempFile::new().unwrap();
-    write!(file, "{}", json!({ "queues": [queue("declared", arguments), queue("dead", json!({}))] })).unwrap();
+    write!(
+        file,
+        "{}",
+        json!({ "queues": [queue("declared", arguments), queue("limited", limited), queue("dead", json!({}))] })
+    )
+    .unwrap();
     run(at, &["queue", "import", file.path().to_str().unwrap()]);
     broker
 }
@@ -115,13 +127,15 @@ fn a_worker_extends_the_lock_of_a_long_job() {
     let at = &broker.address();
     run(at, &["queue", "create", "long", "--lock", "6s"]);
     run(at, &["queue", "send", "long", "job"]);
-    let mut worker = spawn(at, &["queue", "work", "long", "--", "sh", "-c", "echo begun; sleep 600"]);
+    let job = "echo begun; while kill -0 $PPID; do sleep 0.05; done";
+    let mut worker = spawn(at, &["queue", "work", "long", "--", "sh", "-c", job]);
     wait_for(&mut worker, "begun");
-    let lock = || json(at, &["queue", "workers", "long"])[0].clone();
-    let first = lock();
-    while lock() == first {}
-    let extended = lock();
-    assert!(extended["until"].as_str() > first["until"].as_str() && extended["attempt"] == 1, "{extended}");
+    let mut ends = BTreeSet::new();
+    while ends.len() < 3 {
+        let lock = json(at, &["queue", "workers", "long"])[0].clone();
+        assert_eq!(lock["attempt"], 1, "the first lock has ended");
+        ends.insert(lock["until"].as_str().unwrap().split('.').next().unwrap().to_owned()); // in whole seconds
+    }
     while worker.is_running() {
         worker.signal(Signal::TERM).unwrap(); // the second one ends the job
     }
@@ -174,8 +188,33 @@ fn a_queues_own_topic_keeps_unfinished_messages_and_is_deleted_with_it() {
     while !Some(kept()).is_some_and(|read| read.status.success() && read.stdout.lines().count() < 37) {}
     assert!(kept().stdout.lines().any(|line| line == "delayed"));
 
-    run(at, &["queue", "delete", "jobs", "--yes"]);
+    run(at, &["queue", "create", "audit", "--topic", "jobs-messages"]);
+    assert!(fail(at, &["queue", "delete", "jobs", "--yes"]).contains("delete audit first"));
+    run(at, &["queue", "delete", "audit", "jobs", "--yes"]);
     assert!(!run(at, &["topic", "list"]).contains("jobs-messages"));
     run(at, &["topic", "create", "jobs-messages"]);
     assert!(fail(at, &["queue", "create", "jobs"]).contains("--topic jobs-messages"));
+}
+
+#[test]
+fn a_redrive_into_a_full_queue_stops_and_copies_nothing() {
+    let broker = start_with_queues();
+    let at = &broker.address();
+    fail(at, &["queue", "send", "limited", "1", "2", "3"]);
+    while listed(at, "dead")["ready"] != 2 {}
+    assert_eq!(run(at, &["queue", "receive", "limited"]), "1\n");
+    assert!(fail(at, &["queue", "redrive", "limited"]).contains("length limit"));
+    assert_eq!(run(at, &["queue", "receive", "limited", "--count", "9"]), "2\n");
+    assert_eq!(run(at, &["queue", "receive", "dead", "--count", "9", "--wait", "1s"]), "3\n");
+}
+
+#[test]
+fn a_message_that_always_fails_blocks_no_other_in_a_queue_without_a_delivery_limit() {
+    let broker = start_with_queues();
+    let at = &broker.address();
+    run(at, &["queue", "send", "dead", "bad", "good"]);
+    let mut worker = spawn(at, &["queue", "work", "dead", "--", "sh", "-c", "grep good"]);
+    wait_for(&mut worker, "good");
+    assert!(worker.terminate(LIMIT).unwrap().success());
+    assert_eq!(run(at, &["queue", "receive", "dead", "--count", "9"]), "bad\n");
 }

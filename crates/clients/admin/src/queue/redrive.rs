@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use client::{Client, ClientError, OffsetAt, Producer, ProducerOptions, Reader, ReaderOptions, Record};
 use config::redrive_group;
 use record::Header;
+use tokio::sync::Mutex;
 
 use super::dead_letters::{
     DeadLetter, PendingDeadLetters, check_space, dead_letters_left, delete_done, parse_dead_letter, take_dead_letter,
@@ -18,6 +19,9 @@ const RECORDS_PER_SAVE: u64 = 1_000;
 /// The header that delays a record, relative to its timestamp. A redriven record gets a new timestamp and should be due
 /// immediately, so this header is removed.
 const DELAY_HEADER: &[u8] = b"queue.delay.ms";
+
+/// Held during a redrive. Two of them, such as after a double click in the console, would write the same dead letters.
+static RUNNING: Mutex<()> = Mutex::const_new(());
 
 /// The counts of dead letters that a redrive has processed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -39,6 +43,7 @@ pub(super) async fn redrive(
     limit: Option<u64>,
     mut report: impl FnMut(Redriven, Option<String>),
 ) -> Result<Redriven, ClientError> {
+    let _running = RUNNING.lock().await;
     let topic = topic_of(client, queue).await?;
     let mut done = Redriven::default();
     // Only the dead letters that exist now are redriven. Otherwise this might never end, because a record that fails
@@ -55,6 +60,7 @@ pub(super) async fn redrive(
 /// # Errors
 /// Returns the cluster's error, or an error if the dead letter is no longer pending.
 pub async fn redrive_one(client: &Client, queue: &str, partition: i32, offset: i64) -> Result<bool, ClientError> {
+    let _running = RUNNING.lock().await;
     let topic = topic_of(client, queue).await?;
     let pending =
         dead_letters_left(client, queue, &topic).await?.remove(&(topic.clone(), partition)).unwrap_or_default();

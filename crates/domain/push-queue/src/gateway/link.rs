@@ -1,6 +1,7 @@
 //! A gateway's state for one queue. It holds everything that a new owner must be told.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::atomic::Ordering;
 
 use model::{BrokerId, Verdict};
 use tokio::sync::oneshot;
@@ -15,9 +16,16 @@ use crate::protocol::{
 /// an unreachable gateway.
 const TIMEOUT_MS: i64 = 30_000;
 
-/// The maximum size of the publishes that wait for free disk space. They outlive their connections, so the limits of
-/// connections don't bound them.
+/// The maximum size of the publishes that wait for free disk space: for one queue, and for all. They outlive their
+/// connections, so the limits of connections don't bound them.
 const MAX_BLOCKED_BYTES: usize = 64 << 20;
+const MAX_BLOCKED_BYTES_OF_ALL: usize = 1 << 30;
+
+/// The memory of a publish besides its message.
+const OPERATION_BYTES: usize = 256;
+
+/// The interval at which the deadlines of operations are checked, which visits all of them.
+const CHECK_INTERVAL_MS: i64 = 2_000;
 
 type Replier = oneshot::Sender<Result<Reply, QueueError>>;
 
@@ -37,6 +45,7 @@ pub(super) struct Link {
     last_id: u64,
     is_blocked: bool,
     is_watched: bool,
+    next_check_ms: i64,
     is_deleted: bool,
 }
 
@@ -102,19 +111,21 @@ impl Link {
             last_id: 0,
             is_blocked: false,
             is_watched: false,
+            next_check_ms: 0,
             is_deleted: false,
         }
     }
 
     pub(super) fn publish(&mut self, gateway: &Gateway, message: Message, inbox: &Inbox, ticket: u64) {
         if self.is_blocked {
-            if self.publish_bytes > MAX_BLOCKED_BYTES {
+            if self.publish_bytes > MAX_BLOCKED_BYTES || gateway.publish_bytes() > MAX_BLOCKED_BYTES_OF_ALL {
                 let error = QueueError::NotStored("the queue's broker has no disk space left for it".to_owned());
                 return self.confirm(gateway, inbox, ticket, Err(error));
             }
             inbox.send(Notice::Blocked).ok();
         }
         self.publish_bytes += message.size_bytes();
+        gateway.publish_bytes.fetch_add(message.size_bytes() + OPERATION_BYTES, Ordering::Relaxed);
         self.begin(gateway, OperationKind::Publish(message, ticket), inbox);
     }
 
@@ -269,6 +280,7 @@ impl Link {
         match kind {
             OperationKind::Publish(message, ticket) => {
                 self.publish_bytes -= message.size_bytes();
+                gateway.publish_bytes.fetch_sub(message.size_bytes() + OPERATION_BYTES, Ordering::Relaxed);
                 self.confirm(gateway, &inbox, ticket, result.map(drop));
                 None
             }
@@ -295,6 +307,16 @@ impl Link {
     pub(super) fn tick(&mut self, gateway: &Gateway) {
         self.is_watched = false;
         let now_ms = gateway.transport.steady_ms();
+        if now_ms >= self.next_check_ms {
+            self.next_check_ms = now_ms + CHECK_INTERVAL_MS;
+            self.expire(gateway, now_ms);
+        }
+        if self.session.is_none() {
+            self.look_for_owner(gateway);
+        }
+    }
+
+    fn expire(&mut self, gateway: &Gateway, now_ms: i64) {
         let mut expired = Vec::new();
         for (id, operation) in &mut self.operations {
             match operation.kind {
@@ -306,9 +328,6 @@ impl Link {
         if !expired.is_empty() {
             expired.into_iter().for_each(|id| self.complete(gateway, id, Err(QueueError::Unavailable)));
             self.session = None; // a new session withdraws them at the owner
-        }
-        if self.session.is_none() {
-            self.look_for_owner(gateway);
         }
     }
 

@@ -8,7 +8,7 @@ mod link;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use link::Link;
 use model::{BoxFuture, BrokerId, Mutex, RwLock, Verdict};
@@ -103,13 +103,14 @@ pub struct Gateway {
     watched: Mutex<BTreeSet<QueueId>>,
     listeners: Mutex<BTreeMap<u64, Inbox>>,
     next_number: AtomicU64,
+    publish_bytes: AtomicUsize,
 }
 
 impl Gateway {
     /// Creates a gateway. `seed` must be random, so that the sessions of a restarted broker get other numbers.
     pub fn new(transport: Box<dyn Transport>, seed: u64) -> Self {
-        let (links, watched, listeners) = Default::default();
-        Gateway { transport, links, watched, listeners, next_number: AtomicU64::new(seed >> 1) }
+        let (links, watched, listeners, publish_bytes) = Default::default();
+        Gateway { transport, links, watched, listeners, publish_bytes, next_number: AtomicU64::new(seed >> 1) }
     }
 
     /// Returns a number that this gateway has not returned before, such as for a [`ConsumerId`].
@@ -121,6 +122,11 @@ impl Gateway {
     /// is sent again, and may be stored twice.
     pub fn publish(&self, queue: QueueId, message: Message, inbox: &Inbox, ticket: u64) {
         self.with_link(queue, |link| link.publish(self, message, inbox, ticket));
+    }
+
+    /// Returns the memory of the publishes that have no result yet, with that of each copy.
+    pub fn publish_bytes(&self) -> usize {
+        self.publish_bytes.load(Ordering::Relaxed)
     }
 
     /// Sends a request. A consumer or a held message that results from it belongs to `inbox`.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use amqp_routing::{Content, Properties, Property, Route, Value, keys_in, without};
+use push_queue::QueueError;
 
 use super::{Channel, REPLY_QUEUE, Shared};
 use crate::codec::{Publish, Response};
@@ -22,6 +23,13 @@ impl Channel {
 
     /// Sends a message to its queues.
     pub(super) fn route(&mut self, shared: &mut Shared, publish: &Publish) -> Result<(), Exception> {
+        if shared.is_abandoned && shared.is_blocked && !shared.queues().has_room_for_abandoned() {
+            shared.queues().drop_abandoned(&shared.context.name(publish.exchange.clone()));
+            if let Some(transaction) = &mut self.transaction {
+                transaction.error = Some(QueueError::Unavailable); // so that its acknowledgements don't count
+            }
+            return Ok(());
+        }
         let mut properties = checked_properties(shared, publish)?;
         let keys = routing_keys(publish, &properties);
         let headers = properties.headers();

@@ -117,7 +117,7 @@ impl Shared {
     /// Returns true if another message may be routed. A small one can have thousands of copies.
     pub(crate) fn may_publish(&self) -> bool {
         let max_bytes = if self.limits.is_input_tight { FREE_INPUT_BYTES } else { MAX_IN_FLIGHT_BYTES };
-        // A full disk must not keep the connection of a client that has left. Its queues limit what they keep.
+        // A full disk must not keep the connection of a client that has left. Its messages are dropped at a limit.
         self.unconfirmed_bytes < max_bytes || (self.is_abandoned && self.is_blocked)
     }
 

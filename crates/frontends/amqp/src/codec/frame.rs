@@ -15,6 +15,9 @@ pub(super) const BODY: u8 = 3;
 pub(super) const HEARTBEAT: u8 = 8;
 pub(super) const FRAME_END: u8 = 0xce;
 
+/// The class in the header frame of a message, before its unused weight.
+const BASIC_CLASS: u32 = 60;
+
 /// The size of a frame without its payload: type, channel, length and end marker.
 pub(super) const FRAMING_BYTES: usize = 8;
 
@@ -50,7 +53,9 @@ impl<'a> Frame<'a> {
             METHOD => Payload::Method(payload),
             HEADER => {
                 let mut header = Reader(payload);
-                header.u32()?; // the class and the weight
+                if header.u32()? >> 16 != BASIC_CLASS {
+                    return Err(Code::UnexpectedFrame.because("a content header must have the class of basic.publish"));
+                }
                 Payload::Header(header.u64()?, header.0)
             }
             BODY => Payload::Body(payload),

@@ -75,6 +75,11 @@ impl FailedReads {
         self.has_any.store(!failed.is_empty(), Ordering::Relaxed);
     }
 
+    /// Returns the offset at which a partition has recently failed to be read.
+    pub fn offset_in(&self, partition: PartitionId) -> Option<i64> {
+        self.failed.lock().get(&partition).filter(|(.., time)| time.elapsed() < MAX_AGE).map(|(offset, ..)| *offset)
+    }
+
     /// Returns the problem, unless there is none. Partitions that were deleted are forgotten.
     pub fn problem(&self, image: &ClusterImage) -> Option<Problem> {
         let mut failed = self.failed.lock();

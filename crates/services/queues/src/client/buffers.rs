@@ -48,7 +48,7 @@ pub enum Reading {
     HasTurn,
     /// The socket must not be read.
     Waiting,
-    /// The client has the turn and sends nothing, while others wait for it. Close the connection.
+    /// The client has the turn and sends almost nothing, while others wait for it. Close the connection.
     Stalled,
 }
 
@@ -56,8 +56,9 @@ pub enum Reading {
 pub(crate) struct Turn {
     connection: u64,
     begun: Instant,
-    /// The last time at which the client's input grew, or waited for queues.
+    /// The last time at which the client's input had grown by [`FREE_INPUT_BYTES`], or waited for queues, and its size then.
     active: Instant,
+    active_bytes: usize,
     /// True once another client has asked for the turn.
     is_wanted: bool,
 }
@@ -90,8 +91,9 @@ impl QueueClient {
         let mut turn = self.service.push.turn.lock();
         match &mut *turn {
             Some(own) if own.connection == connection => {
-                if has_grown || waits_for_queues {
+                if waits_for_queues || self.input.bytes().abs_diff(own.active_bytes) >= FREE_INPUT_BYTES {
                     own.active = now;
+                    own.active_bytes = self.input.bytes();
                 }
                 if self.input.is_far_exceeded() {
                     let is_stalled = own.is_wanted && now - own.active >= TURN_TIMEOUT;
@@ -109,7 +111,13 @@ impl QueueClient {
                 Reading::Waiting
             }
             None => {
-                *turn = Some(Turn { connection, begun: now, active: now, is_wanted: false });
+                *turn = Some(Turn {
+                    connection,
+                    begun: now,
+                    active: now,
+                    active_bytes: self.input.bytes(),
+                    is_wanted: false,
+                });
                 Reading::HasTurn
             }
         }

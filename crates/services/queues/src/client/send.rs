@@ -74,6 +74,16 @@ impl QueueClient {
         self.service.push.drops.count(exchange, DropReason::Unroutable, 1);
     }
 
+    /// Returns true if the broker can keep more messages for a blocked client that has left.
+    pub fn has_room_for_abandoned(&self) -> bool {
+        self.service.push.gateway.publish_bytes() < self.service.memory.queue_buffer_bytes
+    }
+
+    /// Counts and logs a message for which it has [no room](Self::has_room_for_abandoned).
+    pub fn drop_abandoned(&self, exchange: &Name) {
+        self.service.push.drops.count(exchange, DropReason::NotStored, 1);
+    }
+
     /// Counts and logs a direct message that the front end can't pass on.
     pub fn drop_direct(&self) {
         self.service.push.drops.count_direct();

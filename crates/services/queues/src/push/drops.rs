@@ -116,9 +116,8 @@ fn log(Name { vhost, name }: &Name, why: DropReason, count: u64) {
             queue = ?name, ?vhost, count, reason,
             "messages were dropped; to keep them, give the queue a dead-letter exchange with a bound queue"
         ),
-        DropReason::Deleted | DropReason::NotStored => {
-            tracing::warn!(queue = ?name, ?vhost, count, reason, "messages were dropped")
-        }
+        DropReason::Deleted => tracing::warn!(queue = ?name, ?vhost, count, reason, "messages were dropped"),
+        DropReason::NotStored => tracing::warn!(destination = ?name, ?vhost, count, reason, "messages were dropped"),
         DropReason::Discarded(_) => tracing::info!(queue = ?name, ?vhost, count, reason, "messages were dropped"),
         DropReason::Unroutable => tracing::info!(exchange = ?name, ?vhost, count, reason, "messages were dropped"),
         DropReason::NoReceiver => tracing::info!(count, reason, "messages were dropped"),

@@ -2,6 +2,7 @@
 
 use amqp_routing::{Name, restore_dead_letter};
 use model::Verdict;
+use push_queue::{Options, QueueError};
 use queue_api::Response;
 
 use super::{Failure, Open, invalid};
@@ -50,6 +51,7 @@ impl Open {
         from: Option<String>,
         limit: u64,
     ) -> Result<Response, Failure> {
+        let room = room_in(&self.client, queue).await?;
         let redrive = match &mut self.redrive {
             Some(running) => running,
             none => none.insert(Redrive::begin(&self.client, queue, from)?),
@@ -63,7 +65,7 @@ impl Open {
         let mut messages = Vec::new();
         let mut bytes = 0;
         for _ in 0..MAX_MESSAGES {
-            if redrive.remaining == 0 || offsets.len() as u64 >= limit || bytes >= MAX_BYTES {
+            if redrive.remaining == 0 || offsets.len() as u64 >= limit.min(room.max(1)) || bytes >= MAX_BYTES {
                 break;
             }
             let reply = self.client.take(&redrive.from).await?;
@@ -78,6 +80,9 @@ impl Open {
         }
         let moved = offsets.len() as u64;
         let is_complete = redrive.remaining == 0 || moved >= limit;
+        if moved > room {
+            return Err(ClientError::of_queue(queue, QueueError::Full).into());
+        }
         let results = self.store(queue, messages).await?;
         let stored = offsets.into_iter().zip(&results).filter(|(_, result)| result.is_ok()).map(|(offset, _)| offset);
         self.remove_dead_letters(stored.collect()).await?;
@@ -99,4 +104,14 @@ impl Open {
         self.client.flush(queue.id()).await.map_err(|error| ClientError::of_queue(queue.name(), error))?;
         Ok(())
     }
+}
+
+/// Returns the number of messages to send at once. Those beyond a length limit could become dead letters a second time.
+async fn room_in(client: &QueueClient, name: &Name) -> Result<u64, Failure> {
+    let queue = client.find(name)?;
+    Ok(match queue.definition().map(|definition| &definition.options) {
+        Some(Options { max_messages: Some(max), .. }) => max.saturating_sub(client.describe(&queue).await?.ready),
+        Some(Options { max_bytes: Some(_), .. }) => 1,
+        _ => MAX_MESSAGES,
+    })
 }

@@ -193,7 +193,14 @@ impl Queues {
                 partition.flight().records.forget_before(partition.partition.log.log_start());
                 partition.handle_failures(self);
                 let mut described = self.env.blocking(move || this.describe(&limits)).await;
-                described.problem = described.problem.or_else(|| out_of_bounds.clone());
+                let unreadable = self
+                    .partitions
+                    .failed_reads
+                    .offset_in(id)
+                    .filter(|offset| *offset >= partition.flight().records.first_unfinished());
+                let unreadable = unreadable
+                    .map(|at| format!("the record at offset {at} can't be read; see `tidelog cluster status`"));
+                described.problem = unreadable.or(described.problem).or_else(|| out_of_bounds.clone());
                 described.locks = self.described_locks(&group, locks);
                 all.push(described);
             }

@@ -26,7 +26,11 @@ impl Owner {
         self.queue.set_blocked(!fits && (!temporary.may_spill() || self.service.partitions.disk_space.is_low()));
         if self.queue.is_blocked() {
             self.retry_ms.get_or_insert(now_ms + FAILURE_BACKOFF_MS);
-            self.warn("a temporary queue is full, and blocks its publishers", "consume faster, or make it durable");
+            let problem = "a temporary queue is full, and blocks its publishers";
+            // Thousands of them may be full for the same reason.
+            if self.service.partitions.record_warnings.allows_once(problem.to_owned()) {
+                self.warn(problem, "consume faster, or make it durable");
+            }
             return false;
         }
         let max_bytes = if fits { free.min(TEMPORARY_BATCH_BYTES) } else { TEMPORARY_BATCH_BYTES };

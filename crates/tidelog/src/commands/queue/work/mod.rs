@@ -18,6 +18,7 @@ use client::{Client, ClientError, QueueConnection};
 use futures::future::join_all;
 use queue_api::{Outcome, Received};
 use tokio::sync::watch;
+use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::super::Failure;
@@ -35,6 +36,9 @@ const MAX_EXTEND_INTERVAL: Duration = Duration::from_secs(10);
 /// The first and the longest backoff for a queue that has none.
 const FIRST_BACKOFF: Duration = Duration::from_secs(1);
 const MAX_BACKOFF: Duration = Duration::from_secs(30);
+
+/// The maximum number of failed messages that a worker holds, each on a connection. Beyond it, no further job begins.
+const MAX_BACKOFFS: usize = 200;
 
 /// The pause before the next message while the URL can't be reached.
 const UNREACHABLE_BACKOFF: Duration = Duration::from_secs(2);
@@ -93,11 +97,8 @@ impl Work {
             print_if_terminal("waiting for the running jobs; press Ctrl-C again to end them");
             stop.next_signal().await;
         };
-        let slots = (0..self.concurrency).map(async |_| {
-            let result = worker.run_jobs(&QueueConnection::new(&client, self.vhost.name_of(&self.queue))).await;
-            worker.is_stopping.send_replace(true);
-            result
-        });
+        let slots = (0..self.concurrency)
+            .map(|_| worker.run_slot(QueueConnection::new(&client, self.vhost.name_of(&self.queue))));
         print_if_terminal(&format!("waiting for the messages of {}; stop with Ctrl-C", self.queue));
         tokio::select! {
             results = join_all(slots) => results.into_iter().collect(),
@@ -107,17 +108,25 @@ impl Work {
 }
 
 impl Worker<'_> {
+    async fn run_slot(&self, connection: QueueConnection) -> Result<(), Failure> {
+        let mut backoffs = JoinSet::new();
+        let result = self.run_jobs(connection, &mut backoffs).await;
+        self.is_stopping.send_replace(true);
+        backoffs.join_all().await;
+        result
+    }
+
     /// Runs one job after another, until the worker stops.
-    async fn run_jobs(&self, connection: &QueueConnection) -> Result<(), Failure> {
+    async fn run_jobs(&self, mut connection: QueueConnection, backoffs: &mut JoinSet<()>) -> Result<(), Failure> {
         while !*self.is_stopping.borrow() {
             // A receive that is given up could use up an attempt, so only one that hangs is.
             let received = tokio::select! {
                 received = connection.receive(POLL_TIME) => received,
-                () = async { self.stopping().await; sleep(2 * POLL_TIME).await } => break,
+                () = async { self.pause(Duration::MAX).await; sleep(2 * POLL_TIME).await } => break,
             };
             match received {
                 Ok(Some(_)) if *self.is_stopping.borrow() => connection.settle(Outcome::NotStarted).await?,
-                Ok(Some(received)) => self.process(connection, &received).await?,
+                Ok(Some(received)) => self.process(&mut connection, &received, backoffs).await?,
                 Ok(None) => {}
                 Err(error @ ClientError::GaveUp { .. }) => eprintln!("tidelog: {error}; trying again"),
                 Err(error) => return Err(error.into()),
@@ -126,32 +135,48 @@ impl Worker<'_> {
         Ok(())
     }
 
-    async fn process(&self, connection: &QueueConnection, received: &Received) -> Result<(), Failure> {
-        let result = while_locked(connection, received, self.run_job(received)).await;
-        let outcome = match &result {
-            Ok(()) => Outcome::Done,
+    async fn process(
+        &self,
+        connection: &mut QueueConnection,
+        received: &Received,
+        backoffs: &mut JoinSet<()>,
+    ) -> Result<(), Failure> {
+        match while_locked(connection, received, self.run_job(received)).await {
+            Ok(()) => settle(connection, Outcome::Done).await,
             Err(JobError::Failed(reason)) => {
                 eprintln!("tidelog: attempt {} of a job has failed: {reason}", received.attempt);
-                if received.lock_ms.is_none() {
-                    let factor = 2_u32.saturating_pow(received.attempt.saturating_sub(1));
-                    self.pause(FIRST_BACKOFF.saturating_mul(factor).min(MAX_BACKOFF)).await;
+                if received.lock_ms.is_some() {
+                    settle(connection, Outcome::Failed).await;
+                } else {
+                    let next = connection.another();
+                    self.back_off(std::mem::replace(connection, next), received.attempt, backoffs).await;
                 }
-                Outcome::Failed
             }
-            Err(JobError::Unreachable(_) | JobError::Fatal(_)) => Outcome::NotStarted,
-        };
-        if let Err(error) = connection.settle(outcome).await {
-            eprintln!("tidelog: {error}; the message may be delivered again");
-        }
-        match result {
             Err(JobError::Unreachable(reason)) => {
+                settle(connection, Outcome::NotStarted).await;
                 eprintln!("tidelog: {reason}; trying again");
                 self.pause(UNREACHABLE_BACKOFF).await;
             }
-            Err(JobError::Fatal(reason)) => return Err(reason.into()),
-            Ok(()) | Err(JobError::Failed(_)) => {}
+            Err(JobError::Fatal(reason)) => {
+                settle(connection, Outcome::NotStarted).await;
+                return Err(reason.into());
+            }
         }
         Ok(())
+    }
+
+    /// Keeps the failed message of a queue without a backoff on its connection for a while, so that other jobs run first.
+    async fn back_off(&self, holder: QueueConnection, attempt: u32, backoffs: &mut JoinSet<()>) {
+        let factor = 2_u32.saturating_pow(attempt.saturating_sub(1));
+        let pause = self.pause(FIRST_BACKOFF.saturating_mul(factor).min(MAX_BACKOFF));
+        backoffs.spawn(async move {
+            pause.await;
+            settle(&holder, Outcome::Failed).await;
+        });
+        while backoffs.try_join_next().is_some() {}
+        if backoffs.len() > MAX_BACKOFFS / usize::from(self.arguments.concurrency) {
+            backoffs.join_next().await;
+        }
     }
 
     async fn run_job(&self, received: &Received) -> Result<(), JobError> {
@@ -166,12 +191,16 @@ impl Worker<'_> {
         timeout(job_timeout.unwrap_or(Duration::MAX), job).await.unwrap_or_else(too_long)
     }
 
-    async fn pause(&self, duration: Duration) {
-        timeout(duration, self.stopping()).await.ok();
+    /// Waits for some time, or until the worker stops.
+    fn pause(&self, duration: Duration) -> impl Future<Output = ()> + use<> {
+        let mut is_stopping = self.is_stopping.subscribe();
+        async move { drop(timeout(duration, is_stopping.wait_for(|is_stopping| *is_stopping)).await) }
     }
+}
 
-    async fn stopping(&self) {
-        self.is_stopping.subscribe().wait_for(|is_stopping| *is_stopping).await.ok();
+async fn settle(connection: &QueueConnection, outcome: Outcome) {
+    if let Err(error) = connection.settle(outcome).await {
+        eprintln!("tidelog: {error}; the message may be delivered again");
     }
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use http_body_util::Full;
 use hyper::body::Bytes;
-use hyper::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
+use hyper::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
 use hyper::{Request, Uri};
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
@@ -66,6 +66,7 @@ impl Webhook {
         let mut request = Request::new(Full::from(message.body.to_vec()));
         *request.method_mut() = hyper::Method::POST;
         *request.uri_mut() = self.url.clone();
+        request.headers_mut().insert(CONTENT_LENGTH, message.body.len().into()); // also for an empty body
         let is_type = |name: &[u8]| name.eq_ignore_ascii_case(b"content-type") || name == b"amqp.content-type";
         let content_type = message.headers.iter().find(|(name, _)| is_type(name)).map(|(_, value)| &value[..]);
         let attempt = received.attempt.to_string();
