@@ -20,6 +20,10 @@ pub(crate) const MAX_ARGUMENT_BYTES: usize = 8192;
 /// A connection is not read while its unconfirmed messages and waiting methods have this size.
 pub(crate) const MAX_IN_FLIGHT_BYTES: usize = 8 << 20;
 
+/// The number of unconfirmed copies, besides the first of each message, at which a connection routes no further message.
+/// Each copy is work for a queue, and all other clients wait for that work.
+pub(crate) const MAX_EXTRA_COPIES: usize = 1024;
+
 /// The maximum size of a connection's incomplete and uncommitted messages. Only the client can complete them, so
 /// pausing would not help.
 pub(crate) const MAX_INCOMPLETE_BYTES: usize = 128 << 20;

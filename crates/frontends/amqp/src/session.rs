@@ -188,7 +188,7 @@ impl Session {
         shared.is_blocked = lacks_disk;
         shared.lacks_memory = lacks_memory;
         if shared.client.takes_blocked && was_blocked != (lacks_disk || lacks_memory) {
-            let reason = if lacks_disk { "low on disk" } else { "low on memory" };
+            let reason = if lacks_disk { "low on disk, or a temporary queue is full" } else { "low on memory" };
             shared.output.method(0, if was_blocked { Response::Unblocked } else { Response::Blocked { reason } });
         }
     }

@@ -15,8 +15,8 @@ use push_queue::ConsumerId;
 use crate::lanes::Lanes;
 use crate::push::PushQueues;
 use crate::push::transport::BrokerTransport;
-use crate::session::SessionConsumer;
 use crate::shares::Shares;
+use crate::shares::workers::SessionConsumer;
 
 /// The queues of a broker.
 pub struct Queues {

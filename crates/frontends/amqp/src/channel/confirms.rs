@@ -24,8 +24,16 @@ pub(super) struct Confirms {
 
 struct Unconfirmed {
     missing_copies: usize,
+    extra_copies: usize,
     bytes: usize,
     error: Option<QueueError>,
+}
+
+impl Unconfirmed {
+    fn release(&self, shared: &mut Shared) {
+        shared.unconfirmed_bytes -= self.bytes;
+        shared.extra_copies -= self.extra_copies;
+    }
 }
 
 pub(crate) fn channel_of_ticket(ticket: u64) -> u16 {
@@ -66,14 +74,16 @@ impl Channel {
     /// Stops waiting for the results of messages, whose client has left.
     pub(super) fn abandon_confirms(&mut self, shared: &mut Shared) {
         self.confirms.reported += self.confirms.unreported.len() as u64;
-        shared.unconfirmed_bytes -= self.confirms.unreported.drain(..).map(|message| message.bytes).sum::<usize>();
+        self.confirms.unreported.drain(..).for_each(|message| message.release(shared));
     }
 
     /// Adds a message, and returns the ticket for its copies.
     pub(super) fn await_confirm(&mut self, shared: &mut Shared, copies: usize, bytes: usize) -> u64 {
         let (confirms, bytes) = (&mut self.confirms, bytes + (copies + 1) * OVERHEAD_BYTES);
+        let extra_copies = copies.saturating_sub(1);
         shared.unconfirmed_bytes += bytes;
-        confirms.unreported.push_back(Unconfirmed { missing_copies: copies, bytes, error: None });
+        shared.extra_copies += extra_copies;
+        confirms.unreported.push_back(Unconfirmed { missing_copies: copies, extra_copies, bytes, error: None });
         u64::from(self.number) << NUMBER_BITS | (confirms.reported + confirms.unreported.len() as u64 - 1)
     }
 
@@ -81,7 +91,7 @@ impl Channel {
     pub(super) fn send_confirms(&mut self, shared: &mut Shared) {
         let mut stored = 0;
         while let Some(message) = self.confirms.unreported.pop_front_if(|message| message.missing_copies == 0) {
-            shared.unconfirmed_bytes -= message.bytes;
+            message.release(shared);
             if message.error.is_some() {
                 self.confirm(shared, std::mem::take(&mut stored), true);
             }

@@ -14,8 +14,8 @@ use crate::exception::Exception;
 use crate::front_end::Listed;
 use crate::handshake::{ClientTraits, Negotiated};
 use crate::limits::{
-    CONGESTED_BYTES, CONNECTION_WINDOW_BYTES, MAX_GETS, MAX_IN_FLIGHT_BYTES, MAX_OUTPUT_BYTES, TIGHT_OUTPUT_DIVISOR,
-    WINDOW_BYTES,
+    CONGESTED_BYTES, CONNECTION_WINDOW_BYTES, MAX_EXTRA_COPIES, MAX_GETS, MAX_IN_FLIGHT_BYTES, MAX_OUTPUT_BYTES,
+    TIGHT_OUTPUT_DIVISOR, WINDOW_BYTES,
 };
 
 /// The channel of a job, and its result.
@@ -38,6 +38,8 @@ pub(crate) struct Shared {
     pub(super) backlog_bytes: usize,
     /// The size of the unconfirmed messages, with their copies.
     pub(crate) unconfirmed_bytes: usize,
+    /// The number of their copies, besides the first of each.
+    pub(super) extra_copies: usize,
     /// The size of the incomplete and uncommitted messages.
     pub(super) incomplete_bytes: usize,
     /// The number of `basic.get` methods that wait for their queues.
@@ -69,6 +71,7 @@ impl Shared {
             receivers: BTreeMap::new(),
             backlog_bytes: 0,
             unconfirmed_bytes: 0,
+            extra_copies: 0,
             incomplete_bytes: 0,
             gets: 0,
             limits: context.queues.report_buffers(Buffers::default()),
@@ -118,7 +121,8 @@ impl Shared {
     pub(crate) fn may_publish(&self) -> bool {
         let max_bytes = if self.limits.is_input_tight { FREE_INPUT_BYTES } else { MAX_IN_FLIGHT_BYTES };
         // A full disk must not keep the connection of a client that has left. Its messages are dropped at a limit.
-        self.unconfirmed_bytes < max_bytes || (self.is_abandoned && self.is_blocked)
+        (self.unconfirmed_bytes < max_bytes && self.extra_copies < MAX_EXTRA_COPIES)
+            || (self.is_abandoned && self.is_blocked)
     }
 
     /// Returns the bytes that a queue may send ahead to one consumer.

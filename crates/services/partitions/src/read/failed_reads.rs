@@ -23,7 +23,9 @@ impl Partitions {
     /// Logs a failed read from `offset` on, lists it as a problem, and requests a repair. Returns the client's error code.
     pub fn report_failed_read(&self, partition: &Partition, offset: i64, reason: &LogError) -> ErrorCode {
         if !matches!(reason, LogError::OffsetOutOfRange { .. }) {
-            tracing::error!(topic = %partition.topic, partition = partition.id.index, %reason, "a read failed");
+            if self.record_warnings.allows_once(format!("{} {reason}", partition.id)) {
+                tracing::error!(topic = %partition.topic, partition = partition.id.index, %reason, "a read failed");
+            }
             self.failed_reads.add(partition.id, offset, reason);
             self.repair_requests
                 .add(partition.id, if let LogError::Corrupt { from, .. } = reason { *from } else { offset });

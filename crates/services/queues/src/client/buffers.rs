@@ -10,6 +10,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::QueueClient;
+use crate::push::pool::Turn;
 
 /// The input that a client may always hold, so that small messages and acknowledgements never wait for other clients.
 pub const FREE_INPUT_BYTES: usize = 64 << 10;
@@ -50,17 +51,6 @@ pub enum Reading {
     Waiting,
     /// The client has the turn and sends almost nothing, while others wait for it. Close the connection.
     Stalled,
-}
-
-/// The permission of one client to exceed the limit.
-pub(crate) struct Turn {
-    connection: u64,
-    begun: Instant,
-    /// The last time at which the client's input had grown by [`FREE_INPUT_BYTES`], or waited for queues, and its size then.
-    active: Instant,
-    active_bytes: usize,
-    /// True once another client has asked for the turn.
-    is_wanted: bool,
 }
 
 impl QueueClient {

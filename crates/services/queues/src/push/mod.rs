@@ -52,10 +52,9 @@ use push_queue::{Command, Gateway, QueueId, Transport};
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::{Instant, timeout};
 
-use crate::client::buffers::Turn;
 use crate::push::drops::DropLog;
 use crate::push::lease::Lease;
-use crate::push::pool::Pool;
+use crate::push::pool::{Pool, Turn};
 use crate::push::spill::Spill;
 use crate::push::streams::Streams;
 

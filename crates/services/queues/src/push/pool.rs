@@ -4,6 +4,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use tokio::time::Instant;
+
 /// A number of bytes that is shared.
 pub(crate) struct Pool {
     limit: usize,
@@ -14,6 +16,17 @@ pub(crate) struct Pool {
 pub(crate) struct Usage {
     pool: Arc<Pool>,
     bytes: AtomicUsize,
+}
+
+/// The permission of one client to exceed the limit.
+pub(crate) struct Turn {
+    pub(crate) connection: u64,
+    pub(crate) begun: Instant,
+    /// The last time at which the client's input had grown noticeably, or waited for queues, and its size then.
+    pub(crate) active: Instant,
+    pub(crate) active_bytes: usize,
+    /// True once another client has asked for the turn.
+    pub(crate) is_wanted: bool,
 }
 
 impl Pool {

@@ -3,7 +3,6 @@
 mod redrive;
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,6 +21,7 @@ use crate::client::receive::Readable;
 use crate::client::{Notices, QueueClient};
 use crate::push::Unavailable;
 use crate::service::Queues;
+use crate::shares::workers::SessionConsumer;
 
 /// The longest wait for a message.
 const MAX_WAIT: Duration = Duration::from_secs(20);
@@ -29,16 +29,6 @@ const MAX_WAIT: Duration = Duration::from_secs(20);
 /// The state of a connection. Dropping it returns its message to the queue.
 #[derive(Default)]
 pub struct QueueSession(Mutex<Option<Open>>);
-
-/// A connection that waits for the messages of a queue, as operators see it.
-pub struct SessionConsumer {
-    /// The queue.
-    pub queue: Name,
-    /// The client's address.
-    pub address: SocketAddr,
-    /// The member id in its locks.
-    pub member: String,
-}
 
 struct Open {
     service: Arc<Queues>,

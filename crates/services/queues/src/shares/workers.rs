@@ -1,8 +1,9 @@
 //! The clients behind the members of share groups, so that operators can see which client holds a record.
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
+use amqp_routing::Name;
 use model::Mutex;
 use serde::{Deserialize, Serialize};
 
@@ -30,6 +31,16 @@ impl Worker {
         let client_id = client_id.map(|id| id.chars().take(MAX_ID_CHARACTERS).collect()).unwrap_or_default();
         Worker { client_id, host: address.to_string() }
     }
+}
+
+/// A connection that waits for the messages of a queue, as operators see it.
+pub struct SessionConsumer {
+    /// The queue.
+    pub queue: Name,
+    /// The client's address.
+    pub address: SocketAddr,
+    /// The member id in its locks.
+    pub member: String,
 }
 
 /// The clients of members that have got records.
