@@ -1,5 +1,7 @@
 //! The integration tests that ship in the packages of two clients.
 
+use std::fs;
+use std::path::Path;
 use std::time::Duration;
 
 use support::Program;
@@ -10,15 +12,28 @@ use crate::launch;
 
 const SUITE_LIMIT: Duration = Duration::from_secs(500);
 
+/// Returns the names of amqp091-go's integration tests. Its unit tests never connect to a broker, and some of them give their
+/// own mock server only a millisecond.
+fn integration_tests_in(source: &Path) -> Vec<String> {
+    let files = fs::read_dir(source).unwrap().filter_map(|entry| fs::read_to_string(entry.unwrap().path()).ok());
+    let tagged: String = files.filter(|text| text.lines().any(|line| line == "//go:build integration")).collect();
+    let functions = tagged.lines().filter_map(|line| Some(line.strip_prefix("func ")?.split_once('(')?.0));
+    functions.filter(|name| name.starts_with("Test")).map(str::to_owned).collect()
+}
+
 #[test]
 fn the_tests_of_amqp091_go_pass() {
     // They expect RabbitMQ's ports.
     in_own_network("suites::the_tests_of_amqp091_go_pass", || {
         let _broker = Broker::launch().set("amqp", "localhost:5672").http(Some("localhost:15672")).start().unwrap();
-        let suite = Program::new(require::tool("go").join("amqp091")).arg("-test.v").spawn();
-        let printed = suite.finish(SUITE_LIMIT).unwrap().stdout;
-        let failed: Vec<&str> = printed.lines().filter(|line| line.contains("--- FAIL")).collect();
-        assert!(printed.ends_with("\nPASS\n") && printed.matches("--- PASS").count() > 200, "{failed:#?}\n{printed}");
+        let go = require::tool("go");
+        let tests = integration_tests_in(&go.join("amqp091-source"));
+        assert_eq!(tests.len(), 97);
+        let suite =
+            Program::new(go.join("amqp091")).args(["-test.v", "-test.run", &format!("^({})$", tests.join("|"))]);
+        let printed = suite.spawn().finish(SUITE_LIMIT).unwrap().stdout;
+        let failed: Vec<_> = tests.iter().filter(|name| !printed.contains(&format!("--- PASS: {name} "))).collect();
+        assert!(failed.is_empty() && printed.ends_with("\nPASS\n"), "{failed:#?}\n{printed}");
     });
 }
 
