@@ -203,6 +203,9 @@ fn a_front_end_leaves_the_guarantees_to_the_services() {
         "ask_group_to_write",
         "EnlistRequest",
         "check_fence",
+        "read_once",
+        "charge_within",
+        "charge_locked",
     ];
     // A service gives access to its node, which has these. The console has no node, but other things with such names.
     let members = [".controller", "broker.create(", "broker.grow(", "Request::Commit(", "Request::Delete"];

@@ -21,9 +21,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use model::{ErrorCode, TopicId};
-use partitions::{Key, Nearness, PartitionRead, Read, Reader, read_enough};
+use partitions::{Fetched, Key, Nearness, PartitionRead, Read, Reader};
 use queues::LaneConsumer;
-use security::QuotaKind;
 use tokio::time::Instant;
 use wire::StrBytes;
 use wire::messages::fetch_response::AbortedTransaction;
@@ -69,67 +68,31 @@ pub(crate) async fn handle(context: Context, request: FetchRequest) -> FetchRepl
             Ok(planned) => planned,
             Err(error) => return FetchReply { error_code: error.code(), ..FetchReply::default() },
         };
-    let max_bytes = request.max_bytes.min(broker.config().fetch_max_bytes());
-    let max_bytes = usize::try_from(max_bytes).unwrap_or(0).min(context.client().max_fetched());
-    let reader = reader(&context, &request, max_bytes);
+    let reader = reader(&context, &request);
+    let client = context.client();
     // A queue is a topic whose partitions deliver the records of another topic, each record to one consumer at a time.
-    if !planned.requested.is_empty() && broker.queues.reads_queue(&planned.requested, &reader) {
-        return read_queue(&context, planned, &reader, arrived, deadline).await;
-    }
-    let min_bytes = usize::try_from(request.min_bytes).unwrap_or(0).min(max_bytes);
-    let read = if planned.requested.is_empty() {
-        Vec::new()
+    let Fetched { read, throttle_time_ms } = if broker.queues.reads_queue(&planned.requested, &reader) {
+        let consumer = LaneConsumer { client, has_committed: context.peer.has_committed.load(Ordering::Relaxed) };
+        broker.queues.read_queue(&planned.requested, &reader, consumer, deadline).await
     } else {
-        read_enough(&broker.partitions, &planned.requested, &reader, min_bytes, deadline).await
+        let min_bytes = usize::try_from(request.min_bytes).unwrap_or(0);
+        broker.partitions.fetch(client, &planned.requested, &reader, min_bytes, deadline).await
     };
-    let bytes: usize = if broker.access.has_quotas() { read.iter().map(Read::bytes).sum() } else { 0 };
-    if let Err(throttle_time_ms) = context.client().charge_within(QuotaKind::Fetched, bytes as f64) {
-        count_fetched(broker, &planned.requested, &[], arrived);
-        return withhold(&context, &planned, throttle_time_ms);
-    }
-    count_fetched(broker, &planned.requested, &read, arrived);
-    reply(&context, planned, read, reader.only_committed)
+    count_fetched(broker, &planned.requested, read.as_deref().unwrap_or_default(), arrived);
+    let reply = match read {
+        Some(read) => reply(&context, planned, read, reader.only_committed),
+        None => FetchReply { session_id: context.peer.kafka.fetch_sessions.keep(&planned), ..FetchReply::default() },
+    };
+    FetchReply { throttle_time_ms, ..reply }
 }
 
-/// Reads records of a queue. They are locked for this client then, so they can't be withheld any more, and the client's
-/// quota is checked before.
-async fn read_queue(
-    context: &Context,
-    planned: Planned,
-    reader: &Reader,
-    arrived: Instant,
-    deadline: Instant,
-) -> FetchReply {
-    if let Err(throttle_time_ms) = context.client().may_lock() {
-        return withhold(context, &planned, throttle_time_ms);
-    }
-    let consumer =
-        LaneConsumer { client: context.client(), has_committed: context.peer.has_committed.load(Ordering::Relaxed) };
-    let read = context.broker.queues.read_queue(&planned.requested, reader, consumer, deadline).await;
-    count_fetched(&context.broker, &planned.requested, &read, arrived);
-    let throttle_time_ms = context.client().charge_locked(read.iter().map(Read::bytes).sum());
-    FetchReply { throttle_time_ms, ..reply(context, planned, read, reader.only_committed) }
-}
-
-/// Returns the response to a client over its quota. It has no records, and says how long the client must wait.
-fn withhold(context: &Context, planned: &Planned, throttle_time_ms: i32) -> FetchReply {
-    FetchReply {
-        throttle_time_ms,
-        session_id: context.peer.kafka.fetch_sessions.keep(planned),
-        ..FetchReply::default()
-    }
-}
-
-fn reader(context: &Context, request: &FetchRequest, max_bytes: usize) -> Reader {
-    Reader {
-        max_bytes,
-        by_id: context.version >= BY_ID_FROM,
-        nearness: nearness(context, request),
-        only_committed: request.isolation_level == READ_COMMITTED,
-        connection: context.peer.connection,
-        disconnected: context.peer.disconnected.clone(),
-        caller: context.peer.caller(),
-    }
+fn reader(context: &Context, request: &FetchRequest) -> Reader {
+    let max_bytes = request.max_bytes.min(context.broker.config().fetch_max_bytes());
+    let mut reader = Reader::new(context.client(), usize::try_from(max_bytes).unwrap_or(0));
+    reader.by_id = context.version >= BY_ID_FROM;
+    reader.nearness = nearness(context, request);
+    reader.only_committed = request.isolation_level == READ_COMMITTED;
+    reader
 }
 
 /// Returns the replicas that may answer a request.

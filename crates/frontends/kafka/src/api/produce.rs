@@ -21,11 +21,8 @@
 
 use bytes::Bytes;
 use model::{ErrorCode, TopicId};
-use partitions::{
-    Admitted, Deadline, DiskTurn, Rejected, TopicRef, TransactionOptions, Writable, Write, wait_for_disk,
-};
+use partitions::{Admitted, Deadline, Rejected, TopicRef, TransactionOptions, Writable, Write, WriteTurn};
 use record::{BatchView, Compression};
-use security::QuotaKind;
 use tokio::time::Instant;
 use wire::messages::ProduceRequest;
 use wire::messages::produce_request::TopicProduceData;
@@ -62,11 +59,11 @@ pub(crate) async fn begin(context: Context, header: &RequestHeader, body: Bytes)
     let mut request: ProduceRequest = wire::decode(header.version, body)?;
     let mut parts = parts(std::mem::take(&mut request.topic_data));
     let partitions = &context.broker.partitions;
-    let turn = wait_for_disk(partitions).await;
+    let turn = partitions.begin_write(context.client(), body_bytes).await;
     // As in Kafka, the request's timeout limits only the wait for other replicas, so it does not count with `acks=1`.
     let deadline = if request.acks == -1 { Deadline::new(request.timeout_ms) } else { Deadline::without_timeout() };
     let batches = admit_all(&context, &turn, &request, &mut parts);
-    let used = context.broker.access.has_quotas().then(|| (body_bytes, arrived.elapsed().saturating_sub(turn.delay())));
+    let spent = context.broker.access.has_quotas().then(|| arrived.elapsed().saturating_sub(turn.delay));
     let id = request.transactional_id.as_ref().map(|id| id.as_str());
     let transaction = TransactionOptions { id, adds_partitions: context.version >= ADDS_SINCE };
     let mut reject = |position: usize, rejected: Rejected| {
@@ -91,9 +88,7 @@ pub(crate) async fn begin(context: Context, header: &RequestHeader, body: Bytes)
             partitions.finish(appends, deadline, report).await
         };
         count_produced(&context.broker, &parts, arrived, proposed);
-        let throttle_time_ms = used.map_or(0, |(bytes, spent)| {
-            context.client().charge(QuotaKind::Produced, bytes as f64).max(context.client().charge_time(spent))
-        });
+        let throttle_time_ms = spent.map_or(0, |spent| context.client().charge_time(spent)).max(turn.throttle_time_ms);
         confirmed?;
         if acks != 0 {
             let response = respond(&context, parts).with_throttle_time_ms(throttle_time_ms);
@@ -134,7 +129,7 @@ fn parts(topics: Vec<TopicProduceData>) -> Vec<Part> {
 }
 
 /// Checks each part of the request. Returns the batches that passed.
-fn admit_all(context: &Context, turn: &DiskTurn, request: &ProduceRequest, parts: &mut [Part]) -> Vec<Admitted> {
+fn admit_all(context: &Context, turn: &WriteTurn, request: &ProduceRequest, parts: &mut [Part]) -> Vec<Admitted> {
     let image = context.broker.image();
     let mut batches = Vec::with_capacity(parts.len());
     let mut max_listed = MAX_RECORDS_NAMED;

@@ -4,6 +4,7 @@
 //! An idempotent producer's sequence numbers are checked later, when the shard applies the entry.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use access::Client;
 use bytes::Bytes;
@@ -12,10 +13,10 @@ use coordinator::Producer;
 use model::{ErrorCode, TopicId};
 use node::{Replica, read_only_reason, source_of};
 use record::{BatchHeader, Recompression};
-use security::{Operation, ResourceType};
+use security::{Operation, QuotaKind, ResourceType};
 use shard::{Partition, Shard};
 
-use crate::append::backpressure::DiskTurn;
+use crate::append::backpressure::wait_for_disk;
 use crate::append::rejected::Rejected;
 use crate::append::schemas::NeedsSchema;
 use crate::append::validation::check_batch;
@@ -76,6 +77,15 @@ impl<'a> Writable<'a> {
     }
 }
 
+/// The proof that a request has waited for the disk, and is charged to its client's quota.
+#[non_exhaustive]
+pub struct WriteTurn {
+    /// The time for which the request has waited.
+    pub delay: Duration,
+    /// The time for which the client must pause after the response.
+    pub throttle_time_ms: i32,
+}
+
 /// A batch that a client has sent.
 pub struct Write<'a> {
     /// The number under which the batch's result is reported.
@@ -108,8 +118,14 @@ pub struct Admitted {
 }
 
 impl Partitions {
+    /// Begins a request with batches. Its size counts towards the quota even if they are rejected.
+    pub async fn begin_write(&self, client: Client<'_>, request_bytes: usize) -> WriteTurn {
+        let delay = wait_for_disk(self).await;
+        WriteTurn { delay, throttle_time_ms: client.charge(QuotaKind::Produced, request_bytes as f64) }
+    }
+
     /// Checks a batch, and returns the first error.
-    pub fn admit(&self, _: &DiskTurn, to: Writable<'_>, write: Write<'_>) -> Result<Admitted, Rejected> {
+    pub fn admit(&self, _: &WriteTurn, to: Writable<'_>, write: Write<'_>) -> Result<Admitted, Rejected> {
         let Writable { client, image, topic, index } = to;
         check_takes_records(topic)?;
         let replica = self.led(image, topic, index)?;

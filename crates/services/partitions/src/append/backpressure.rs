@@ -44,22 +44,10 @@ impl Backpressure {
     }
 }
 
-/// The proof that a request has waited for the disk.
-pub struct DiskTurn {
-    delay: Duration,
-}
-
-impl DiskTurn {
-    /// Returns the time for which the request has waited.
-    pub fn delay(&self) -> Duration {
-        self.delay
-    }
-}
-
-/// Waits until the disk has caught up.
-pub async fn wait_for_disk(service: &Partitions) -> DiskTurn {
+/// Waits until the disk has caught up, and returns the time that this has taken.
+pub async fn wait_for_disk(service: &Partitions) -> Duration {
     if !is_disk_behind(service) {
-        return DiskTurn { delay: Duration::ZERO };
+        return Duration::ZERO;
     }
     let begun = Instant::now();
     let caught_up = async {
@@ -72,7 +60,7 @@ pub async fn wait_for_disk(service: &Partitions) -> DiskTurn {
         }
     };
     Box::pin(timeout(MAX_DELAY, caught_up)).await.unwrap_or_default(); // boxed, so that a request's future stays small
-    DiskTurn { delay: begun.elapsed() }
+    begun.elapsed()
 }
 
 fn is_disk_behind(service: &Partitions) -> bool {

@@ -23,14 +23,20 @@ impl Partitions {
     /// Logs a failed read from `offset` on, lists it as a problem, and requests a repair. Returns the client's error code.
     pub fn report_failed_read(&self, partition: &Partition, offset: i64, reason: &LogError) -> ErrorCode {
         if !matches!(reason, LogError::OffsetOutOfRange { .. }) {
-            if self.record_warnings.allows_once(format!("{} {reason}", partition.id)) {
-                tracing::error!(topic = %partition.topic, partition = partition.id.index, %reason, "a read failed");
-            }
-            self.failed_reads.add(partition.id, offset, reason);
-            self.repair_requests
-                .add(partition.id, if let LogError::Corrupt { from, .. } = reason { *from } else { offset });
+            let corrupt_from = if let LogError::Corrupt { from, .. } = reason { *from } else { offset };
+            self.report_unreadable(partition.id, offset, corrupt_from, &reason.to_string());
         }
         log_error_code(reason)
+    }
+
+    /// Does the same for records that can't be decoded. The repair begins at `corrupt_from`.
+    pub fn report_unreadable(&self, id: PartitionId, offset: i64, corrupt_from: i64, reason: &str) {
+        if self.record_warnings.allows_once(format!("{id} {reason}")) {
+            let topic = self.image().topic_by_id(id.topic).map(|topic| topic.name.to_string());
+            tracing::error!(topic = %topic.unwrap_or_default(), partition = id.index, offset, %reason, "a read failed");
+        }
+        self.failed_reads.add(id, offset, &reason);
+        self.repair_requests.add(id, corrupt_from);
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use access::Caller;
+use access::{Caller, Client};
 use controller::ClusterImage;
 use log::{LogError, ReadRange};
 use model::ErrorCode;
@@ -20,7 +20,7 @@ use crate::service::Partitions;
 #[derive(Clone)]
 pub struct Reader {
     /// The limit for all partitions together. The first batch may be larger (KIP-74).
-    pub max_bytes: usize,
+    pub(crate) max_bytes: usize,
     /// True if the client names topics by id.
     pub by_id: bool,
     /// The replicas that may answer.
@@ -28,11 +28,32 @@ pub struct Reader {
     /// True for a consumer that reads only committed transactions.
     pub only_committed: bool,
     /// The id of the client's connection.
-    pub connection: u64,
+    pub(crate) connection: u64,
     /// The signal that the client has closed the connection.
     pub disconnected: Arc<Stop>,
     /// The client's identity.
-    pub caller: Caller,
+    caller: Caller,
+}
+
+impl Reader {
+    /// Returns a reader of leaders that names its topics, and also reads open transactions. It reads no more than the
+    /// client's quota has left.
+    pub fn new(client: Client<'_>, max_bytes: usize) -> Self {
+        Reader {
+            max_bytes: max_bytes.min(client.max_fetched()),
+            by_id: false,
+            nearness: Nearness::Leader,
+            only_committed: false,
+            connection: client.peer.connection,
+            disconnected: client.peer.disconnected.clone(),
+            caller: client.peer.caller(),
+        }
+    }
+
+    /// Returns the limit for all partitions together.
+    pub fn max_bytes(&self) -> usize {
+        self.max_bytes
+    }
 }
 
 impl Partitions {

@@ -74,6 +74,14 @@ impl Read {
     }
 }
 
+/// The result of a fetch.
+pub struct Fetched {
+    /// The result of each partition. `None` if the client is over its quota, and gets nothing.
+    pub read: Option<Vec<Read>>,
+    /// The time for which the client must pause.
+    pub throttle_time_ms: i32,
+}
+
 /// Reads batches. `last_stable` and `aborted` in the result are valid only with `only_committed`.
 pub(super) fn fetch(partition: &Partition, range: &ReadRange, only_committed: bool) -> Result<Committed, LogError> {
     if only_committed {

@@ -3,18 +3,44 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use access::Client;
 use futures::future::select;
 use model::ErrorCode;
+use security::QuotaKind;
 use shard::{Partition, Wait};
 use tokio::time::{Instant, timeout_at};
 
 use crate::read::once::{Reader, is_cold, read_all};
-use crate::read::part::{PartitionRead, Read};
+use crate::read::part::{Fetched, PartitionRead, Read};
 use crate::service::Partitions;
 
-/// Reads until there are `min_bytes`, an error occurs, or the deadline is reached. Returns the last read. A fetch that
-/// has no records yet, and is waiting for tiered storage, waits at least `remote.fetch.max.wait.ms`.
-pub async fn read_enough(
+impl Partitions {
+    /// Reads until there are `min_bytes`, an error occurs, or the deadline is reached. Charges the records to the client's
+    /// quota, and withholds them if they exceed it.
+    pub async fn fetch(
+        self: &Arc<Self>,
+        client: Client<'_>,
+        requested: &Arc<[PartitionRead]>,
+        reader: &Reader,
+        min_bytes: usize,
+        deadline: Instant,
+    ) -> Fetched {
+        let read = if requested.is_empty() {
+            Vec::new()
+        } else {
+            read_enough(self, requested, reader, min_bytes.min(reader.max_bytes), deadline).await
+        };
+        let bytes: usize = if self.access.has_quotas() { read.iter().map(Read::bytes).sum() } else { 0 };
+        match client.charge_within(QuotaKind::Fetched, bytes as f64) {
+            Ok(()) => Fetched { read: Some(read), throttle_time_ms: 0 },
+            Err(throttle_time_ms) => Fetched { read: None, throttle_time_ms },
+        }
+    }
+}
+
+/// Returns the last read. A fetch that has no records yet, and is waiting for tiered storage, waits at least
+/// `remote.fetch.max.wait.ms`.
+async fn read_enough(
     service: &Arc<Partitions>,
     requested: &Arc<[PartitionRead]>,
     reader: &Reader,

@@ -11,7 +11,7 @@ use disk::Chunk;
 use futures::future::{BoxFuture, FutureExt, select_all};
 use model::{ErrorCode, PartitionId, TopicId};
 use node::{is_queue, source_of};
-use partitions::{PartitionRead, Read, Reader, read_once};
+use partitions::{Fetched, PartitionRead, Read, Reader, read_once};
 use shard::Wait;
 use tokio::time::{Instant, timeout_at};
 
@@ -49,8 +49,23 @@ impl Queues {
     }
 
     /// Reads until there are records, an error occurs, or the deadline is reached. Any records of a queue in the result
-    /// are already locked for the client, so the response must contain them.
+    /// are already locked for the client, so the response must contain them. That is why the quota is checked before.
     pub async fn read_queue(
+        self: &Arc<Self>,
+        requested: &Arc<[PartitionRead]>,
+        reader: &Reader,
+        consumer: LaneConsumer<'_>,
+        deadline: Instant,
+    ) -> Fetched {
+        if let Err(throttle_time_ms) = consumer.client.may_lock() {
+            return Fetched { read: None, throttle_time_ms };
+        }
+        let read = self.read_until(requested, reader, consumer, deadline).await;
+        let throttle_time_ms = consumer.client.charge_locked(read.iter().map(Read::bytes).sum());
+        Fetched { read: Some(read), throttle_time_ms }
+    }
+
+    async fn read_until(
         self: &Arc<Self>,
         requested: &Arc<[PartitionRead]>,
         reader: &Reader,

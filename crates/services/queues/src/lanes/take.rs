@@ -101,11 +101,7 @@ impl Queues {
                 };
                 let decoded = decode(partition, &taken);
                 if let (Some((code, reason)), Some(first)) = (decoded.reason, decoded.corrupt.first()) {
-                    if self.partitions.record_warnings.allows_once(format!("{partition} {first}")) {
-                        tracing::error!(%partition, offset = first, %reason, "a corrupt batch stays in its queue until it is repaired");
-                    }
-                    self.repair_requests.add(partition, *first);
-                    self.partitions.failed_reads.add(partition, *first, &reason);
+                    self.partitions.report_unreadable(partition, *first, *first, &reason);
                     last_error = Err(code);
                 }
                 may_have_more |= !decoded.gaps.is_empty();
