@@ -27,6 +27,8 @@ pub(crate) const METRICS: &[(&str, f64, f64)] = &[
     ("tidelog_sharegroup_failed_records{sharegroup='tasters'}", 0.0, 0.0),
     ("tidelog_sharegroup_dead_letters{sharegroup='tasters'}", 0.0, 0.0),
     ("time() - tidelog_sharegroup_oldest_timestamp_seconds{sharegroup='tasters'}", -1.0, 120.0),
+    ("tidelog_sharegroup_ready_records{sharegroup='queue:replies'}", 3.0, 3.0),
+    ("tidelog_sharegroup_acquired_records{sharegroup='queue:replies'}", 2.0, 2.0),
     ("rabbitmq_queue_messages{vhost='/',queue='replies'}", 5.0, 5.0),
     ("rabbitmq_queue_messages{queue=~'amq.gen.*'}", 12.0, 12.0),
     ("rabbitmq_queue_messages_ready{queue='replies'}", 3.0, 3.0),

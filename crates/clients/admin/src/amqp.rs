@@ -100,8 +100,8 @@ pub struct AmqpQueue {
     pub name: String,
     /// The declaration and the figures.
     pub details: Value,
-    /// The number of ready messages in its dead-letter queues. `None` if it has none, or if one of them can't be counted.
-    pub(crate) dead_letters: Option<i64>,
+    /// The result of [`count_dead_letters`](Self::count_dead_letters), if a list has provided it.
+    dead_letters: Option<Option<i64>>,
 }
 
 impl AmqpQueue {
@@ -115,12 +115,19 @@ impl AmqpQueue {
             Err(err) if err.code() == Some(ErrorCode::UnknownTopicOrPartition) => None,
             details => details?,
         };
-        let Some(mut queue) = details.map(AmqpQueue::of) else { return Ok(None) };
-        if queue.dead_letter_queues().next().is_some() {
-            let listed = AmqpQueue::list(client, Some(vhost)).await.unwrap_or_default();
-            queue.dead_letters = listed.iter().find(|it| it.name == name).and_then(|it| it.dead_letters);
+        Ok(details.map(AmqpQueue::of))
+    }
+
+    /// Returns the number of ready messages in its dead-letter queues. `None` if it has none, or if one can't be counted.
+    pub(crate) async fn count_dead_letters(&self, client: &Client) -> Option<i64> {
+        if let Some(listed) = self.dead_letters {
+            return listed;
         }
-        Ok(Some(queue))
+        let mut counts = Vec::new();
+        for name in self.dead_letter_queues().map(str::to_owned).collect::<Vec<_>>() {
+            counts.push(AmqpQueue::find(client, &self.vhost, &name).await.ok()??.ready());
+        }
+        sum_of(counts)
     }
 
     /// Returns the queues of one virtual host, or of all.
@@ -130,12 +137,11 @@ impl AmqpQueue {
             return Ok(Vec::new());
         };
         let mut queues: Vec<AmqpQueue> = objects.into_iter().map(AmqpQueue::of).collect();
-        let ready =
-            |it: &AmqpQueue| Some(((it.vhost.clone(), it.name.clone()), it.details["messages_ready"].as_i64()?));
+        let ready = |it: &AmqpQueue| Some(((it.vhost.clone(), it.name.clone()), it.ready()?));
         let ready: BTreeMap<(String, String), i64> = queues.iter().filter_map(ready).collect();
-        for queue in queues.iter_mut().filter(|queue| queue.dead_letter_queues().next().is_some()) {
-            let counts = queue.dead_letter_queues().map(|name| ready.get(&(queue.vhost.clone(), name.to_owned())));
-            queue.dead_letters = counts.sum();
+        for queue in &mut queues {
+            let count = |name: &str| ready.get(&(queue.vhost.clone(), name.to_owned())).copied();
+            queue.dead_letters = Some(sum_of(queue.dead_letter_queues().map(count).collect()));
         }
         Ok(queues)
     }
@@ -143,6 +149,10 @@ impl AmqpQueue {
     fn of(details: Value) -> Self {
         let text = |key: &str| details[key].as_str().unwrap_or_default().to_owned();
         AmqpQueue { vhost: text("vhost"), name: text("name"), dead_letters: None, details }
+    }
+
+    fn ready(&self) -> Option<i64> {
+        self.details["messages_ready"].as_i64()
     }
 
     /// Returns the queues of the same virtual host to which the dead-letter exchange can route.
@@ -193,6 +203,11 @@ impl AmqpQueue {
 pub async fn import_definitions(client: &Client, vhost: Option<&str>, file: Vec<u8>) -> Result<Value, ClientError> {
     let path: Vec<&str> = std::iter::once("definitions").chain(vhost).collect();
     call(client, "importing the definitions", "POST", &path, file).await?.ok_or_else(no_amqp)
+}
+
+/// Returns the sum of one or more counts, if all are known.
+fn sum_of(counts: Vec<Option<i64>>) -> Option<i64> {
+    counts.into_iter().reduce(|sum, count| Some(sum? + count?))?
 }
 
 fn no_amqp() -> ClientError {

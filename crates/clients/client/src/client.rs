@@ -99,24 +99,43 @@ impl Client {
         if let Some(connection) = local.or_else(|| state.connections.values().next()) {
             return Ok(connection.clone());
         }
+        let last = state.entry.as_ref().filter(|_| state.brokers.len() > 1);
+        let (address, connection) = self.open_first(self.candidates(&state, last)).await?;
+        state.connections.insert(address.clone(), connection.clone());
+        state.reached.insert(address.clone());
+        state.entry = Some(address);
+        Ok(connection)
+    }
+
+    /// Opens a separate connection to any broker, and tries the one at `last` after all others.
+    pub(crate) async fn own_connection_to_any(&self, last: Option<HostPort>) -> Result<Connection, ClientError> {
+        let candidates = self.candidates(&*self.shared.state.lock().await, last.as_ref());
+        let (address, connection) = self.open_first(candidates).await?;
+        self.shared.state.lock().await.reached.insert(address);
+        Ok(connection)
+    }
+
+    /// Returns the addresses at which to look for a broker. Each comes with true if it was reached before.
+    fn candidates(&self, state: &State, last: Option<&HostPort>) -> Vec<(HostPort, bool)> {
         // The cluster may have moved away from the bootstrap addresses, so other known brokers are tried too.
         let known = state.brokers.values().filter(|address| !self.shared.bootstrap.contains(address));
-        let mut candidates: Vec<HostPort> = self.shared.bootstrap.iter().chain(known).cloned().collect();
+        let mut candidates: Vec<&HostPort> = self.shared.bootstrap.iter().chain(known).collect();
         // The broker that has closed the last connection comes last, because it may be cut off from the others.
-        if state.brokers.len() > 1
-            && let Some(last) = candidates.iter().position(|address| Some(address) == state.entry.as_ref())
-        {
+        if let Some(last) = candidates.iter().position(|address| Some(*address) == last) {
             candidates.rotate_left(last + 1);
         }
+        candidates.into_iter().map(|address| (address.clone(), state.reached.contains(address))).collect()
+    }
+
+    /// Connects to the first broker that answers. An address that has never answered does not hide the error of one that has.
+    async fn open_first(&self, candidates: Vec<(HostPort, bool)>) -> Result<(HostPort, Connection), ClientError> {
         let mut failed = ClientError::Invalid("no bootstrap address is given".to_owned());
-        for address in &candidates {
-            let opened = Connection::open(address, &self.shared.options).await;
-            match store_opened(&mut state, address, opened) {
-                Ok(connection) => {
-                    state.entry = Some(address.clone());
-                    return Ok(connection);
-                }
+        for (address, was_reached) in candidates {
+            let opened = Connection::open(&address, &self.shared.options).await;
+            match opened.map_err(|err| lost_if(was_reached, &address, err)) {
+                Ok(connection) => return Ok((address, connection)),
                 Err(NotOpened::Wrong(error)) => failed = error,
+                Err(NotOpened::Unreachable(_)) if matches!(failed, ClientError::Lost { .. }) => {}
                 Err(NotOpened::Unreachable(reason)) => {
                     failed = ClientError::Unreachable { addresses: self.shared.bootstrap.clone(), reason }
                 }
@@ -153,7 +172,7 @@ impl Client {
                 Ok(connection)
             }
             Err(err) => {
-                let err = lost_if_reached_before(&state, &address, err);
+                let err = lost_if(state.reached.contains(&address), &address, err);
                 Err(advertised(&state, id, address, err))
             }
         }
@@ -189,7 +208,7 @@ fn store_opened(
     address: &HostPort,
     opened: Result<Connection, NotOpened>,
 ) -> Result<Connection, NotOpened> {
-    let connection = opened.map_err(|err| lost_if_reached_before(state, address, err))?;
+    let connection = opened.map_err(|err| lost_if(state.reached.contains(address), address, err))?;
     state.connections.insert(address.clone(), connection.clone());
     state.reached.insert(address.clone());
     Ok(connection)
@@ -201,11 +220,11 @@ fn address_of(state: &State, id: BrokerId) -> Result<HostPort, ClientError> {
 }
 
 /// If the address was reached before, returns the error for a lost connection instead, which is retried.
-fn lost_if_reached_before(state: &State, address: &HostPort, reason: NotOpened) -> NotOpened {
+fn lost_if(was_reached: bool, address: &HostPort, reason: NotOpened) -> NotOpened {
     let lost = |reason| NotOpened::Wrong(ClientError::Lost { address: address.clone(), reason });
     match reason {
-        NotOpened::Unreachable(reason) if state.reached.contains(address) => lost(reason.to_string()),
-        NotOpened::Wrong(ClientError::NotKafka { reason, .. }) if state.reached.contains(address) => lost(reason),
+        NotOpened::Unreachable(reason) if was_reached => lost(reason.to_string()),
+        NotOpened::Wrong(ClientError::NotKafka { reason, .. }) if was_reached => lost(reason),
         other => other,
     }
 }

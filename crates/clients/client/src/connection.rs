@@ -90,12 +90,17 @@ impl Connection {
     pub(crate) async fn open(address: &HostPort, options: &Arc<Options>) -> Result<Self, NotOpened> {
         // Opening is rare, and TLS makes its future large. The box keeps it out of the future of every request.
         let mut connection = Box::pin(Connection::open_without_login(address, options)).await?;
-        if let Some(login) = &options.login {
-            let begun = Instant::now();
-            let lifetime = connection.log_in(login).await.map_err(NotOpened::Wrong)?;
-            connection.replace_at = lifetime.and_then(|lifetime| begun.checked_add(lifetime * 3 / 4));
-        }
+        connection.renew_login().await.map_err(NotOpened::Wrong)?;
         Ok(connection)
+    }
+
+    /// Logs in, if the options have a login. No other request may be sent meanwhile (KIP-368).
+    pub(crate) async fn renew_login(&mut self) -> Result<(), ClientError> {
+        if let Some(login) = &self.options.login {
+            let begun = Instant::now();
+            self.replace_at = self.log_in(login).await?.and_then(|lifetime| begun.checked_add(lifetime * 3 / 4));
+        }
+        Ok(())
     }
 
     /// Connects, and asks for the served API versions.
@@ -118,6 +123,11 @@ impl Connection {
         };
         connection.served = Arc::new(connection.ask_versions(limit).await.map_err(NotOpened::Wrong)?);
         Ok(connection)
+    }
+
+    /// The broker's address.
+    pub(crate) fn address(&self) -> &HostPort {
+        &self.address
     }
 
     /// The APIs and versions that the broker serves.

@@ -78,6 +78,7 @@ mod partitions;
 mod problems;
 mod producer;
 mod queue_connection;
+mod queue_session;
 mod queues;
 mod quorums;
 mod reader;

@@ -1,12 +1,10 @@
 //! Sends and receives the messages of any queue. Only Tidelog answers these requests.
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use model::ErrorCode;
 use queue_api::{Message, Outcome, QueueName, Received, Request, Response};
-use wire::messages::admin::{AdminRequest, payload_of};
 
+use crate::queue_session::QueueSession;
 use crate::{Client, ClientError};
 
 /// The time that a broker may wait for a queue's leader, in addition to the client's timeout.
@@ -16,19 +14,18 @@ const LEADER_TIME: Duration = Duration::from_secs(30);
 pub struct QueueConnection {
     client: Client,
     queue: QueueName,
-    has_connected: AtomicBool,
+    session: QueueSession,
 }
 
 impl QueueConnection {
     /// Creates a connection of its own. It does not connect yet.
     pub fn new(client: &Client, queue: QueueName) -> Self {
-        QueueConnection { client: client.another(), queue, has_connected: AtomicBool::new(false) }
+        QueueConnection { client: client.clone(), queue, session: QueueSession::default() }
     }
 
     /// Returns a second connection to the same queue.
     pub fn another(&self) -> Self {
-        let has_connected = AtomicBool::new(self.has_connected.load(Ordering::Relaxed));
-        QueueConnection { has_connected, ..QueueConnection::new(&self.client, self.queue.clone()) }
+        QueueConnection::new(&self.client, self.queue.clone())
     }
 
     /// Adds messages to a push queue, and returns when they are durable. Retries transient errors, which may store them twice.
@@ -85,34 +82,15 @@ impl QueueConnection {
         }
     }
 
-    /// Once a broker has answered, the addresses and the protocol are known to be right. So any failure to reach one is transient.
     async fn retrying(&self, action: &str, request: &Request, wait: Duration) -> Result<Response, ClientError> {
-        let mut retry = self.client.retry();
-        loop {
-            match self.call(action, request, wait).await {
-                Ok(response) => {
-                    self.has_connected.store(true, Ordering::Relaxed);
-                    return Ok(response);
-                }
-                Err(error @ (ClientError::Rejected { .. } | ClientError::Invalid(_))) => retry.after(error).await?,
-                Err(error) if self.has_connected.load(Ordering::Relaxed) => retry.after_any(error).await?,
-                Err(error) => retry.after(error).await?,
-            }
-        }
+        self.client.retry().run(|| self.call(action, request, wait)).await
     }
 
     async fn call(&self, action: &str, request: &Request, wait: Duration) -> Result<Response, ClientError> {
-        let request = AdminRequest::Queue(queue_api::encode(request).into()).encode();
+        let what = format!("{action} the queue {}", self.queue.name);
         let limit = self.client.options().timeout + LEADER_TIME + wait;
-        let response = self.client.any_broker().await?.call_within(&request, limit).await?;
+        let response = self.session.call(|last| self.client.own_connection_to_any(last), &what, request, limit).await?;
         let unsupported = "this broker can't do that: it is Apache Kafka, or an older Tidelog";
-        let payload = payload_of(&response).ok_or_else(|| ClientError::Invalid(unsupported.to_owned()))?;
-        match queue_api::decode(payload).map_err(ClientError::Invalid)? {
-            Response::Failed { code, reason } => {
-                let what = format!("{action} the queue {}", self.queue.name);
-                Err(ClientError::rejected(what, ErrorCode::from_code(code), Some(reason)))
-            }
-            response => Ok(response),
-        }
+        response.ok_or_else(|| ClientError::Invalid(unsupported.to_owned()))
     }
 }

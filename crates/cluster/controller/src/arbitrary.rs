@@ -95,6 +95,10 @@ fn change_topology() -> impl Strategy<Value = ChangeTopology> {
         }),
         binding().prop_map(|binding| Change::Declare(Definition::Binding(binding))),
         binding().prop_map(Change::Unbind),
+        (name(), queue_id()).prop_map(|(name, id)| {
+            let dead_letter_exchange = Some(name.name.clone());
+            Change::AlterQueue(QueueDefinition { id, dead_letter_exchange, ..QueueDefinition::durable(name) }.into())
+        }),
         (name(), any::<bool>()).prop_map(|(name, if_unused)| Change::DeleteExchange { name, if_unused }),
         prop::collection::vec(queue_id(), 0..30).prop_map(Change::DeleteQueues),
     ];

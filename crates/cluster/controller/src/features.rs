@@ -39,7 +39,8 @@ pub const AMQP_VERSION: &str = "amqp.version";
 /// The feature for mirrors, which level 1 enables. Kafka does not have it.
 pub const MIRROR_VERSION: &str = "mirror.version";
 
-/// The feature for queues. Level 1 stores the delayed records beyond a partition's limit. Kafka does not have it.
+/// The feature for queues. Level 1 stores the delayed records beyond a partition's limit, and lets the settings of a push
+/// queue change. Kafka does not have it.
 pub const QUEUE_VERSION: &str = "queue.version";
 
 /// The feature for groups. Level 1 enables consumer groups (KIP-848).

@@ -126,6 +126,12 @@ impl QueueDefinition {
         Self::plain(name, Storage::Topic { id: TopicId::NIL, is_owned: true })
     }
 
+    /// Returns this queue with the options, the dead-letter route and the arguments of another.
+    pub fn with_settings_of(&self, other: &QueueDefinition) -> Self {
+        let QueueDefinition { options, dead_letter_exchange, dead_letter_key, arguments, .. } = other.clone();
+        QueueDefinition { options, dead_letter_exchange, dead_letter_key, arguments, ..self.clone() }
+    }
+
     /// Returns the partition with the queue's messages, or `None` if they are in memory.
     pub fn partition(&self) -> Option<PartitionId> {
         match self.storage {

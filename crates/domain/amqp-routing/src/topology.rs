@@ -63,6 +63,8 @@ pub enum Change {
     DeleteQueues(Vec<QueueId>),
     /// Removes a binding.
     Unbind(Binding),
+    /// Gives the queue with this id other options, dead-letter route and arguments. Needs `queue.version` 1.
+    AlterQueue(Arc<QueueDefinition>),
 }
 
 /// The reason why a change was rejected.
@@ -86,7 +88,7 @@ pub enum ChangeError {
 /// The effects of a change.
 #[derive(Debug, Default)]
 pub struct Effects {
-    /// The definitions that were created or deleted.
+    /// The definitions that were created, changed or deleted.
     pub changed: Vec<Key>,
     /// The queues that were deleted.
     pub deleted_queues: Vec<Arc<QueueDefinition>>,
@@ -222,6 +224,11 @@ impl Topology {
             Change::DeleteExchange { name, .. } => vec![Key::Exchange(name)],
             Change::DeleteQueues(ids) => ids.into_iter().map(Key::Queue).collect(),
             Change::Unbind(binding) => vec![Key::Binding(binding)],
+            Change::AlterQueue(wanted) => {
+                let altered = self.queue_by_id(wanted.id).ok_or(ChangeError::NoQueue)?.with_settings_of(&wanted);
+                effects.changed.push(self.insert(Definition::Queue(Arc::new(altered))));
+                Vec::new()
+            }
         };
         self.delete(deleted, &mut effects);
         Ok(effects)

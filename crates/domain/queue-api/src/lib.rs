@@ -3,9 +3,18 @@
 //! A connection holds at most one message, which returns to its queue when the connection ends. Brokers and tools of
 //! different versions exchange these types, so fields and variants must keep their names.
 
+use std::time::Duration;
+
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 pub use serde_bytes::ByteBuf;
+
+/// The time without a request after which a connection loses its lock, and its messages from a queue without locks. Its
+/// client may be frozen.
+pub const SESSION_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The longest time between the requests of a client that holds something.
+pub const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The name of a queue.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,6 +50,9 @@ pub enum Request {
         /// The maximum number to move.
         limit: u64,
     },
+    /// Takes or keeps the lock of a group, which its coordinator gives to one connection at a time. It excludes only other
+    /// connections that ask for it.
+    Lock(String),
 }
 
 /// The outcome for a held message.

@@ -102,7 +102,7 @@ impl From<ClientError> for Exception {
             Locked(_) => Code::ResourceLocked,
             NoQueue(_) | Invalid(ChangeError::NoExchange(_) | ChangeError::NoQueue) => Code::NotFound,
             Invalid(_) | OnlyConsumable { .. } | NoExclusiveConsumer(_) | NoTopic(..) => Code::PreconditionFailed,
-            NotEnabled => Code::NotAllowed,
+            NotEnabled | NotAlterable => Code::NotAllowed,
             Unavailable(_) | LoginExpired => Code::ConnectionForced,
             // Clients reconnect after this code, and then declare and consume again.
             Queue(..) | Controller(_) | Unconfirmed(_) => Code::InternalError,

@@ -120,14 +120,17 @@ impl Metrics {
             groups.extend(led_groups.into_iter().map(|group| (group.group.clone(), group)));
             share_report.extend(shared);
         }
+        let temporary: Vec<_> = share_report.iter_mut().flat_map(|it| std::mem::take(&mut it.temporary)).collect();
         let shares = self.merge_share_reports(share_report).await;
         let service = self.clone();
         let put_together = move || {
             let mut leads = LeaderCache::new(&service, &image);
             let shares = shares.into_iter();
             let shares = shares.filter_map(|(name, led)| service.share_group(name, &led, &offsets, &groups));
+            // If a name occurs twice, the group with a topic comes last, and keeps it.
+            let shares: BTreeMap<_, _> = temporary.into_iter().chain(shares).map(|it| (it.name.clone(), it)).collect();
             Cluster {
-                shares: shares.collect(),
+                shares: shares.into_values().collect(),
                 brokers: service.brokers_for_clients(&image),
                 groups: groups.into_values().map(|progress| group(&image, &offsets, progress)).collect(),
                 topics: image.topics().map(|it| topic(&mut leads, it, offsets.get(&it.id))).collect(),

@@ -7,12 +7,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use config::redrive_group;
+use amqp_routing::GENERATED_PREFIX;
+use config::{AMQP_GROUP_PREFIX, redrive_group};
+use controller::{ClusterImage, QUEUE_VERSION};
 use futures::future::join_all;
 use groups::GroupProgress;
 use model::{PartitionId, TopicName};
 use node::is_queue;
-use queues::Described;
+use queues::{Described, Meter};
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
@@ -31,10 +33,13 @@ pub(crate) struct ShareReport {
     partitions: Vec<(String, Vec<PartitionId>)>,
     /// The records of each group in the partitions that the broker leads.
     described: Vec<(String, Described)>,
+    /// The figures of the broker's temporary queues. Earlier versions can't read them, so they need `queue.version` 1.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) temporary: Vec<ShareGroup>,
 }
 
-/// A share group, with its records in all partitions.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+/// A share group, with its records in all partitions. It is part of a report, so its fields and their order can't change.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShareGroup {
     /// The group's name.
     pub name: String,
@@ -72,9 +77,25 @@ impl Metrics {
                 known.dedup();
             }
         }
-        let report =
-            ShareReport { partitions: partitions.into_iter().collect(), described: self.queues.described_shares() };
-        (!report.partitions.is_empty() || !report.described.is_empty()).then_some(report)
+        let (described, temporary) = (self.queues.described_shares(), self.temporary_queues(&image));
+        let is_empty = partitions.is_empty() && described.is_empty() && temporary.is_empty();
+        (!is_empty).then(|| ShareReport { partitions: partitions.into_iter().collect(), described, temporary })
+    }
+
+    /// Returns the figures of this broker's temporary queues, under the names that they would have with a topic. Omits
+    /// those that the server has named, because their names are secrets.
+    fn temporary_queues(&self, image: &ClusterImage) -> Vec<ShareGroup> {
+        if image.features().level(QUEUE_VERSION) < 1 {
+            return Vec::new();
+        }
+        let group = |(id, Meter { stats, .. })| {
+            let queue = image.topology().queue_by_id(id)?;
+            (queue.partition().is_none() && !queue.name.name.starts_with(GENERATED_PREFIX)).then_some(())?;
+            let [ready, acquired, failed] = [stats.ready, stats.held, stats.dead].map(u64::cast_signed);
+            let name = format!("{AMQP_GROUP_PREFIX}{}", queue.name.topic_name());
+            Some(ShareGroup { name, ready, acquired, failed, ..ShareGroup::default() })
+        };
+        self.queues.push.meters(None).into_iter().filter_map(group).collect()
     }
 
     /// Merges the figures of all brokers. Leaders that have not heard of a group yet are asked to look it up now.

@@ -1,6 +1,6 @@
 //! The state of all queues on this broker.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
 use std::sync::Arc;
 
@@ -33,6 +33,8 @@ pub struct Queues {
     pub push: PushQueues,
     /// The consumers of `tidelog queue work` and `receive` that are connected to this broker.
     pub session_consumers: Mutex<BTreeMap<ConsumerId, SessionConsumer>>,
+    /// The groups that a connection has locked.
+    pub(crate) locked_groups: Mutex<BTreeSet<String>>,
 }
 
 impl Queues {
@@ -52,6 +54,7 @@ impl Queues {
                 shares,
                 lanes: Lanes::default(),
                 session_consumers: Mutex::default(),
+                locked_groups: Mutex::default(),
                 node,
                 access,
                 backups,

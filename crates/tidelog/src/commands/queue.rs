@@ -10,6 +10,7 @@ mod amqp;
 mod create;
 mod delete;
 mod describe;
+mod hold;
 mod purge;
 mod receive;
 mod redrive;

@@ -1,7 +1,7 @@
 //! Signals to stop.
 
 use std::fs::File;
-use std::io;
+use std::io::{self, IsTerminal};
 use std::os::fd::AsFd;
 
 use tokio::io::Interest;
@@ -26,6 +26,16 @@ impl Stop {
             _ = self.interrupt.recv() => {}
             _ = self.terminate.recv() => {}
         }
+    }
+}
+
+/// Returns at SIGHUP, which then no longer kills the command. Leaves that signal alone if no output goes to a terminal,
+/// because `nohup` has then made the process ignore it.
+pub(crate) async fn terminal_closed() {
+    let has_terminal = io::stdout().is_terminal() || io::stderr().is_terminal();
+    match has_terminal.then(|| signal(SignalKind::hangup())) {
+        Some(Ok(mut hangup)) => drop(hangup.recv().await),
+        _ => std::future::pending().await,
     }
 }
 

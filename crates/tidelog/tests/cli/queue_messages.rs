@@ -218,3 +218,46 @@ fn a_message_that_always_fails_blocks_no_other_in_a_queue_without_a_delivery_lim
     assert!(worker.terminate(LIMIT).unwrap().success());
     assert_eq!(run(at, &["queue", "receive", "dead", "--count", "9"]), "bad\n");
 }
+
+#[test]
+fn a_frozen_worker_loses_its_message_and_a_busy_one_keeps_it() {
+    let broker = start_with_queues();
+    let at = &broker.address();
+    let job = r#"echo "begun $(cat)"; while kill -0 $PPID; do sleep 0.2; done"#;
+    let [_busy, mut frozen] = ["kept", "lost"].map(|body| {
+        run(at, &["queue", "send", "dead", body]);
+        let mut worker = spawn(at, &["queue", "work", "dead", "--", "sh", "-c", job]);
+        wait_for(&mut worker, &format!("begun {body}"));
+        worker
+    });
+    frozen.signal(Signal::STOP).unwrap();
+    assert_eq!(run(at, &["queue", "receive", "dead", "--wait", "50s"]), "lost\n");
+    assert_eq!(run(at, &["queue", "receive", "dead"]), "");
+}
+
+#[test]
+fn redrives_at_the_same_time_write_each_dead_letter_once() {
+    let broker = start_with_queues();
+    let at = &broker.address();
+    let bodies: Vec<String> = (0..20).map(|number| number.to_string()).collect();
+    run(at, &["queue", "send", "created"].into_iter().chain(bodies.iter().map(String::as_str)).collect::<Vec<_>>());
+    let mut worker = spawn(at, &["queue", "work", "created", "-c", "4", "--", "false"]);
+    while listed(at, "created")["dead"] != 20 {}
+    assert!(worker.terminate(LIMIT).unwrap().success());
+    for redrive in [(); 8].map(|()| spawn(at, &["queue", "redrive", "created"])) {
+        redrive.finish(LIMIT).unwrap().success().unwrap();
+    }
+    assert_eq!(listed(at, "created")["ready"], 20);
+}
+
+#[test]
+fn a_rejected_creation_leaves_no_topic() {
+    let broker = start_with_queues();
+    let at = &broker.address();
+    let topics = run(at, &["topic", "list"]);
+    for mistake in [["--attempts", "25"], ["--lock", "1ms"], ["--dead-letters", "new"], ["--dead-letters", "a b"]] {
+        fail(at, &[&["queue", "create", "new"][..], &mistake].concat());
+        assert_eq!(run(at, &["topic", "list"]), topics, "{mistake:?}");
+    }
+    assert!(fail(at, &["queue", "purge", "new", "--yes"]).contains("see `tidelog queue list`"));
+}

@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 
 use rcgen::{CertificateParams, KeyPair};
 use tempfile::TempDir;
-use testkit::process::{Broker, Child, Finished};
+use testkit::process::{Broker, Child, Finished, Launch};
 
 use crate::support::{LIMIT, TIDELOG, command, failure, nobody};
 
@@ -20,9 +20,13 @@ struct Secure {
 
 impl Secure {
     fn start() -> Self {
+        Self::start_as(Broker::launch())
+    }
+
+    fn start_as(launch: Launch) -> Self {
         let home = tempfile::tempdir().unwrap();
         let config = home.path().join("config").display().to_string();
-        let launch = Broker::launch().binary(Path::new(TIDELOG)).argument("--secure").env("XDG_CONFIG_HOME", &config);
+        let launch = launch.binary(Path::new(TIDELOG)).argument("--secure").env("XDG_CONFIG_HOME", &config);
         let mut broker = launch.start().unwrap_or_else(|err| panic!("{err}"));
         // The only line with five groups of letters.
         let password = |line: &str| Some(line.trim().to_owned()).filter(|word| word.split('-').count() == 5);
@@ -104,6 +108,20 @@ fn a_worker_may_read_the_topic_behind_its_queue() {
     write.finish(LIMIT).unwrap().success().unwrap();
     let example: Vec<&str> = example.split(' ').collect();
     assert_eq!(secure.finish("worker", password, &example).success().unwrap().stdout, "one\n");
+}
+
+#[test]
+fn a_worker_keeps_its_message_when_its_login_expires() {
+    let secure = Secure::start_as(Broker::launch().set("connections.max.reauth.ms", 3000));
+    secure.admin(&["queue", "create", "jobs", "--backoff", "0s"]);
+    secure.admin(&["queue", "send", "jobs", "first", "second"]);
+    let job = r#"echo "begun $(cat) $QUEUE_ATTEMPT"; sleep 4"#; // outlasts the login
+    let mut work = secure.command("admin", &secure.password, &["queue", "work", "jobs", "--", "sh", "-c", job]);
+    let mut worker = Child::spawn(&mut work).unwrap();
+    worker.wait_for_lines("begun", 2, LIMIT).unwrap();
+    assert!(worker.terminate(LIMIT).unwrap().success());
+    assert_eq!(worker.printed().trim_end(), "begun first 1\nbegun second 1");
+    assert_eq!(secure.admin(&["queue", "receive", "jobs"]), "");
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! The services enforce their rules themselves. These tests call them like a front end that checks nothing.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use access::{Client, Peer};
 use amqp_routing::{Exchange, ExchangeKind, Fields, Name, QueueDefinition, Table};
@@ -12,7 +13,7 @@ use coordinator::{CommitPartition, CommitRequest, CommitTopic, DeleteOffsetsRequ
 use disk::SimDisk;
 use model::{SystemClock, TopicName, Verdict};
 use partitions::Deadline;
-use push_queue::{Consumer, Credit, Message, Notice};
+use push_queue::{Consumer, Credit, Message, Notice, Options};
 use queues::{ClientError, DeleteIf, NextStep, QueueClient};
 use security::{Acl, Credential, Operation, Pattern, Permission, ResourceType, Scram};
 use settings::{ConfigChange, resource_type};
@@ -149,6 +150,7 @@ async fn changes(broker: &Broker, peer: Peer) -> Results {
         queues.declare_exchange(name("events"), Exchange::plain(ExchangeKind::Fanout), false).await,
         queues.delete_exchange(name("events"), false).await,
         bind().await,
+        queues.alter(&QueueDefinition::durable(name("jobs"))).await,
         queues.purge(&name("jobs")).await,
         queues.delete(&name("unused"), DeleteIf { unused: false, empty: false }).await,
         queues.delete(&name("missing"), DeleteIf { unused: false, empty: false }).await,
@@ -240,6 +242,7 @@ async fn a_change_that_the_backup_lacks_is_not_confirmed_but_audited() {
         "created topic new",
         "reset group workers",
         "declared queue 'more'",
+        "altered queue 'jobs'",
         "purged queue 'jobs'",
         "deleted queue 'unused'",
     ] {
@@ -286,4 +289,38 @@ async fn a_client_that_has_lost_its_acl_cannot_discard_the_message_that_it_holds
     broker.controller.change_acls(Vec::new(), vec![read_acl("jobs")]).await.unwrap();
     assert!(matches!(worker.settle(&jobs, vec![offset], Verdict::Reject), Err(ClientError::Denied { .. })));
     assert_eq!(owner.describe(&owner.find(&name("jobs")).unwrap()).await.unwrap().ready, 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_altered_queue_applies_its_new_limit_to_old_messages_and_keeps_it_after_a_restart() {
+    let disk = SimDisk::new(0);
+    let running = start(&disk, &[]).await;
+    prepare(&running).await;
+    let (client, mut notices) = running.broker.queues.connect(peer(&running.broker, 0)).await.unwrap();
+    let exclusive_to = client.connection_number();
+    client.declare(&QueueDefinition { exclusive_to, ..QueueDefinition::durable(name("mine")) }).await.unwrap();
+    let options =
+        Options { max_messages: Some(1), ttl_ms: Some(1 << 60), has_dead_letters: true, ..Options::default() };
+    let dead = client.find(&name("unused")).unwrap();
+    for (queue, dead_letters) in [("jobs", 2), ("mine", 4)] {
+        for ticket in 0..3 {
+            client.send(client.route(&name(""), &[queue.into()], Fields::default(), message).unwrap(), ticket);
+            assert!(matches!(notices.recv().await, Some(Notice::Published(_, Ok(())))));
+        }
+        let wanted = QueueDefinition {
+            options: options.clone(),
+            dead_letter_exchange: Some("".into()),
+            dead_letter_key: Some("unused".into()),
+            ..QueueDefinition::durable(name(queue))
+        };
+        client.alter(&wanted).await.unwrap();
+        while client.describe(&dead).await.unwrap().ready < dead_letters {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+        assert_eq!(client.describe(&client.find(&name(queue)).unwrap()).await.unwrap().ready, 1);
+    }
+    drop(client);
+    running.stop().await;
+    let running = start(&disk, &[]).await;
+    assert_eq!(running.broker.image().topology().queue(&name("jobs")).unwrap().options, options);
 }

@@ -88,7 +88,7 @@ impl Queue {
                 let Some(topic) = dead_letter_topic(client, name).await? else { return Ok(None) };
                 count_dead_letters(client, name, &topic).await.map(Some)
             }
-            Queue::Amqp(queue) => Ok(queue.dead_letters),
+            Queue::Amqp(queue) => Ok(queue.count_dead_letters(client).await),
         }
     }
 

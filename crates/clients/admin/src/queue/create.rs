@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client::{Client, ClientError, NewTopic, OffsetAt, Resource, SettingChange};
-use config::{ALLOWS_DEAD_LETTERS, DEAD_LETTER_TOPIC, QUEUE_OWNER, QUEUE_SEGMENT_BYTES};
-use model::ErrorCode;
+use config::{ALLOWS_DEAD_LETTERS, DEAD_LETTER_TOPIC, QUEUE_OWNER};
+use model::{ErrorCode, TopicName};
 
 use super::{ATTEMPTS, DEAD_LETTERS, SOURCE_TOPIC, is_own_topic, offsets_at, own_settings, source_topic};
 
@@ -47,10 +47,11 @@ pub fn own_topic_name(queue: &str) -> String {
 /// Returns the cluster's error, or the reason why the queue can't be created as requested.
 pub async fn create_queue(client: &Client, new: &NewQueue, may_exist: bool) -> Result<bool, ClientError> {
     let NewQueue { name, topic, .. } = new;
+    if client.topic(name).await.is_ok() {
+        return exists(client, new, may_exist).await;
+    }
+    check(client, new).await?;
     if new.is_own_topic {
-        if client.topic(name).await.is_ok() {
-            return exists(client, new, may_exist).await;
-        }
         create_own_topic(client, new).await?;
     }
     let at = if new.from_beginning || new.is_own_topic { OffsetAt::Start } else { OffsetAt::End };
@@ -58,13 +59,6 @@ pub async fn create_queue(client: &Client, new: &NewQueue, may_exist: bool) -> R
     if let Some(source) = source_topic(client, topic).await? {
         let err = format!("{topic} is already a queue: create {name} for its source topic, {source}");
         return Err(ClientError::Invalid(err));
-    }
-    if client.topic(name).await.is_ok() {
-        return exists(client, new, may_exist).await;
-    }
-    if new.dead_letters.as_ref().is_some_and(|dead_letters| [name, topic].contains(&dead_letters)) {
-        let err = "dead letters need a separate topic: choose another name for --dead-letters";
-        return Err(ClientError::Invalid(err.to_owned()));
     }
     // The queue's own topics get as many replicas as the topic with the records.
     let replicas = client.topic(topic).await?.partitions.first().map_or(0, |first| first.replicas.len());
@@ -94,10 +88,24 @@ pub async fn create_queue(client: &Client, new: &NewQueue, may_exist: bool) -> R
     }
 }
 
+/// Finds the mistakes that need no topic to exist, so that they leave none behind.
+async fn check(client: &Client, new: &NewQueue) -> Result<(), ClientError> {
+    for topic in [&new.name, &new.topic].into_iter().chain(&new.dead_letters) {
+        TopicName::parse(topic).map_err(|err| ClientError::Invalid(err.to_string()))?;
+    }
+    if new.dead_letters.as_ref().is_some_and(|dead_letters| [&new.name, &new.topic].contains(&dead_letters)) {
+        let err = "dead letters need a separate topic: choose another name for --dead-letters";
+        return Err(ClientError::Invalid(err.to_owned()));
+    }
+    let settings = settings(new).into_iter().filter(|(name, _)| *name != DEAD_LETTERS);
+    let changes: Vec<_> =
+        settings.map(|(name, value)| SettingChange { name: name.to_owned(), value: Some(value) }).collect();
+    client.change_settings(&Resource::Group(new.name.clone()), &changes, true).await
+}
+
 /// Creates the topic of a queue, unless an interrupted call has done that.
 async fn create_own_topic(client: &Client, NewQueue { name, topic, .. }: &NewQueue) -> Result<(), ClientError> {
-    let settings =
-        vec![(QUEUE_OWNER.to_owned(), name.clone()), ("segment.bytes".to_owned(), QUEUE_SEGMENT_BYTES.to_string())];
+    let settings = vec![(QUEUE_OWNER.to_owned(), name.clone())];
     match client
         .create_topic(&NewTopic { name: topic.clone(), partitions: Some(1), replication_factor: None, settings })
         .await

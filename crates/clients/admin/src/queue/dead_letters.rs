@@ -153,7 +153,16 @@ pub(super) async fn count_dead_letters(client: &Client, queue: &str, topic: &str
 pub async fn drop_dead_letters(client: &Client, queue: &str) -> Result<(), ClientError> {
     let topic = topic_of(client, queue).await?;
     let ends = offsets_at(client, &topic, OffsetAt::End).await?;
-    client.commit(&redrive_group(queue), &ends).await
+    exclusively(client, queue, client.commit(&redrive_group(queue), &ends)).await
+}
+
+/// Runs a change of the pending dead letters. Two at once would write the same ones, or undo each other's progress.
+pub(super) async fn exclusively<T>(
+    client: &Client,
+    queue: &str,
+    change: impl Future<Output = Result<T, ClientError>>,
+) -> Result<T, ClientError> {
+    client.with_group_lock(&redrive_group(queue), change).await
 }
 
 /// Returns an error if the offset metadata has no space to list another dead letter that is redriven out of order.
@@ -174,6 +183,10 @@ pub(super) fn check_space(pending: &PendingDeadLetters) -> Result<(), ClientErro
 /// # Errors
 /// Returns the cluster's error.
 pub async fn take_dead_letter(client: &Client, queue: &str, partition: i32, offset: i64) -> Result<(), ClientError> {
+    exclusively(client, queue, mark_done(client, queue, partition, offset)).await
+}
+
+pub(super) async fn mark_done(client: &Client, queue: &str, partition: i32, offset: i64) -> Result<(), ClientError> {
     let topic = topic_of(client, queue).await?;
     let at = (topic.clone(), partition);
     let mut pending = dead_letters_left(client, queue, &topic).await?.remove(&at).unwrap_or_default();

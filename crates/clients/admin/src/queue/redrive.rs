@@ -6,11 +6,10 @@ use std::collections::BTreeMap;
 use client::{Client, ClientError, OffsetAt, Producer, ProducerOptions, Reader, ReaderOptions, Record};
 use config::redrive_group;
 use record::Header;
-use tokio::sync::Mutex;
 
 use super::dead_letters::{
-    DeadLetter, PendingDeadLetters, check_space, dead_letters_left, delete_done, parse_dead_letter, take_dead_letter,
-    topic_of,
+    DeadLetter, PendingDeadLetters, check_space, dead_letters_left, delete_done, exclusively, mark_done,
+    parse_dead_letter, topic_of,
 };
 
 /// The number of records after which the progress is saved and reported.
@@ -19,9 +18,6 @@ const RECORDS_PER_SAVE: u64 = 1_000;
 /// The header that delays a record, relative to its timestamp. A redriven record gets a new timestamp and should be due
 /// immediately, so this header is removed.
 const DELAY_HEADER: &[u8] = b"queue.delay.ms";
-
-/// Held during a redrive. Two of them, such as after a double click in the console, would write the same dead letters.
-static RUNNING: Mutex<()> = Mutex::const_new(());
 
 /// The counts of dead letters that a redrive has processed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -43,16 +39,18 @@ pub(super) async fn redrive(
     limit: Option<u64>,
     mut report: impl FnMut(Redriven, Option<String>),
 ) -> Result<Redriven, ClientError> {
-    let _running = RUNNING.lock().await;
     let topic = topic_of(client, queue).await?;
-    let mut done = Redriven::default();
-    // Only the dead letters that exist now are redriven. Otherwise this might never end, because a record that fails
-    // again becomes a new dead letter.
-    for ((_, partition), pending) in dead_letters_left(client, queue, &topic).await? {
-        let redrive = Redrive { client, queue, topic: &topic, partition, limit };
-        redrive.run(pending, &mut done, &mut report).await?;
-    }
-    Ok(done)
+    let all = async {
+        let mut done = Redriven::default();
+        // Only the dead letters that exist now are redriven. Otherwise this might never end, because a record that fails
+        // again becomes a new dead letter.
+        for ((_, partition), pending) in dead_letters_left(client, queue, &topic).await? {
+            let redrive = Redrive { client, queue, topic: &topic, partition, limit };
+            redrive.run(pending, &mut done, &mut report).await?;
+        }
+        Ok(done)
+    };
+    exclusively(client, queue, all).await
 }
 
 /// Redrives one dead letter. Returns false if the original record is gone, and the dead letter has no copy of it.
@@ -60,7 +58,10 @@ pub(super) async fn redrive(
 /// # Errors
 /// Returns the cluster's error, or an error if the dead letter is no longer pending.
 pub async fn redrive_one(client: &Client, queue: &str, partition: i32, offset: i64) -> Result<bool, ClientError> {
-    let _running = RUNNING.lock().await;
+    exclusively(client, queue, write_one(client, queue, partition, offset)).await
+}
+
+async fn write_one(client: &Client, queue: &str, partition: i32, offset: i64) -> Result<bool, ClientError> {
     let topic = topic_of(client, queue).await?;
     let pending =
         dead_letters_left(client, queue, &topic).await?.remove(&(topic.clone(), partition)).unwrap_or_default();
@@ -86,7 +87,7 @@ pub async fn redrive_one(client: &Client, queue: &str, partition: i32, offset: i
     for producer in producers.values_mut() {
         producer.flush().await?;
     }
-    take_dead_letter(client, queue, partition, offset).await?;
+    mark_done(client, queue, partition, offset).await?;
     Ok(true)
 }
 

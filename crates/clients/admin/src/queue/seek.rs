@@ -45,6 +45,9 @@ pub(super) async fn source_topics(client: &Client, group: &str) -> Result<Vec<St
     let not_a_queue = match source_topic(client, group).await {
         Ok(Some(source)) => return Ok(vec![source]),
         Ok(None) => ClientError::Invalid(format!("{group} is a topic, not a queue")),
+        Err(ClientError::UnknownTopic { .. }) => {
+            ClientError::Invalid(format!("there is no queue '{group}'; see `tidelog queue list`"))
+        }
         Err(err) => err,
     };
     let partitions = client.share_group(group).await.map_err(|_| not_a_queue)?;

@@ -70,7 +70,7 @@ impl Queue {
             Queue::Amqp(queue) => Ok(QueueStatus {
                 topics: queue.topic().map(str::to_owned).into_iter().collect(),
                 counts: MessageCounts::of_amqp(queue),
-                dead_letters: queue.dead_letters,
+                dead_letters: queue.count_dead_letters(client).await,
                 ..QueueStatus::default()
             }),
         }

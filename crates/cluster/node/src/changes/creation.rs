@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use config::{QUEUE_SEGMENT_BYTES, TopicConfig};
 use controller::placement::internal_replicas;
 use controller::{Defaults, Growth, Layout, Rejection, Settings, SubmitError, TopicImage, TopicSpec};
 use model::{ErrorCode, TopicName};
@@ -72,6 +73,14 @@ impl Node {
     pub fn new_topic_settings(&self) -> Settings {
         let uses_bucket = self.config().default_remote_storage_enable();
         uses_bucket.then(|| ("remote.storage.enable".to_owned(), "true".to_owned())).into_iter().collect()
+    }
+
+    /// Gives a queue's own topic small segments, so that acknowledged messages can be deleted early. Tiered topics keep theirs.
+    pub fn use_queue_segments(&self, configs: &mut Settings) {
+        let defaults = TopicConfig::from_stored(configs, &self.config());
+        if defaults.segment_bytes > QUEUE_SEGMENT_BYTES && !defaults.remote_storage_enable {
+            configs.entry("segment.bytes".to_owned()).or_insert_with(|| QUEUE_SEGMENT_BYTES.to_string());
+        }
     }
 
     fn default_spec(&self, name: TopicName) -> TopicSpec {

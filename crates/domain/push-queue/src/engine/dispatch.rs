@@ -142,6 +142,7 @@ impl Queue {
                 _ if !self.progress.is_unfinished(offset) => {}
                 Some(message) => {
                     bytes += message.size_bytes();
+                    self.forwarding.insert(offset);
                     self.letters.push(DeadLetter { offset: Some(offset), reason, message });
                 }
                 // It is ready again once it can be read, as after a restart.
@@ -162,6 +163,9 @@ impl Queue {
     /// Finishes messages whose dead letters are stored.
     pub fn forwarded(&mut self, letters: &[DeadLetter]) {
         self.totals.dead -= letters.len() as u64;
-        letters.iter().filter_map(|letter| letter.offset).for_each(|offset| self.finish(offset));
+        for offset in letters.iter().filter_map(|letter| letter.offset) {
+            self.forwarding.remove(&offset);
+            self.finish(offset);
+        }
     }
 }

@@ -188,7 +188,8 @@ impl Queue {
     pub(super) fn read_again(&mut self, offset: i64) {
         self.remove_from_index(&(offset..i64::MAX));
         self.forget_uncommitted_from(offset);
-        self.unread_dead.extend(self.dead.iter().map(|(dead, _)| *dead).filter(|dead| *dead >= offset));
+        let dead = self.dead.iter().map(|(dead, _)| dead).chain(&self.forwarding);
+        self.unread_dead.extend(dead.filter(|dead| **dead >= offset));
         self.read_to = self.next_to_read(offset);
     }
 

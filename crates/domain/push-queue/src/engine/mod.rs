@@ -94,6 +94,8 @@ pub struct Queue {
     unread_dead: BTreeSet<i64>,
     /// The dead messages whose bodies are loaded.
     letters: Vec<DeadLetter>,
+    /// The offsets of these, and of the letters that the caller is forwarding.
+    forwarding: BTreeSet<i64>,
     cache: Cache,
     /// The publishes that wait to be appended.
     incoming: VecDeque<(Origin, Message)>,
@@ -233,6 +235,7 @@ impl Queue {
             dead: VecDeque::new(),
             unread_dead: BTreeSet::new(),
             letters: Vec::new(),
+            forwarding: BTreeSet::new(),
             cache: Cache::default(),
             incoming: VecDeque::new(),
             appending: (0, 0),
@@ -247,6 +250,14 @@ impl Queue {
             events: Vec::new(),
             totals: Stats::default(),
             drops: Drops::default(),
+        }
+    }
+
+    /// Changes the settings. They also apply to the messages that are already in the queue.
+    pub fn set_options(&mut self, options: Options) {
+        let before = std::mem::replace(&mut self.options, options);
+        if (before.order, before.ttl_ms) != (self.options.order, self.options.ttl_ms) {
+            self.read_again(0);
         }
     }
 

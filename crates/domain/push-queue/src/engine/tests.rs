@@ -307,3 +307,30 @@ fn messages_overtake_an_open_transaction_which_is_neither_counted_nor_purged() {
     stored.queue.set_last_stable(600);
     assert_eq!(offsets(&stored.consume(GATEWAYS[0], 99)), Vec::from_iter(300..310));
 }
+
+#[test]
+fn a_message_whose_dead_letter_is_on_its_way_is_not_replayed() {
+    let mut stored = Fixture::new(Options { has_dead_letters: true, ..Options::default() }, 3);
+    assert_eq!(offsets(&stored.consume(GATEWAYS[0], 2)), [0, 1]);
+    stored.settle(GATEWAYS[0], &[0], Verdict::Accept);
+    stored.settle(GATEWAYS[0], &[1], Verdict::Reject);
+    stored.request(Request::Seek(0)).unwrap();
+    assert_eq!(stored.count(), 2);
+    stored.queue.forwarded(&std::mem::take(&mut stored.letters));
+    assert_eq!(offsets(&stored.consume(GATEWAYS[1], 9)), [0, 2]);
+}
+
+#[test]
+fn a_new_ttl_expires_ready_and_released_messages_once() {
+    let options = Options { has_dead_letters: true, ..Options::default() };
+    let mut stored = Fixture::new(options.clone(), 4);
+    assert_eq!(offsets(&stored.consume(GATEWAYS[0], 2)), [0, 1]);
+    stored.settle(GATEWAYS[0], &[0], Verdict::Reject);
+    stored.now_ms = 2000;
+    stored.queue.set_options(Options { ttl_ms: Some(1000), ..options });
+    assert_eq!((stored.count(), stored.queue.stats().held), (0, 1));
+    stored.settle(GATEWAYS[0], &[1], Verdict::Release);
+    let dead: Vec<_> = stored.letters.iter().map(|letter| (letter.offset.unwrap(), letter.reason)).collect();
+    let expired = [2, 3, 1].map(|offset| (offset, DeadReason::Expired));
+    assert_eq!(dead, [&[(0, DeadReason::Rejected)][..], &expired].concat());
+}

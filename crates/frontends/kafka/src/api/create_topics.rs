@@ -79,7 +79,11 @@ fn layout_and_configs(context: &Context, topic: &CreatableTopic) -> Result<(Layo
     let assigned = assigned.map(|row| (row.partition_index, brokers(&row.broker_ids))).collect();
     let defaults = context.broker.layout_defaults();
     let layout = Layout::from_request(topic.num_partitions, topic.replication_factor, assigned, defaults)?;
-    Ok((layout, configs(topic, context.broker.new_topic_settings())?))
+    let mut configs = configs(topic, context.broker.new_topic_settings())?;
+    if configs.contains_key(config::QUEUE_OWNER) {
+        context.broker.use_queue_segments(&mut configs);
+    }
+    Ok((layout, configs))
 }
 
 /// Adds the requested settings to `configs`. If a setting is named twice, the last value counts.

@@ -5,7 +5,6 @@ use std::sync::atomic::Ordering;
 
 use amqp_routing::{Change, Definition, Destination, Name, QueueDefinition, Storage};
 use backup_sync::{BackupSync, Confirmed};
-use config::{QUEUE_SEGMENT_BYTES, TopicConfig};
 use controller::{Layout, SubmitError, TopicImage, TopicSpec};
 use model::{ErrorCode, TopicName};
 use node::is_queue;
@@ -79,7 +78,7 @@ impl QueueClient {
 
     fn scope_of(&self, change: &Change) -> Scope {
         match change {
-            Change::Declare(Definition::Queue(queue)) => Scope::of(queue),
+            Change::Declare(Definition::Queue(queue)) | Change::AlterQueue(queue) => Scope::of(queue),
             Change::Declare(Definition::Binding(binding)) | Change::Unbind(binding) => match binding.destination {
                 Destination::Queue(id) => self.scope_of_queue(id),
                 Destination::Exchange(_) => Scope::Backup,
@@ -164,10 +163,7 @@ impl QueueClient {
         let mut configs = self.service.new_topic_settings();
         configs.insert("cleanup.policy".to_owned(), "delete".to_owned());
         configs.insert("max.message.bytes".to_owned(), MAX_RECORD_BYTES.to_string());
-        let defaults = TopicConfig::from_stored(&configs, &self.service.config());
-        if defaults.segment_bytes > QUEUE_SEGMENT_BYTES && !defaults.remote_storage_enable {
-            configs.insert("segment.bytes".to_owned(), QUEUE_SEGMENT_BYTES.to_string());
-        }
+        self.service.use_queue_segments(&mut configs);
         let replication_factor = self.service.layout_defaults().replication_factor;
         TopicSpec { name, layout: Layout::Spread { partitions: 1, replication_factor }, configs }
     }
@@ -177,6 +173,7 @@ impl QueueClient {
         let (verb, binding) = match change {
             Change::Declare(Definition::Exchange(name, _)) => return format!("declared exchange {name}"),
             Change::Declare(Definition::Queue(queue)) => return format!("declared queue {}", queue.name),
+            Change::AlterQueue(queue) => return format!("altered queue {}", queue.name),
             Change::DeleteExchange { name, .. } => return format!("deleted exchange {name}"),
             Change::DeleteQueues(ids) => return format!("deleted {} queues", ids.len()),
             Change::Declare(Definition::Binding(binding)) => ("bound", binding),

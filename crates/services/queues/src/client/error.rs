@@ -48,6 +48,8 @@ pub enum ClientError {
     Invalid(#[from] ChangeError),
     #[error("AMQP is not enabled for this cluster's data yet: run `tidelog cluster upgrade`")]
     NotEnabled,
+    #[error("the settings of queues can't be changed in this cluster's data yet: run `tidelog cluster upgrade`")]
+    NotAlterable,
     #[error("{0}; see `tidelog cluster status`")]
     Controller(#[from] SubmitError),
     #[error(transparent)]

@@ -9,7 +9,7 @@
 //!
 //! | module | job |
 //! |---|---|
-//! | `queues` | finds, declares, describes, purges and deletes queues |
+//! | `queues` | finds, declares, alters, describes, purges and deletes queues |
 //! | `exchanges` | declares and deletes exchanges and bindings |
 //! | `send` | routes and sends messages |
 //! | `receive` | consumers, their messages, and verdicts |

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | Create, Delete | create or delete it |
 //! | Describe | look it up |
+//! | AlterConfigs | change the settings of a queue |
 //! | Read | receive from a queue or purge it; bind to an exchange |
 //! | Write | send to it, or make it the destination of a binding |
 

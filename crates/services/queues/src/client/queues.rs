@@ -1,8 +1,9 @@
-//! Finds, declares, describes, purges and deletes queues.
+//! Finds, declares, alters, describes, purges and deletes queues.
 
 use std::sync::Arc;
 
-use amqp_routing::{Name, QueueDefinition, Storage};
+use amqp_routing::{Change, Name, QueueDefinition, Storage};
+use controller::QUEUE_VERSION;
 use node::source_of;
 use push_queue::{QueueError, QueueId, Request};
 use security::Operation;
@@ -90,14 +91,29 @@ impl QueueClient {
         } else {
             self.check(Operation::Create, "queue", name)?; // a topic needs an ACL, whatever its name
         }
-        if let Some(exchange) = &queue.dead_letter_exchange {
-            self.check_queue(Operation::Read, name)?;
-            match &queue.dead_letter_key {
-                Some(key) if exchange.is_empty() => self.check_queue(Operation::Write, &name.sibling(key.clone()))?,
-                _ => self.check_exchange(Operation::Write, &name.sibling(exchange.clone()))?,
-            }
-        }
+        self.check_dead_letter_route(&queue)?;
         if is_in_memory { self.create_in_memory(queue).await } else { self.create_on_topic(queue).await }
+    }
+
+    /// Gives the push queue with the name of `wanted` its options, its dead-letter route and its arguments. They also apply
+    /// to the messages that are already in the queue.
+    pub async fn alter(&self, wanted: &QueueDefinition) -> Result<(), ClientError> {
+        let queue = self.push_queue(&wanted.name, Operation::AlterConfigs)?;
+        self.check_dead_letter_route(wanted)?;
+        let is_enabled = self.service.image().features().level(QUEUE_VERSION) >= 1;
+        let current = queue.definition().filter(|_| is_enabled).ok_or(ClientError::NotAlterable)?;
+        self.apply(Change::AlterQueue(Arc::new(current.with_settings_of(wanted))), None).await?;
+        drop(self.request(queue.id, Request::Count { is_use: false })); // wakes an idle owner
+        Ok(())
+    }
+
+    fn check_dead_letter_route(&self, queue: &QueueDefinition) -> Result<(), ClientError> {
+        let (name, Some(exchange)) = (&queue.name, &queue.dead_letter_exchange) else { return Ok(()) };
+        self.check_queue(Operation::Read, name)?;
+        match &queue.dead_letter_key {
+            Some(key) if exchange.is_empty() => self.check_queue(Operation::Write, &name.sibling(key.clone())),
+            _ => self.check_exchange(Operation::Write, &name.sibling(exchange.clone())),
+        }
     }
 
     /// Counts the messages and consumers of a queue. This restarts its idle timeout.

@@ -46,6 +46,8 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 struct Owner {
     service: Arc<Queues>,
     definition: Arc<QueueDefinition>,
+    /// The last version of the cluster image in which the definition was looked up.
+    image_version: u64,
     owned: Arc<Owned>,
     queue: Queue,
     messages: Backing,
@@ -147,6 +149,7 @@ impl Owner {
             cache: service.push.outgoing.join(),
             service,
             definition,
+            image_version: 0,
             owned,
             queue,
             messages,
@@ -167,6 +170,7 @@ impl Owner {
         let mut received = Vec::new();
         loop {
             let now_ms = self.service.shares.now().wall_ms;
+            self.update_definition();
             received.drain(..).for_each(|input| self.take(input, now_ms));
             received.shrink_to(64);
             if self.must_end || self.messages.log().is_some_and(|log| !log.led.holds(&self.service)) {
@@ -216,6 +220,16 @@ impl Owner {
             Input::Lose(gateway) => self.queue.lose_gateway(gateway, now_ms),
             Input::Check => self.must_end |= !self.exists(),
             Input::Stop => self.must_end = true,
+        }
+    }
+
+    fn update_definition(&mut self) {
+        let image = self.service.image();
+        if std::mem::replace(&mut self.image_version, image.version()) != image.version()
+            && let Some(definition) = image.topology().queue_by_id(self.definition.id)
+        {
+            self.queue.set_options(definition.options.clone());
+            self.definition = definition.clone();
         }
     }
 

@@ -298,7 +298,7 @@ impl Relay {
 
     fn worker_of(&self, consumer: ConsumerId) -> Worker {
         match self.service.session_consumers.lock().get(&consumer) {
-            Some(session) => Worker::new(Some("tidelog"), session.address.ip().to_canonical()),
+            Some(session) => Worker::new(Some("tidelog queue"), session.address.ip().to_canonical()),
             None => Worker { client_id: "AMQP".to_owned(), host: format!("broker {}", self.service.id()) },
         }
     }

@@ -1,278 +1,90 @@
 //! Answers the requests of `queue-api` on one connection, for clients that send or receive by request and response.
+//!
+//! | module | job |
+//! |---|---|
+//! | `messages` | sends, receives and settles messages |
+//! | `redrive` | moves the dead letters of a push queue back into it |
+//! | `lock` | lets one connection at a time redrive the dead letters of a share group |
+//! | `failure` | the failure of a request |
 
+mod failure;
+mod lock;
+mod messages;
 mod redrive;
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::time::Duration;
+use std::sync::{Arc, Weak};
 
 use access::Peer;
-use amqp_routing::{Fields, Name};
-use model::{ErrorCode, Verdict};
-use push_queue::{Consumer, ConsumerId, Credit, Delivery, Message, Notice, QueueError};
-use queue_api::{ByteBuf, Outcome, QueueName, Received, Request, Response};
-use redrive::Redrive;
+use failure::{Failure, invalid};
+use lock::GroupLock;
+use messages::Open;
+use queue_api::{Request, Response, SESSION_TIMEOUT};
 use tokio::sync::Mutex;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep_until};
 
-use crate::client::error::ClientError;
-use crate::client::quotas::Traffic;
-use crate::client::receive::Readable;
-use crate::client::{Notices, QueueClient};
-use crate::push::Unavailable;
 use crate::service::Queues;
-use crate::shares::workers::SessionConsumer;
 
-/// The longest wait for a message.
-const MAX_WAIT: Duration = Duration::from_secs(20);
-
-/// The state of a connection. Dropping it returns its message to the queue.
+/// The state of a connection. Dropping it releases its message and its lock.
 #[derive(Default)]
-pub struct QueueSession(Mutex<Option<Open>>);
+pub struct QueueSession(Mutex<State>);
 
-struct Open {
-    service: Arc<Queues>,
-    client: QueueClient,
-    notices: Notices,
-    source: Option<Source>,
-    redrive: Option<Redrive>,
+#[derive(Default)]
+struct State {
+    open: Option<Open>,
+    lock: Option<GroupLock>,
+    /// The time at which the connection loses both. While it is set, a task waits for it.
+    deadline: Option<Instant>,
 }
-
-/// The queue from which a connection receives.
-struct Source {
-    readable: Readable,
-    consumer: Option<ConsumerId>,
-    /// The number of messages that the consumer has got.
-    delivered: u64,
-    held: Option<i64>,
-}
-
-/// The code and the reason of a failure.
-struct Failure(ErrorCode, String);
 
 impl QueueSession {
     /// Answers an encoded request. After a failure, the connection holds no message.
-    pub async fn answer(&self, service: &Arc<Queues>, peer: &Peer, request: &[u8]) -> Vec<u8> {
+    pub async fn answer(self: &Arc<Self>, service: &Arc<Queues>, peer: &Peer, request: &[u8]) -> Vec<u8> {
         let mut state = self.0.lock().await;
-        let answer = async {
-            let request = queue_api::decode(request).map_err(invalid)?;
-            let mut open = match state.take() {
-                Some(open) => open,
-                None => service.connect(peer.clone()).await.map(|(client, notices)| Open {
-                    service: service.clone(),
-                    client,
-                    notices,
-                    source: None,
-                    redrive: None,
-                })?,
-            };
-            let response = open.answer(request).await?;
-            open.pause_for_quotas().await;
-            *state = Some(open);
-            Ok(response)
-        };
         let result = tokio::select! {
             biased;
-            result = answer => result,
+            result = state.answer(service, peer, request) => result,
             () = peer.disconnected.requested() => Err(invalid("the client has disconnected")),
         };
+        let deadline = Instant::now() + SESSION_TIMEOUT;
+        if state.deadline.replace(deadline).is_none() {
+            model::spawn(end_when_silent(Arc::downgrade(self), deadline));
+        }
         queue_api::encode(
             &result.unwrap_or_else(|Failure(code, reason)| Response::Failed { code: code.code(), reason }),
         )
     }
 }
 
-impl Open {
-    async fn answer(&mut self, request: Request) -> Result<Response, Failure> {
-        match request {
-            Request::Send(queue, messages) => self.send(name_of(queue), &messages).await?,
-            Request::Receive { queue, wait_ms } => {
-                let received = self.receive(name_of(queue), Duration::from_millis(wait_ms).min(MAX_WAIT)).await?;
-                return Ok(received.map_or(Response::Done, Response::Received));
+impl State {
+    async fn answer(&mut self, service: &Arc<Queues>, peer: &Peer, request: &[u8]) -> Result<Response, Failure> {
+        match (queue_api::decode(request).map_err(invalid)?, self.open.take()) {
+            (Request::Lock(group), None) => {
+                self.lock = Some(service.lock_group(peer, group, self.lock.take())?);
+                Ok(Response::Done)
             }
-            Request::Extend => {
-                let (readable, offset) = self.held()?;
-                // The message stays held, because its verdict may still count.
-                if let Err(error) = self.client.extend(readable, offset).await {
-                    return Ok(Response::Failed {
-                        code: ErrorCode::InvalidRecordState.code(),
-                        reason: error.to_string(),
-                    });
-                }
-            }
-            Request::Settle(outcome) => self.settle(outcome).await?,
-            Request::Redrive { queue, from, limit } => return self.redrive(&name_of(queue), from, limit).await,
-        }
-        Ok(Response::Done)
-    }
-
-    async fn send(&mut self, queue: Name, messages: &[queue_api::Message]) -> Result<(), Failure> {
-        let now_ms = self.client.now_ms();
-        let build = |queue_api::Message { key, body, headers }: &queue_api::Message| {
-            Message::new(now_ms, key, body, headers.iter().map(|(name, value)| (&name[..], &value[..])))
-        };
-        self.store(&queue, messages.iter().map(build).collect()).await?.into_iter().collect()
-    }
-
-    /// Adds messages to a queue. Returns the result of each one, when all are durable or have failed.
-    async fn store(&mut self, queue: &Name, messages: Vec<Message>) -> Result<Vec<Result<(), Failure>>, Failure> {
-        if self.source.is_some() {
-            return Err(invalid("a connection that receives can't send"));
-        }
-        let (exchange, keys) = (queue.sibling(""), std::slice::from_ref(&queue.name));
-        let route = |message: &Message| self.client.route(&exchange, keys, Fields::default(), |_| message.clone());
-        let all: Vec<_> = messages.iter().map(route).collect::<Result<_, _>>()?;
-        if all.iter().any(|routed| routed.copies() == 0) {
-            return Err(ClientError::NoQueue(queue.clone()).into());
-        }
-        (0..).zip(all).for_each(|(ticket, routed)| self.client.send(routed, ticket));
-        let mut results = BTreeMap::new();
-        while results.len() < messages.len() {
-            if let Some(Notice::Published(ticket, result)) = self.notices.recv().await {
-                results.insert(ticket, result.map_err(|error| ClientError::of_queue(queue, error).into()));
-            }
-        }
-        Ok(results.into_values().collect())
-    }
-
-    async fn receive(&mut self, queue: Name, wait: Duration) -> Result<Option<Received>, Failure> {
-        let Open { service, client, notices, source, .. } = self;
-        let source = match source {
-            Some(source) => source,
-            None => source.insert(Source {
-                readable: client.find_readable(&queue)?,
-                consumer: None,
-                delivered: 0,
-                held: None,
-            }),
-        };
-        if source.held.is_some() || *source.readable.queue().name() != queue {
-            return Err(invalid("a connection receives from one queue, and holds one message at a time"));
-        }
-        if wait.is_zero() && source.consumer.is_none() {
-            let delivery = client.take(&source.readable).await?.delivery;
-            return Ok(delivery.map(|delivery| source.hold(client, &delivery)));
-        }
-        let consumer = source.consumer.unwrap_or_else(|| client.new_consumer_id());
-        if source.consumer.replace(consumer).is_none() {
-            let address = client.client().peer.address;
-            let listed = SessionConsumer { queue: queue.clone(), address, member: service.relay_member(consumer) };
-            service.session_consumers.lock().insert(consumer, listed);
-            client.subscribe(&source.readable, Consumer::new(consumer, 0, false)).await?;
-        }
-        client.grant(
-            source.readable.queue().id(),
-            consumer,
-            Credit { messages: source.delivered + 1, bytes: u64::MAX },
-        );
-        let notice = tokio::select! {
-            biased;
-            error = client.revoked() => return Err(error.into()),
-            notice = timeout(wait, notices.recv()) => notice.ok().flatten(),
-        };
-        match notice {
-            Some(Notice::Delivery(_, held)) => {
-                source.delivered += 1;
-                match client.receive(&source.readable, &held) {
-                    Ok(delivery) => Ok(Some(source.hold(client, delivery))),
-                    Err(error) => {
-                        client.return_unopened(held);
-                        Err(error.into())
-                    }
-                }
-            }
-            Some(Notice::Cancelled(_)) => Err(ClientError::NoQueue(queue).into()),
-            Some(Notice::Lost) => Err(ClientError::from(Unavailable::Isolated).into()),
-            _ => Ok(None),
-        }
-    }
-
-    async fn settle(&mut self, outcome: Outcome) -> Result<(), Failure> {
-        let (readable, offset) = self.held()?;
-        let verdict = match outcome {
-            Outcome::Done => Verdict::Accept,
-            Outcome::Failed => Verdict::Release,
-            Outcome::NotStarted => Verdict::Undelivered,
-        };
-        self.client.settle(readable, vec![offset], verdict)?;
-        let queue = readable.queue();
-        self.client.flush(queue.id()).await.map_err(|error| ClientError::of_queue(queue.name(), error))?;
-        if let Some(source) = &mut self.source {
-            source.held = None;
-        }
-        Ok(())
-    }
-
-    fn held(&self) -> Result<(&Readable, i64), Failure> {
-        let held = self.source.as_ref().and_then(|source| Some((&source.readable, source.held?)));
-        held.ok_or_else(|| {
-            Failure(ErrorCode::InvalidRecordState, "the connection that held the message has ended".to_owned())
-        })
-    }
-
-    async fn pause_for_quotas(&self) {
-        let pause =
-            self.client.take_throttle_time(Traffic::Sent).max(self.client.take_throttle_time(Traffic::Received));
-        if !pause.is_zero() {
-            sleep(pause).await;
-        }
-    }
-}
-
-impl Drop for Open {
-    /// A message that has arrived after the last request must not use up an attempt.
-    fn drop(&mut self) {
-        if let Some(redrive) = self.redrive.take() {
-            redrive.return_held(&self.client);
-        }
-        if let Some(consumer) = self.source.as_ref().and_then(|source| source.consumer) {
-            self.service.session_consumers.lock().remove(&consumer);
-        }
-        self.notices.close();
-        while let Ok(notice) = self.notices.try_recv() {
-            if let Notice::Delivery(_, held) = notice {
-                self.client.return_unopened(held);
+            (request, open) => {
+                let mut open = match open {
+                    Some(open) => open,
+                    None => Open::connect(service, peer).await?,
+                };
+                let response = open.answer(request).await?;
+                self.open = Some(open);
+                Ok(response)
             }
         }
     }
 }
 
-impl Source {
-    fn hold(&mut self, client: &QueueClient, delivery: &Delivery) -> Received {
-        self.held = Some(delivery.offset);
-        let message = &delivery.message;
-        let headers = message.headers().filter(|(name, _)| !amqp_routing::is_encoded_header(name));
-        let headers = headers.map(|(name, value)| (ByteBuf::from(name), ByteBuf::from(value))).collect();
-        Received {
-            message: queue_api::Message {
-                key: ByteBuf::from(message.key()),
-                body: ByteBuf::from(message.body()),
-                headers,
-            },
-            attempt: delivery.releases.saturating_add(delivery.returns).saturating_add(1),
-            lock_ms: client.lock_ms(&self.readable),
+/// Releases what a session holds, once its client has sent no request for too long.
+async fn end_when_silent(session: Weak<QueueSession>, mut deadline: Instant) {
+    loop {
+        sleep_until(deadline).await;
+        let Some(session) = session.upgrade() else { return };
+        let mut state = session.0.lock().await;
+        match state.deadline.filter(|later| *later > deadline) {
+            Some(later) => deadline = later,
+            // A verdict may still count after its lock has expired.
+            None => return *state = State { open: state.open.take().filter(Open::has_locks), ..State::default() },
         }
     }
-}
-
-impl From<ClientError> for Failure {
-    fn from(error: ClientError) -> Self {
-        let code = match &error {
-            ClientError::Denied { .. } | ClientError::NoAcl(_) => ErrorCode::TopicAuthorizationFailed,
-            ClientError::Queue(_, QueueError::Unavailable)
-            | ClientError::Unavailable(_)
-            | ClientError::Controller(_) => ErrorCode::LeaderNotAvailable,
-            _ => ErrorCode::InvalidRequest,
-        };
-        let hint = if matches!(error, ClientError::NoQueue(_)) { "; see `tidelog queue list`" } else { "" };
-        Failure(code, format!("{error}{hint}"))
-    }
-}
-
-fn invalid(reason: impl Into<String>) -> Failure {
-    Failure(ErrorCode::InvalidRequest, reason.into())
-}
-
-fn name_of(QueueName { vhost, name }: QueueName) -> Name {
-    Name { vhost: vhost.into(), name: name.into() }
 }

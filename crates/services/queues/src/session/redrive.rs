@@ -5,7 +5,8 @@ use model::Verdict;
 use push_queue::{Options, QueueError};
 use queue_api::Response;
 
-use super::{Failure, Open, invalid};
+use super::failure::{Failure, invalid};
+use super::messages::Open;
 use crate::client::QueueClient;
 use crate::client::error::ClientError;
 use crate::client::receive::Readable;
@@ -34,7 +35,10 @@ impl Redrive {
         let from = match (from, &topology.dead_letter_queues(definition)[..]) {
             (Some(from), _) => queue.sibling(from),
             (None, [only]) => (*only).clone(),
-            (None, _) => return Err(invalid("name its dead-letter queue: `tidelog queue redrive QUEUE --from OTHER`")),
+            (None, all) => {
+                let names: Vec<&str> = all.iter().filter(|it| client.may_see(it)).map(|it| &*it.name).collect();
+                return Err(invalid(format!("choose one of its dead-letter queues with --from: {}", names.join(", "))));
+            }
         };
         Ok(Redrive { from: client.find_readable(&from)?, remaining: u64::MAX, held: Vec::new() })
     }

@@ -7,6 +7,7 @@ use admin::{MessageJson, parse_duration};
 use clap::Args;
 use client::{Client, QueueConnection};
 use queue_api::{Outcome, Received};
+use tokio::task::spawn_blocking;
 
 use super::super::Failure;
 use super::super::connect::Connect;
@@ -14,6 +15,7 @@ use super::super::output::{Output, print_if_terminal};
 use super::super::stop::Stop;
 use super::POLL_TIME;
 use super::amqp::Vhost;
+use super::hold::while_held;
 
 /// Arguments of `tidelog queue receive`.
 #[derive(Args)]
@@ -50,7 +52,10 @@ impl Receive {
                 }
                 break;
             };
-            if let Err(error) = self.print(&received) {
+            let line = self.line(&received)?;
+            // On a thread, because the reader of a pipe may keep it waiting.
+            let print = spawn_blocking(move || io::stdout().write_all(&line).and_then(|()| io::stdout().flush()));
+            if let Err(error) = while_held(&connection, received.lock_ms, print).await? {
                 connection.settle(Outcome::NotStarted).await?;
                 return Err(error.into());
             }
@@ -69,14 +74,13 @@ impl Receive {
         }
     }
 
-    fn print(&self, received: &Received) -> io::Result<()> {
-        let mut out = io::stdout().lock();
-        if self.output.is_json() {
-            serde_json::to_writer(&mut out, &MessageJson { queue: &self.queue, received })?;
+    fn line(&self, received: &Received) -> serde_json::Result<Vec<u8>> {
+        let mut line = if self.output.is_json() {
+            serde_json::to_vec(&MessageJson { queue: &self.queue, received })?
         } else {
-            out.write_all(&received.message.body)?;
-        }
-        out.write_all(b"\n")?;
-        out.flush()
+            received.message.body.to_vec()
+        };
+        line.push(b'\n');
+        Ok(line)
     }
 }

@@ -38,7 +38,10 @@ impl Redrive {
         };
         let queue = self.vhost.find(&client, &self.queue).await?;
         let Redriven { moved, skipped } = queue.redrive(&client, self.from.as_deref(), self.count, progress).await?;
-        let from = self.from.clone().unwrap_or(queue.dead_letter_destinations(&client).await?.join(","));
+        let from = match &self.from {
+            Some(from) => from.clone(),
+            None => queue.dead_letter_destinations(&client).await?.join(","),
+        };
         let mut report = self.output.step_report();
         let done = json!({ "queue": self.queue, "dead_letters": from, "moved": moved, "skipped": skipped });
         report.step(&format!("{} redriven", letters(moved)), done)?;

@@ -25,13 +25,11 @@ use super::super::Failure;
 use super::super::connect::Connect;
 use super::super::output::print_if_terminal;
 use super::super::produce::format::parse_header;
-use super::super::stop::Stop;
+use super::super::stop::{Stop, terminal_closed};
 use super::POLL_TIME;
 use super::amqp::Vhost;
+use super::hold::while_held;
 use webhook::Webhook;
-
-/// The longest time between two extensions of a lock. They also keep the connection from being closed as idle.
-const MAX_EXTEND_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The first and the longest backoff for a queue that has none.
 const FIRST_BACKOFF: Duration = Duration::from_secs(1);
@@ -103,6 +101,7 @@ impl Work {
         tokio::select! {
             results = join_all(slots) => results.into_iter().collect(),
             () = signals => Err("the running jobs were ended, and their messages will be delivered again".into()),
+            () = terminal_closed() => Err("the terminal was closed, so the running jobs were ended".into()),
         }
     }
 }
@@ -141,7 +140,7 @@ impl Worker<'_> {
         received: &Received,
         backoffs: &mut JoinSet<()>,
     ) -> Result<(), Failure> {
-        match while_locked(connection, received, self.run_job(received)).await {
+        match while_held(connection, received.lock_ms, self.run_job(received)).await {
             Ok(()) => settle(connection, Outcome::Done).await,
             Err(JobError::Failed(reason)) => {
                 eprintln!("tidelog: attempt {} of a job has failed: {reason}", received.attempt);
@@ -170,7 +169,7 @@ impl Worker<'_> {
         let factor = 2_u32.saturating_pow(attempt.saturating_sub(1));
         let pause = self.pause(FIRST_BACKOFF.saturating_mul(factor).min(MAX_BACKOFF));
         backoffs.spawn(async move {
-            pause.await;
+            while_held(&holder, None, pause).await;
             settle(&holder, Outcome::Failed).await;
         });
         while backoffs.try_join_next().is_some() {}
@@ -201,26 +200,5 @@ impl Worker<'_> {
 async fn settle(connection: &QueueConnection, outcome: Outcome) {
     if let Err(error) = connection.settle(outcome).await {
         eprintln!("tidelog: {error}; the message may be delivered again");
-    }
-}
-
-/// Runs a job, and extends the lock of its message meanwhile.
-async fn while_locked<T>(connection: &QueueConnection, received: &Received, job: impl Future<Output = T>) -> T {
-    let interval =
-        received.lock_ms.map_or(MAX_EXTEND_INTERVAL, |ms| Duration::from_millis(ms / 3).min(MAX_EXTEND_INTERVAL));
-    let extend = async {
-        let mut has_warned = false;
-        loop {
-            sleep(interval).await;
-            if let Err(error) = connection.extend().await
-                && !std::mem::replace(&mut has_warned, true)
-            {
-                eprintln!("tidelog: {error}; another worker may run this job too");
-            }
-        }
-    };
-    tokio::select! {
-        result = job => result,
-        never = extend => never,
     }
 }

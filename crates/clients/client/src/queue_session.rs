@@ -1,0 +1,93 @@
+//! A separate connection for the requests of `queue-api`. The broker keeps state for it, so it is replaced only when it is
+//! broken, and not when its login expires.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use model::{ErrorCode, HostPort};
+use queue_api::{KEEP_ALIVE_INTERVAL, Request, Response};
+use tokio::sync::Mutex;
+use tokio::time::sleep;
+use wire::messages::admin::{AdminRequest, payload_of};
+
+use crate::connection::Connection;
+use crate::{Client, ClientError};
+
+/// A connection that opens on first use.
+#[derive(Default)]
+pub(crate) struct QueueSession(Arc<Mutex<State>>);
+
+#[derive(Default)]
+struct State {
+    connection: Option<Connection>,
+    /// The address of the current or the previous connection.
+    address: Option<HostPort>,
+}
+
+impl QueueSession {
+    /// Sends a request. If there is no connection, first calls `open` with the address of the previous one. Returns `None`
+    /// if the broker is Apache Kafka, or an older Tidelog.
+    pub(crate) async fn call<F: Future<Output = Result<Connection, ClientError>>>(
+        &self,
+        open: impl FnOnce(Option<HostPort>) -> F,
+        what: &str,
+        request: &Request,
+        limit: Duration,
+    ) -> Result<Option<Response>, ClientError> {
+        let mut state = self.0.clone().lock_owned().await;
+        if let Some(mut expiring) = state.connection.take_if(|connection| !connection.is_open()) {
+            // In a task, because the caller may give up, and half a login would break the connection.
+            let renewal = model::spawn(async move {
+                state.connection = expiring.renew_login().await.ok().map(|()| expiring).filter(Connection::is_open);
+                state
+            });
+            state = renewal.await.map_err(|err| ClientError::Invalid(err.to_string()))?;
+        }
+        let connection = match state.connection.clone() {
+            Some(connection) => connection,
+            None => open(state.address.clone()).await?,
+        };
+        *state = State { connection: Some(connection.clone()), address: Some(connection.address().clone()) };
+        let request = AdminRequest::Queue(queue_api::encode(request).into()).encode();
+        let response = connection.call_within(&request, limit).await?;
+        let Some(payload) = payload_of(&response) else { return Ok(None) };
+        match queue_api::decode(payload).map_err(ClientError::Invalid)? {
+            Response::Failed { code, reason } => {
+                let code = ErrorCode::from_code(code);
+                if matches!(code, ErrorCode::NotCoordinator | ErrorCode::LeaderNotAvailable) {
+                    state.connection = None; // another broker may be able to answer
+                }
+                Err(ClientError::rejected(what, code, Some(reason)))
+            }
+            response => Ok(Some(response)),
+        }
+    }
+}
+
+impl Client {
+    /// Runs `work` while no other client does that for the same group. A broker without such locks lets all of them run.
+    ///
+    /// # Errors
+    /// Fails if another client keeps the lock until the timeout. Ends `work` if the lock is lost and can't be taken again.
+    pub async fn with_group_lock<T>(
+        &self,
+        group: &str,
+        work: impl Future<Output = Result<T, ClientError>>,
+    ) -> Result<T, ClientError> {
+        let (session, request) = (QueueSession::default(), Request::Lock(group.to_owned()));
+        let what = format!("locking the group {group}");
+        let attempt =
+            || session.call(|_| self.own_coordinator_connection(group), &what, &request, self.options().timeout);
+        if self.retry().run(attempt).await?.is_none() {
+            return work.await;
+        }
+        let mut work = std::pin::pin!(work);
+        loop {
+            tokio::select! {
+                biased;
+                () = sleep(KEEP_ALIVE_INTERVAL) => drop(self.retry().run(attempt).await?),
+                result = &mut work => return result,
+            }
+        }
+    }
+}

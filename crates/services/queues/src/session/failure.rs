@@ -1,0 +1,27 @@
+//! The failure of a request.
+
+use model::ErrorCode;
+use push_queue::QueueError;
+
+use crate::client::error::ClientError;
+
+/// The code and the reason of a failure.
+pub(super) struct Failure(pub(super) ErrorCode, pub(super) String);
+
+impl From<ClientError> for Failure {
+    fn from(error: ClientError) -> Self {
+        let code = match &error {
+            ClientError::Denied { .. } | ClientError::NoAcl(_) => ErrorCode::TopicAuthorizationFailed,
+            ClientError::Queue(_, QueueError::Unavailable)
+            | ClientError::Unavailable(_)
+            | ClientError::Controller(_) => ErrorCode::LeaderNotAvailable,
+            _ => ErrorCode::InvalidRequest,
+        };
+        let hint = if matches!(error, ClientError::NoQueue(_)) { "; see `tidelog queue list`" } else { "" };
+        Failure(code, format!("{error}{hint}"))
+    }
+}
+
+pub(super) fn invalid(reason: impl Into<String>) -> Failure {
+    Failure(ErrorCode::InvalidRequest, reason.into())
+}
