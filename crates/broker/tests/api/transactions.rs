@@ -156,7 +156,7 @@ impl Producer {
         }
     }
 
-    async fn try_to_end(&mut self, commits: bool) -> ErrorCode {
+    pub(crate) async fn try_to_end(&mut self, commits: bool) -> ErrorCode {
         let request = EndTxnRequest::default()
             .with_transactional_id(self.id.clone())
             .with_producer_id(self.producer.0)

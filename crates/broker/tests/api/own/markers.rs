@@ -1,17 +1,18 @@
-//! WriteTxnMarkers, as `kafka-transactions abort` sends it. Kafka ends any transaction by it, even one in use.
+//! The ends of transactions that Kafka handles differently.
 
 use std::rc::Rc;
 
 use disk::SimDisk;
 use model::ErrorCode;
 use wire::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
-use wire::messages::{TxnMarker, WriteTxnMarkersRequest};
+use wire::messages::{ApiVersionsRequest, TxnMarker, WriteTxnMarkersRequest};
 
 use crate::own::{start, target};
 use crate::support::error;
-use crate::support::requests::topic_name;
+use crate::support::requests::{str_bytes, topic_name};
 use crate::transactions::{NEW, Producer};
 
+/// `kafka-transactions abort` sends this request. Kafka ends any transaction by it, even one in use.
 #[tokio::test(start_paused = true)]
 async fn a_transaction_in_use_is_not_ended_by_hand() {
     let running = Rc::new(start(&SimDisk::new(0), &[]).await);
@@ -34,4 +35,23 @@ async fn a_transaction_in_use_is_not_ended_by_hand() {
     assert_eq!(aborted().await, ErrorCode::InvalidTxnState);
     producer.end(true).await;
     while aborted().await != ErrorCode::None {} // the marker of the commit is on its way
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_java_producer_may_retry_a_commit_that_has_overtaken_its_records() {
+    let running = Rc::new(start(&SimDisk::new(0), &[]).await);
+    let target = target("markers::early", &running);
+    let topic = target.topic("a").await;
+    let mut producer = Producer::new(&target, &target.name("id"), NEW).await;
+    let java = ApiVersionsRequest {
+        client_software_name: str_bytes("apache-kafka-java"),
+        client_software_version: str_bytes("4.3.1"),
+        ..ApiVersionsRequest::default()
+    };
+    producer.connection.call_unrecorded(3, &java).await;
+    assert_eq!(producer.try_to_end(true).await, ErrorCode::ConcurrentTransactions);
+    producer.send(&topic, "x").await;
+    producer.end(true).await;
+    assert_eq!(producer.try_to_end(true).await, ErrorCode::ConcurrentTransactions);
+    assert_eq!(producer.try_to_end(true).await, ErrorCode::InvalidTxnState, "this transaction really has no records");
 }

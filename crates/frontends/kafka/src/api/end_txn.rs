@@ -6,7 +6,10 @@
 //! | 2 | a fenced producer gets PRODUCER_FENCED, no longer INVALID_PRODUCER_EPOCH |
 //! | 5 | the producer gets a new epoch with each transaction (KIP-890) |
 
+use std::sync::atomic::Ordering;
+
 use coordinator::Producer;
+use model::ErrorCode;
 use security::Operation::Write;
 use wire::messages::{EndTxnRequest, EndTxnResponse, ProducerId};
 
@@ -34,7 +37,16 @@ pub(crate) async fn handle(context: Context, request: EndTxnRequest) -> Result<E
     let producer = Producer { id: request.producer_id.0, epoch: request.producer_epoch };
     let has_own_epoch = context.version >= NEW_EPOCH_SINCE;
     let response = EndTxnResponse::default();
-    Ok(match context.broker.transactions.end(context.client(), id, producer, commits, has_own_epoch).await? {
+    let mut ended = context.broker.transactions.end(context.client(), id, producer, commits, has_own_epoch).await?;
+    // On a busy machine, Java's producer can send a commit before the transaction's first batch. INVALID_TXN_STATE would be
+    // fatal to it. If it must retry, it sends its batches first.
+    let is_java = context.peer.stats.software.get().is_some_and(|(name, _)| name == "apache-kafka-java");
+    let is_early = is_java && has_own_epoch && commits && ended == Err(ErrorCode::InvalidTxnState);
+    let was_early = context.peer.has_committed_early.swap(is_early, Ordering::Relaxed);
+    if is_early && !was_early {
+        ended = Err(ErrorCode::ConcurrentTransactions);
+    }
+    Ok(match ended {
         Ok(next) => response.with_producer_id(ProducerId(next.id)).with_producer_epoch(next.epoch),
         Err(error) => {
             let error = error_for(error, context.version >= FENCED_SINCE);

@@ -19,6 +19,8 @@ pub(crate) struct KafkaPeer {
     pub(crate) peer: Peer,
     /// True once the client has committed offsets on this connection.
     pub(crate) has_committed: Arc<AtomicBool>,
+    /// True if the last EndTxn on this connection was Java's commit of a transaction that has not begun.
+    pub(crate) has_committed_early: Arc<AtomicBool>,
     /// The members of classic groups that have sent requests on this connection.
     pub(crate) memberships: Arc<Memberships>,
     /// The idempotent batches that were rejected on this connection. Later batches of the same producer are rejected
@@ -35,6 +37,7 @@ impl KafkaPeer {
         KafkaPeer {
             memberships: Arc::new(Memberships::of(peer.connection)),
             has_committed: Arc::default(),
+            has_committed_early: Arc::default(),
             rejected_batches: Arc::default(),
             redirects: Arc::default(),
             queue_session: Arc::default(),
