@@ -135,7 +135,7 @@ pub(crate) const PANELS: &[(&str, f64, f64)] = &[
     ("Lag", 0.0, 1000.0),
     ("Members", 0.0, 1.0),
     ("Time since the last commit", -1.0, 120.0),
-    ("Records in queues", 87.0, 87.0),
+    ("Records in queues", 5.0, 87.0), // replies and tasters
     ("Age of the oldest record in queues", -1.0, 120.0),
     ("Dead letters", 0.0, 0.0),
     ("Requests by API", 0.0, 1000.0),

@@ -99,8 +99,11 @@ fn a_client_that_stops_reading_blocks_nobody_and_loses_nothing() {
     let large: Vec<String> = (0..40).map(|number| format!("{number}{}", "x".repeat(500_000))).collect();
     each(&mut write_records(&mut broker, &large), |client| {
         let stalled = client.front_end.begin_reading(&target);
-        client.write("more");
-        assert_eq!(client.read(&target).unwrap().last().unwrap(), "more");
+        // A stalled consumer of a queue still takes messages until its socket is full.
+        wait_until("a new value", || {
+            client.write("more");
+            client.read(&target).unwrap().last().is_some_and(|last| last == "more")
+        });
         drop(stalled);
         wait_until("all values", || client.read(&target).unwrap() == client.confirmed);
     });
