@@ -12,7 +12,7 @@ use wire::messages::{
 
 use crate::groups::{empty, group_id};
 use crate::topics::text;
-use crate::{Client, ClientError, TopicPartition};
+use crate::{Client, ClientError, GroupMember, TopicPartition};
 
 pub use wire::messages::{ShareFigures, ShareLock};
 
@@ -64,15 +64,30 @@ impl Client {
         });
         let partitions = partitions.await?;
         if partitions.is_empty() {
-            // A group that does not exist has no partitions either.
-            let request = ShareGroupDescribeRequest::default().with_group_ids(vec![group_id(group)]);
-            let known = self.call_coordinator(group, &request, |_, response| {
-                let known = response.groups.into_iter().next().ok_or_else(|| empty("ShareGroupDescribe"))?;
-                ClientError::check(known.error_code, what, known.error_message.as_ref())
-            });
-            known.await?;
+            self.share_members(group).await?; // a group that does not exist has no partitions either
         }
         Ok(partitions)
+    }
+
+    /// Returns the members of a share group, without their partitions. The other workers of a queue are no members.
+    ///
+    /// # Errors
+    /// Returns `GROUP_ID_NOT_FOUND` if there is no share group with this name.
+    pub async fn share_members(&self, group: &str) -> Result<Vec<GroupMember>, ClientError> {
+        let request = ShareGroupDescribeRequest::default().with_group_ids(vec![group_id(group)]);
+        self.call_coordinator(group, &request, |_, response| {
+            let described = response.groups.into_iter().next().ok_or_else(|| empty("ShareGroupDescribe"))?;
+            let what = || format!("describing the queue {group}");
+            ClientError::check(described.error_code, what, described.error_message.as_ref())?;
+            let members = described.members.into_iter().map(|member| GroupMember {
+                id: member.member_id.to_string(),
+                client_id: member.client_id.to_string(),
+                host: member.client_host.to_string(),
+                partitions: Vec::new(),
+            });
+            Ok(members.collect())
+        })
+        .await
     }
 
     /// Sets the start offsets of a share group. The group is created if it does not exist, and must have no members.

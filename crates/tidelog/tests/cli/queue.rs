@@ -1,10 +1,12 @@
 //! `tidelog queue`, and `tidelog consume --share`. A queue is a topic whose partitions, the lanes, deliver records of
 //! another topic, each to one worker.
 
+use std::time::Instant;
+
 use client::{Client, ClientError, OffsetAt, Options, ReaderOptions, Readers};
 use serde_json::json;
 
-use crate::support::{fail, finish, json, produce, run, start_broker, write};
+use crate::support::{LIMIT, fail, finish, json, produce, run, spawn, start_broker, write};
 
 /// Takes the next record of a lane, and ends without an acknowledgement. Returns the record's value and header.
 pub(crate) fn take(at: &str, queue: &str, lane: i32) -> String {
@@ -275,4 +277,9 @@ fn members_of_a_share_group_get_records_that_no_other_has_printed() {
     assert_eq!(run(at, &["consume", "orders", "--share", "tasters", "--count", "1"]), "three\n");
     let described = json(at, &["queue", "describe", "tasters"]);
     assert_eq!((&described["ready"], &described["in_work"]), (&json!(0), &json!(0)));
+    let _idle = spawn(at, &["consume", "orders", "--share", "tasters"]);
+    let deadline = Instant::now() + LIMIT;
+    while json(at, &["queue", "describe", "tasters"])["consumers"] != 1 {
+        assert!(Instant::now() < deadline, "a member without records is not counted");
+    }
 }

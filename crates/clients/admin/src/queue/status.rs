@@ -1,6 +1,6 @@
 //! The messages of a queue by their state, in the same terms for every kind of queue.
 
-use client::{Client, ClientError, ShareFigures, SharePartition};
+use client::{Client, ClientError, GroupMember, ShareFigures, SharePartition};
 use config::AMQP_GROUP_PREFIX;
 use serde::Serialize;
 
@@ -20,6 +20,8 @@ pub struct QueueStatus {
     pub dead_letters: Option<i64>,
     /// The maximum number of Kafka consumers. Only a queue from `tidelog queue create` has one.
     pub max_workers: Option<usize>,
+    /// The members of its share group.
+    pub(super) members: Vec<GroupMember>,
 }
 
 /// The number of messages in each state, where it is known. Apache Kafka reports only their sum. The names of the fields
@@ -45,14 +47,18 @@ impl Queue {
     /// Fails if a share group does not exist, or can't be described.
     pub async fn status(&self, client: &Client) -> Result<QueueStatus, ClientError> {
         let mut status = self.summary(client).await?;
-        if let (Queue::Amqp(_), [topic]) = (self, &status.topics[..]) {
+        match (self, &status.topics[..]) {
+            (Queue::Share(name), _) => status.members = client.share_members(name).await.unwrap_or_default(),
             // This needs an ACL for the group, which users of AMQP may lack. The counts are known without it.
-            status.partitions = client.share_group(&format!("{AMQP_GROUP_PREFIX}{topic}")).await.unwrap_or_default();
+            (Queue::Amqp(_), [topic]) => {
+                status.partitions = client.share_group(&format!("{AMQP_GROUP_PREFIX}{topic}")).await.unwrap_or_default()
+            }
+            (Queue::Amqp(_), _) => {}
         }
         Ok(status)
     }
 
-    /// Like [`status`](Self::status), but omits the partition of an AMQP queue, which then takes no request.
+    /// Like [`status`](Self::status), but omits the members of a share group, and the partition of an AMQP queue.
     pub async fn summary(&self, client: &Client) -> Result<QueueStatus, ClientError> {
         match self {
             Queue::Share(name) => {
@@ -65,6 +71,7 @@ impl Queue {
                     dead_letters: dead_letters.ok().flatten(),
                     max_workers: max_workers.ok().flatten(),
                     partitions,
+                    members: Vec::new(),
                 })
             }
             Queue::Amqp(queue) => Ok(QueueStatus {

@@ -1,5 +1,5 @@
 //! The workers of queues, whatever their protocol. No single request lists them: Kafka's workers are members of consumer
-//! groups, AMQP's and the command line's are consumers, and any other is known only while it holds a message.
+//! or share groups, AMQP's and the command line's are consumers, and any other is known only while it holds a message.
 
 use client::{Client, ClientError, GroupMember, ShareLock};
 use serde::Serialize;
@@ -60,7 +60,7 @@ impl ConnectedWorkers {
 
     /// Returns the workers of a queue.
     pub fn of(&self, queue: &Queue, status: &QueueStatus) -> Vec<Worker> {
-        let mut workers = Vec::new();
+        let mut workers: Vec<Worker> = status.members.iter().map(Worker::of_member).collect();
         let has_lanes = status.max_workers.is_some();
         if has_lanes {
             let has_lane = |it: &&GroupMember| it.partitions.iter().any(|(topic, _)| topic == queue.name());

@@ -16,7 +16,7 @@ use bytes::Bytes;
 use disk::{Chunk, ChunkReader};
 use log::{AbortedTransaction, LogError, ReadRange};
 use model::ErrorCode;
-use partitions::{RemoteRequest, log_error_code};
+use partitions::RemoteRequest;
 use record::{BatchHeader, HEADER_BYTES};
 use share::{Acquired, Acquirer, InFlight};
 
@@ -93,10 +93,7 @@ impl SharePartition {
         {
             None => Ok(false),
             Some(Ok(_) | Err(LogError::OffsetOutOfRange { .. } | LogError::Corrupt { .. })) => Ok(true),
-            Some(Err(error)) => {
-                tracing::error!(topic = %self.partition.topic, partition = self.partition.id.index, %error, "a read failed");
-                Err(log_error_code(&error))
-            }
+            Some(Err(error)) => Err(service.partitions.report_failed_read(&self.partition.replica, offset, &error)),
         }
     }
 
