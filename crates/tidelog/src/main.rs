@@ -33,6 +33,7 @@ mod transfer_progress;
 mod user_file;
 mod watchdog;
 
+use std::io::Write;
 use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
@@ -133,7 +134,7 @@ fn main() -> ExitCode {
     match done {
         Ok(()) => ExitCode::SUCCESS,
         Err(err) => {
-            eprintln!("tidelog: {err}");
+            writeln!(std::io::stderr(), "tidelog: {err}").ok(); // the terminal may be gone
             ExitCode::FAILURE
         }
     }

@@ -168,6 +168,22 @@ fn quotas_delay_writes_and_reads() {
     });
 }
 
+#[test]
+fn a_worker_over_the_quota_of_its_client_id_waits_before_it_takes_a_message() {
+    let launch = Broker::launch().set("quota.window.num", 2).set("group.share.min.record.lock.duration.ms", 1000);
+    let broker = launch.start().unwrap();
+    command(&broker, "queue create jobs --lock 3s").run();
+    command(&broker, "queue send jobs").input(format!("{}\n", "x".repeat(60_000)).repeat(2)).run();
+    Program::from(jvm_of_tools())
+        .args(["kafka.admin.ConfigCommand", "--bootstrap-server", &broker.address(), "--alter"])
+        .args("--entity-type clients --entity-name tidelog --add-config consumer_byte_rate=10000".split(' '))
+        .run();
+    let begun = Instant::now();
+    let received = command(&broker, "queue receive jobs --count 3 --wait 1s --output json").run();
+    assert!(begun.elapsed() >= Duration::from_secs(4), "it reads too fast");
+    assert_eq!((received.lines().count(), received.matches(r#""attempt":1"#).count()), (2, 2));
+}
+
 #[tokio::test]
 async fn an_acl_covers_one_virtual_host_and_a_deny_for_its_former_name_still_applies() {
     let secured = Secured::start(&[]);

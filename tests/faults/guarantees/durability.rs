@@ -79,6 +79,27 @@ fn a_full_disk_takes_no_records_and_loses_none() {
 }
 
 #[test]
+fn a_message_that_the_command_line_could_not_send_to_a_full_disk_is_not_stored_later() {
+    let disk = Tmpfs::of_mib(32);
+    let mut broker = with_all_ports(Broker::launch()).within(disk.path()).start().unwrap();
+    let _declared = begin(&mut broker);
+    let ballast = disk.path().join("ballast");
+    std::fs::write(&ballast, vec![0; 32 << 20]).unwrap_err();
+    std::fs::File::options()
+        .write(true)
+        .open(&ballast)
+        .and_then(|it| it.set_len(it.metadata()?.len() - (1 << 20)))
+        .unwrap();
+    broker.process().wait_for_lines("the disk is full", 1, LIMIT).unwrap();
+    let send = |message: &str| command(&broker, &format!("queue send amqp {message}")).spawn().finish(LIMIT).unwrap();
+    assert!(send("rejected").stderr.contains("no disk space"));
+    std::fs::remove_file(&ballast).unwrap();
+    wait_until("free space", || send("accepted").status.success());
+    let received = command(&broker, "queue receive amqp --count 99").run();
+    assert!(received.ends_with("accepted\n") && !received.contains("rejected"), "{received}");
+}
+
+#[test]
 fn with_a_synchronous_backup_a_restore_has_all_confirmed_values() {
     let nas = Nas::new();
     let mut lost = with_all_ports(nas.launch()).set("remote.sync.ms", 0).start().unwrap();

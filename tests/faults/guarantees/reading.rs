@@ -3,6 +3,9 @@
 use std::fs;
 use std::net::{SocketAddr, TcpStream};
 
+use support::Program;
+use testkit::process::binary;
+
 use super::*;
 use crate::bucket::{Nas, wait_for_problem, wait_until, wait_until_released};
 use crate::kit::files::{flip, named, position_of};
@@ -66,6 +69,35 @@ fn a_queue_for_kafka_clients_delivers_past_a_corrupt_batch_and_keeps_it() {
     let described = command(&broker, "queue describe jobs").run();
     assert!(described.contains("offset 1 can't be read"), "{described}");
     assert!(described.contains("ready\t1") || described.contains("delayed\t1"), "{described}");
+    // Now the log knows of the corruption, and fails the read.
+    broker.process().wait_for_lines("these offsets are not served", 1, LIMIT).unwrap();
+    command(&broker, "queue replay jobs --from start").run();
+    assert_eq!(command(&broker, "queue receive jobs --count 2").run(), "first\nlast\n");
+}
+
+#[test]
+fn a_redrive_moves_the_dead_letters_before_a_corrupt_one_and_says_how_to_continue() {
+    let mut broker = Broker::launch().start().unwrap();
+    command(&broker, "queue create jobs --attempts 2 --backoff 0s").run();
+    let mut worker =
+        Program::new(binary()).args(["queue", "work", "jobs", "--bootstrap", &broker.address(), "--", "false"]).spawn();
+    for (count, value) in (1..).zip(["first", "to-be-corrupted", "last"]) {
+        command(&broker, &format!("queue send jobs {value}")).run();
+        wait_until("a dead letter", || {
+            command(&broker, "queue describe jobs").run().contains(&format!("dead\t{count}"))
+        });
+    }
+    worker.kill().unwrap();
+    broker.stop().unwrap();
+    let segment = named(&broker.data_dir().join("topics").join("jobs-dead"), ".log").remove(0);
+    flip(&segment, position_of(&segment, b"to-be-corrupted").unwrap());
+    broker.restart().unwrap();
+    let error = command(&broker, "queue redrive jobs --timeout 3s").spawn().finish(LIMIT).unwrap().stderr;
+    assert_eq!(command(&broker, "queue receive jobs --count 9").run(), "first\n");
+    let advice = error.rsplit_once("`tidelog ").unwrap().1.trim_end().trim_end_matches('`');
+    command(&broker, advice).run();
+    command(&broker, "queue redrive jobs").run();
+    assert_eq!(command(&broker, "queue receive jobs --count 9").run(), "last\n");
 }
 
 #[test]

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use queue_api::{Message, Outcome, QueueName, Received, Request, Response};
+use queue_api::{KEEP_ALIVE_INTERVAL, Message, Outcome, QueueName, Received, Request, Response};
+use tokio::time::sleep;
 
 use crate::queue_session::QueueSession;
 use crate::{Client, ClientError};
@@ -89,8 +90,15 @@ impl QueueConnection {
     async fn call(&self, action: &str, request: &Request, wait: Duration) -> Result<Response, ClientError> {
         let what = format!("{action} the queue {}", self.queue.name);
         let limit = self.client.options().timeout + LEADER_TIME + wait;
-        let response = self.session.call(|last| self.client.own_connection_to_any(last), &what, request, limit).await?;
+        let open = |last| self.client.own_connection_to_any(last);
         let unsupported = "this broker can't do that: it is Apache Kafka, or an older Tidelog";
-        response.ok_or_else(|| ClientError::Invalid(unsupported.to_owned()))
+        loop {
+            match self.session.call(open, &what, request, limit).await? {
+                Some(Response::Throttled { wait_ms }) => {
+                    sleep(Duration::from_millis(wait_ms).min(KEEP_ALIVE_INTERVAL)).await
+                }
+                response => return response.ok_or_else(|| ClientError::Invalid(unsupported.to_owned())),
+            }
+        }
     }
 }

@@ -49,7 +49,12 @@ impl QueueSession {
         };
         *state = State { connection: Some(connection.clone()), address: Some(connection.address().clone()) };
         let request = AdminRequest::Queue(queue_api::encode(request).into()).encode();
-        let response = connection.call_within(&request, limit).await?;
+        let response = connection.call_within(&request, limit).await.map_err(|error| match error {
+            ClientError::Silent { address, waited_ms, .. } => {
+                ClientError::Silent { address, api: "a queue request", waited_ms }
+            }
+            other => other,
+        })?;
         let Some(payload) = payload_of(&response) else { return Ok(None) };
         match queue_api::decode(payload).map_err(ClientError::Invalid)? {
             Response::Failed { code, reason } => {

@@ -95,6 +95,7 @@ fn change_topology() -> impl Strategy<Value = ChangeTopology> {
         }),
         binding().prop_map(|binding| Change::Declare(Definition::Binding(binding))),
         binding().prop_map(Change::Unbind),
+        queue_id().prop_map(Change::KeepTopic),
         (name(), queue_id()).prop_map(|(name, id)| {
             let dead_letter_exchange = Some(name.name.clone());
             Change::AlterQueue(QueueDefinition { id, dead_letter_exchange, ..QueueDefinition::durable(name) }.into())

@@ -11,7 +11,9 @@ use model::TopicId;
 use push_queue::QueueId;
 use serde::{Deserialize, Serialize};
 
-use crate::definitions::{Binding, Definition, Destination, Exchange, ExchangeKind, Key, Name, QueueDefinition};
+use crate::definitions::{
+    Binding, Definition, Destination, Exchange, ExchangeKind, Key, Name, QueueDefinition, Storage,
+};
 use crate::table::Table;
 
 /// The limits of a cluster. Each broker keeps all definitions in memory, at a few hundred bytes each.
@@ -65,6 +67,8 @@ pub enum Change {
     Unbind(Binding),
     /// Gives the queue with this id other options, dead-letter route and arguments. Needs `queue.version` 1.
     AlterQueue(Arc<QueueDefinition>),
+    /// Makes a queue's own topic stay when the queue is deleted. Needs `queue.version` 1.
+    KeepTopic(QueueId),
 }
 
 /// The reason why a change was rejected.
@@ -224,6 +228,14 @@ impl Topology {
             Change::DeleteExchange { name, .. } => vec![Key::Exchange(name)],
             Change::DeleteQueues(ids) => ids.into_iter().map(Key::Queue).collect(),
             Change::Unbind(binding) => vec![Key::Binding(binding)],
+            Change::KeepTopic(id) => {
+                let mut queue = QueueDefinition::clone(self.queue_by_id(id).ok_or(ChangeError::NoQueue)?);
+                if let Storage::Topic { is_owned, .. } = &mut queue.storage {
+                    *is_owned = false;
+                }
+                effects.changed.push(self.insert(Definition::Queue(Arc::new(queue))));
+                Vec::new()
+            }
             Change::AlterQueue(wanted) => {
                 let altered = self.queue_by_id(wanted.id).ok_or(ChangeError::NoQueue)?.with_settings_of(&wanted);
                 effects.changed.push(self.insert(Definition::Queue(Arc::new(altered))));

@@ -80,6 +80,11 @@ pub enum Response {
         /// True if none is left, or the limit is reached.
         is_complete: bool,
     },
+    /// The client is over its quota. Nothing was done, and it may repeat the request later.
+    Throttled {
+        /// The time until the client is within its quota.
+        wait_ms: u64,
+    },
     /// The request has failed.
     Failed {
         /// Kafka's code for the error.

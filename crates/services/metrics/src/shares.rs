@@ -55,7 +55,7 @@ pub struct ShareGroup {
     /// The number of dead letters that `tidelog queue redrive` has not written back, including those of other groups in
     /// the same topic. `None` if the group has no dead-letter topic, or its offsets are not known.
     pub dead: Option<i64>,
-    /// The timestamp of the oldest batch at a start offset, in milliseconds since 1970, or `None` without a lag.
+    /// The timestamp of the oldest batch with a record that is due, in milliseconds since 1970, or `None` without a lag.
     pub oldest_ms: Option<i64>,
 }
 

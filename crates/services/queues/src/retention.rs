@@ -1,10 +1,11 @@
 //! The records that queues still need, which retention must keep.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use amqp_routing::Storage;
+use amqp_routing::{QueueDefinition, Storage};
 use config::QUEUE_OWNER;
-use controller::{ClusterImage, TopicImage};
+use controller::{ClusterImage, QUEUE_VERSION, TopicImage};
 use model::PartitionId;
 use node::source_of;
 
@@ -34,6 +35,16 @@ impl Queues {
         let queue = owner_of(&image, topic)?;
         let end = self.first_unfinished(queue.name.as_str(), partition).unwrap_or(0);
         Some(Finished { end, is_own_topic: true })
+    }
+
+    /// Returns true if a push queue has a topic of its own that another queue reads, and that can be kept for it.
+    pub(crate) fn has_other_reader(&self, queue: &QueueDefinition) -> bool {
+        let image = self.image();
+        let Storage::Topic { id, is_owned: true } = queue.storage else { return false };
+        let is_read = |own: &Arc<TopicImage>| image.topics().any(|it| source_of(it) == Some(own.name.as_str()));
+        image.features().level(QUEUE_VERSION) >= 1
+            && self.lanes.exist(&image)
+            && image.topic_by_id(id).is_some_and(is_read)
     }
 }
 

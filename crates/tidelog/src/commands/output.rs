@@ -335,6 +335,12 @@ pub(crate) fn print_if_terminal(message: &str) {
     }
 }
 
+/// Prints a warning on another thread, so that a blocked standard error delays only a caller that awaits the result.
+pub(crate) fn warn(message: String) -> impl Future<Output = ()> {
+    let printed = tokio::task::spawn_blocking(move || writeln!(io::stderr(), "tidelog: {message}"));
+    async { drop(printed.await) }
+}
+
 /// Formats a number and its noun: `1 partition`, `3 partitions`.
 pub(crate) fn count(number: impl Into<i64>, noun: &str) -> String {
     match number.into() {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
 use std::path::Path;
+use std::time::Instant;
 
 use rustix::process::Signal;
 use serde_json::json;
@@ -241,9 +242,7 @@ fn redrives_at_the_same_time_write_each_dead_letter_once() {
     let at = &broker.address();
     let bodies: Vec<String> = (0..20).map(|number| number.to_string()).collect();
     run(at, &["queue", "send", "created"].into_iter().chain(bodies.iter().map(String::as_str)).collect::<Vec<_>>());
-    let mut worker = spawn(at, &["queue", "work", "created", "-c", "4", "--", "false"]);
-    while listed(at, "created")["dead"] != 20 {}
-    assert!(worker.terminate(LIMIT).unwrap().success());
+    fail_jobs_until(at, "created", "dead", 20);
     for redrive in [(); 8].map(|()| spawn(at, &["queue", "redrive", "created"])) {
         redrive.finish(LIMIT).unwrap().success().unwrap();
     }
@@ -254,10 +253,62 @@ fn redrives_at_the_same_time_write_each_dead_letter_once() {
 fn a_rejected_creation_leaves_no_topic() {
     let broker = start_with_queues();
     let at = &broker.address();
+    run(at, &["topic", "create", "compacted", "--config", "cleanup.policy=compact"]);
     let topics = run(at, &["topic", "list"]);
-    for mistake in [["--attempts", "25"], ["--lock", "1ms"], ["--dead-letters", "new"], ["--dead-letters", "a b"]] {
+    let dead_letters = ["new", "a b", "compacted"].map(|topic| ["--dead-letters", topic]);
+    for mistake in [["--attempts", "25"], ["--lock", "1ms"]].into_iter().chain(dead_letters) {
         fail(at, &[&["queue", "create", "new"][..], &mistake].concat());
         assert_eq!(run(at, &["topic", "list"]), topics, "{mistake:?}");
     }
     assert!(fail(at, &["queue", "purge", "new", "--yes"]).contains("see `tidelog queue list`"));
+}
+
+/// Fails all jobs of a queue until a column of `tidelog queue list` has a value.
+fn fail_jobs_until(at: &str, queue: &str, column: &str, value: i64) {
+    let mut worker = spawn(at, &["queue", "work", queue, "-c", "4", "--", "false"]);
+    let deadline = Instant::now() + LIMIT;
+    while listed(at, queue)[column] != value {
+        assert!(Instant::now() < deadline, "{}", listed(at, queue));
+    }
+    assert!(worker.terminate(LIMIT).unwrap().success());
+}
+
+#[test]
+fn one_queue_deletes_no_message_of_another() {
+    let broker = start_with_queues();
+    let at = &broker.address();
+    run(at, &["queue", "create", "copy", "--topic", "declared"]);
+    run(at, &["queue", "send", "declared", "job"]);
+    run(at, &["queue", "delete", "declared", "--yes"]);
+    assert_eq!(run(at, &["queue", "receive", "copy"]), "job\n");
+
+    run(at, &["queue", "create", "alarms", "--topic", "created-dead"]);
+    run(at, &["queue", "send", "created", "bad"]);
+    fail_jobs_until(at, "created", "dead", 1);
+    run(at, &["queue", "redrive", "created"]);
+    assert_eq!(run(at, &["queue", "receive", "alarms"]), "bad\n");
+}
+
+#[test]
+fn a_queue_is_not_purged_while_its_dead_letters_cannot_be_written() {
+    let broker = start_with_queues();
+    let at = &broker.address();
+    run(at, &["topic", "delete", "created-dead", "--yes"]);
+    run(at, &["queue", "send", "created", "bad"]);
+    fail_jobs_until(at, "created", "failed", 1);
+    assert!(fail(at, &["queue", "purge", "created", "--yes"]).contains("created-dead does not exist"));
+    assert_eq!(listed(at, "created")["failed"], 1);
+}
+
+#[test]
+fn a_message_has_an_age_when_its_backoff_has_ended() {
+    let broker = start_with_queues();
+    let at = &broker.address();
+    run(at, &["queue", "send", "created", "bad"]);
+    let has_no_age = || run(at, &["queue", "describe", "created"]).contains("oldest\t-");
+    assert!(!has_no_age());
+    let once = spawn(at, &["queue", "work", "created", "--", "sh", "-c", "kill $PPID; sleep 0.2; false"]);
+    once.finish(LIMIT).unwrap().success().unwrap();
+    while listed(at, "created")["ready"] != 1 {}
+    assert!(!has_no_age());
 }

@@ -47,26 +47,22 @@ pub fn own_topic_name(queue: &str) -> String {
 /// Returns the cluster's error, or the reason why the queue can't be created as requested.
 pub async fn create_queue(client: &Client, new: &NewQueue, may_exist: bool) -> Result<bool, ClientError> {
     let NewQueue { name, topic, .. } = new;
-    if client.topic(name).await.is_ok() {
-        return exists(client, new, may_exist).await;
+    match client.topic(name).await {
+        Err(ClientError::UnknownTopic { .. }) => check(client, new).await?,
+        Err(err) => return Err(err),
+        Ok(_) => return exists(client, new, may_exist).await,
     }
-    check(client, new).await?;
+    // The queue's other topics get as many replicas as the topic with the records.
+    let replication_factor = if new.is_own_topic { None } else { replicas_of_source(client, new).await? };
+    if let Some(dead_letters) = &new.dead_letters {
+        prepare_dead_letter_topic(client, dead_letters, replication_factor).await?;
+    }
+    change_settings(client, new).await?;
     if new.is_own_topic {
         create_own_topic(client, new).await?;
     }
     let at = if new.from_beginning || new.is_own_topic { OffsetAt::Start } else { OffsetAt::End };
     let starts = offsets_at(client, topic, at).await?;
-    if let Some(source) = source_topic(client, topic).await? {
-        let err = format!("{topic} is already a queue: create {name} for its source topic, {source}");
-        return Err(ClientError::Invalid(err));
-    }
-    // The queue's own topics get as many replicas as the topic with the records.
-    let replicas = client.topic(topic).await?.partitions.first().map_or(0, |first| first.replicas.len());
-    let replication_factor = i16::try_from(replicas).ok().filter(|replicas| *replicas > 0);
-    if let Some(dead_letters) = &new.dead_letters {
-        prepare_dead_letter_topic(client, dead_letters, replication_factor).await?;
-    }
-    change_settings(client, new).await?;
     if client.topic(name).await.is_ok() {
         return exists(client, new, may_exist).await; // somebody else has made it meanwhile, and workers may use it
     }
@@ -97,10 +93,33 @@ async fn check(client: &Client, new: &NewQueue) -> Result<(), ClientError> {
         let err = "dead letters need a separate topic: choose another name for --dead-letters";
         return Err(ClientError::Invalid(err.to_owned()));
     }
+    let NewQueue { name, topic, .. } = new;
+    if new.is_own_topic && client.topic(topic).await.is_ok() && !is_own_topic(client, name, topic).await? {
+        let err = format!("the topic {topic} exists: choose another name, or deliver its records with --topic {topic}");
+        return Err(ClientError::Invalid(err));
+    }
+    if client.group(name).await.is_ok() {
+        return Err(ClientError::Invalid(format!(
+            "a consumer group is named {name}: choose another name, or delete it"
+        )));
+    }
     let settings = settings(new).into_iter().filter(|(name, _)| *name != DEAD_LETTERS);
     let changes: Vec<_> =
         settings.map(|(name, value)| SettingChange { name: name.to_owned(), value: Some(value) }).collect();
     client.change_settings(&Resource::Group(new.name.clone()), &changes, true).await
+}
+
+/// Returns the number of replicas of an existing source topic, which must not be a queue.
+async fn replicas_of_source(
+    client: &Client,
+    NewQueue { name, topic, .. }: &NewQueue,
+) -> Result<Option<i16>, ClientError> {
+    let replicas = client.topic(topic).await?.partitions.first().map_or(0, |first| first.replicas.len());
+    if let Some(source) = source_topic(client, topic).await? {
+        let err = format!("{topic} is already a queue: create {name} for its source topic, {source}");
+        return Err(ClientError::Invalid(err));
+    }
+    Ok(i16::try_from(replicas).ok().filter(|replicas| *replicas > 0))
 }
 
 /// Creates the topic of a queue, unless an interrupted call has done that.
@@ -111,9 +130,11 @@ async fn create_own_topic(client: &Client, NewQueue { name, topic, .. }: &NewQue
         .await
     {
         Err(err) if err.code() == Some(ErrorCode::TopicAlreadyExists) => {
-            let reason =
-                format!("the topic {topic} exists: choose another name, or deliver its records with --topic {topic}");
-            if is_own_topic(client, name, topic).await? { Ok(()) } else { Err(ClientError::Invalid(reason)) }
+            if is_own_topic(client, name, topic).await? {
+                Ok(())
+            } else {
+                Err(err)
+            }
         }
         created => created.map(drop),
     }

@@ -12,7 +12,8 @@ use config::redrive_group;
 use model::ErrorCode;
 use record::RecordView;
 
-use super::{DEAD_LETTERS, offsets_at};
+use super::{DEAD_LETTERS, offsets_at, sources_of_queues};
+use crate::AmqpQueue;
 
 /// The name prefix of the headers that describe a dead letter's origin. The header names are Kafka's.
 const HEADER_PREFIX: &str = "__dlq.";
@@ -203,7 +204,7 @@ pub(super) async fn mark_done(client: &Client, queue: &str, partition: i32, offs
 
 /// Deletes the redriven dead letters before the offset `before`. Stops at the first dead letter that may still be
 /// needed: one that belongs to another queue, or has neither key nor value. Deletes nothing if the user lacks the
-/// permission.
+/// permission, or if a queue delivers the topic's records.
 pub(super) async fn delete_done(
     client: &Client,
     queue: &str,
@@ -211,6 +212,10 @@ pub(super) async fn delete_done(
     partition: i32,
     before: i64,
 ) -> Result<(), ClientError> {
+    let is_source = sources_of_queues(client, &client.topics().await?).await.values().any(|source| source == topic);
+    if is_source || AmqpQueue::find(client, "/", topic).await.is_ok_and(|queue| queue.is_some()) {
+        return Ok(());
+    }
     let described = client.topic(topic).await?;
     let start = client.list_offsets(&described, &[partition], OffsetAt::Start).await?;
     let mut next = start.get(&partition).copied().unwrap_or(before);
@@ -218,13 +223,17 @@ pub(super) async fn delete_done(
         let (mut read, mut first_retained) = (before, None);
         for fetched in client.fetch_now(&described, &BTreeMap::from([(partition, next)])).await? {
             read = fetched.next_offset().min(before);
-            fetched.for_each(|record| {
+            let visited = fetched.for_each(|record| {
                 let letter = parse_dead_letter(queue, &record);
                 if letter.is_none_or(|letter| letter.key.is_none() && letter.value.is_none()) {
                     first_retained.get_or_insert(record.offset);
                 }
-                Ok::<(), ClientError>(())
-            })?;
+                Ok(())
+            });
+            match visited {
+                Err(ClientError::Unreadable { offset, .. }) => drop(first_retained.get_or_insert(offset)),
+                visited => visited?,
+            }
         }
         let end = first_retained.map_or(read, |offset| read.min(offset));
         if end > next {

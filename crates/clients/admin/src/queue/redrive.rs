@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use client::{Client, ClientError, OffsetAt, Producer, ProducerOptions, Reader, ReaderOptions, Record};
 use config::redrive_group;
+use model::ErrorCode;
 use record::Header;
 
 use super::dead_letters::{
@@ -114,16 +115,22 @@ impl Redrive<'_> {
         let mut reader = Reader::new(client.clone(), client.topic(topic).await?, positions, ReaderOptions::default());
         let mut producers: BTreeMap<String, Producer> = BTreeMap::new();
         let mut next = range.start;
-        while next < range.end && limit.is_none_or(|limit| done.moved < limit) {
+        let mut failed = None;
+        while failed.is_none() && next < range.end && limit.is_none_or(|limit| done.moved < limit) {
             let mut letters: Vec<(i64, DeadLetter)> = Vec::new();
             let mut read = next;
-            for fetched in reader.next().await? {
-                read = fetched.next_offset();
-                fetched.for_each(|record| {
-                    letters.extend(parse_dead_letter(queue, &record).map(|letter| (record.offset, letter)));
-                    Ok::<(), ClientError>(())
-                })?;
-            }
+            let reading = async {
+                for fetched in reader.next().await? {
+                    fetched.for_each(|record| {
+                        letters.extend(parse_dead_letter(queue, &record).map(|letter| (record.offset, letter)));
+                        read = record.offset + 1;
+                        Ok::<(), ClientError>(())
+                    })?;
+                    read = fetched.next_offset();
+                }
+                Ok(())
+            };
+            failed = reading.await.err(); // the dead letters before the error are still redriven
             for (offset, letter) in letters {
                 if offset >= range.end || limit.is_some_and(|limit| done.moved >= limit) {
                     read = offset; // the next run continues with this letter
@@ -152,7 +159,23 @@ impl Redrive<'_> {
         }
         let remaining = pending.starting_at(next);
         self.save(&mut producers, &remaining).await?;
-        delete_done(client, queue, topic, partition, remaining.range.start).await
+        let error = failed.filter(|_| next < range.end && limit.is_none_or(|limit| done.moved < limit));
+        let deleted = delete_done(client, queue, topic, partition, remaining.range.start).await;
+        error.map_or(deleted, |error| Err(self.stopped_at(next, error)))
+    }
+
+    /// Adds the way to continue to the error for a corrupt dead letter.
+    fn stopped_at(&self, offset: i64, error: ClientError) -> ClientError {
+        let Redrive { topic, partition, .. } = self;
+        let after = match error {
+            ClientError::Unreadable { skip_to, .. } => skip_to,
+            _ if error.code() == Some(ErrorCode::CorruptMessage) => offset + 1,
+            _ => return error,
+        };
+        ClientError::Invalid(format!(
+            "the redrive has stopped at offset {offset} of {topic}-{partition}, which is corrupt; repair it (see `tidelog \
+             cluster status`), or give it up with `tidelog topic delete-records {topic} --partition {partition} --before {after}`"
+        ))
     }
 
     /// Waits until all sent records are acknowledged, and then commits the progress. In the other order, an

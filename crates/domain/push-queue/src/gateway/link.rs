@@ -119,14 +119,23 @@ impl Link {
     pub(super) fn publish(&mut self, gateway: &Gateway, message: Message, inbox: &Inbox, ticket: u64) {
         if self.is_blocked {
             if self.publish_bytes > MAX_BLOCKED_BYTES || gateway.publish_bytes() > MAX_BLOCKED_BYTES_OF_ALL {
-                let error = QueueError::NotStored("the queue's broker has no disk space left for it".to_owned());
-                return self.confirm(gateway, inbox, ticket, Err(error));
+                return self.confirm(gateway, inbox, ticket, Err(no_space()));
             }
             inbox.send(Notice::Blocked).ok();
         }
         self.publish_bytes += message.size_bytes();
         gateway.publish_bytes.fetch_add(message.size_bytes() + OPERATION_BYTES, Ordering::Relaxed);
         self.begin(gateway, OperationKind::Publish(message, ticket), inbox);
+    }
+
+    pub(super) fn withdraw_blocked(&mut self, gateway: &Gateway, inbox: &Inbox) {
+        let is_own = |it: &Operation| matches!(it.kind, OperationKind::Publish(..)) && it.inbox.same_channel(inbox);
+        let own: Vec<u64> = self.operations.iter().filter(|(_, it)| is_own(it)).map(|(id, _)| *id).collect();
+        if self.is_blocked && !own.is_empty() {
+            own.into_iter().for_each(|id| self.complete(gateway, id, Err(no_space())));
+            self.session = None;
+            self.look_for_owner(gateway); // a new session withdraws them at the owner
+        }
     }
 
     fn confirm(&self, gateway: &Gateway, inbox: &Inbox, ticket: u64, result: Result<(), QueueError>) {
@@ -351,4 +360,8 @@ impl Link {
             inbox.send(Notice::Cancelled(id)).ok();
         }
     }
+}
+
+fn no_space() -> QueueError {
+    QueueError::NotStored("the queue's broker has no disk space left for it".to_owned())
 }

@@ -124,6 +124,11 @@ impl Gateway {
         self.with_link(queue, |link| link.publish(self, message, inbox, ticket));
     }
 
+    /// Fails the publishes of an inbox if they wait for free space, so that they are not stored later.
+    pub fn withdraw_blocked(&self, queue: QueueId, inbox: &Inbox) {
+        self.with_link(queue, |link| link.withdraw_blocked(self, inbox));
+    }
+
     /// Returns the memory of the publishes that have no result yet, with that of each copy.
     pub fn publish_bytes(&self) -> usize {
         self.publish_bytes.load(Ordering::Relaxed)

@@ -1,6 +1,8 @@
 //! Handles failed deliveries. The record is redelivered, immediately or after a backoff (a "pause"), or it is
 //! dead-lettered.
 
+use std::ops::Range;
+
 use super::runs::{Run, State};
 use super::{Failure, InFlight, Now, ShareLimits};
 
@@ -9,6 +11,9 @@ const MAX_CLOCK_NOISE_MS: i64 = 1000;
 
 /// The time after which a record that can't be read is tried again.
 const UNREADABLE_BACKOFF_MS: i64 = 10_000;
+
+/// The longest range of unreadable records that is deferred. Each of them is stored, and tried again after each backoff.
+const MAX_UNREADABLE: i64 = 10_000;
 
 /// A range of consecutive records: (first offset, last offset, delivery count).
 pub(super) type Selected = (i64, i64, i16);
@@ -81,6 +86,21 @@ impl InFlight {
         let deliveries = runs.filter(|(_, run)| run.state == State::Available).map(|(_, run)| run.deliveries).next();
         let Some(deliveries) = deliveries.filter(|_| limits.may_set_aside && !limits.by_key) else { return false };
         self.postpone(offset, offset, deliveries, now.wall_ms.saturating_add(UNREADABLE_BACKOFF_MS));
+        true
+    }
+
+    /// Defers a range of records that can't be read, even if they are not in the window yet. Returns false if they stay.
+    pub fn put_off_range(&mut self, offsets: Range<i64>, now: Now, limits: &ShareLimits) -> bool {
+        if !limits.may_set_aside || limits.by_key || offsets.end - offsets.start > MAX_UNREADABLE {
+            return false;
+        }
+        if offsets.contains(&self.known()) {
+            self.extend(offsets.end - 1);
+            self.learned(offsets.end);
+        }
+        for offset in offsets {
+            self.put_off(offset, now, limits);
+        }
         true
     }
 

@@ -222,6 +222,11 @@ impl InFlight {
         self.later.first().into_iter().chain(self.overflow.map(|overflow| overflow.next)).fold(self.start(), i64::min)
     }
 
+    /// Returns the first unfinished offset, apart from records that are not due yet.
+    pub fn first_due(&self) -> i64 {
+        self.later.due().range(i64::MIN, i64::MAX).next().map_or(self.start(), |(offset, _)| offset.min(self.start()))
+    }
+
     /// Returns the state to persist; this writes nothing. `written` lists the records whose dead letters are written
     /// together with this state. The returned state already shows them as archived.
     pub fn stored(&self, written: &[Undeliverable]) -> Stored {

@@ -46,8 +46,8 @@ pub(super) const SERIES: &[Series] = &[
     ),
     gauge(
         "tidelog_sharegroup_oldest_timestamp_seconds",
-        "Timestamp of the first batch with an unfinished record, in seconds since 1970. It ignores delayed records, \
-         and in-flight records that are followed by about a million records or by a thousand other in-flight ones.",
+        "Timestamp of the first batch with an unfinished record, in seconds since 1970. It ignores records that are \
+         not due yet.",
         |now, out| {
             groups(now, out, |group| Some(group.oldest_ms? as f64 / 1000.0));
         },

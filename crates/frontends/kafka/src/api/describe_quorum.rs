@@ -67,7 +67,9 @@ pub(crate) async fn handle(context: Context, request: DescribeQuorumRequest) -> 
             return (context.peer.kafka.management)(context.peer.peer.clone(), client_id, request).await.wrap();
         }
         Some(AdminRequest::Queue(body)) => {
-            return wrap_payload(context.peer.queue_session.answer(&broker.queues, &context.peer, &body).await.into());
+            return wrap_payload(
+                context.peer.queue_session.answer(&broker.queues, context.client(), &body).await.into(),
+            );
         }
         Some(AdminRequest::Mirror(body)) => {
             return match mirror::answer(&broker.mirrors, context.client(), &body).await {

@@ -174,6 +174,7 @@ impl QueueClient {
             Change::Declare(Definition::Exchange(name, _)) => return format!("declared exchange {name}"),
             Change::Declare(Definition::Queue(queue)) => return format!("declared queue {}", queue.name),
             Change::AlterQueue(queue) => return format!("altered queue {}", queue.name),
+            Change::KeepTopic(_) => return "kept the topic of a queue".to_owned(),
             Change::DeleteExchange { name, .. } => return format!("deleted exchange {name}"),
             Change::DeleteQueues(ids) => return format!("deleted {} queues", ids.len()),
             Change::Declare(Definition::Binding(binding)) => ("bound", binding),

@@ -127,6 +127,11 @@ impl QueueClient {
         (client, notices)
     }
 
+    /// Sets the name that the client has given itself, to which quotas may apply.
+    pub fn set_client_id(&mut self, id: Option<&str>) {
+        self.client_id = id.map(str::to_owned);
+    }
+
     /// Returns the subject of ACLs, quotas and the audit log.
     pub fn client(&self) -> Client<'_> {
         Client { access: &self.service.access, peer: &self.peer, id: self.client_id.as_deref() }

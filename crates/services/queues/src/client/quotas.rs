@@ -17,6 +17,15 @@ pub enum Traffic {
     Received,
 }
 
+impl Traffic {
+    fn quota(self) -> QuotaKind {
+        match self {
+            Traffic::Sent => QuotaKind::Produced,
+            Traffic::Received => QuotaKind::Fetched,
+        }
+    }
+}
+
 /// The throttle times in milliseconds that the front end has not taken yet, for each kind of [`Traffic`].
 pub(super) type Throttles = [AtomicI32; 2];
 
@@ -32,35 +41,35 @@ impl QueueClient {
     pub fn charge(&self, traffic: Traffic, bytes: usize) {
         let stats = &self.peer.stats;
         stats.mark_active(Instant::now(), None);
-        let quota = match traffic {
-            Traffic::Sent => {
-                stats.count_request(bytes);
-                QuotaKind::Produced
-            }
-            Traffic::Received => {
-                stats.count_response(bytes);
-                QuotaKind::Fetched
-            }
-        };
-        self.throttles[traffic as usize].fetch_max(self.client().charge(quota, bytes as f64), Ordering::Relaxed);
+        match traffic {
+            Traffic::Sent => stats.count_request(bytes),
+            Traffic::Received => stats.count_response(bytes),
+        }
+        let wait_ms = self.client().charge(traffic.quota(), bytes as f64);
+        self.throttles[traffic as usize].fetch_max(wait_ms, Ordering::Relaxed);
     }
 
-    /// Waits while the client is over its quota for receiving, which it may have used up with another connection.
+    /// Returns the time until the client is within its quota, which it may have used up with another connection.
+    pub fn throttle_time(&self, traffic: Traffic) -> Duration {
+        milliseconds(self.client().charge(traffic.quota(), 0.0))
+    }
+
+    /// Waits while the client is over its quota for receiving.
     pub(super) async fn wait_for_receive_quota(&self) {
-        pause(self.client().charge(QuotaKind::Fetched, 0.0)).await;
+        pause(self.throttle_time(Traffic::Received)).await;
     }
 
     /// Charges the partition of a topic that is created or deleted.
     pub(super) async fn wait_for_mutation_quota(&self) {
         let mut mutations = self.client().mutations(false);
         mutations.allow(1);
-        pause(mutations.wait_ms).await;
+        pause(milliseconds(mutations.wait_ms)).await;
     }
 }
 
-async fn pause(wait_ms: i32) {
-    if wait_ms > 0 {
-        sleep(milliseconds(wait_ms)).await;
+async fn pause(wait: Duration) {
+    if !wait.is_zero() {
+        sleep(wait).await;
     }
 }
 

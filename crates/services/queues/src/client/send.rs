@@ -69,6 +69,11 @@ impl QueueClient {
         }
     }
 
+    /// Fails the sends to a queue that wait for free space. Otherwise they are stored later, even if the client has left.
+    pub fn withdraw_blocked(&self, queue: QueueId) {
+        self.service.push.gateway.withdraw_blocked(queue, &self.inbox);
+    }
+
     /// Counts and logs a message without copies, which the front end does not return to the client.
     pub fn drop_unroutable(&self, exchange: &Name) {
         self.service.push.drops.count(exchange, DropReason::Unroutable, 1);

@@ -363,9 +363,13 @@ impl Owner {
     /// Deletes the queue if it asks for that, finishes the writes, and ends all sessions.
     async fn close(mut self) {
         while self.queue.must_be_deleted() && self.exists() && self.service.should_own(&self.definition) {
-            if self.service.apply_change(Change::DeleteQueues(vec![self.definition.id]), None).await.is_err() {
+            let id = self.definition.id;
+            let is_needed = self.service.has_other_reader(&self.definition);
+            let change = if is_needed { Change::KeepTopic(id) } else { Change::DeleteQueues(vec![id]) };
+            if self.service.apply_change(change, None).await.is_err() {
                 sleep(RETRY_BACKOFF).await;
             }
+            self.update_definition();
         }
         let is_deleted = !self.exists();
         if is_deleted {

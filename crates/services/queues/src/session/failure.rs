@@ -17,7 +17,12 @@ impl From<ClientError> for Failure {
             | ClientError::Controller(_) => ErrorCode::LeaderNotAvailable,
             _ => ErrorCode::InvalidRequest,
         };
-        let hint = if matches!(error, ClientError::NoQueue(_)) { "; see `tidelog queue list`" } else { "" };
+        let hint = match error {
+            ClientError::NoQueue(_) => {
+                "; see `tidelog queue list`, and read a plain share group with `tidelog consume --share`"
+            }
+            _ => "",
+        };
         Failure(code, format!("{error}{hint}"))
     }
 }

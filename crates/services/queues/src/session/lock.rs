@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use access::{Client, Peer};
+use access::Client;
 use model::{ErrorCode, TopicName};
 use security::{Operation, ResourceType};
 
@@ -19,11 +19,10 @@ impl Queues {
     /// Takes the lock of a group that this broker coordinates, unless it is the one that the connection has `held` so far.
     pub(super) fn lock_group(
         self: &Arc<Self>,
-        peer: &Peer,
+        client: Client<'_>,
         group: String,
         held: Option<GroupLock>,
     ) -> Result<GroupLock, Failure> {
-        let client = Client { access: &self.access, peer, id: None };
         let failed = |code| Failure(code, String::new());
         client.require(Operation::Read, ResourceType::Group, &group).map_err(failed)?;
         self.lead_in(TopicName::CONSUMER_OFFSETS, &group).map_err(failed)?;

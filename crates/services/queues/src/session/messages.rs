@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use access::Peer;
+use access::Client;
 use amqp_routing::{Fields, Name};
 use model::{ErrorCode, Verdict};
 use push_queue::{Consumer, ConsumerId, Credit, Delivery, Message, Notice};
 use queue_api::{ByteBuf, Outcome, QueueName, Received, Request, Response, SESSION_TIMEOUT};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 use super::failure::{Failure, invalid};
 use super::redrive::Redrive;
@@ -24,6 +24,9 @@ use crate::shares::workers::SessionConsumer;
 /// The longest wait for a message.
 const MAX_WAIT: Duration = Duration::from_secs(20);
 
+/// The time after which messages fail that wait for free space.
+const MAX_BLOCKED: Duration = Duration::from_secs(3);
+
 /// The state of a connection that has used a queue.
 pub(super) struct Open {
     service: Arc<Queues>,
@@ -37,14 +40,16 @@ pub(super) struct Open {
 struct Source {
     readable: Readable,
     consumer: Option<ConsumerId>,
-    /// The number of messages that the consumer has got.
+    /// The number of messages that the consumer may get, and that it has got.
+    granted: u64,
     delivered: u64,
     held: Option<i64>,
 }
 
 impl Open {
-    pub(super) async fn connect(service: &Arc<Queues>, peer: &Peer) -> Result<Self, Failure> {
-        let (client, notices) = service.connect(peer.clone()).await?;
+    pub(super) async fn connect(service: &Arc<Queues>, caller: Client<'_>) -> Result<Self, Failure> {
+        let (mut client, notices) = service.connect(caller.peer.clone()).await?;
+        client.set_client_id(caller.id);
         Ok(Open { service: service.clone(), client, notices, source: None, redrive: None })
     }
 
@@ -54,12 +59,10 @@ impl Open {
     }
 
     pub(super) async fn answer(&mut self, request: Request) -> Result<Response, Failure> {
-        let response = self.execute(request).await?;
-        self.pause_for_quotas().await;
-        Ok(response)
-    }
-
-    async fn execute(&mut self, request: Request) -> Result<Response, Failure> {
+        let wait_ms = self.throttle_time(&request).as_millis() as u64;
+        if wait_ms > 0 {
+            return Ok(Response::Throttled { wait_ms });
+        }
         match request {
             Request::Send(queue, messages) => self.send(name_of(queue), &messages).await?,
             Request::Receive { queue, wait_ms } => {
@@ -106,11 +109,16 @@ impl Open {
         if all.iter().any(|routed| routed.copies() == 0) {
             return Err(ClientError::NoQueue(queue.clone()).into());
         }
+        let id = self.client.topology().queue(queue).ok_or_else(|| ClientError::NoQueue(queue.clone()))?.id;
         (0..).zip(all).for_each(|(ticket, routed)| self.client.send(routed, ticket));
         let mut results = BTreeMap::new();
         while results.len() < messages.len() {
-            if let Some(Notice::Published(ticket, result)) = self.notices.recv().await {
-                results.insert(ticket, result.map_err(|error| ClientError::of_queue(queue, error).into()));
+            match timeout(MAX_BLOCKED, self.notices.recv()).await {
+                Ok(Some(Notice::Published(ticket, result))) => {
+                    results.insert(ticket, result.map_err(|error| ClientError::of_queue(queue, error).into()));
+                }
+                Ok(_) => {}
+                Err(_) => self.client.withdraw_blocked(id),
             }
         }
         Ok(results.into_values().collect())
@@ -123,6 +131,7 @@ impl Open {
             None => source.insert(Source {
                 readable: client.find_readable(&queue)?,
                 consumer: None,
+                granted: 0,
                 delivered: 0,
                 held: None,
             }),
@@ -141,11 +150,8 @@ impl Open {
             service.session_consumers.lock().insert(consumer, listed);
             client.subscribe(&source.readable, Consumer::new(consumer, 0, false)).await?;
         }
-        client.grant(
-            source.readable.queue().id(),
-            consumer,
-            Credit { messages: source.delivered + 1, bytes: u64::MAX },
-        );
+        source.granted = source.delivered + 1;
+        client.grant(source.readable.queue().id(), consumer, Credit { messages: source.granted, bytes: u64::MAX });
         let notice = tokio::select! {
             biased;
             error = client.revoked() => return Err(error.into()),
@@ -194,11 +200,16 @@ impl Open {
         })
     }
 
-    async fn pause_for_quotas(&self) {
-        let pause =
-            self.client.take_throttle_time(Traffic::Sent).max(self.client.take_throttle_time(Traffic::Received));
-        if !pause.is_zero() {
-            sleep(pause).await;
+    /// A pause must not outlast a lock. So it comes before a message is taken, and never while one is held or on its way.
+    fn throttle_time(&self, request: &Request) -> Duration {
+        let of = |traffic| self.client.throttle_time(traffic);
+        match request {
+            Request::Send(..) => of(Traffic::Sent),
+            Request::Receive { .. } if self.source.as_ref().is_none_or(|it| it.granted == it.delivered) => {
+                of(Traffic::Received)
+            }
+            Request::Redrive { .. } => of(Traffic::Sent).max(of(Traffic::Received)),
+            _ => Duration::ZERO,
         }
     }
 }

@@ -14,7 +14,7 @@ mod redrive;
 
 use std::sync::{Arc, Weak};
 
-use access::Peer;
+use access::Client;
 use failure::{Failure, invalid};
 use lock::GroupLock;
 use messages::Open;
@@ -38,12 +38,12 @@ struct State {
 
 impl QueueSession {
     /// Answers an encoded request. After a failure, the connection holds no message.
-    pub async fn answer(self: &Arc<Self>, service: &Arc<Queues>, peer: &Peer, request: &[u8]) -> Vec<u8> {
+    pub async fn answer(self: &Arc<Self>, service: &Arc<Queues>, client: Client<'_>, request: &[u8]) -> Vec<u8> {
         let mut state = self.0.lock().await;
         let result = tokio::select! {
             biased;
-            result = state.answer(service, peer, request) => result,
-            () = peer.disconnected.requested() => Err(invalid("the client has disconnected")),
+            result = state.answer(service, client, request) => result,
+            () = client.peer.disconnected.requested() => Err(invalid("the client has disconnected")),
         };
         let deadline = Instant::now() + SESSION_TIMEOUT;
         if state.deadline.replace(deadline).is_none() {
@@ -56,16 +56,16 @@ impl QueueSession {
 }
 
 impl State {
-    async fn answer(&mut self, service: &Arc<Queues>, peer: &Peer, request: &[u8]) -> Result<Response, Failure> {
+    async fn answer(&mut self, service: &Arc<Queues>, client: Client<'_>, request: &[u8]) -> Result<Response, Failure> {
         match (queue_api::decode(request).map_err(invalid)?, self.open.take()) {
             (Request::Lock(group), None) => {
-                self.lock = Some(service.lock_group(peer, group, self.lock.take())?);
+                self.lock = Some(service.lock_group(client, group, self.lock.take())?);
                 Ok(Response::Done)
             }
             (request, open) => {
                 let mut open = match open {
                     Some(open) => open,
-                    None => Open::connect(service, peer).await?,
+                    None => Open::connect(service, client).await?,
                 };
                 let response = open.answer(request).await?;
                 self.open = Some(open);

@@ -9,6 +9,7 @@ use super::failure::{Failure, invalid};
 use super::messages::Open;
 use crate::client::QueueClient;
 use crate::client::error::ClientError;
+use crate::client::quotas::Traffic;
 use crate::client::receive::Readable;
 
 /// The number and the size of the messages after which a request ends.
@@ -68,11 +69,18 @@ impl Open {
         let mut offsets = Vec::new();
         let mut messages = Vec::new();
         let mut bytes = 0;
+        let mut unreadable = Ok(());
         for _ in 0..MAX_MESSAGES {
             if redrive.remaining == 0 || offsets.len() as u64 >= limit.min(room.max(1)) || bytes >= MAX_BYTES {
                 break;
             }
-            let reply = self.client.take(&redrive.from).await?;
+            let reply = match self.client.take(&redrive.from).await {
+                Ok(reply) => reply,
+                Err(error) => {
+                    unreadable = Err(error); // those before it are still moved
+                    break;
+                }
+            };
             redrive.remaining = reply.ready.min(redrive.remaining - 1);
             let Some(delivery) = reply.delivery else { break };
             redrive.held.push(delivery.offset);
@@ -80,6 +88,9 @@ impl Open {
                 bytes += message.size_bytes();
                 offsets.push(delivery.offset);
                 messages.push(message);
+            }
+            if !self.client.throttle_time(Traffic::Received).is_zero() {
+                break;
             }
         }
         let moved = offsets.len() as u64;
@@ -91,6 +102,7 @@ impl Open {
         let stored = offsets.into_iter().zip(&results).filter(|(_, result)| result.is_ok()).map(|(offset, _)| offset);
         self.remove_dead_letters(stored.collect()).await?;
         results.into_iter().collect::<Result<(), _>>()?;
+        unreadable?;
         if let Some(redrive) = self.redrive.take_if(|_| is_complete) {
             redrive.return_held(&self.client);
         }

@@ -34,6 +34,8 @@ pub struct Taken {
     pub acquired: Vec<Acquired>,
     /// The group's state epoch in the partition.
     pub state_epoch: i32,
+    /// The reason why other records could not be read.
+    pub unreadable: Option<LogError>,
 }
 
 impl SharePartition {
@@ -64,14 +66,21 @@ impl SharePartition {
         };
         self.save_many_changes(service).await;
         let from = next.unwrap_or_else(|| self.flight().records.known());
+        let report = |error: &LogError| {
+            let offset = if let LogError::Corrupt { from, .. } = error { *from } else { from };
+            service.partitions.report_failed_read(&self.partition.replica, offset, error)
+        };
         match taken {
             Ok(taken) => {
-                service.partitions.failed_reads.remove(self.partition.id, from);
+                match &taken.unreadable {
+                    Some(error) => drop(report(error)),
+                    None => service.partitions.failed_reads.remove(self.partition.id, from),
+                }
                 (to, Ok(Taken { state_epoch: self.state_epoch, ..taken }))
             }
             // Retention or DeleteRecords has removed the records a moment ago.
             Err(LogError::OffsetOutOfRange { .. }) => (to, Ok(Taken::default())),
-            Err(err) => (to, Err(service.partitions.report_failed_read(&self.partition.replica, from, &err))),
+            Err(err) => (to, Err(report(&err))),
         }
     }
 
@@ -145,7 +154,7 @@ impl SharePartition {
         Ok(taken)
     }
 
-    /// Reads ahead, and acquires records in the order that the group's settings ask for.
+    /// Reads ahead, and acquires records in the order that the group's settings ask for. Fails only if it acquires none.
     fn acquire_chosen(
         &self,
         records: &mut InFlight,
@@ -153,22 +162,38 @@ impl SharePartition {
         max_bytes: usize,
         settings: &ShareSettings,
     ) -> Result<Taken, LogError> {
-        self.read_ahead(records, to.now, settings)?;
+        let mut unreadable = self.read_ahead(records, to.now, settings).err();
+        loop {
+            let chosen = records.choose(settings.order, usize::try_from(to.remaining).unwrap_or(0));
+            let Some(&first) = chosen.first() else { return unreadable.map_or(Ok(Taken::default()), Err) };
+            match self.acquire_offsets(chosen, records, to, max_bytes, settings) {
+                Ok(taken) => return Ok(Taken { unreadable, ..taken }),
+                Err(error) if self.set_aside(records, first, &error, to.now, settings) => unreadable = Some(error),
+                Err(error) => return Err(error),
+            }
+        }
+    }
+
+    /// Acquires these records in their order, as far as they fit and can be read.
+    fn acquire_offsets(
+        &self,
+        offsets: Vec<i64>,
+        records: &mut InFlight,
+        to: &mut Acquirer,
+        max_bytes: usize,
+        settings: &ShareSettings,
+    ) -> Result<Taken, LogError> {
         let mut batches: BTreeMap<i64, Bytes> = BTreeMap::new();
         let mut acquired = Vec::new();
         let mut bytes = 0;
-        for offset in records.choose(settings.order, usize::try_from(to.remaining).unwrap_or(0)) {
+        for offset in offsets {
             let is_read = batches.range(..=offset).next_back().is_some_and(|(_, batch)| has(batch, offset));
-            let batch = match if is_read { Ok(None) } else { self.batch_at(offset) } {
+            let batch = match if is_read { Ok(None) } else { self.deliverable_batch_at(offset, settings) } {
                 Err(_) if !acquired.is_empty() => break, // the next request gets the error
-                Err(error @ LogError::Corrupt { .. }) => {
-                    records.put_off(offset, to.now, &to.limits);
-                    return Err(error);
-                }
                 batch => batch?,
             };
             if !is_read && batch.is_none() {
-                records.give_up(offset); // the log no longer has it
+                records.give_up(offset); // the log no longer has it, or it is hidden
                 continue;
             }
             let more = batch.as_ref().map_or(0, Bytes::len);
@@ -194,6 +219,15 @@ impl SharePartition {
             follows
         });
         Ok(Taken { records: batches.into_values().map(Chunk::from).collect(), acquired, ..Taken::default() })
+    }
+
+    /// Like [`batch_at`](Self::batch_at), but omits markers and aborted records. Reading ahead misses those that were corrupt.
+    fn deliverable_batch_at(&self, offset: i64, settings: &ShareSettings) -> Result<Option<Bytes>, LogError> {
+        let batch = self.batch_at(offset)?;
+        let Some(head) = batch.as_ref().and_then(|batch| BatchHeader::copy_of(batch)) else { return Ok(batch) };
+        let may_be_aborted = settings.only_committed && head.attributes().is_transactional();
+        let aborted = if may_be_aborted { self.read(offset, 1, true)?.1 } else { Vec::new() };
+        Ok(batch.filter(|_| !head.attributes().is_control() && !aborted.iter().any(|aborted| aborted.has(&head))))
     }
 
     /// Returns the batch that contains `offset`, or `None` if the log no longer has it.

@@ -63,7 +63,7 @@ pub struct Described {
     pub end: i64,
     /// The number of records that are available, acquired, delayed, and waiting for their dead letter, in this order.
     count: [i64; 4],
-    /// The timestamp of the batch at the start offset, or -1 if the group has no lag.
+    /// The timestamp of the first batch with an unfinished record that is due, or -1 if the group has no lag.
     oldest_ms: i64,
     /// A problem to report to the operator, such as the reason why records are blocked.
     pub problem: Option<String>,
@@ -100,7 +100,7 @@ pub struct Counts {
     pub delayed: i64,
     /// The records that wait for their dead letter.
     pub failed: i64,
-    /// The timestamp of the batch at the start offset, or -1 if the group has no lag.
+    /// The timestamp of the first batch with an unfinished record that is due, or -1 if the group has no lag.
     pub oldest_ms: i64,
 }
 
@@ -246,7 +246,7 @@ impl SharePartition {
             records.forget_before(log.log_start()); // retention or DeleteRecords has removed them
             let is_stalled =
                 records.end() < end && !records.has_free_slot(limits) && !records.may_have_deliverable(limits);
-            (records.count(), records.start(), records.end(), delay_problem(records, limits), is_stalled)
+            (records.count(), records.first_due(), records.end(), delay_problem(records, limits), is_stalled)
         };
         count[0] += (end - next).max(0); // records that nobody has asked for yet are available
         let oldest_ms = if start < end { timestamp_at(&self.partition, start).unwrap_or(-1) } else { -1 };

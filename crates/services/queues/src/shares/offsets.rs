@@ -110,6 +110,9 @@ impl Queues {
             coordinator.append(self, &[(key, Some(encode_share_group(1, 0)))]).await?;
         }
         let partitions = || starts.iter().map(|(id, _)| *id);
+        if self.image().topic(group).is_some_and(|topic| is_queue(topic)) {
+            self.check_dead_letters_stored(group).await?;
+        }
         self.close_shares(group, partitions()).await;
         let states: BTreeMap<PartitionId, ShareState> = self.share_states(group).await?.into_iter().collect();
         let now_ms = self.env.clock.now_ms();
@@ -135,6 +138,17 @@ impl Queues {
         self.put_share_states(group, partitions().zip(new_states.iter().map(Some))).await?;
         self.close_shares(group, partitions()).await;
         Ok(())
+    }
+
+    /// Rejects a change that would make a queue forget failed records whose dead letters can't be written.
+    async fn check_dead_letters_stored(self: &Arc<Self>, queue: &str) -> Result<(), Rejection> {
+        let begun = self.share_states(queue).await?.into_iter().map(|(id, _)| id);
+        let described = self.describe_shares(queue, begun).await;
+        let Some(problem) = described.into_values().filter(|it| it.counts().failed > 0).find_map(|it| it.problem)
+        else {
+            return Ok(());
+        };
+        Err(Rejection::new(ErrorCode::InvalidRequest, format!("{queue} would lose its failed records; {problem}")))
     }
 
     fn topic_name(&self, id: TopicId) -> String {

@@ -87,7 +87,7 @@ impl SharePartition {
         let mut remaining = AHEAD_BYTES;
         while remaining > 0 && records.has_space(&settings.limits) && records.unsaved() < MAX_UNSAVED_CHANGES {
             let before = records.known();
-            self.visit_batches(before, remaining, settings, |batch, is_hidden| {
+            let visited = self.visit_batches(before, remaining, settings, |batch, is_hidden| {
                 let head = batch.head();
                 remaining = remaining.saturating_sub(head.size_bytes());
                 let first = head.base_offset().max(records.known());
@@ -100,12 +100,32 @@ impl SharePartition {
                 }
                 records.learned(last + 1);
                 if records.has_space(&settings.limits) { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
-            })?;
+            });
+            if let Err(error) = visited
+                && !self.set_aside(records, before, &error, now, settings)
+            {
+                return Err(error);
+            }
             if records.known() == before {
                 break;
             }
         }
         Ok(())
+    }
+
+    /// Lets later records overtake the corrupt ones at which a read from `offset` has failed. Returns false if they must wait.
+    pub(super) fn set_aside(
+        &self,
+        records: &mut InFlight,
+        offset: i64,
+        error: &LogError,
+        now: Now,
+        settings: &ShareSettings,
+    ) -> bool {
+        let LogError::Corrupt { from, to, .. } = *error else { return false };
+        let end =
+            to.min(if settings.only_committed { self.partition.last_stable() } else { self.partition.log.log_end() });
+        (from..end).contains(&offset) && records.put_off_range(offset..end, now, &settings.limits)
     }
 
     /// Reads some of the delayed records again that the group has passed over, if it has room for them now.

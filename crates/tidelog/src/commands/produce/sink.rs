@@ -75,8 +75,9 @@ impl QueueSink {
         let count = self.batch.len();
         if count > 0 {
             self.batch_bytes = 0;
-            self.connection.send(std::mem::take(&mut self.batch)).await.map_err(|error| match count {
-                1 => error,
+            self.connection.send(std::mem::take(&mut self.batch)).await.map_err(|error| match (count, &error) {
+                (1, ClientError::Rejected { .. } | ClientError::Invalid(_) | ClientError::Unreachable { .. }) => error,
+                (1, _) => ClientError::Invalid(format!("{error}; the last message may be stored too")),
                 _ => ClientError::Invalid(format!("{error}; some of the last {count} messages may be stored too")),
             })?;
             self.written += count as u64;

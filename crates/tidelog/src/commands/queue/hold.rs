@@ -6,6 +6,8 @@ use client::QueueConnection;
 use queue_api::KEEP_ALIVE_INTERVAL;
 use tokio::time::sleep;
 
+use super::super::output::warn;
+
 /// Runs a job, and extends the lock of its message meanwhile.
 pub(super) async fn while_held<T>(
     connection: &QueueConnection,
@@ -20,7 +22,7 @@ pub(super) async fn while_held<T>(
             if let Err(error) = connection.extend().await
                 && !std::mem::replace(&mut has_warned, true)
             {
-                eprintln!("tidelog: {error}; another worker may get the message too");
+                drop(warn(format!("{error}; another worker may get the message too")));
             }
         }
     };

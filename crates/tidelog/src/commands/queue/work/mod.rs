@@ -23,7 +23,7 @@ use tokio::time::{sleep, timeout};
 
 use super::super::Failure;
 use super::super::connect::Connect;
-use super::super::output::print_if_terminal;
+use super::super::output::{print_if_terminal, warn};
 use super::super::produce::format::parse_header;
 use super::super::stop::{Stop, terminal_closed};
 use super::POLL_TIME;
@@ -127,7 +127,7 @@ impl Worker<'_> {
                 Ok(Some(_)) if *self.is_stopping.borrow() => connection.settle(Outcome::NotStarted).await?,
                 Ok(Some(received)) => self.process(&mut connection, &received, backoffs).await?,
                 Ok(None) => {}
-                Err(error @ ClientError::GaveUp { .. }) => eprintln!("tidelog: {error}; trying again"),
+                Err(error @ ClientError::GaveUp { .. }) => warn(format!("{error}; trying again")).await,
                 Err(error) => return Err(error.into()),
             }
         }
@@ -143,17 +143,17 @@ impl Worker<'_> {
         match while_held(connection, received.lock_ms, self.run_job(received)).await {
             Ok(()) => settle(connection, Outcome::Done).await,
             Err(JobError::Failed(reason)) => {
-                eprintln!("tidelog: attempt {} of a job has failed: {reason}", received.attempt);
                 if received.lock_ms.is_some() {
                     settle(connection, Outcome::Failed).await;
                 } else {
                     let next = connection.another();
                     self.back_off(std::mem::replace(connection, next), received.attempt, backoffs).await;
                 }
+                warn(format!("attempt {} of a job has failed: {reason}", received.attempt)).await;
             }
             Err(JobError::Unreachable(reason)) => {
                 settle(connection, Outcome::NotStarted).await;
-                eprintln!("tidelog: {reason}; trying again");
+                warn(format!("{reason}; trying again")).await;
                 self.pause(UNREACHABLE_BACKOFF).await;
             }
             Err(JobError::Fatal(reason)) => {
@@ -199,6 +199,6 @@ impl Worker<'_> {
 
 async fn settle(connection: &QueueConnection, outcome: Outcome) {
     if let Err(error) = connection.settle(outcome).await {
-        eprintln!("tidelog: {error}; the message may be delivered again");
+        warn(format!("{error}; the message may be delivered again")).await;
     }
 }
