@@ -72,7 +72,8 @@ fn a_queue_for_kafka_clients_delivers_past_a_corrupt_batch_and_keeps_it() {
     // Now the log knows of the corruption, and fails the read.
     broker.process().wait_for_lines("these offsets are not served", 1, LIMIT).unwrap();
     command(&broker, "queue replay jobs --from start").run();
-    assert_eq!(command(&broker, "queue receive jobs --count 2").run(), "first\nlast\n");
+    assert_eq!(command(&broker, "queue receive jobs --count 3").run(), "first\nlast\n");
+    assert!(command(&broker, "queue describe jobs").run().contains("offset 1 can't be read"));
 }
 
 #[test]

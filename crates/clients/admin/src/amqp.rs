@@ -124,8 +124,8 @@ impl AmqpQueue {
             return listed;
         }
         let mut counts = Vec::new();
-        for name in self.dead_letter_queues().map(str::to_owned).collect::<Vec<_>>() {
-            counts.push(AmqpQueue::find(client, &self.vhost, &name).await.ok()??.ready());
+        for name in self.dead_letter_queues().collect::<Vec<_>>() {
+            counts.push(AmqpQueue::find(client, &self.vhost, name).await.ok()??.ready());
         }
         sum_of(counts)
     }

@@ -73,7 +73,7 @@ impl Client {
     /// Runs `work` while no other client does that for the same group. A broker without such locks lets all of them run.
     ///
     /// # Errors
-    /// Fails if another client keeps the lock until the timeout. Ends `work` if the lock is lost and can't be taken again.
+    /// Fails if another client keeps the lock until the timeout. Ends `work` if it loses the lock.
     pub async fn with_group_lock<T>(
         &self,
         group: &str,
@@ -86,13 +86,24 @@ impl Client {
         if self.retry().run(attempt).await?.is_none() {
             return work.await;
         }
-        let mut work = std::pin::pin!(work);
-        loop {
-            tokio::select! {
-                biased;
-                () = sleep(KEEP_ALIVE_INTERVAL) => drop(self.retry().run(attempt).await?),
-                result = &mut work => return result,
+        // The coordinator may change meanwhile. If another client has got the lock there, `work` is out of date.
+        let keep = async {
+            let mut retry = self.retry();
+            loop {
+                match attempt().await {
+                    Ok(_) => {
+                        sleep(KEEP_ALIVE_INTERVAL).await;
+                        retry.succeeded();
+                    }
+                    Err(error) if error.code() == Some(ErrorCode::ConcurrentTransactions) => return Err(error),
+                    Err(error) => retry.after(error).await?,
+                }
             }
+        };
+        tokio::select! {
+            biased;
+            lost = keep => lost,
+            result = work => result,
         }
     }
 }

@@ -51,7 +51,7 @@ pub enum Request {
         limit: u64,
     },
     /// Takes or keeps the lock of a group, which its coordinator gives to one connection at a time. It excludes only other
-    /// connections that ask for it.
+    /// connections that ask for it, which get CONCURRENT_TRANSACTIONS.
     Lock(String),
 }
 

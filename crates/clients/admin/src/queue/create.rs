@@ -86,14 +86,14 @@ pub async fn create_queue(client: &Client, new: &NewQueue, may_exist: bool) -> R
 
 /// Finds the mistakes that need no topic to exist, so that they leave none behind.
 async fn check(client: &Client, new: &NewQueue) -> Result<(), ClientError> {
-    for topic in [&new.name, &new.topic].into_iter().chain(&new.dead_letters) {
+    let NewQueue { name, topic, .. } = new;
+    for topic in [name, topic].into_iter().chain(&new.dead_letters) {
         TopicName::parse(topic).map_err(|err| ClientError::Invalid(err.to_string()))?;
     }
-    if new.dead_letters.as_ref().is_some_and(|dead_letters| [&new.name, &new.topic].contains(&dead_letters)) {
+    if new.dead_letters.as_ref().is_some_and(|dead_letters| [name, topic].contains(&dead_letters)) {
         let err = "dead letters need a separate topic: choose another name for --dead-letters";
         return Err(ClientError::Invalid(err.to_owned()));
     }
-    let NewQueue { name, topic, .. } = new;
     if new.is_own_topic && client.topic(topic).await.is_ok() && !is_own_topic(client, name, topic).await? {
         let err = format!("the topic {topic} exists: choose another name, or deliver its records with --topic {topic}");
         return Err(ClientError::Invalid(err));
@@ -106,7 +106,7 @@ async fn check(client: &Client, new: &NewQueue) -> Result<(), ClientError> {
     let settings = settings(new).into_iter().filter(|(name, _)| *name != DEAD_LETTERS);
     let changes: Vec<_> =
         settings.map(|(name, value)| SettingChange { name: name.to_owned(), value: Some(value) }).collect();
-    client.change_settings(&Resource::Group(new.name.clone()), &changes, true).await
+    client.change_settings(&Resource::Group(name.clone()), &changes, true).await
 }
 
 /// Returns the number of replicas of an existing source topic, which must not be a queue.

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use client::{Client, ClientError, Committed, OffsetAt, Resource, TopicPartition};
-use config::redrive_group;
+use config::{ALLOWS_DEAD_LETTERS, redrive_group};
 use model::ErrorCode;
 use record::RecordView;
 
@@ -115,7 +115,13 @@ pub async fn dead_letter_topic(client: &Client, queue: &str) -> Result<Option<St
 /// Returns a queue's dead-letter topic, or an error if the queue has none.
 pub(super) async fn topic_of(client: &Client, queue: &str) -> Result<String, ClientError> {
     let topic = dead_letter_topic(client, queue).await?;
-    topic.ok_or_else(|| ClientError::Invalid(format!("{queue} has no dead-letter topic")))
+    let topic = topic.ok_or_else(|| ClientError::Invalid(format!("{queue} has no dead-letter topic")))?;
+    match client.topic(&topic).await {
+        Err(ClientError::UnknownTopic { .. }) => Err(ClientError::Invalid(format!(
+            "the dead-letter topic of {queue} does not exist; run `tidelog topic create {topic} --config {ALLOWS_DEAD_LETTERS}=true`"
+        ))),
+        _ => Ok(topic),
+    }
 }
 
 /// Returns the pending dead letters for each partition of the dead-letter topic.
@@ -153,8 +159,8 @@ pub(super) async fn count_dead_letters(client: &Client, queue: &str, topic: &str
 /// Returns the cluster's error.
 pub async fn drop_dead_letters(client: &Client, queue: &str) -> Result<(), ClientError> {
     let topic = topic_of(client, queue).await?;
-    let ends = offsets_at(client, &topic, OffsetAt::End).await?;
-    exclusively(client, queue, client.commit(&redrive_group(queue), &ends)).await
+    let skip = async { client.commit(&redrive_group(queue), &offsets_at(client, &topic, OffsetAt::End).await?).await };
+    exclusively(client, queue, skip).await
 }
 
 /// Runs a change of the pending dead letters. Two at once would write the same ones, or undo each other's progress.

@@ -91,10 +91,13 @@ impl InFlight {
 
     /// Defers a range of records that can't be read, even if they are not in the window yet. Returns false if they stay.
     pub fn put_off_range(&mut self, offsets: Range<i64>, now: Now, limits: &ShareLimits) -> bool {
-        if !limits.may_set_aside || limits.by_key || offsets.end - offsets.start > MAX_UNREADABLE {
+        let is_new = offsets.contains(&self.known());
+        // The second pass over an overflow would defer the delayed ones among them once more.
+        let may_defer = limits.may_set_aside && !limits.by_key && !(is_new && self.overflow.is_some());
+        if !may_defer || offsets.end - offsets.start > MAX_UNREADABLE {
             return false;
         }
-        if offsets.contains(&self.known()) {
+        if is_new {
             self.extend(offsets.end - 1);
             self.learned(offsets.end);
         }

@@ -30,7 +30,7 @@ impl Queues {
             Some(held) => Ok(held),
             None if self.locked_groups.lock().insert(group.clone()) => Ok(GroupLock { service: self.clone(), group }),
             // Clients retry after this code.
-            None => Err(Failure(ErrorCode::CoordinatorLoadInProgress, "another redrive is running".to_owned())),
+            None => Err(Failure(ErrorCode::ConcurrentTransactions, "another redrive is running".to_owned())),
         }
     }
 }

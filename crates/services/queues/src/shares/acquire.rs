@@ -154,7 +154,8 @@ impl SharePartition {
         Ok(taken)
     }
 
-    /// Reads ahead, and acquires records in the order that the group's settings ask for. Fails only if it acquires none.
+    /// Reads ahead, and acquires records in the order that the group's settings ask for. Fails only if it acquires none,
+    /// and the unreadable records can't be set aside.
     fn acquire_chosen(
         &self,
         records: &mut InFlight,
@@ -162,13 +163,16 @@ impl SharePartition {
         max_bytes: usize,
         settings: &ShareSettings,
     ) -> Result<Taken, LogError> {
-        let mut unreadable = self.read_ahead(records, to.now, settings).err();
+        let read_ahead = self.read_ahead(records, to.now, settings);
+        let mut set_aside = None;
         loop {
             let chosen = records.choose(settings.order, usize::try_from(to.remaining).unwrap_or(0));
-            let Some(&first) = chosen.first() else { return unreadable.map_or(Ok(Taken::default()), Err) };
+            let Some(&first) = chosen.first() else {
+                return read_ahead.map(|()| Taken { unreadable: set_aside, ..Taken::default() });
+            };
             match self.acquire_offsets(chosen, records, to, max_bytes, settings) {
-                Ok(taken) => return Ok(Taken { unreadable, ..taken }),
-                Err(error) if self.set_aside(records, first, &error, to.now, settings) => unreadable = Some(error),
+                Ok(taken) => return Ok(Taken { unreadable: read_ahead.err().or(set_aside), ..taken }),
+                Err(error) if self.set_aside(records, first, &error, to.now, settings) => set_aside = Some(error),
                 Err(error) => return Err(error),
             }
         }

@@ -193,11 +193,10 @@ impl Queues {
                 partition.flight().records.forget_before(partition.partition.log.log_start());
                 partition.handle_failures(self);
                 let mut described = self.env.blocking(move || this.describe(&limits)).await;
-                let unreadable = self
-                    .partitions
-                    .failed_reads
-                    .offset_in(id)
-                    .filter(|offset| *offset >= partition.flight().records.first_unfinished());
+                let first = partition.flight().records.first_unfinished();
+                let corrupt = partition.partition.log.corrupt_ranges().into_iter().filter(|it| it.end > first);
+                let failed = self.partitions.failed_reads.offset_in(id).filter(|offset| *offset >= first);
+                let unreadable = corrupt.map(|it| it.start.max(first)).chain(failed).min();
                 let unreadable = unreadable
                     .map(|at| format!("the record at offset {at} can't be read; see `tidelog cluster status`"));
                 described.problem = unreadable.or(described.problem).or_else(|| out_of_bounds.clone());
