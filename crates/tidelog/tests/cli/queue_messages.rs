@@ -298,6 +298,11 @@ fn a_queue_is_not_purged_while_its_dead_letters_cannot_be_written() {
     fail_jobs_until(at, "created", "failed", 1);
     assert!(fail(at, &["queue", "purge", "created", "--yes"]).contains("created-dead does not exist"));
     assert_eq!(listed(at, "created")["failed"], 1);
+    let error = fail(at, &["queue", "redrive", "created"]);
+    let advice = error.split('`').nth(1).unwrap();
+    assert!(advice.contains("retention.ms=-1"), "{advice}");
+    run(at, &advice.split(' ').skip(1).collect::<Vec<_>>());
+    while listed(at, "created")["dead"] != 1 {}
 }
 
 #[test]

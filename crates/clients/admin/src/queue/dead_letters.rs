@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use client::{Client, ClientError, Committed, OffsetAt, Resource, TopicPartition};
-use config::{ALLOWS_DEAD_LETTERS, redrive_group};
+use config::{DEAD_LETTER_TOPIC, redrive_group};
 use model::ErrorCode;
 use record::RecordView;
 
@@ -117,9 +117,11 @@ pub(super) async fn topic_of(client: &Client, queue: &str) -> Result<String, Cli
     let topic = dead_letter_topic(client, queue).await?;
     let topic = topic.ok_or_else(|| ClientError::Invalid(format!("{queue} has no dead-letter topic")))?;
     match client.topic(&topic).await {
-        Err(ClientError::UnknownTopic { .. }) => Err(ClientError::Invalid(format!(
-            "the dead-letter topic of {queue} does not exist; run `tidelog topic create {topic} --config {ALLOWS_DEAD_LETTERS}=true`"
-        ))),
+        Err(ClientError::UnknownTopic { .. }) => {
+            let settings = DEAD_LETTER_TOPIC.map(|(name, value)| format!("--config {name}={value}")).join(" ");
+            let advice = format!("run `tidelog topic create {topic} {settings}`");
+            Err(ClientError::Invalid(format!("the dead-letter topic of {queue} does not exist; {advice}")))
+        }
         _ => Ok(topic),
     }
 }
