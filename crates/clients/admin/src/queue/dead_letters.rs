@@ -192,13 +192,19 @@ pub(super) fn check_space(pending: &PendingDeadLetters) -> Result<(), ClientErro
 /// # Errors
 /// Returns the cluster's error.
 pub async fn take_dead_letter(client: &Client, queue: &str, partition: i32, offset: i64) -> Result<(), ClientError> {
-    exclusively(client, queue, mark_done(client, queue, partition, offset)).await
+    let topic = topic_of(client, queue).await?;
+    exclusively(client, queue, mark_done(client, queue, &topic, partition, offset)).await
 }
 
-pub(super) async fn mark_done(client: &Client, queue: &str, partition: i32, offset: i64) -> Result<(), ClientError> {
-    let topic = topic_of(client, queue).await?;
-    let at = (topic.clone(), partition);
-    let mut pending = dead_letters_left(client, queue, &topic).await?.remove(&at).unwrap_or_default();
+pub(super) async fn mark_done(
+    client: &Client,
+    queue: &str,
+    topic: &str,
+    partition: i32,
+    offset: i64,
+) -> Result<(), ClientError> {
+    let at = (topic.to_owned(), partition);
+    let mut pending = dead_letters_left(client, queue, topic).await?.remove(&at).unwrap_or_default();
     if !pending.has(offset) {
         return Ok(());
     }
@@ -207,7 +213,7 @@ pub(super) async fn mark_done(client: &Client, queue: &str, partition: i32, offs
     let committed = pending.to_commit();
     let before = committed.offset;
     client.commit_with_metadata(&redrive_group(queue), &BTreeMap::from([(at, committed)])).await?;
-    delete_done(client, queue, &topic, partition, before).await
+    delete_done(client, queue, topic, partition, before).await
 }
 
 /// Deletes the redriven dead letters before the offset `before`. Stops at the first dead letter that may still be

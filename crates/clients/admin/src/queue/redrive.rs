@@ -88,7 +88,7 @@ async fn write_one(client: &Client, queue: &str, partition: i32, offset: i64) ->
     for producer in producers.values_mut() {
         producer.flush().await?;
     }
-    mark_done(client, queue, partition, offset).await?;
+    mark_done(client, queue, &topic, partition, offset).await?;
     Ok(true)
 }
 
@@ -116,7 +116,8 @@ impl Redrive<'_> {
         let mut producers: BTreeMap<String, Producer> = BTreeMap::new();
         let mut next = range.start;
         let mut failed = None;
-        while failed.is_none() && next < range.end && limit.is_none_or(|limit| done.moved < limit) {
+        let has_more = |next: i64, moved: u64| next < range.end && limit.is_none_or(|limit| moved < limit);
+        while failed.is_none() && has_more(next, done.moved) {
             let mut letters: Vec<(i64, DeadLetter)> = Vec::new();
             let mut read = next;
             let reading = async {
@@ -132,7 +133,7 @@ impl Redrive<'_> {
             };
             failed = reading.await.err(); // the dead letters before the error are still redriven
             for (offset, letter) in letters {
-                if offset >= range.end || limit.is_some_and(|limit| done.moved >= limit) {
+                if !has_more(offset, done.moved) {
                     read = offset; // the next run continues with this letter
                     break;
                 }
@@ -159,7 +160,7 @@ impl Redrive<'_> {
         }
         let remaining = pending.starting_at(next);
         self.save(&mut producers, &remaining).await?;
-        let error = failed.filter(|_| next < range.end && limit.is_none_or(|limit| done.moved < limit));
+        let error = failed.filter(|_| has_more(next, done.moved));
         let deleted = delete_done(client, queue, topic, partition, remaining.range.start).await;
         error.map_or(deleted, |error| Err(self.stopped_at(next, error)))
     }

@@ -49,11 +49,6 @@ impl Reader {
             caller: client.peer.caller(),
         }
     }
-
-    /// Returns the limit for all partitions together.
-    pub fn max_bytes(&self) -> usize {
-        self.max_bytes
-    }
 }
 
 impl Partitions {
