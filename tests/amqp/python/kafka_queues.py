@@ -1,9 +1,10 @@
-"""AMQP consumers of the queues that `tidelog queue create` creates."""
+"""AMQP clients of the queues that `tidelog queue create` creates."""
 
 import json
 import os
 
-from checks import connect, error_of, eventually, tidelog
+import pika
+from checks import connect, drain, error_of, eventually, tidelog
 from confluent_kafka import Producer
 
 plain = Producer({"bootstrap.servers": os.environ["BOOTSTRAP"]})
@@ -38,7 +39,7 @@ class Worker:
 
 tidelog("topic", "create", "wide", "--partitions", "3")
 tidelog("queue", "create", "work", "--topic", "wide", "--backoff", "1ms")
-assert "write to the topic wide" in error_of(lambda: connect().basic_publish("", "work", "lost"))[1]
+assert "use the default exchange" in error_of(lambda: connect().queue_bind("work", "amq.direct"))[1]
 for value in ["got", "accepted", "requeued", "rejected"]:
     plain.produce("wide", value, partition=1)
 plain.flush()
@@ -88,4 +89,39 @@ stuck.channel.close()
 healthy.channel.basic_ack(0, multiple=True)
 healthy.channel.close()
 assert [counts("slow")[state] for state in ["ready", "in_work", "failed", "dead"]] == [0] * 4
+
+# Published messages keep their order and their properties, and later requests of the channel see them.
+tidelog("queue", "create", "inbox", "--topic", "wide")
+hasty = connect().connection.channel()  # without confirms
+for number in range(300):
+    hasty.basic_publish("", "inbox", str(number), pika.BasicProperties(correlation_id=f"c{number}"))
+assert hasty.queue_declare("inbox", passive=True).method.message_count == 300
+assert hasty.basic_get("inbox", auto_ack=True)[1].correlation_id == "c0"
+assert drain(hasty, "inbox") == [str(number) for number in range(1, 300)]
+channel.basic_publish("", "inbox", "later", pika.BasicProperties(headers={"queue.delay.ms": "1h", "CC": ["inbox"]}))
+channel.basic_publish("", "inbox", "now", mandatory=True)
+assert [counts("inbox")[state] for state in ["ready", "delayed"]] == [1, 1]
+assert channel.queue_purge("inbox").method.message_count == 2
+assert [counts("inbox")[state] for state in ["ready", "delayed"]] == [0, 0]
+
+# Compaction would keep only one message, because all have the queue's name as their key.
+tidelog("topic", "create", "table", "--config", "cleanup.policy=compact")
+tidelog("queue", "create", "changes", "--topic", "table")
+try:
+    channel.basic_publish("", "changes", "lost")
+    raise AssertionError("it was confirmed")
+except pika.exceptions.NackError:
+    pass
+
+# A deletion takes the queue's own topic with it, but not while another queue reads that topic.
+tidelog("queue", "create", "own")
+channel.basic_publish("", "own", "kept")
+channel.queue_declare("own-messages", durable=True)
+assert "delete own-messages first" in error_of(lambda: connect().queue_delete("own"))[1]
+assert "delete own-messages first" in tidelog("queue", "delete", "own", "--yes", fails=True)
+channel.queue_delete("own-messages")
+assert error_of(lambda: connect().queue_delete("own", if_empty=True))[0] == 406
+assert channel.queue_delete("own").method.message_count == 1
+assert [line.split("\t")[0] for line in tidelog("topic", "list").splitlines() if line.startswith("own")] == ["own-dead"]
+assert "own" not in tidelog("queue", "list") + tidelog("group", "list")
 print("done")

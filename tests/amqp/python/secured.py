@@ -7,9 +7,10 @@ import ssl
 import sys
 import urllib.error
 import urllib.request
+from unittest import mock
 
 import pika
-from checks import drain, error_of, tidelog
+from checks import drain, error_of, eventually, tidelog
 
 TLS = ssl.create_default_context(cafile=os.environ["CA"])
 
@@ -68,11 +69,29 @@ assert drain(admin, "payroll") == ["secret"]
 
 connect("shop", "tea-and-biscuits", vhost="shop").queue_declare("any@name", auto_delete=True)
 
-# A queue for Kafka clients needs Read on its source topic too.
+# A queue for Kafka clients needs ACLs for its source topic and its group too.
 tidelog("queue", "create", "shop.spy", "--topic", "payroll", "--from-beginning", "--user", "admin")
 for action in [lambda channel: channel.basic_get("shop.spy"), lambda channel: channel.basic_consume("shop.spy", print)]:
     code, text = error_of(lambda: action(connect("shop", "tea-and-biscuits")))
     assert code == 403 and text.endswith("Read on the topic payroll"), text
+for needed, action in [
+    ("Read on the topic payroll", lambda channel: channel.queue_purge("shop.spy")),
+    ("Write on the topic payroll", lambda channel: channel.basic_publish("", "shop.spy", "raise")),
+    ("Delete on the group shop.spy", lambda channel: channel.queue_delete("shop.spy")),
+]:
+    code, text = error_of(lambda: action(connect("shop", "tea-and-biscuits")))
+    assert code == 403 and text.endswith(needed), text
+
+# A redrive keeps the dead letters that another queue reads, even if its user can't see that queue.
+tidelog("queue", "create", "shop.jobs", "--user", "admin")
+tidelog("queue", "create", "hidden", "--topic", "shop.jobs-dead", "--user", "admin")
+tidelog("acl", "add", "shop", "--allow", "all", "--group", "shop.jobs*", "--user", "admin")
+shop.basic_publish("", "shop.jobs", "failed")
+shop.basic_reject(shop.basic_get("shop.jobs")[0].delivery_tag, requeue=False)
+eventually(lambda: admin.queue_declare("hidden", passive=True).method.message_count == 1)
+with mock.patch.dict(os.environ, TIDELOG_PASSWORD="tea-and-biscuits"):
+    tidelog("queue", "redrive", "shop.jobs", "--user", "shop")
+assert drain(shop, "shop.jobs") == drain(admin, "hidden") == ["failed"]
 
 subscriber = connect("shop", "tea-and-biscuits")
 subscriber.exchange_declare("shop.news", "fanout")

@@ -36,6 +36,7 @@ impl Secured {
         let target = Target { login: Some(("shop", PASSWORD)), ..Target::of(&mut broker) };
         let secured = Secured { broker, target, files: tempfile::tempdir().unwrap() };
         secured.administer(&format!("topic create {} --partitions 1", names().join(" ")));
+        secured.administer(amqp::CREATE_RELAYED_QUEUE);
         secured.administer(&format!("user add shop --new-password-file {}", secured.file(PASSWORD)));
         secured.change_acls("add shop --allow all");
         secured
@@ -145,7 +146,7 @@ fn quotas_delay_writes_and_reads() {
     let min_delay = Duration::from_secs(2);
     let run = |front_end: &dyn FrontEnd| {
         let mut broker = with_all_ports(Broker::launch()).set("quota.window.num", 2).start().unwrap();
-        create_topics(&broker, "");
+        prepare(&broker, "");
         Program::from(jvm_of_tools())
             .args(["kafka.admin.ConfigCommand", "--bootstrap-server", &broker.address(), "--alter"])
             .args(

@@ -1,4 +1,4 @@
-//! The driver for AMQP.
+//! The drivers for AMQP.
 
 use std::any::Any;
 use std::io;
@@ -10,15 +10,23 @@ use testkit::amqp::Event;
 use tokio::net::TcpStream;
 use tokio::runtime::{Builder, Runtime};
 
+use super::kafka::Kafka;
 use super::{FrontEnd, Target, Writer};
 
 const QUEUE: &str = "amqp";
 
+pub(super) const CREATE_RELAYED_QUEUE: &str = "queue create relayed-queue --topic relayed";
+const SOURCE: Kafka = Kafka { topic: "relayed" };
+
 pub(super) struct Amqp;
+
+/// Publishes to a queue from `tidelog queue create`. It reads that queue's topic, because a delivery would use up an attempt.
+pub(super) struct Relayed;
 
 struct Connection {
     client: Client,
     runtime: Runtime,
+    queue: &'static str,
     published: u64,
 }
 
@@ -27,7 +35,7 @@ impl Connection {
         let runtime = Builder::new_current_thread().enable_all().build().unwrap();
         let (user, password) = to.login.unwrap_or_default();
         let open = async { Client::open_as(TcpStream::connect(&to.amqp).await?, user, password, "/").await };
-        Ok(Connection { client: run(&runtime, LIMIT, open)?, runtime, published: 0 })
+        Ok(Connection { client: run(&runtime, LIMIT, open)?, runtime, queue: QUEUE, published: 0 })
     }
 }
 
@@ -59,11 +67,31 @@ impl FrontEnd for Amqp {
     }
 }
 
+impl FrontEnd for Relayed {
+    fn name(&self) -> &'static str {
+        SOURCE.topic
+    }
+
+    fn connect(&self, to: &Target) -> Result<Box<dyn Writer>, String> {
+        let mut it = Connection { queue: "relayed-queue", ..Connection::open(to)? };
+        run(&it.runtime, LIMIT, it.client.enable_confirms())?;
+        Ok(Box::new(it))
+    }
+
+    fn read(&self, at: &Target, from: i64, values: &mut Vec<String>) -> Result<(), String> {
+        SOURCE.read(at, from, values)
+    }
+
+    fn begin_reading(&self, at: &Target) -> Box<dyn Any + Send> {
+        SOURCE.begin_reading(at)
+    }
+}
+
 impl Writer for Connection {
     fn write(&mut self, value: &str, limit: Duration) -> Result<(), String> {
         self.published += 1;
         run(&self.runtime, limit, async {
-            self.client.publish("", QUEUE, 0, value.as_bytes()).await?;
+            self.client.publish("", self.queue, 0, value.as_bytes()).await?;
             loop {
                 match self.client.next().await? {
                     Event::Confirm { tag, is_stored: true, .. } if tag == self.published => return Ok(()),

@@ -9,7 +9,7 @@ use crate::kit::mount::Tmpfs;
 
 /// Creates the topics, and returns clients that have written a few values.
 fn begin(broker: &mut Broker) -> Vec<Client> {
-    create_topics(broker, "");
+    prepare(broker, "");
     let mut clients = connect_all(&Target::of(broker));
     each(&mut clients, |client| ["a", "b", "c"].into_iter().for_each(|value| client.write(value)));
     clients
@@ -41,7 +41,7 @@ fn a_thawed_broker_confirms_nothing_by_its_old_metadata() {
     cluster.broker(3).process().signal(Signal::STOP).unwrap();
     let delete = format!("topic delete {} --yes", names().join(" "));
     command(cluster.broker(1), &delete).run();
-    create_topics(cluster.broker(1), "--replication-factor 2");
+    create_topics(cluster.broker(1), "");
     drop(connect_all(&healthy)); // the declaration returns when the others have given up on broker 3
 
     clients.iter_mut().for_each(|client| client.confirmed.clear());

@@ -16,7 +16,12 @@ use super::{FrontEnd, Target, Writer};
 
 const TOPIC: &str = "kafka";
 
-pub(super) struct Kafka;
+pub(super) const KAFKA: Kafka = Kafka { topic: TOPIC };
+
+/// It writes to its own topic, but can read any.
+pub(super) struct Kafka {
+    pub(super) topic: &'static str,
+}
 
 impl FrontEnd for Kafka {
     fn name(&self) -> &'static str {
@@ -29,7 +34,7 @@ impl FrontEnd for Kafka {
 
     fn read(&self, at: &Target, from: i64, values: &mut Vec<String>) -> Result<(), String> {
         let settings = settings(at, &[("enable.partition.eof", "true"), ("check.crcs", "true")]);
-        let consumer = reader(&at.kafka, TOPIC, 0, Offset::Offset(from), &settings);
+        let consumer = reader(&at.kafka, self.topic, 0, Offset::Offset(from), &settings);
         loop {
             // librdkafka retries after a storage error, without reporting it.
             match consumer.poll(LIMIT / 8).ok_or("no response")? {
@@ -42,7 +47,7 @@ impl FrontEnd for Kafka {
 
     fn begin_reading(&self, at: &Target) -> Box<dyn Any + Send> {
         let mut command = Command::new(binary());
-        command.args(["consume", TOPIC, "--from-beginning", "--bootstrap", &at.kafka]).stdout(Stdio::piped());
+        command.args(["consume", self.topic, "--from-beginning", "--bootstrap", &at.kafka]).stdout(Stdio::piped());
         let mut consumer = Consumer(command.spawn().unwrap());
         consumer.0.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
         Box::new(consumer)

@@ -24,7 +24,7 @@ use testkit::process::{Broker, Launch};
 
 use crate::bucket::command;
 
-const FRONT_ENDS: [&dyn FrontEnd; 4] = [&kafka::Kafka, &http::Records, &amqp::Amqp, &http::Management];
+const FRONT_ENDS: [&dyn FrontEnd; 5] = [&kafka::KAFKA, &http::Records, &amqp::Amqp, &amqp::Relayed, &http::Management];
 
 /// The time for which a client waits for a confirmation that must not come.
 const SHORT_WAIT: Duration = Duration::from_secs(3);
@@ -115,6 +115,12 @@ fn with_all_ports(launch: Launch) -> Launch {
 /// Creates the topics of all front ends, with more arguments for `tidelog topic create`.
 fn create_topics(broker: &Broker, arguments: &str) {
     command(broker, format!("topic create {} --partitions 1 {arguments}", names().join(" ")).trim_end()).run();
+}
+
+/// Does the same, and creates the queue that no front end can declare.
+fn prepare(broker: &Broker, arguments: &str) {
+    create_topics(broker, arguments);
+    command(broker, amqp::CREATE_RELAYED_QUEUE).run();
 }
 
 fn names() -> Vec<&'static str> {

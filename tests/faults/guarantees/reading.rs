@@ -33,7 +33,7 @@ fn read_around_failure(clients: &mut [Client], at: &Target) {
 #[test]
 fn a_corrupt_batch_is_reported_and_the_other_values_are_served() {
     let mut broker = with_all_ports(Broker::launch()).start().unwrap();
-    create_topics(&broker, "");
+    prepare(&broker, "");
     let mut clients = write_records(&mut broker, &["first", "to be corrupted", "last"].map(str::to_owned));
     broker.stop().unwrap();
     for client in &clients {
@@ -77,6 +77,29 @@ fn a_queue_for_kafka_clients_delivers_past_a_corrupt_batch_and_keeps_it() {
 }
 
 #[test]
+fn a_record_that_was_overtaken_while_it_was_corrupt_keeps_its_delay_and_its_priority() {
+    let mut broker = Broker::launch().start().unwrap();
+    command(&broker, "queue create jobs --order priority").run();
+    for message in ["delayed --delay 1h", "ordinary", "urgent --header queue.priority=9", "intact"] {
+        command(&broker, &format!("queue send jobs {message}")).run();
+    }
+    broker.stop().unwrap();
+    let segment = named(&broker.data_dir().join("topics").join("jobs-messages"), ".log").remove(0);
+    let positions =
+        ["queue.delay.ms", "ordinary", "queue.priority"].map(|it| position_of(&segment, it.as_bytes()).unwrap());
+    positions.iter().for_each(|position| flip(&segment, *position));
+    broker.restart().unwrap();
+    assert_eq!(command(&broker, "queue receive jobs --wait 1m").run(), "intact\n");
+
+    broker.stop().unwrap();
+    positions.iter().for_each(|position| flip(&segment, *position));
+    broker.restart().unwrap();
+    wait_until("the end of the backoff", || command(&broker, "queue describe jobs").run().contains("ready\t3"));
+    assert_eq!(command(&broker, "queue receive jobs --count 3").run(), "urgent\nordinary\n");
+    assert!(command(&broker, "queue describe jobs").run().contains("delayed\t1"));
+}
+
+#[test]
 fn a_redrive_moves_the_dead_letters_before_a_corrupt_one_and_says_how_to_continue() {
     let mut broker = Broker::launch().start().unwrap();
     command(&broker, "queue create jobs --attempts 2 --backoff 0s").run();
@@ -105,10 +128,7 @@ fn a_redrive_moves_the_dead_letters_before_a_corrupt_one_and_says_how_to_continu
 fn an_unreachable_bucket_is_reported_and_its_values_come_back_with_it() {
     let nas = Nas::new();
     let mut broker = with_all_ports(nas.launch()).start().unwrap();
-    create_topics(
-        &broker,
-        "--set remote.storage.enable=true --set local.retention.ms=1 --set internal.segment.bytes=1024",
-    );
+    prepare(&broker, "--set remote.storage.enable=true --set local.retention.ms=1 --set internal.segment.bytes=1024");
     let values: Vec<String> = (0..4).map(|number| number.to_string().repeat(700)).collect();
     let mut clients = write_records(&mut broker, &values);
     clients.iter().for_each(|client| wait_until_released(&broker, client.front_end.name()));
@@ -127,7 +147,7 @@ fn an_unreachable_bucket_is_reported_and_its_values_come_back_with_it() {
 #[test]
 fn a_client_that_stops_reading_blocks_nobody_and_loses_nothing() {
     let mut broker = with_all_ports(Broker::launch()).start().unwrap();
-    create_topics(&broker, "");
+    prepare(&broker, "");
     let target = Target::of(&mut broker);
     let large: Vec<String> = (0..40).map(|number| format!("{number}{}", "x".repeat(500_000))).collect();
     each(&mut write_records(&mut broker, &large), |client| {

@@ -28,6 +28,7 @@ mod time;
 mod user;
 
 pub use amqp::{AmqpQueue, Listing, import_definitions};
+pub use config::{own_topic_name, parse_duration};
 pub use health::{ClusterState, Problem, UnderReplicated};
 pub use json::{InputRecord, JsonFields, JsonObject, JsonValues, MessageJson, RecordJson};
 pub use plain::plain_value;
@@ -35,14 +36,13 @@ pub use progress::{PartitionProgress, group_positions, group_progress};
 pub use queue::{
     ATTEMPTS, ConnectedWorkers, DEAD_LETTERS, DeadLetter, MessageCounts, NewQueue, PendingDeadLetters, Queue,
     QueueStatus, Redriven, Worker, create_queue, dead_letter_topic, dead_letters_left, drop_dead_letters,
-    own_topic_name, parse_dead_letter, queue_of_dead_letter, redrive_one, source_topic, sources_of_queues,
-    take_dead_letter,
+    parse_dead_letter, queue_of_dead_letter, redrive_one, source_topic, sources_of_queues, take_dead_letter,
 };
 pub use registry::{Decoder, Encoded, SchemaError, SchemaUse, Schemas};
 pub use reset::{Reset, ResetOffset, move_group, reset_offsets};
 pub use size::print_size;
 pub use target::{Target, TypedTime, check_offset, parse_target, parse_target_in};
-pub use time::{parse_duration, parse_moment, print_moment};
+pub use time::{parse_moment, print_moment};
 pub use user::{
     ClientKind, ClientSettings, NewUser, acls_of, filter_of, find_user, principal, random_password, remove_user,
     rule_of, rules_of,

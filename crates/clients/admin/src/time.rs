@@ -1,19 +1,11 @@
-//! Parses and formats human-readable times and durations.
+//! Parses and formats human-readable times.
 
 use std::ops::Range;
-use std::time::Duration;
 
+use config::parse_duration;
+use jiff::Timestamp;
 use jiff::civil::{Date, DateTime};
 use jiff::tz::TimeZone;
-use jiff::{Span, SpanRelativeTo, Timestamp};
-
-/// Parses a duration: `30s`, `1h30m` or `2 days`.
-pub fn parse_duration(text: &str) -> Result<Duration, String> {
-    let expected = || format!("'{text}' is not a duration: use a form such as 30s, 10m, 1h30m or 2d");
-    let span: Span = text.parse().map_err(|_| expected())?;
-    let duration = span.to_duration(SpanRelativeTo::days_are_24_hours()).map_err(|_| expected())?;
-    Duration::try_from(duration).map_err(|_| expected())
-}
 
 /// The accepted forms of a time, for error messages.
 pub(crate) const TIME_FORMS: &str =
@@ -83,6 +75,8 @@ pub fn print_moment(ms: i64) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
 
     const NOW_MS: i64 = 1_800_000_000_000;

@@ -44,7 +44,7 @@
 //! | `settings` | settings of topics, brokers and groups |
 //! | `groups`, `committed` | consumer groups, and the offsets of many at once |
 //! | `users`, `acls` | users, and what they may do |
-//! | `partitioner`, `producer` | choosing partitions, and sending records in batches |
+//! | `producer` | sending records in batches |
 //! | `append` | writing one batch, and its offset |
 //! | `reader`, `readers` | fetching records from one topic, or from several |
 //! | `session` | fetching raw batches of many partitions, for mirrors |
@@ -73,7 +73,6 @@ mod mirrors;
 mod offsets;
 mod options;
 mod outcomes;
-mod partitioner;
 mod partitions;
 mod problems;
 mod producer;
@@ -106,7 +105,6 @@ pub use member::{Member, MemberOptions};
 pub use offsets::OffsetAt;
 pub use options::Options;
 pub use outcomes::Outcome;
-pub use partitioner::{murmur2, partition_for_key};
 pub use problems::BrokerProblem;
 pub use producer::{Acks, OnWritten, Producer, ProducerOptions, Record, Written};
 pub use queue_connection::QueueConnection;
@@ -114,6 +112,7 @@ pub use queues::{ShareFigures, ShareLock, SharePartition};
 pub use quorums::{Quorum, QuorumMember};
 pub use reader::{Fetched, Reader, ReaderOptions};
 pub use readers::Readers;
+pub use record::partition_for_key;
 pub use session::{FetchSession, Position, RawFetched, SessionKey};
 pub use settings::{Resource, Setting, SettingChange, SettingSource};
 pub use share::ShareMember;

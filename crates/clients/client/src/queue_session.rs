@@ -70,6 +70,30 @@ impl QueueSession {
 }
 
 impl Client {
+    /// Deletes a share group, with everything that makes it a queue. Returns false if the broker can't do that.
+    ///
+    /// # Errors
+    /// Returns the cluster's error.
+    pub async fn delete_share_queue(&self, queue: &str) -> Result<bool, ClientError> {
+        let (session, request) = (QueueSession::default(), Request::DeleteShareQueue(queue.to_owned()));
+        let what = format!("deleting the queue {queue}");
+        // During an upgrade, another broker may know this request although the coordinator does not.
+        let attempt =
+            || session.call(|_| self.own_coordinator_connection(queue), &what, &request, self.options().timeout);
+        Ok(self.retry().run(attempt).await?.is_some())
+    }
+
+    /// Returns false if the broker knows that no queue delivers the records of a topic.
+    ///
+    /// # Errors
+    /// Returns the cluster's error.
+    pub async fn may_be_read_by_queue(&self, topic: &str) -> Result<bool, ClientError> {
+        let (session, request) = (QueueSession::default(), Request::IsReadByQueue(topic.to_owned()));
+        let what = format!("looking for the queues of the topic {topic}");
+        let attempt = || session.call(|last| self.own_connection_to_any(last), &what, &request, self.options().timeout);
+        Ok(!matches!(self.retry().run(attempt).await?, Some(Response::IsRead(false))))
+    }
+
     /// Runs `work` while no other client does that for the same group. A broker without such locks lets all of them run.
     ///
     /// # Errors

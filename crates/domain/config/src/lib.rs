@@ -82,7 +82,7 @@ pub use describe::{
     Described, Source, Synonym, describe_broker, describe_client_metrics, describe_cluster_default, describe_group,
     describe_topic,
 };
-pub use duration::{parse_iso_8601_ms, parse_short_ms};
+pub use duration::{parse_duration, parse_iso_8601_ms, parse_ms};
 pub use dynamic::validate_dynamic;
 pub use effective::EffectiveValue;
 pub use error::ConfigError;
@@ -93,7 +93,7 @@ pub use load::{Flags, Property, Sources, environment_name, is_reserved, parse_pr
 pub use model::{DEFAULT_PORT, HostPort};
 pub use origin::Origin;
 pub use queue::{
-    ALLOWS_DEAD_LETTERS, AMQP_GROUP_PREFIX, DEAD_LETTER_TOPIC, QUEUE_OWNER, QUEUE_SEGMENT_BYTES,
+    ALLOWS_DEAD_LETTERS, AMQP_GROUP_PREFIX, DEAD_LETTER_TOPIC, QUEUE_OWNER, QUEUE_SEGMENT_BYTES, own_topic_name,
     queue_of_redrive_group, redrive_group,
 };
 pub use reference::reference_page;

@@ -16,6 +16,11 @@ pub const DEAD_LETTER_TOPIC: [(&str, &str); 5] = [
 /// The name of the topic setting that names the queue for which `tidelog queue create` has created a topic.
 pub const QUEUE_OWNER: &str = "queue.owner";
 
+/// Returns the name of the topic that `tidelog queue create` creates for a queue.
+pub fn own_topic_name(queue: &str) -> String {
+    format!("{queue}-messages")
+}
+
 /// The size of the segments of a queue's own topic. Its acknowledged messages free their space only as whole segments.
 pub const QUEUE_SEGMENT_BYTES: i32 = 64 << 20;
 

@@ -28,7 +28,7 @@ pub struct QueueName {
 /// A request.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Request {
-    /// Adds messages to a push queue. The response comes when all are durable.
+    /// Adds messages to a queue. The response comes when all are durable.
     Send(QueueName, Vec<Message>),
     /// Takes the next message of a queue.
     Receive {
@@ -53,6 +53,10 @@ pub enum Request {
     /// Takes or keeps the lock of a group, which its coordinator gives to one connection at a time. It excludes only other
     /// connections that ask for it, which get CONCURRENT_TRANSACTIONS.
     Lock(String),
+    /// Deletes a share group, with everything that makes it a queue.
+    DeleteShareQueue(String),
+    /// Asks whether any queue delivers the records of this topic, even one that the client may not see.
+    IsReadByQueue(String),
 }
 
 /// The outcome for a held message.
@@ -80,6 +84,8 @@ pub enum Response {
         /// True if none is left, or the limit is reached.
         is_complete: bool,
     },
+    /// The answer to [`Request::IsReadByQueue`].
+    IsRead(bool),
     /// The client is over its quota. Nothing was done, and it may repeat the request later.
     Throttled {
         /// The time until the client is within its quota.

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use amqp_routing::{ChangeError, MalformedProperties, MalformedTable};
+use model::ErrorCode;
 use push_queue::QueueError;
 use queues::ClientError;
 
@@ -101,8 +102,15 @@ impl From<ClientError> for Exception {
             Denied { .. } | NoAcl(_) | TopicDenied(..) | InternalExchange(_) => Code::AccessRefused,
             Locked(_) => Code::ResourceLocked,
             NoQueue(_) | Invalid(ChangeError::NoExchange(_) | ChangeError::NoQueue) => Code::NotFound,
-            Invalid(_) | OnlyConsumable { .. } | NoExclusiveConsumer(_) | NoTopic(..) => Code::PreconditionFailed,
-            NotEnabled | NotAlterable => Code::NotAllowed,
+            Invalid(_) | NotPushQueue(_) | NoConditionalDelete(_) | NoExclusiveConsumer(_) | NoTopic(..) => {
+                Code::PreconditionFailed
+            }
+            Rejected(_, rejection) => match rejection.code {
+                ErrorCode::TopicAuthorizationFailed | ErrorCode::GroupAuthorizationFailed => Code::AccessRefused,
+                code if code.is_retriable() => Code::InternalError,
+                _ => Code::PreconditionFailed,
+            },
+            NotEnabled | NotUpgraded => Code::NotAllowed,
             Unavailable(_) | LoginExpired => Code::ConnectionForced,
             // Clients reconnect after this code, and then declare and consume again.
             Queue(..) | Controller(_) | Unconfirmed(_) => Code::InternalError,

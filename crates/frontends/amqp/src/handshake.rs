@@ -101,7 +101,7 @@ impl Handshake<'_> {
             text.chars().take(MAX_PRODUCT_CHARACTERS).collect::<String>()
         });
         self.peer.stats.software.set((format!("AMQP {product}"), version)).ok();
-        let connected = self.amqp.broker.queues.connect(self.peer.clone()).await;
+        let connected = self.amqp.broker.queues.connect(self.peer.clone(), None).await;
         let (queues, notices) = connected.map_err(|err| Failure::Rejected(err.into(), id))?;
         let context = Arc::new(Context { amqp: self.amqp.clone(), queues: Arc::new(queues), vhost: vhost.clone() });
         let listed =

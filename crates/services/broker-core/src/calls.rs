@@ -16,9 +16,13 @@ impl Broker {
             kinds::APPEND => partitions::AppendRequest::serve(&self.partitions, body).await,
             kinds::SCHEMAS => partitions::FindUnknown::serve(&self.partitions, body).await,
             kinds::TIERS => partitions::DescribeTiers::serve(&self.partitions, body).await,
-            kinds::CLOSE_SHARES | kinds::DESCRIBE_SHARES | kinds::SHARE_STATE | kinds::QUEUE | kinds::ENVELOPES => {
-                self.queues.answer_call(kind, body).await
-            }
+            kinds::CLOSE_SHARES
+            | kinds::DESCRIBE_SHARES
+            | kinds::SHARE_STATE
+            | kinds::CHANGE_GROUP
+            | kinds::QUEUE
+            | kinds::ENVELOPES
+            | kinds::PUBLISH => self.queues.answer_call(kind, body).await,
             kinds::KNOWN_OBJECTS => maintenance::ListKnownObjects::serve(&self.maintenance, body).await,
             kinds::DELETE_HISTORY => maintenance::DeleteHistory::serve(&self.maintenance, body).await,
             kinds::DESCRIBE => health::Describe::serve(&self.health, body).await,

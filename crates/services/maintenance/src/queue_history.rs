@@ -2,14 +2,14 @@
 //!
 //! The leader decides for all replicas, so a broker whose disk runs low asks the leaders of its shards.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use controller::TopicImage;
 use futures::future::join_all;
 use model::{BrokerId, RaftGroupId};
-use node::{PeerRequest, ShardReplica, kinds, source_of};
+use node::{PeerRequest, ShardReplica, kinds};
 use peer::BoxFuture;
 use serde::{Deserialize, Serialize};
 use shard::entry::{self, AdvanceStart, LogStart};
@@ -63,23 +63,16 @@ pub(crate) async fn run(service: Arc<Maintenance>) {
 
 async fn delete_history(service: &Maintenance, here: &ShardReplica, low_broker: BrokerId) {
     let image = service.image();
-    let read_by_other_queues: BTreeSet<&str> = image
-        .topics()
-        .filter_map(|queue| {
-            let source = image.topic(source_of(queue)?)?;
-            queues::owner_of(&image, source).is_none_or(|owner| owner.id != queue.id).then(|| source.name.as_str())
-        })
-        .collect();
     let mut partitions = Vec::new();
     let mut topics = Vec::new();
     for partition in here.shard.view().all() {
         let Some(topic) = image.topic_by_id(partition.id.topic).filter(|_| partition.is_open()) else { continue };
-        let is_kept = read_by_other_queues.contains(topic.name.as_str()) || asks_for_history(service, topic);
+        let is_kept = asks_for_history(service, topic);
         let Some(finished) = service.queues.finished_in(partition.id).filter(|it| it.is_own_topic && !is_kept) else {
             continue;
         };
         let offset = partition.log.segment_with(finished.end).start; // only whole segments free space
-        if offset > partition.log.log_start() {
+        if offset > partition.log.log_start() && queues::readers_of(&image, topic).count() == 1 {
             partitions.push(LogStart { id: partition.id, offset });
             topics.push(topic.name.clone());
         }

@@ -84,7 +84,7 @@ impl MetadataService {
     /// Deletes topics of the [current image](Self::current_image). Their files are deleted after `file.delete.delay.ms`.
     pub async fn delete_topics(&self, quota: &mut Mutations<'_>, topics: &[Arc<TopicImage>]) -> Confirmed<Results<()>> {
         let client = quota.client;
-        let checked = topics.iter().map(|topic| self.check_deletion(quota, topic)).collect();
+        let checked = topics.iter().map(|topic| quota.check_deletion(topic)).collect();
         let delete = async {
             let deleted = apply_valid(checked, |ids| self.controller.delete_topics(ids)).await;
             let log = |topic: &Arc<TopicImage>| client.log_change(|| format!("deleted topic {}", topic.name));
@@ -129,17 +129,5 @@ impl MetadataService {
         }
         let added = usize::try_from(growth.count).unwrap_or(0).saturating_sub(topic.partitions.len());
         if added == 0 || quota.allow(added) { Ok(growth) } else { Err(over_quota()) }
-    }
-
-    fn check_deletion(&self, quota: &mut Mutations<'_>, topic: &TopicImage) -> Result<TopicId, Rejection> {
-        quota.client.require(Operation::Delete, ResourceType::Topic, topic.name.as_str())?;
-        if !self.config().delete_topic_enable() {
-            return Err(ErrorCode::TopicDeletionDisabled.into());
-        }
-        if topic.is_internal() {
-            // Without `__consumer_offsets` every group would lose its committed offsets.
-            return Err(Rejection::new(ErrorCode::InvalidTopicException, "Internal topics can't be deleted."));
-        }
-        if quota.allow(topic.partitions.len()) { Ok(topic.id) } else { Err(over_quota()) }
     }
 }

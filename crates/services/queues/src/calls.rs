@@ -8,10 +8,12 @@ use node::{PeerRequest, kinds};
 use peer::Message;
 
 use crate::lanes::source::Order;
+use crate::push::publisher::Publish;
 use crate::push::transport::Envelopes;
 use crate::service::Queues;
 use crate::shares::close::CloseShares;
 use crate::shares::describe::DescribeShares;
+use crate::shares::management::ChangeGroup;
 use crate::shares::state::ShareStates;
 
 impl Queues {
@@ -21,6 +23,8 @@ impl Queues {
             kinds::CLOSE_SHARES => CloseShares::serve(self, body).boxed(),
             kinds::DESCRIBE_SHARES => DescribeShares::serve(self, body).boxed(),
             kinds::SHARE_STATE => ShareStates::serve(self, body).boxed(),
+            kinds::CHANGE_GROUP => ChangeGroup::serve(self, body).boxed(),
+            kinds::PUBLISH => Publish::serve(self, body).boxed(),
             kinds::QUEUE => Order::serve(self, body).boxed(),
             kinds::ENVELOPES => Envelopes::serve(self, body).boxed(),
             other => ready(Err(format!("calls of kind {other} are not about queues"))).boxed(),

@@ -47,7 +47,7 @@ pub use lanes::viewers::Viewer;
 pub use push::meter::Meter;
 pub use push::supervisor::supervise_queues;
 pub use push::{PushQueues, Unavailable};
-pub use retention::{Finished, owner_of};
+pub use retention::{Finished, readers_of};
 pub use service::Queues;
 pub use session::QueueSession;
 pub use shares::Shares;

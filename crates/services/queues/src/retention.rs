@@ -1,6 +1,5 @@
 //! The records that queues still need, which retention must keep.
 
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use amqp_routing::{QueueDefinition, Storage};
@@ -21,35 +20,39 @@ pub struct Finished {
 }
 
 impl Queues {
-    /// Returns the progress of the queue that protects its unfinished records in a partition, if there is one.
+    /// Returns the progress of the queues that protect their unfinished records in a partition, if there are any.
     pub fn finished_in(&self, partition: PartitionId) -> Option<Finished> {
         let image = self.image();
-        if let Some(queue) = image.topology().queue_of_topic(partition.topic) {
-            let end = self.push.owned.read().get(&queue.id).map_or(0, |it| it.stored_start.load(Ordering::Relaxed));
-            return Some(Finished {
-                end,
-                is_own_topic: matches!(queue.storage, Storage::Topic { is_owned: true, .. }),
-            });
-        }
-        let topic = image.topic_by_id(partition.topic)?;
-        let queue = owner_of(&image, topic)?;
-        let end = self.first_unfinished(queue.name.as_str(), partition).unwrap_or(0);
-        Some(Finished { end, is_own_topic: true })
+        let pushed = image.topology().queue_of_topic(partition.topic).map(|queue| Finished {
+            end: self.push.owned.read().get(&queue.id).map_or(0, |it| it.stored_start.load(Ordering::Relaxed)),
+            is_own_topic: matches!(queue.storage, Storage::Topic { is_owned: true, .. }),
+        });
+        let shared = owner_of(&image, image.topic_by_id(partition.topic)?).map(|queue| Finished {
+            end: self.first_unfinished(queue.name.as_str(), partition).unwrap_or(0),
+            is_own_topic: true,
+        });
+        pushed.into_iter().chain(shared).min_by_key(|finished| finished.end)
     }
 
     /// Returns true if a push queue has a topic of its own that another queue reads, and that can be kept for it.
     pub(crate) fn has_other_reader(&self, queue: &QueueDefinition) -> bool {
         let image = self.image();
         let Storage::Topic { id, is_owned: true } = queue.storage else { return false };
-        let is_read = |own: &Arc<TopicImage>| image.topics().any(|it| source_of(it) == Some(own.name.as_str()));
         image.features().level(QUEUE_VERSION) >= 1
             && self.lanes.exist(&image)
-            && image.topic_by_id(id).is_some_and(is_read)
+            && image.topic_by_id(id).is_some_and(|own| readers_of(&image, own).count() > 1)
     }
 }
 
+/// Returns the names of the queues that deliver the records of a topic.
+pub fn readers_of<'a>(image: &'a ClusterImage, topic: &'a TopicImage) -> impl Iterator<Item = &'a str> {
+    let shared = image.topics().filter(|queue| source_of(queue) == Some(topic.name.as_str()));
+    let pushed = image.topology().queue_of_topic(topic.id);
+    shared.map(|queue| queue.name.as_str()).chain(pushed.map(|queue| &*queue.name.name))
+}
+
 /// Returns the queue for which `tidelog queue create` has created a topic.
-pub fn owner_of<'a>(image: &'a ClusterImage, topic: &TopicImage) -> Option<&'a TopicImage> {
+fn owner_of<'a>(image: &'a ClusterImage, topic: &TopicImage) -> Option<&'a TopicImage> {
     let queue: &TopicImage = image.topic(topic.configs.get(QUEUE_OWNER)?)?;
     (source_of(queue) == Some(topic.name.as_str())).then_some(queue)
 }

@@ -77,6 +77,11 @@ impl LogError {
         move |source| LogError::SyncFailed { path: path.to_owned(), source }
     }
 
+    /// Returns the first offset of the corrupt range, if that is the error.
+    pub fn corrupt_from(&self) -> Option<i64> {
+        if let LogError::Corrupt { from, .. } = self { Some(*from) } else { None }
+    }
+
     /// Returns true if only a restart helps: appended records may be missing on the disk, and no later sync would show
     /// it.
     pub fn is_final(&self) -> bool {

@@ -35,6 +35,7 @@
 //! | `rejected` | the records that a topic refuses, with the reasons |
 //! | `records` | reading keys, values and headers |
 //! | `builder` | building batches |
+//! | `partitioner` | the partition for a record's key |
 //! | `marker` | the marker that ends a transaction |
 //! | `recompress` | changing the codec of a batch |
 //! | `keyed` | iterating over keys, for compaction |
@@ -50,6 +51,7 @@ mod error;
 mod header;
 mod keyed;
 mod marker;
+mod partitioner;
 mod recompress;
 mod records;
 mod rejected;
@@ -67,6 +69,7 @@ pub use error::BatchError;
 pub use header::{Attributes, BatchHeader, BatchView, HEADER_BYTES, NONE, TimestampType, restamp};
 pub use keyed::{KeyedRecord, walk_keys};
 pub use marker::Marker;
+pub use partitioner::partition_for_key;
 pub use recompress::{RecompressError, Recompression, recompress};
 pub use records::{Header, HeaderIter, Headers, RecordIter, RecordView, Records, TimestampOffset, first_at_or_after};
 pub use rejected::{RecordProblem, RejectedRecords};

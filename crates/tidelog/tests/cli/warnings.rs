@@ -39,7 +39,7 @@ fn a_header_that_has_no_effect_is_logged() {
     run(at, &["topic", "create", "jobs"]);
     run(at, &["queue", "create", "work", "--topic", "jobs", "--order", "priority"]);
     let mistakes = [
-        ("queue.delay.ms=10 minutes", "queue.delay.ms must be"),
+        ("queue.delay.ms=ten minutes", "queue.delay.ms must be"),
         ("queue.due.ms=1800000000", "queue.due.ms must be"),
         ("queue.priority=high", "queue.priority must be"),
         ("Queue_Delay=1000", "a header is ignored"),

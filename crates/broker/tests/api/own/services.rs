@@ -67,7 +67,7 @@ async fn prepare(running: &Running) -> QueueClient {
     broker.create(vec![spec("orders"), spec("old")]).await.unwrap();
     broker.ensure_internal(TopicName::CONSUMER_OFFSETS).await;
     broker.ensure_internal(TopicName::TRANSACTION_STATE).await;
-    let (queues, _) = broker.queues.connect(peer(broker, 0)).await.unwrap();
+    let (queues, _) = broker.queues.connect(peer(broker, 0), None).await.unwrap();
     for queue in ["jobs", "unused"] {
         queues.declare(&QueueDefinition::durable(name(queue))).await.unwrap();
     }
@@ -114,7 +114,7 @@ async fn coordinator_changes(broker: &Broker, client: Client<'_>) -> Results {
 
 /// Tries each kind of change.
 async fn changes(broker: &Broker, peer: Peer) -> Results {
-    let (queues, _notices) = broker.queues.connect(peer.clone()).await.unwrap();
+    let (queues, _notices) = broker.queues.connect(peer.clone(), None).await.unwrap();
     let client = Client { access: &broker.access, peer: &peer, id: None };
     let metadata = &broker.metadata;
     let growth = Growth { topic: TopicName::parse("orders").unwrap(), count: 2, assignments: None };
@@ -161,7 +161,7 @@ async fn changes(broker: &Broker, peer: Peer) -> Results {
 
 /// Tries the calls that change no definition.
 async fn uses(broker: &Broker, peer: Peer) -> Results {
-    let (queues, _notices) = broker.queues.connect(peer).await.unwrap();
+    let (queues, _notices) = broker.queues.connect(peer, None).await.unwrap();
     let (transactions, client) = (&broker.transactions, queues.client());
     let initialized = transactions.init_transactional(client, "adder", 60_000, None).await;
     let producer = initialized.unwrap().unwrap_or(Producer { id: 0, epoch: 0 });
@@ -256,7 +256,7 @@ async fn a_client_that_has_lost_its_acl_opens_no_message_and_releases_it_when_it
     let broker = &running.broker;
     let owner = prepare(&running).await;
     broker.metadata.add_acls(owner.client(), vec![read_acl("jobs")]).await.unwrap().unwrap();
-    let (worker, mut notices) = broker.queues.connect(stranger(broker).await).await.unwrap();
+    let (worker, mut notices) = broker.queues.connect(stranger(broker).await, None).await.unwrap();
     let jobs = worker.find_readable(&name("jobs")).unwrap();
     let consumer = worker.new_consumer_id();
     worker.subscribe(&jobs, Consumer::new(consumer, 0, false)).await.unwrap();
@@ -278,11 +278,11 @@ async fn a_client_that_has_lost_its_acl_cannot_discard_the_message_that_it_holds
     let running = start(&SimDisk::new(0), &[]).await;
     let broker = &running.broker;
     prepare(&running).await;
-    let (owner, mut notices) = broker.queues.connect(peer(broker, 0)).await.unwrap();
+    let (owner, mut notices) = broker.queues.connect(peer(broker, 0), None).await.unwrap();
     broker.metadata.add_acls(owner.client(), vec![read_acl("jobs")]).await.unwrap().unwrap();
     owner.send(owner.route(&name(""), &["jobs".into()], Fields::default(), message).unwrap(), 0);
     assert!(matches!(notices.recv().await, Some(Notice::Published(0, Ok(())))));
-    let (worker, _notices) = broker.queues.connect(stranger(broker).await).await.unwrap();
+    let (worker, _notices) = broker.queues.connect(stranger(broker).await, None).await.unwrap();
     let jobs = worker.find_readable(&name("jobs")).unwrap();
     let offset = worker.take(&jobs).await.unwrap().delivery.unwrap().offset;
 
@@ -296,7 +296,7 @@ async fn an_altered_queue_applies_its_new_limit_to_old_messages_and_keeps_it_aft
     let disk = SimDisk::new(0);
     let running = start(&disk, &[]).await;
     prepare(&running).await;
-    let (client, mut notices) = running.broker.queues.connect(peer(&running.broker, 0)).await.unwrap();
+    let (client, mut notices) = running.broker.queues.connect(peer(&running.broker, 0), None).await.unwrap();
     let exclusive_to = client.connection_number();
     client.declare(&QueueDefinition { exclusive_to, ..QueueDefinition::durable(name("mine")) }).await.unwrap();
     let options =

@@ -7,7 +7,7 @@ use client::{Client, ClientError, NewTopic, OffsetAt, Resource, SettingChange};
 use config::{ALLOWS_DEAD_LETTERS, DEAD_LETTER_TOPIC, QUEUE_OWNER};
 use model::{ErrorCode, TopicName};
 
-use super::{ATTEMPTS, DEAD_LETTERS, SOURCE_TOPIC, is_own_topic, offsets_at, own_settings, source_topic};
+use super::{ATTEMPTS, DEAD_LETTERS, SOURCE_TOPIC, offsets_at, own_settings, source_topic};
 
 /// A queue to create.
 #[derive(Clone, Debug)]
@@ -34,11 +34,6 @@ pub struct NewQueue {
     pub prefetch: i32,
     /// True to also deliver the records that are already in the topic.
     pub from_beginning: bool,
-}
-
-/// Returns the name of the topic for a queue that gets its own.
-pub fn own_topic_name(queue: &str) -> String {
-    format!("{queue}-messages")
 }
 
 /// Creates a queue. Returns false if it exists already for the same topic, and `may_exist` is true.
@@ -138,6 +133,12 @@ async fn create_own_topic(client: &Client, NewQueue { name, topic, .. }: &NewQue
         }
         created => created.map(drop),
     }
+}
+
+/// Returns true if a topic was created for a queue.
+async fn is_own_topic(client: &Client, queue: &str, topic: &str) -> Result<bool, ClientError> {
+    let owner = client.setting(&Resource::Topic(topic.to_owned()), QUEUE_OWNER).await?;
+    Ok(owner.and_then(|setting| setting.value).is_some_and(|owner| owner == queue))
 }
 
 /// Handles a name that is already taken. Returns `Ok(false)` if `may_exist` is set and the existing queue has the

@@ -12,8 +12,7 @@ use config::{DEAD_LETTER_TOPIC, redrive_group};
 use model::ErrorCode;
 use record::RecordView;
 
-use super::{DEAD_LETTERS, offsets_at, sources_of_queues};
-use crate::AmqpQueue;
+use super::{DEAD_LETTERS, offsets_at};
 
 /// The name prefix of the headers that describe a dead letter's origin. The header names are Kafka's.
 const HEADER_PREFIX: &str = "__dlq.";
@@ -218,7 +217,7 @@ pub(super) async fn mark_done(
 
 /// Deletes the redriven dead letters before the offset `before`. Stops at the first dead letter that may still be
 /// needed: one that belongs to another queue, or has neither key nor value. Deletes nothing if the user lacks the
-/// permission, or if a queue delivers the topic's records.
+/// permission, or if a queue may deliver the topic's records.
 pub(super) async fn delete_done(
     client: &Client,
     queue: &str,
@@ -226,13 +225,12 @@ pub(super) async fn delete_done(
     partition: i32,
     before: i64,
 ) -> Result<(), ClientError> {
-    let is_source = sources_of_queues(client, &client.topics().await?).await.values().any(|source| source == topic);
-    if is_source || AmqpQueue::find(client, "/", topic).await.is_ok_and(|queue| queue.is_some()) {
-        return Ok(());
-    }
     let described = client.topic(topic).await?;
     let start = client.list_offsets(&described, &[partition], OffsetAt::Start).await?;
     let mut next = start.get(&partition).copied().unwrap_or(before);
+    if next >= before || client.may_be_read_by_queue(topic).await? {
+        return Ok(());
+    }
     while next < before {
         let (mut read, mut first_retained) = (before, None);
         for fetched in client.fetch_now(&described, &BTreeMap::from([(partition, next)])).await? {

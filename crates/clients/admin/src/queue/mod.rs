@@ -17,7 +17,7 @@ mod status;
 mod workers;
 
 pub use any::Queue;
-pub use create::{NewQueue, create_queue, own_topic_name};
+pub use create::{NewQueue, create_queue};
 pub use dead_letters::{
     DeadLetter, PendingDeadLetters, dead_letter_topic, dead_letters_left, drop_dead_letters, parse_dead_letter,
     queue_of_dead_letter, take_dead_letter,
@@ -55,13 +55,7 @@ pub async fn source_topic(client: &Client, topic: &str) -> Result<Option<String>
     Ok(source.and_then(|setting| setting.value).filter(|source| !source.is_empty()))
 }
 
-/// Returns true if a topic was created for a queue.
-async fn is_own_topic(client: &Client, queue: &str, topic: &str) -> Result<bool, ClientError> {
-    let owner = client.setting(&Resource::Topic(topic.to_owned()), config::QUEUE_OWNER).await?;
-    Ok(owner.and_then(|setting| setting.value).is_some_and(|owner| owner == queue))
-}
-
-/// Maps each queue among these topics to its source topic. The map is empty if the request fails.
+/// Maps each queue among these topics to its source topic, for display. It omits those whose settings can't be read.
 pub async fn sources_of_queues(client: &Client, topics: &[Topic]) -> BTreeMap<String, String> {
     let names: Vec<String> = topics.iter().map(|topic| topic.name.clone()).collect();
     let sources = client.settings_of_topics(&names, &[SOURCE_TOPIC]).await.unwrap_or_default().into_iter();

@@ -76,3 +76,7 @@ pub const MIRROR: u8 = 33;
 pub const TIERS: u8 = 34;
 /// Asks the receiver to delete the acknowledged messages of queues, because the sender's disk is low on space.
 pub const DELETE_HISTORY: u8 = 35;
+/// Asks the leader of a partition to store messages that were sent to the queue of a share group.
+pub const PUBLISH: u8 = 36;
+/// Asks the coordinator of a group for a step of purging or deleting a queue.
+pub const CHANGE_GROUP: u8 = 37;

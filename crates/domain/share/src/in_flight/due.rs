@@ -55,6 +55,10 @@ impl DueRecords {
         self.records.get(&offset).map(|(run, _)| run)
     }
 
+    pub(super) fn rank_if_available(&self, offset: i64) -> Option<u32> {
+        self.records.get(&offset).filter(|(run, _)| run.state == State::Available).map(|(_, rank)| *rank)
+    }
+
     /// Returns the records in a range of offsets, both ends included.
     pub(super) fn range(&self, first: i64, last: i64) -> impl Iterator<Item = (i64, &Run)> {
         let range = (first <= last).then(|| self.records.range(first..=last));

@@ -4,7 +4,7 @@
 use std::ops::Range;
 
 use super::runs::{Run, State};
-use super::{Failure, InFlight, Now, ShareLimits};
+use super::{Failure, InFlight, Now, ShareLimits, Traits};
 
 /// The largest backward jump of the wall clock that does not cause retry backoffs to be adjusted.
 const MAX_CLOCK_NOISE_MS: i64 = 1000;
@@ -14,6 +14,9 @@ const UNREADABLE_BACKOFF_MS: i64 = 10_000;
 
 /// The longest range of unreadable records that is deferred. Each of them is stored, and tried again after each backoff.
 const MAX_UNREADABLE: i64 = 10_000;
+
+/// The rank of a record whose headers could not be trusted. It is above all priorities, so they are read again first.
+const UNREAD: u32 = u32::MAX;
 
 /// A range of consecutive records: (first offset, last offset, delivery count).
 pub(super) type Selected = (i64, i64, i16);
@@ -85,8 +88,26 @@ impl InFlight {
         let runs = self.later.due().range(offset, offset).chain(self.runs.overlapping(offset, offset));
         let deliveries = runs.filter(|(_, run)| run.state == State::Available).map(|(_, run)| run.deliveries).next();
         let Some(deliveries) = deliveries.filter(|_| limits.may_set_aside && !limits.by_key) else { return false };
-        self.postpone(offset, offset, deliveries, now.wall_ms.saturating_add(UNREADABLE_BACKOFF_MS));
+        self.give_up(offset);
+        self.later.add(offset, now.wall_ms.saturating_add(UNREADABLE_BACKOFF_MS), deliveries, UNREAD);
         true
+    }
+
+    /// Returns true if a record was [put off](Self::put_off), and is available again. Its traits must be
+    /// [learned again](Self::relearn) before it is delivered.
+    pub fn is_unread(&self, offset: i64, limits: &ShareLimits) -> bool {
+        // The hash of a key can have any value.
+        limits.may_set_aside && !limits.by_key && self.later.due().rank_if_available(offset) == Some(UNREAD)
+    }
+
+    /// Gives an [unread](Self::is_unread) record its delay and its rank.
+    pub fn relearn(&mut self, offset: i64, traits: Traits, now: Now) {
+        let Some(&Run { deliveries, .. }) = self.later.due().get(offset) else { return };
+        self.give_up(offset);
+        self.later.add(offset, traits.due_ms.max(1), deliveries, traits.rank);
+        if traits.due_ms <= now.wall_ms {
+            self.later.end_wait(offset);
+        }
     }
 
     /// Defers a range of records that can't be read, even if they are not in the window yet. Returns false if they stay.

@@ -327,7 +327,7 @@ impl InFlight {
         self.runs.extend(last);
     }
 
-    /// Archives a record that is no longer in the log.
+    /// Archives a record that is no longer in the log, or that is deferred again.
     pub fn give_up(&mut self, offset: i64) {
         self.change(offset, offset, |run| run.state = State::Archived);
     }

@@ -2,7 +2,6 @@
 
 use std::sync::LazyLock;
 
-use client::murmur2;
 use http_common::{Failure, RequestContext, Session};
 use maud::{DOCTYPE, Markup, html};
 
@@ -17,7 +16,7 @@ pub(crate) const SCRIPT: &str = concat!(
 );
 
 /// A checksum in the URLs of the assets, so that browsers load them again after an upgrade.
-static ASSET_VERSION: LazyLock<u32> = LazyLock::new(|| murmur2([STYLES, SCRIPT].concat().as_bytes()));
+static ASSET_VERSION: LazyLock<u32> = LazyLock::new(|| crc32fast::hash([STYLES, SCRIPT].concat().as_bytes()));
 
 /// The entries of the navigation: the first path segment of a page, and its label.
 const NAVIGATION: [(&str, &str); 11] = [

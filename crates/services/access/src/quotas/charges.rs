@@ -5,9 +5,9 @@
 
 use std::time::Duration;
 
-use controller::Rejection;
-use model::ErrorCode;
-use security::{Holder, QuotaKind};
+use controller::{Rejection, TopicImage};
+use model::{ErrorCode, TopicId};
+use security::{Holder, Operation, QuotaKind, ResourceType};
 
 use crate::permissions::Client;
 use crate::quotas::Key;
@@ -128,6 +128,19 @@ impl Mutations<'_> {
             self.wait_ms = milliseconds(tokens.wait_ms(window, now_ms, *rate));
         }
         true
+    }
+
+    /// Checks that the client may delete a topic, and charges for its partitions.
+    pub fn check_deletion(&mut self, topic: &TopicImage) -> Result<TopicId, Rejection> {
+        self.client.require(Operation::Delete, ResourceType::Topic, topic.name.as_str())?;
+        if !self.client.access.config().delete_topic_enable() {
+            return Err(ErrorCode::TopicDeletionDisabled.into());
+        }
+        if topic.is_internal() {
+            // Without `__consumer_offsets` every group would lose its committed offsets.
+            return Err(Rejection::new(ErrorCode::InvalidTopicException, "Internal topics can't be deleted."));
+        }
+        if self.allow(topic.partitions.len()) { Ok(topic.id) } else { Err(over_quota()) }
     }
 }
 

@@ -170,7 +170,7 @@ impl Partitions {
 }
 
 /// Rejects the topics that clients may not write to.
-fn check_takes_records(topic: &TopicImage) -> Result<(), Rejected> {
+pub(crate) fn check_takes_records(topic: &TopicImage) -> Result<(), Rejected> {
     if topic.is_internal() {
         let reason = format!("only the broker writes to {}", topic.name);
         return Err(Rejected::because(ErrorCode::InvalidTopicException, reason));

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use shard::entry::AppendEntry;
 use shard::{Appended, Shard};
 
-use crate::append::admission::required_replicas;
+use crate::append::admission::{check_takes_records, required_replicas};
 use crate::append::deadline::Deadline;
 use crate::append::rejected::Rejected;
 use crate::append::schemas::NeedsSchema;
@@ -81,6 +81,7 @@ impl Partitions {
     ) -> Result<impl Future<Output = Result<i64, Rejected>> + Send + use<>, Rejected> {
         let image = self.image();
         let topic = image.topic_by_id(led.id.topic).ok_or(ErrorCode::UnknownTopicId)?;
+        check_takes_records(topic)?;
         let settings = self.topics.settings(topic);
         let replica = self.led(&image, topic, led.id.index).map_err(|_| ErrorCode::NotLeaderOrFollower)?;
         let min_replicas = required_replicas(self, &image, &replica, settings.config.min_insync_replicas)?;

@@ -23,7 +23,7 @@ impl Partitions {
     /// Logs a failed read from `offset` on, lists it as a problem, and requests a repair. Returns the client's error code.
     pub fn report_failed_read(&self, partition: &Partition, offset: i64, reason: &LogError) -> ErrorCode {
         if !matches!(reason, LogError::OffsetOutOfRange { .. }) {
-            let corrupt_from = if let LogError::Corrupt { from, .. } = reason { *from } else { offset };
+            let corrupt_from = reason.corrupt_from().unwrap_or(offset);
             self.report_unreadable(partition.id, offset, corrupt_from, &reason.to_string());
         }
         log_error_code(reason)

@@ -2,7 +2,7 @@
 
 use amqp_routing::{ChangeError, Name};
 use backup_sync::Unconfirmed;
-use controller::SubmitError;
+use controller::{Rejection, SubmitError};
 use model::TopicName;
 use push_queue::QueueError;
 use security::Operation;
@@ -35,11 +35,12 @@ pub enum ClientError {
     NoQueue(Name),
     #[error("queue {0} failed: {1}")]
     Queue(Name, QueueError),
-    #[error(
-        "queue {name} is a queue for Kafka clients, which AMQP can only consume; write to the topic {topic} with a Kafka \
-         client, and manage it with `tidelog queue`"
-    )]
-    OnlyConsumable { name: Name, topic: String },
+    #[error("queue {0} is a queue for Kafka clients, which has no bindings or arguments; use the default exchange")]
+    NotPushQueue(Name),
+    #[error("queue {0} is a queue for Kafka clients, which can't be deleted with if-unused or if-empty")]
+    NoConditionalDelete(Name),
+    #[error("cannot change queue {}: {}", .0, .1.message)]
+    Rejected(Name, Rejection),
     #[error("queue {0} is a queue for Kafka clients, which can't have an exclusive consumer")]
     NoExclusiveConsumer(Name),
     #[error("cannot create queue {0}: {1}")]
@@ -48,8 +49,8 @@ pub enum ClientError {
     Invalid(#[from] ChangeError),
     #[error("AMQP is not enabled for this cluster's data yet: run `tidelog cluster upgrade`")]
     NotEnabled,
-    #[error("the settings of queues can't be changed in this cluster's data yet: run `tidelog cluster upgrade`")]
-    NotAlterable,
+    #[error("this operation on a queue is not enabled for this cluster's data yet: run `tidelog cluster upgrade`")]
+    NotUpgraded,
     #[error("{0}; see `tidelog cluster status`")]
     Controller(#[from] SubmitError),
     #[error(transparent)]

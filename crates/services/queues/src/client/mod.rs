@@ -5,7 +5,8 @@
 //! a fenced broker, is written to the audit log, and returns when the backup allows its confirmation. Dropping the client
 //! releases its messages.
 //!
-//! A name may stand for a push queue, or for a share group that `tidelog queue create` has made a queue.
+//! A name may stand for a push queue, or for a share group that `tidelog queue create` has made a queue. Only push
+//! queues are declared, altered and bound here: the settings of a share group are Kafka's, and have their own service.
 //!
 //! | module | job |
 //! |---|---|
@@ -34,7 +35,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use access::{Client, Peer};
 use amqp_routing::{Change, Topology};
 use buffers::Buffers;
-use controller::AMQP_VERSION;
+use controller::{AMQP_VERSION, QUEUE_VERSION};
 use error::ClientError;
 use push_queue::{Inbox, Notice, Pending, QueueId, Request};
 use quotas::Throttles;
@@ -52,7 +53,7 @@ pub type Notices = mpsc::UnboundedReceiver<Notice>;
 pub struct QueueClient {
     service: Arc<Queues>,
     peer: Peer,
-    /// The name that the client has given itself.
+    /// The name that the client has given itself, to which quotas may apply.
     client_id: Option<String>,
     inbox: Inbox,
     /// These two are `None` for the client of a single request.
@@ -79,10 +80,14 @@ struct Connection {
 
 impl Queues {
     /// Returns the client of a connection. Close the connection when [`QueueClient::revoked`] returns.
-    pub async fn connect(self: &Arc<Self>, peer: Peer) -> Result<(QueueClient, Notices), ClientError> {
+    pub async fn connect(
+        self: &Arc<Self>,
+        peer: Peer,
+        client_id: Option<String>,
+    ) -> Result<(QueueClient, Notices), ClientError> {
         let number = self.push.add_connection(); // from now on, the lease is renewed
         let connection = Connection { number, has_exclusive_queues: AtomicBool::new(false) };
-        let (mut client, notices) = QueueClient::new(self.clone(), peer, None, Some(connection));
+        let (mut client, notices) = QueueClient::new(self.clone(), peer, client_id, Some(connection));
         if let Some(reason) = *self.push.unavailable.borrow() {
             return Err(reason.into());
         }
@@ -125,11 +130,6 @@ impl QueueClient {
             permitted_input_bytes: AtomicUsize::new(0),
         };
         (client, notices)
-    }
-
-    /// Sets the name that the client has given itself, to which quotas may apply.
-    pub fn set_client_id(&mut self, id: Option<&str>) {
-        self.client_id = id.map(str::to_owned);
     }
 
     /// Returns the subject of ACLs, quotas and the audit log.
@@ -186,6 +186,11 @@ impl QueueClient {
     /// Returns an error if the cluster's feature level allows no push queues yet.
     pub fn check_enabled(&self) -> Result<(), ClientError> {
         if self.service.image().features().level(AMQP_VERSION) < 1 { Err(ClientError::NotEnabled) } else { Ok(()) }
+    }
+
+    /// Returns an error if some brokers may be too old to alter a queue, or to send to a share group.
+    fn check_upgraded(&self) -> Result<(), ClientError> {
+        if self.service.image().features().level(QUEUE_VERSION) < 1 { Err(ClientError::NotUpgraded) } else { Ok(()) }
     }
 
     fn request(&self, queue: QueueId, request: Request) -> Pending {

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use amqp_routing::{Change, Name, QueueDefinition, Storage};
-use controller::QUEUE_VERSION;
 use node::source_of;
 use push_queue::{QueueError, QueueId, Request};
 use security::Operation;
@@ -100,8 +99,8 @@ impl QueueClient {
     pub async fn alter(&self, wanted: &QueueDefinition) -> Result<(), ClientError> {
         let queue = self.push_queue(&wanted.name, Operation::AlterConfigs)?;
         self.check_dead_letter_route(wanted)?;
-        let is_enabled = self.service.image().features().level(QUEUE_VERSION) >= 1;
-        let current = queue.definition().filter(|_| is_enabled).ok_or(ClientError::NotAlterable)?;
+        self.check_upgraded()?;
+        let current = queue.definition().ok_or_else(|| ClientError::NotPushQueue(wanted.name.clone()))?;
         self.apply(Change::AlterQueue(Arc::new(current.with_settings_of(wanted))), None).await?;
         drop(self.request(queue.id, Request::Count { is_use: false })); // wakes an idle owner
         Ok(())
@@ -123,21 +122,31 @@ impl QueueClient {
         Ok(QueueCounts { ready: reply.ready, consumers: reply.consumers })
     }
 
-    /// Discards the ready messages of a push queue, and returns their number.
+    /// Discards the waiting messages of a queue, and returns their number. A share group also forgets the held ones.
     pub async fn purge(&self, name: &Name) -> Result<u64, ClientError> {
-        let queue = self.push_queue(name, Operation::Read)?;
+        let readable = self.find_readable(name)?;
+        let queue = readable.queue();
         let failed = |error| ClientError::of_queue(name, error);
+        let log = || self.client().log_change(|| format!("purged queue {name}"));
         let purge = async {
+            if let Engine::ShareGroup(source) = &queue.engine {
+                self.request(queue.id, Request::Count { is_use: false }).await.map_err(failed)?; // waits for earlier sends
+                let purged = self.service.purge_share_queue(&name.name, source).await;
+                return purged.inspect(|_| log()).map_err(|rejection| ClientError::Rejected(name.clone(), rejection));
+            }
             let [purged, saved] = [Request::Purge, Request::Flush].map(|request| self.request(queue.id, request));
             let count = purged.await.map_err(failed)?.ready;
-            self.client().log_change(|| format!("purged queue {name}"));
+            log();
             saved.await.map(|_| count).map_err(failed)
         };
         self.scope_of_queue(queue.id).confirmed(&self.service.backups, purge).await?
     }
 
-    /// Deletes a push queue if it exists, and returns the number of its ready messages.
+    /// Deletes a queue if it exists, and returns the number of its ready messages.
     pub async fn delete(&self, name: &Name, condition: DeleteIf) -> Result<u64, ClientError> {
+        if let Some(queue) = self.share_queue(name) {
+            return self.delete_share_queue(&queue, condition).await;
+        }
         let queue = match self.push_queue(name, Operation::Delete) {
             Err(ClientError::NoQueue(_)) => return self.confirm_existing(Scope::Backup).await.map(|()| 0),
             queue => queue?,
@@ -161,12 +170,29 @@ impl QueueClient {
         self.scope_of_queue(queue.id).confirmed(&self.service.backups, delete).await?
     }
 
+    async fn delete_share_queue(&self, queue: &Queue, condition: DeleteIf) -> Result<u64, ClientError> {
+        let name = &queue.name;
+        self.check(Operation::Delete, "queue", name)?;
+        // No broker sees all of its workers and producers, so a condition could be false before the deletion is done.
+        if condition.unused || condition.empty {
+            return Err(ClientError::NoConditionalDelete(name.clone()));
+        }
+        let ready = self.describe(queue).await?.ready;
+        let deleted = self.service.delete_share_queue(self.client(), &name.name).await?;
+        deleted.map(|()| ready).map_err(|rejection| ClientError::Rejected(name.clone(), rejection))
+    }
+
+    /// Returns the id of a queue of any kind. Checks no ACL.
+    pub(crate) fn id_of(&self, name: &Name) -> Option<QueueId> {
+        self.topology().queue(name).map(|queue| queue.id).or_else(|| Some(self.share_queue(name)?.id))
+    }
+
     /// Returns a push queue on which the client may do an operation.
     pub(super) fn push_queue(&self, name: &Name, operation: Operation) -> Result<Queue, ClientError> {
         self.check_queue(operation, name)?;
         let Some(queue) = self.topology().queue(name).cloned() else {
-            self.check_not_share_queue(name)?;
-            return Err(ClientError::NoQueue(name.clone()));
+            let error = if self.share_queue(name).is_some() { ClientError::NotPushQueue } else { ClientError::NoQueue };
+            return Err(error(name.clone()));
         };
         if queue.exclusive_to.is_some() && queue.exclusive_to != self.connection_number() {
             return Err(ClientError::Locked(name.clone()));
@@ -181,14 +207,5 @@ impl QueueClient {
             image.topic(&name.name).filter(|_| &*name.vhost == "/" && image.topology().queue(name).is_none())?;
         let engine = Engine::ShareGroup(source_of(topic)?.to_owned());
         Some(Queue { id: relay_id(topic.id), name: name.clone(), engine })
-    }
-
-    pub(super) fn check_not_share_queue(&self, name: &Name) -> Result<(), ClientError> {
-        match self.share_queue(name) {
-            Some(Queue { name, engine: Engine::ShareGroup(topic), .. }) => {
-                Err(ClientError::OnlyConsumable { name, topic })
-            }
-            _ => Ok(()),
-        }
     }
 }

@@ -1,5 +1,6 @@
 //! Routes and sends messages. The default exchange, whose name is empty, routes a message to the queues that its keys name.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use amqp_routing::{ChangeError, Fields, Name, Topology};
@@ -9,6 +10,7 @@ use security::Operation;
 
 use super::QueueClient;
 use super::error::ClientError;
+use super::queues::{Engine, Queue};
 use super::quotas::Traffic;
 use crate::push::drops::DropReason;
 
@@ -38,13 +40,26 @@ impl QueueClient {
     ) -> Result<Routed, ClientError> {
         let topology = self.topology();
         self.check_route(&topology, exchange, keys)?;
-        let copies = topology.copies(exchange, keys, headers, &build);
+        let mut copies = topology.copies(exchange, keys, headers, &build);
+        if exchange.name.is_empty() && copies.len() < keys.len() {
+            copies.extend(self.share_queues_to_send_to(exchange, keys)?.into_iter().map(|id| (id, build(None))));
+        }
         let size_bytes = copies.first().map_or_else(|| build(None).size_bytes(), |(_, message)| message.size_bytes());
         self.charge(Traffic::Sent, size_bytes);
-        if let Some(queue) = keys.first().filter(|_| copies.is_empty() && exchange.name.is_empty()) {
-            self.check_not_share_queue(&exchange.sibling(queue.clone()))?;
-        }
         Ok(Routed(copies))
+    }
+
+    /// Returns the share groups among the queues that the default exchange routes to. Their messages go to their source topics.
+    fn share_queues_to_send_to(&self, exchange: &Name, keys: &[Arc<str>]) -> Result<BTreeSet<QueueId>, ClientError> {
+        let mut ids = BTreeSet::new();
+        for key in keys {
+            let found = self.share_queue(&exchange.sibling(key.clone()));
+            let Some(Queue { id, name, engine: Engine::ShareGroup(source) }) = found else { continue };
+            self.check_topic(&self.service.image(), Operation::Write, "queue", &name, &source)?;
+            self.check_upgraded()?;
+            ids.insert(id);
+        }
+        Ok(ids)
     }
 
     /// Checks that the client may send to an exchange, as [`route`](Self::route) does.

@@ -1,6 +1,5 @@
 //! Reads and appends the messages of a durable queue, at the leader of its partition.
 
-use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,11 +8,12 @@ use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use log::{LogError, ReadRange};
-use model::ErrorCode;
+use model::{ErrorCode, TopicId};
 use node::LedPartition;
 use partitions::Rejected;
 use push_queue::Message;
 use record::{BatchBuilder, BatchError, BatchHeader, BatchView, Header, MAX_DECOMPRESSED_BATCH_BYTES, Records};
+use serde::{Deserialize, Serialize};
 use shard::Partition;
 use tokio::time::{sleep, timeout};
 
@@ -41,7 +41,8 @@ pub(super) enum OnFailure {
 }
 
 /// The reason why messages were not appended.
-pub(super) enum AppendError {
+#[derive(Serialize, Deserialize)]
+pub(crate) enum AppendError {
     /// The topic rejects them, for this reason.
     Rejected(String),
     /// They may have been appended. The next leader must get them again.
@@ -116,9 +117,8 @@ impl Queues {
     }
 
     /// Returns the size up to which messages are appended together.
-    pub(super) fn batch_bytes(&self, led: &LedPartition) -> usize {
-        let limit =
-            self.image().topic_by_id(led.id.topic).map(|topic| self.topics.settings(topic).config.max_message_bytes);
+    pub(super) fn batch_bytes(&self, topic: TopicId) -> usize {
+        let limit = self.image().topic_by_id(topic).map(|topic| self.topics.settings(topic).config.max_message_bytes);
         BATCH_BYTES.min(limit.and_then(|limit| usize::try_from(limit / 2).ok()).unwrap_or(0))
     }
 
@@ -141,7 +141,8 @@ fn unreadable(led: &LedPartition, offsets: &Range<i64>, end: Option<i64>, reason
     Unreadable { offsets: from..end.min(offsets.end).max(from + 1), reason }
 }
 
-fn build(messages: &[Message]) -> Result<Bytes, AppendError> {
+/// Returns a record batch with these messages.
+pub(super) fn build(messages: &[Message]) -> Result<Bytes, AppendError> {
     let mut batch = BatchBuilder::new();
     let mut headers = Vec::new();
     for message in messages {
@@ -190,10 +191,7 @@ fn read(partition: &Partition, offsets: Range<i64>) -> Result<Loaded, LogError> 
                 (end, rest) = (batch_end.min(to), after);
             }
             Err(_) if end > from => break, // the next read gets the error
-            Err(err) => {
-                partition.log.read_checked(from, 1)?; // its error names the corrupt range, which is then repaired
-                return Err(partition.log.chunk_error(io::Error::other(err)));
-            }
+            Err(err) => return Err(partition.log.batch_error(from, err)),
         }
     }
     Ok(Loaded::Messages(from..end, messages))

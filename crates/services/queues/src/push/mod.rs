@@ -17,7 +17,7 @@
 //! | `lease` | detects that this broker was paused for so long that the others may have given up on it |
 //! | `presence` | decides which brokers are gone, and whether this one is isolated |
 //! | `supervisor` | starts and ends the tasks of queues, and deletes abandoned queues |
-//! | `relay` | pushes the records of a share group |
+//! | `relay`, `publisher` | pushes the records of a share group; stores the messages that are sent to it |
 //! | `share_view` | shows a queue to the tools for share groups |
 
 pub(crate) mod dead_letters;
@@ -29,6 +29,7 @@ pub(crate) mod owner;
 pub(crate) mod pool;
 pub(crate) mod presence;
 pub(crate) mod progress;
+pub(crate) mod publisher;
 pub(crate) mod reads;
 pub(crate) mod relay;
 pub(crate) mod share_view;

@@ -1,4 +1,4 @@
-//! Lets this broker's AMQP clients consume a queue for Kafka clients (the module `lanes`).
+//! Lets this broker's AMQP clients use a queue for Kafka clients (the module `lanes`).
 //!
 //! Each consumer is a member of the queue's share group, as a lane is, and so is each client of `basic.get`. A member locks
 //! only as many records as it has credit for, and gets them immediately. Nothing else is stored, and the group's rules apply.
@@ -14,11 +14,12 @@ use model::{ErrorCode, PartitionId, TopicId, Verdict};
 use node::source_of;
 use push_queue::{Command, Consumer, ConsumerId, Delivery, Envelope, Event, QueueError, QueueId, Reply, Request};
 use tokio::sync::mpsc::UnboundedReceiver;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::lanes::reference::Reference;
 use crate::lanes::source::MAX_WAIT;
 use crate::lanes::source::Taker;
+use crate::push::publisher::Publisher;
 use crate::push::{Input, RETRY_BACKOFF, relay_id, relayed};
 use crate::service::Queues;
 use crate::shares::open::Generation;
@@ -29,6 +30,9 @@ const MAX_BATCH: usize = 500;
 
 /// A flush fails once a verdict of its client has been waiting for this long.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The time for which a request waits for the messages that were sent before it, so that its reply includes them.
+const PUBLISH_WAIT: Duration = Duration::from_secs(1);
 
 /// No records are delivered while this many verdicts can't be stored.
 const MAX_UNSTORED_VERDICTS: usize = 10_000;
@@ -41,6 +45,7 @@ struct Relay {
     group: Arc<str>,
     source: String,
     session: u64,
+    publisher: Publisher,
     members: BTreeMap<ConsumerId, Member>,
     /// The delivered records and their members, by the offsets that the gateway knows. These count deliveries.
     held: BTreeMap<i64, (Holder, Reference)>,
@@ -91,6 +96,7 @@ pub(super) async fn run(service: Arc<Queues>, topic: Arc<TopicImage>, inputs: &m
         group: topic.name.as_str().into(),
         source: source_of(&topic).unwrap_or_default().to_owned(),
         session: 0,
+        publisher: Publisher::default(),
         members: BTreeMap::new(),
         held: BTreeMap::new(),
         next_offset: 0,
@@ -116,15 +122,19 @@ pub(super) async fn run(service: Arc<Queues>, topic: Arc<TopicImage>, inputs: &m
         for _ in 0..relay.members.len() {
             has_delivered = has_delivered && relay.deliver().await;
         }
+        let (service, has_consumer) = (&relay.service, relay.next_consumer().is_some());
         let wait = async {
             if !has_delivered {
-                relay.service.wait_for_source(&relay.group, &relay.source, Instant::now() + MAX_WAIT).await;
+                service.wait_for_source(&relay.group, &relay.source, Instant::now() + MAX_WAIT).await;
             }
         };
         tokio::select! {
             biased;
+            events = relay.publisher.store_next(service, &relay.source), if !relay.publisher.is_empty() => {
+                events.into_iter().for_each(|event| relay.send(event));
+            }
             _ = inputs.recv_many(&mut received, MAX_BATCH) => {}
-            () = wait, if relay.next_consumer().is_some() => {}
+            () = wait, if has_consumer => {}
             () = sleep(RETRY_BACKOFF), if !relay.verdicts.is_empty() => {}
         }
     }
@@ -151,12 +161,23 @@ impl Relay {
             }
             Command::Request { id, request, client } => {
                 self.store_verdicts().await;
+                if matches!(request, Request::Take | Request::Count { .. }) {
+                    timeout(PUBLISH_WAIT, self.store_messages()).await.ok();
+                }
                 if let Some(result) = self.answer(id, request, client).await.transpose() {
                     self.send(Event::Reply { id, result });
                 }
             }
-            Command::Publish { id, .. } => self.send(Event::Published { id, result: Err(only_consumed()) }),
+            Command::Publish { id, message } => self.publisher.push(id, message),
             Command::Absent => {}
+        }
+    }
+
+    /// Stores the waiting messages, unless the disk is full.
+    async fn store_messages(&mut self) {
+        while !self.publisher.is_empty() && !self.publisher.is_blocked() {
+            let events = self.publisher.store_next(&self.service, &self.source).await;
+            events.into_iter().for_each(|event| self.send(event));
         }
     }
 
@@ -171,6 +192,7 @@ impl Relay {
         }
         self.session = session;
         self.flushes.clear();
+        self.publisher.clear();
         self.send(Event::Attached { lost: Vec::new() });
     }
 
@@ -200,7 +222,9 @@ impl Relay {
                 self.flushes.insert(id, client);
                 return Ok(None);
             }
-            Request::Purge | Request::Seek(_) | Request::Delete { .. } => return Err(only_consumed()),
+            Request::Purge | Request::Seek(_) | Request::Delete { .. } => {
+                return Err(QueueError::NotStored("only its coordinator can change a share group".to_owned()));
+            }
         }
         Ok(Some(reply))
     }
@@ -371,8 +395,4 @@ impl Relay {
 async fn back_off<T>() -> Result<T, QueueError> {
     sleep(RETRY_BACKOFF).await;
     Err(QueueError::Unavailable)
-}
-
-fn only_consumed() -> QueueError {
-    QueueError::NotStored("a queue for Kafka clients can only be consumed".to_owned())
 }

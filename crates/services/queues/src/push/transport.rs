@@ -5,7 +5,7 @@
 
 use std::sync::{Arc, Weak};
 
-use amqp_routing::Storage;
+use amqp_routing::{Name, Storage};
 use model::BrokerId;
 use node::{PeerRequest, encode, kinds};
 use peer::BoxFuture;
@@ -137,10 +137,11 @@ impl Transport for BrokerTransport {
     }
 
     fn count_unstored(&self, queue: QueueId) {
-        if let Some(service) = self.service.upgrade()
-            && let Some(queue) = service.image().topology().queue_by_id(queue)
-        {
-            service.push.drops.count(&queue.name, DropReason::NotStored, 1);
+        let Some(service) = self.service.upgrade() else { return };
+        let image = service.image();
+        let of_relay = || Some(Name { vhost: "/".into(), name: relayed(&image, queue)?.name.as_str().into() });
+        if let Some(name) = image.topology().queue_by_id(queue).map(|it| it.name.clone()).or_else(of_relay) {
+            service.push.drops.count(&name, DropReason::NotStored, 1);
         }
     }
 

@@ -1,5 +1,6 @@
 //! The failure of a request.
 
+use controller::Rejection;
 use model::ErrorCode;
 use push_queue::QueueError;
 
@@ -24,6 +25,12 @@ impl From<ClientError> for Failure {
             _ => "",
         };
         Failure(code, format!("{error}{hint}"))
+    }
+}
+
+impl From<Rejection> for Failure {
+    fn from(Rejection { code, message }: Rejection) -> Self {
+        Failure(code, message)
     }
 }
 

@@ -48,8 +48,7 @@ struct Source {
 
 impl Open {
     pub(super) async fn connect(service: &Arc<Queues>, caller: Client<'_>) -> Result<Self, Failure> {
-        let (mut client, notices) = service.connect(caller.peer.clone()).await?;
-        client.set_client_id(caller.id);
+        let (client, notices) = service.connect(caller.peer.clone(), caller.id.map(str::to_owned)).await?;
         Ok(Open { service: service.clone(), client, notices, source: None, redrive: None })
     }
 
@@ -81,7 +80,9 @@ impl Open {
             }
             Request::Settle(outcome) => self.settle(outcome).await?,
             Request::Redrive { queue, from, limit } => return self.redrive(&name_of(queue), from, limit).await,
-            Request::Lock(_) => return Err(invalid("a connection that uses a queue can't lock a group")),
+            Request::Lock(_) | Request::DeleteShareQueue(_) | Request::IsReadByQueue(_) => {
+                return Err(invalid("this request needs a connection that uses no queue"));
+            }
         }
         Ok(Response::Done)
     }
@@ -106,10 +107,8 @@ impl Open {
         let (exchange, keys) = (queue.sibling(""), std::slice::from_ref(&queue.name));
         let route = |message: &Message| self.client.route(&exchange, keys, Fields::default(), |_| message.clone());
         let all: Vec<_> = messages.iter().map(route).collect::<Result<_, _>>()?;
-        if all.iter().any(|routed| routed.copies() == 0) {
-            return Err(ClientError::NoQueue(queue.clone()).into());
-        }
-        let id = self.client.topology().queue(queue).ok_or_else(|| ClientError::NoQueue(queue.clone()))?.id;
+        let id = self.client.id_of(queue).filter(|_| all.iter().all(|routed| routed.copies() > 0));
+        let id = id.ok_or_else(|| ClientError::NoQueue(queue.clone()))?;
         (0..).zip(all).for_each(|(ticket, routed)| self.client.send(routed, ticket));
         let mut results = BTreeMap::new();
         while results.len() < messages.len() {

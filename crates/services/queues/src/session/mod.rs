@@ -15,13 +15,17 @@ mod redrive;
 use std::sync::{Arc, Weak};
 
 use access::Client;
+use controller::Rejection;
 use failure::{Failure, invalid};
 use lock::GroupLock;
 use messages::Open;
 use queue_api::{Request, Response, SESSION_TIMEOUT};
+use security::{Operation, ResourceType};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep_until};
 
+use crate::client::error::ClientError;
+use crate::retention::readers_of;
 use crate::service::Queues;
 
 /// The state of a connection. Dropping it releases its message and its lock.
@@ -61,6 +65,18 @@ impl State {
             (Request::Lock(group), None) => {
                 self.lock = Some(service.lock_group(client, group, self.lock.take())?);
                 Ok(Response::Done)
+            }
+            (Request::DeleteShareQueue(queue), None) => {
+                service.delete_share_queue(client, &queue).await.map_err(ClientError::from)??;
+                Ok(Response::Done)
+            }
+            (Request::IsReadByQueue(topic), None) => {
+                client.require(Operation::Describe, ResourceType::Topic, &topic).map_err(Rejection::from)?;
+                service.controller.refresh().await.map_err(ClientError::from)?;
+                let image = service.image();
+                Ok(Response::IsRead(
+                    image.topic(&topic).is_some_and(|topic| readers_of(&image, topic).next().is_some()),
+                ))
             }
             (request, open) => {
                 let mut open = match open {

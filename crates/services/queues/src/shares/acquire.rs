@@ -67,8 +67,7 @@ impl SharePartition {
         self.save_many_changes(service).await;
         let from = next.unwrap_or_else(|| self.flight().records.known());
         let report = |error: &LogError| {
-            let offset = if let LogError::Corrupt { from, .. } = error { *from } else { from };
-            service.partitions.report_failed_read(&self.partition.replica, offset, error)
+            service.partitions.report_failed_read(&self.partition.replica, error.corrupt_from().unwrap_or(from), error)
         };
         match taken {
             Ok(taken) => {
@@ -170,6 +169,14 @@ impl SharePartition {
             let Some(&first) = chosen.first() else {
                 return read_ahead.map(|()| Taken { unreadable: set_aside, ..Taken::default() });
             };
+            if let Some(&unread) = chosen.iter().find(|offset| records.is_unread(**offset, &settings.limits)) {
+                if let Err(error) = self.read_again(records, unread, to.now, settings) {
+                    self.set_aside(records, unread, &error, to.now, settings);
+                    records.put_off(unread, to.now, &settings.limits); // also if the error names no range
+                    set_aside = Some(error);
+                }
+                continue;
+            }
             match self.acquire_offsets(chosen, records, to, max_bytes, settings) {
                 Ok(taken) => return Ok(Taken { unreadable: read_ahead.err().or(set_aside), ..taken }),
                 Err(error) if self.set_aside(records, first, &error, to.now, settings) => set_aside = Some(error),

@@ -1,7 +1,7 @@
 //! Reads the keys and headers that decide when a share group delivers a record. Warns of headers that can't have the
 //! effect that their producer meant.
 
-use config::parse_short_ms;
+use config::parse_ms;
 use record::{BatchView, MAX_DECOMPRESSED_BATCH_BYTES, RecordView, Records};
 use share::{InFlight, Now, Order, Traits};
 
@@ -20,8 +20,8 @@ const MAX_PRIORITY: i64 = 9;
 /// A positive due time below this one, which is in 1973, is most likely in seconds.
 const MIN_PLAUSIBLE_DUE_MS: i64 = 100_000_000_000;
 
-const BAD_DELAY: &str = "the record is not delayed: queue.delay.ms must be text, either whole milliseconds or a whole number \
-                         with the unit s, m, h or d";
+const BAD_DELAY: &str = "the record is not delayed: queue.delay.ms must be text, either whole milliseconds or a duration \
+                         such as 30s or 1h30m";
 const BAD_DUE: &str = "the record has no due time: queue.due.ms must be text, with the milliseconds since 1970";
 const BAD_PRIORITY: &str = "the record has another priority than its header: queue.priority must be text, from 0 to 9";
 const BAD_NAME: &str =
@@ -87,6 +87,16 @@ pub(super) fn take_back_batch(records: &mut InFlight, batch: &BatchView<'_>, ord
     }
 }
 
+/// Gives the unread records of an intact batch their delays and priorities.
+pub(super) fn relearn_batch(records: &mut InFlight, batch: &BatchView<'_>, now: Now, settings: &ShareSettings) {
+    let Ok(decoded) = Records::of(batch, MAX_DECOMPRESSED_BATCH_BYTES) else { return };
+    for record in (&decoded).into_iter().map_while(Result::ok) {
+        if records.is_unread(record.offset, &settings.limits) {
+            records.relearn(record.offset, traits_of(&record, settings.order, settings.may_delay, |_| {}), now);
+        }
+    }
+}
+
 /// The result does not depend on the current time.
 fn has_delay(record: &RecordView<'_>, traits: Traits) -> bool {
     traits.due_ms > record.timestamp.max(0)
@@ -101,7 +111,7 @@ fn traits_of(record: &RecordView<'_>, order: Order, reads_delays: bool, warn: im
         let number = || text()?.trim().parse::<i64>().ok();
         match header.key {
             DELAY_MS if reads_delays => {
-                delay_ms = text().and_then(parse_short_ms);
+                delay_ms = text().and_then(parse_ms);
                 if delay_ms.is_none() {
                     warn(BAD_DELAY);
                 }

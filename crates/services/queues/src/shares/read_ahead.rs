@@ -6,12 +6,12 @@ use std::sync::Arc;
 use disk::ChunkReader;
 use log::LogError;
 use record::BatchView;
-use share::{InFlight, Now};
+use share::{InFlight, Now, Traits};
 use tokio::time::Instant;
 
 use crate::service::Queues;
 use crate::shares::acquire::head_at;
-use crate::shares::headers::take_back_batch;
+use crate::shares::headers::{relearn_batch, take_back_batch};
 use crate::shares::partition::SharePartition;
 use crate::shares::settings::ShareSettings;
 
@@ -126,6 +126,26 @@ impl SharePartition {
         let end =
             to.min(if settings.only_committed { self.partition.last_stable() } else { self.partition.log.log_end() });
         (from..end).contains(&offset) && records.put_off_range(offset..end, now, &settings.limits)
+    }
+
+    /// Reads the headers of a record that was set aside as unreadable. Fails if it still is.
+    pub(super) fn read_again(
+        &self,
+        records: &mut InFlight,
+        offset: i64,
+        now: Now,
+        settings: &ShareSettings,
+    ) -> Result<(), LogError> {
+        if let Some(bytes) = self.batch_at(offset)? {
+            match BatchView::new(&bytes).and_then(|batch| batch.verify_crc().map(|()| batch)) {
+                Ok(batch) => relearn_batch(records, &batch, now, settings),
+                Err(error) => return Err(self.partition.log.batch_error(offset, error)),
+            }
+        }
+        if records.is_unread(offset, &settings.limits) {
+            records.relearn(offset, Traits::default(), now); // the log no longer has it, or it can't be decoded
+        }
+        Ok(())
     }
 
     /// Reads some of the delayed records again that the group has passed over, if it has room for them now.

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use disk::{Chunk, Unreadable};
-use record::{BatchHeader, BatchView, HEADER_BYTES};
+use record::{BatchError, BatchHeader, BatchView, HEADER_BYTES};
 
 use crate::files::open_segment::OpenSegment;
 use crate::integrity::fences::Hole;
@@ -52,6 +52,11 @@ impl PartitionLog {
     /// Converts the error of reading a chunk that [`fetch`](Self::fetch) has returned.
     pub fn chunk_error(&self, error: io::Error) -> LogError {
         LogError::io(&self.shared.dir)(error)
+    }
+
+    /// Converts the error of decoding the fetched batch with `offset`. If it is corrupt, the result names the range. Blocks.
+    pub fn batch_error(&self, offset: i64, error: BatchError) -> LogError {
+        self.read_checked(offset, 1).err().unwrap_or_else(|| self.chunk_error(io::Error::other(error)))
     }
 
     /// Reads batches to process their content. `from` and `max_bytes` are as in [`read`](Self::read), and the first batch

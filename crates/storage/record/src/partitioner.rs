@@ -9,7 +9,7 @@ pub fn partition_for_key(key: &[u8], partitions: usize) -> i32 {
 }
 
 /// Computes the 32-bit MurmurHash2 with Kafka's seed.
-pub fn murmur2(bytes: &[u8]) -> u32 {
+fn murmur2(bytes: &[u8]) -> u32 {
     const SEED: u32 = 0x9747_b28c;
     const M: u32 = 0x5bd1_e995;
     let mut hash = SEED ^ bytes.len() as u32;

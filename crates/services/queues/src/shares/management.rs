@@ -1,0 +1,172 @@
+//! Purges and deletes the queue of a share group. Any broker can do that: it asks the coordinator to change the group.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use access::Client;
+use backup_sync::Confirmed;
+use config::{QUEUE_OWNER, own_topic_name, redrive_group};
+use controller::{ClusterImage, Rejection, Resource, SettingsChange, TopicImage};
+use model::{ErrorCode, PartitionId, TopicName};
+use node::{PeerRequest, is_queue, kinds, source_of};
+use peer::BoxFuture;
+use security::{Operation, ResourceType};
+use serde::{Deserialize, Serialize};
+use tokio::time::{sleep, timeout};
+
+use crate::retention::readers_of;
+use crate::service::Queues;
+
+/// The maximum wait for a coordinator, and the pause between attempts to reach it.
+const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(10);
+const RETRY_BACKOFF: Duration = Duration::from_millis(50);
+
+/// Asks the coordinator of a group to change it. The sender has checked the client's permissions.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct ChangeGroup {
+    group: String,
+    change: GroupChange,
+}
+
+/// Each of these fails if the group has members.
+#[derive(Clone, Serialize, Deserialize)]
+enum GroupChange {
+    None,
+    Reset(Vec<(PartitionId, i64)>),
+    Delete,
+}
+
+impl PeerRequest for ChangeGroup {
+    const KIND: u8 = kinds::CHANGE_GROUP;
+    type Service = Queues;
+    type Response = Result<(), Rejection>;
+
+    fn answer(self, service: Arc<Queues>) -> BoxFuture<Self::Response> {
+        let ChangeGroup { group, change } = self;
+        Box::pin(async move {
+            match change {
+                GroupChange::None => service.idle_share_group_exists(&group).await.map(drop),
+                GroupChange::Reset(starts) => service.reset_share_states(&group, starts).await,
+                GroupChange::Delete => {
+                    service.controller.refresh().await?; // the group of a queue that still exists is protected
+                    match service.delete_with_states(&group).await {
+                        Err(ErrorCode::GroupIdNotFound) => Ok(()),
+                        deleted => Ok(deleted?),
+                    }
+                }
+            }
+        })
+    }
+}
+
+impl Queues {
+    /// Makes a queue skip all records that are in its source topic now. Returns the number of those that were waiting.
+    pub(crate) async fn purge_share_queue(self: &Arc<Self>, queue: &str, source: &str) -> Result<u64, Rejection> {
+        let partitions: Vec<PartitionId> = self.image().topic(source).into_iter().flat_map(|it| it.ids()).collect();
+        let described = self.describe_shares(queue, partitions.iter().copied()).await;
+        if described.len() < partitions.len() {
+            let reason = format!("a partition of {source} has no leader; see `tidelog cluster status`");
+            return Err(Rejection::new(ErrorCode::LeaderNotAvailable, reason));
+        }
+        let ends = described.values().map(|it| (it.partition, it.end)).collect();
+        self.change_group(queue, GroupChange::Reset(ends)).await?;
+        Ok(described.values().map(|it| it.counts()).map(|it| (it.ready + it.delayed).unsigned_abs()).sum())
+    }
+
+    /// Deletes a share group, its settings, the topic that its Kafka workers read, and the topic that was created for it.
+    /// The group goes last, so that an interrupted deletion can be repeated.
+    pub(crate) async fn delete_share_queue(
+        self: &Arc<Self>,
+        client: Client<'_>,
+        queue: &str,
+    ) -> Confirmed<Result<(), Rejection>> {
+        let delete = async {
+            let denied = |code| Rejection::new(code, format!("it needs an ACL for Delete on the group {queue}"));
+            client.require(Operation::Delete, ResourceType::Group, queue).map_err(denied)?;
+            self.change_group(queue, GroupChange::None).await?;
+            self.controller.refresh().await?;
+            self.delete_topics_of(client, queue).await?;
+            let resource = Resource::Group(queue.to_owned());
+            let reset = SettingsChange { resource, replace: true, changes: Vec::new() };
+            self.controller.set_settings(vec![reset]).await?.into_iter().collect::<Result<(), _>>()?;
+            self.spread_image().await;
+            self.change_group(&redrive_group(queue), GroupChange::Delete).await?;
+            self.change_group(queue, GroupChange::Delete).await?;
+            client.log_change(|| format!("deleted group {queue}"));
+            Ok(())
+        };
+        self.backups.confirmed(delete).await
+    }
+
+    async fn delete_topics_of(&self, client: Client<'_>, queue: &str) -> Result<(), Rejection> {
+        let image = self.image();
+        let topics = topics_of(&image, client, queue)?;
+        let mut quota = client.mutations(false);
+        let mut ids = Vec::new();
+        for topic in &topics {
+            ids.push(quota.check_deletion(topic).map_err(|rejection| explain_for_topic(rejection, topic))?);
+        }
+        sleep(Duration::from_millis(quota.wait_ms.unsigned_abs().into())).await;
+        for (topic, deleted) in topics.iter().zip(self.controller.delete_topics(ids).await?) {
+            deleted?;
+            client.log_change(|| format!("deleted topic {}", topic.name));
+        }
+        Ok(())
+    }
+
+    async fn change_group(self: &Arc<Self>, group: &str, change: GroupChange) -> Result<(), Rejection> {
+        use ErrorCode::{CoordinatorLoadInProgress, CoordinatorNotAvailable, NonEmptyGroup, NotCoordinator};
+        let attempts = async {
+            loop {
+                self.ensure_internal(TopicName::CONSUMER_OFFSETS).await;
+                let request = ChangeGroup { group: group.to_owned(), change: change.clone() };
+                if let Some(coordinator) = self.coordinator_in(TopicName::CONSUMER_OFFSETS, group)
+                    && let Ok(result) = request.send(self, coordinator).await
+                {
+                    match result.as_ref().map_err(|rejection| rejection.code) {
+                        Err(NotCoordinator | CoordinatorNotAvailable | CoordinatorLoadInProgress) => {}
+                        Err(NonEmptyGroup) => {
+                            return Err(Rejection::new(NonEmptyGroup, format!("{group} has members: stop them first")));
+                        }
+                        _ => return result,
+                    }
+                }
+                sleep(RETRY_BACKOFF).await;
+            }
+        };
+        let reason = "its coordinator does not respond, or has an older version; see `tidelog cluster status`";
+        timeout(COORDINATOR_TIMEOUT, attempts).await.unwrap_or(Err(Rejection::new(CoordinatorNotAvailable, reason)))
+    }
+}
+
+/// Returns the topics that are deleted with a queue. Fails if another queue needs one of them.
+fn topics_of<'a>(
+    image: &'a ClusterImage,
+    client: Client<'_>,
+    queue: &str,
+) -> Result<Vec<&'a Arc<TopicImage>>, Rejection> {
+    let for_workers = image.topic(queue).filter(|topic| is_queue(topic));
+    let own = image.topic(&own_topic_name(queue)).filter(|own| {
+        own.configs.get(QUEUE_OWNER).is_some_and(|owner| owner == queue)
+            && for_workers.is_none_or(|it| source_of(it) == Some(own.name.as_str()))
+    });
+    if let Some(own) = own
+        && let Some(other) = readers_of(image, own).find(|reader| *reader != queue)
+    {
+        let may_see = client.permissions(image).may(Operation::Describe, ResourceType::Topic, other);
+        let other = if may_see { other } else { "that queue" };
+        let reason =
+            format!("{queue} would be deleted with {}, which another queue reads: delete {other} first", own.name);
+        return Err(Rejection::new(ErrorCode::PolicyViolation, reason));
+    }
+    Ok(for_workers.into_iter().chain(own).collect())
+}
+
+fn explain_for_topic(Rejection { code, message }: Rejection, topic: &TopicImage) -> Rejection {
+    let message = match code {
+        ErrorCode::TopicAuthorizationFailed => format!("it needs an ACL for Delete on the topic {}", topic.name),
+        ErrorCode::TopicDeletionDisabled => "delete.topic.enable is false".to_owned(),
+        _ => message,
+    };
+    Rejection { code, message }
+}
