@@ -141,19 +141,21 @@ in_parts() {
   if ! runs extended; then grep -E "$CORE_TESTS"; elif ! runs core; then grep -vE "$CORE_TESTS"; else cat; fi
 }
 
-# run_programs WIDTH PROGRAM...: runs the tests of these programs in tests/.
-run_programs() {
-  pool "$1" < <(for program in "${@:2}"; do grep "^tests/$program"$'\t' "$BUILT"; done | as_tests | in_parts)
+# jobs_of PROGRAM...: lists the tests of these programs in tests/.
+jobs_of() {
+  local program
+  for program; do grep "^tests/$program"$'\t' "$BUILT"; done | as_tests | in_parts
 }
+
+# The tests that count times and sleeps, so that nothing else may run beside them.
+ALONE=$'^tests/(starts|costs)\t|::alone_'
 
 system_tests() {
   local programs=(crashes clients) pooled
   if runs extended; then
     mapfile -t programs < <(sed -n '/^\[\[test]]$/ { n; s/^name = "\(.*\)"$/\1/p }' tests/Cargo.toml)
   fi
-  # These count times and sleeps, so nothing else runs beside them.
-  local quiet=(starts costs)
-  mapfile -t pooled < <(printf '%s\n' "${programs[@]}" | grep -vxF "${quiet[@]/#/-e}" -e crashes)
+  mapfile -t pooled < <(printf '%s\n' "${programs[@]}" | grep -vx crashes)
 
   step "The release build, and the test programs in tests/"
   cargo build --locked --release -p tidelog || { fail "the release build"; return; }
@@ -163,13 +165,13 @@ system_tests() {
   if runs extended; then build_packages; fi
   # Most of these tests wait for the processes that they start, so more run than there are cores.
   step "Crashes under load"
-  run_programs $((2 * cores)) crashes
+  pool $((2 * cores)) < <(jobs_of crashes)
   step "Real clients and processes"
-  run_programs $((2 * cores)) "${pooled[@]}"
+  pool $((2 * cores)) < <(jobs_of "${pooled[@]}" | grep -vE "$ALONE")
   finish_untimed_tests
   if runs extended; then
-    step "Startup, and the cost of a request"
-    run_programs 1 "${quiet[@]}"
+    step "Startup, the cost of a request, and other tests that run alone"
+    pool 1 < <(jobs_of "${pooled[@]}" | grep -E "$ALONE")
   fi
 }
 

@@ -1,7 +1,6 @@
 //! The integration tests that ship in the packages of two clients.
 
 use std::fs;
-use std::path::Path;
 use std::time::Duration;
 
 use support::Program;
@@ -12,29 +11,34 @@ use crate::launch;
 
 const SUITE_LIMIT: Duration = Duration::from_secs(500);
 
-/// Returns the names of amqp091-go's integration tests. Its unit tests never connect to a broker, and some of them give their
-/// own mock server only a millisecond.
-fn integration_tests_in(source: &Path) -> Vec<String> {
-    let files = fs::read_dir(source).unwrap().filter_map(|entry| fs::read_to_string(entry.unwrap().path()).ok());
-    let tagged: String = files.filter(|text| text.lines().any(|line| line == "//go:build integration")).collect();
-    let functions = tagged.lines().filter_map(|line| Some(line.strip_prefix("func ")?.split_once('(')?.0));
-    functions.filter(|name| name.starts_with("Test") && *name != "TestMain").map(str::to_owned).collect()
-}
-
-#[test]
-fn the_tests_of_amqp091_go_pass() {
+/// Runs those integration tests of amqp091-go that are in some of its files. Its unit tests never connect to a broker.
+fn run_go_tests(own_name: &str, files: &[&str], min_passed: usize) {
     // They expect RabbitMQ's ports.
-    in_own_network("suites::the_tests_of_amqp091_go_pass", || {
+    in_own_network(own_name, || {
         let _broker = Broker::launch().set("amqp", "localhost:5672").http(Some("localhost:15672")).start().unwrap();
         let go = require::tool("go");
-        let tests = integration_tests_in(&go.join("amqp091-source"));
+        let source: String =
+            files.iter().map(|it| fs::read_to_string(go.join("amqp091-source").join(it)).unwrap()).collect();
+        let functions = source.lines().filter_map(|line| Some(line.strip_prefix("func ")?.split_once('(')?.0));
+        let tests: Vec<&str> = functions.filter(|name| name.starts_with("Test") && *name != "TestMain").collect();
         let suite =
             Program::new(go.join("amqp091")).args(["-test.v", "-test.run", &format!("^({})$", tests.join("|"))]);
         let printed = suite.spawn().finish(SUITE_LIMIT).unwrap().stdout;
         let others: Vec<_> = tests.iter().filter(|name| !printed.contains(&format!("--- PASS: {name} "))).collect();
-        // Two skip themselves: one without rabbitmqctl, and one if it loses a race against its own client.
-        assert!(printed.ends_with("\nPASS\n") && tests.len() - others.len() >= 94, "{others:#?}\n{printed}");
+        assert!(printed.ends_with("\nPASS\n") && tests.len() - others.len() >= min_passed, "{others:#?}\n{printed}");
     });
+}
+
+/// These wait for 100 ms, or race against their own goroutines. On a busy machine, RabbitMQ fails them too.
+#[test]
+fn alone_the_integration_tests_of_amqp091_go_pass() {
+    run_go_tests("suites::alone_the_integration_tests_of_amqp091_go_pass", &["integration_test.go"], 62);
+}
+
+/// Two of the 34 skip themselves: one without rabbitmqctl, and one if it loses a race against its own client.
+#[test]
+fn the_recovery_tests_of_amqp091_go_pass() {
+    run_go_tests("suites::the_recovery_tests_of_amqp091_go_pass", &["connection_test.go", "recovery_test.go"], 32);
 }
 
 #[test]
