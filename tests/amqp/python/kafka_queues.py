@@ -124,4 +124,12 @@ assert error_of(lambda: connect().queue_delete("own", if_empty=True))[0] == 406
 assert channel.queue_delete("own").method.message_count == 1
 assert [line.split("\t")[0] for line in tidelog("topic", "list").splitlines() if line.startswith("own")] == ["own-dead"]
 assert "own" not in tidelog("queue", "list") + tidelog("group", "list")
+
+# Another queue may have the name of a queue's group for redrives.
+tidelog("queue", "create", "twin")
+tidelog("queue", "create", "twin-redrive")
+tidelog("queue", "send", "twin-redrive", "finished", "waiting")
+assert channel.basic_get("twin-redrive", auto_ack=True)[2] == b"finished"
+channel.queue_delete("twin")
+assert drain(channel, "twin-redrive") == ["waiting"]
 print("done")

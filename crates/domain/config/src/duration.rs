@@ -1,4 +1,5 @@
-//! Parses durations. Record headers and Kafka's settings have small variations of the one grammar.
+//! Parses durations. Tidelog's flags and record headers have one grammar. `share.auto.offset.reset` has that of Java's
+//! `Duration.parse`, which has no weeks, and allows far larger values.
 
 use std::time::Duration;
 
@@ -20,11 +21,46 @@ pub fn parse_ms(text: &str) -> Option<i64> {
     text.parse().ok().or_else(|| parse_duration(text).ok()?.as_millis().try_into().ok())
 }
 
-/// Parses a duration to milliseconds if Java's `Duration.parse` accepts it: `P1DT2H30M0.5S`.
+/// Parses a duration such as `P1DT2H30M0.5S` to milliseconds. Returns `None` if it is malformed, negative, or too long
+/// for an `i64`.
 pub fn parse_iso_8601_ms(text: &str) -> Option<i64> {
-    let text = text.to_ascii_uppercase().replace('+', "");
-    let has_whole_minutes = !text.contains(['.', ',']) || text.ends_with('S');
-    parse_ms(&text).filter(|_| text.starts_with('P') && !text.contains('W') && has_whole_minutes)
+    let text = text.to_ascii_uppercase();
+    let rest = text.strip_prefix('P')?;
+    let (days, time) = match rest.split_once('T') {
+        Some((days, time)) if !time.is_empty() => (days, time),
+        Some(_) => return None,
+        None if rest.is_empty() => return None,
+        None => (rest, ""),
+    };
+    let mut total = 0_i64;
+    if !days.is_empty() {
+        total = days.strip_suffix('D').and_then(whole)?.checked_mul(86_400_000)?;
+    }
+    let mut rest = time;
+    for (unit, unit_ms) in [('H', 3_600_000), ('M', 60_000)] {
+        if let Some((number, after)) = rest.split_once(unit) {
+            total = total.checked_add(whole(number)?.checked_mul(unit_ms)?)?;
+            rest = after;
+        }
+    }
+    if !rest.is_empty() {
+        total = total.checked_add(seconds_ms(rest.strip_suffix('S')?)?)?;
+    }
+    Some(total)
+}
+
+fn whole(number: &str) -> Option<i64> {
+    let digits = number.strip_prefix('+').unwrap_or(number);
+    (!digits.is_empty() && digits.bytes().all(|digit| digit.is_ascii_digit())).then(|| digits.parse().ok())?
+}
+
+fn seconds_ms(number: &str) -> Option<i64> {
+    let (seconds, fraction) = number.split_once('.').unwrap_or((number, ""));
+    if fraction.len() > 9 || !fraction.bytes().all(|digit| digit.is_ascii_digit()) {
+        return None;
+    }
+    let thousandths: String = fraction.chars().chain("000".chars()).take(3).collect();
+    whole(seconds)?.checked_mul(1000)?.checked_add(thousandths.parse().ok()?)
 }
 
 #[cfg(test)]

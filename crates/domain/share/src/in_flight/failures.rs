@@ -100,9 +100,18 @@ impl InFlight {
         limits.may_set_aside && !limits.by_key && self.later.due().rank_if_available(offset) == Some(UNREAD)
     }
 
-    /// Gives an [unread](Self::is_unread) record its delay and its rank.
-    pub fn relearn(&mut self, offset: i64, traits: Traits, now: Now) {
-        let Some(&Run { deliveries, .. }) = self.later.due().get(offset) else { return };
+    /// Puts off the [unread](Self::is_unread) records of a range again.
+    pub fn put_off_unread(&mut self, offsets: Range<i64>, now: Now, limits: &ShareLimits) {
+        let due = self.later.due().range(offsets.start, offsets.end - 1).map(|(offset, _)| offset);
+        for offset in due.filter(|offset| self.is_unread(*offset, limits)).collect::<Vec<_>>() {
+            self.put_off(offset, now, limits);
+        }
+    }
+
+    /// Gives a record its delay and its rank, if it is [unread](Self::is_unread).
+    pub fn relearn(&mut self, offset: i64, traits: Traits, now: Now, limits: &ShareLimits) {
+        let run = self.later.due().get(offset).filter(|_| self.is_unread(offset, limits));
+        let Some(&Run { deliveries, .. }) = run else { return };
         self.give_up(offset);
         self.later.add(offset, traits.due_ms.max(1), deliveries, traits.rank);
         if traits.due_ms <= now.wall_ms {

@@ -10,12 +10,12 @@ use std::time::Duration;
 use model::PartitionId;
 use node::{PeerRequest, kinds};
 use partitions::wait_for_disk;
-use peer::BoxFuture;
+use peer::{BoxFuture, CALL_TIMEOUT};
 use push_queue::{Event, Message, QueueError};
 use record::partition_for_key;
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinHandle;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use crate::push::RETRY_BACKOFF;
 use crate::push::log::{AppendError, build};
@@ -23,6 +23,9 @@ use crate::service::Queues;
 
 /// The pause between checks of a full disk.
 const NO_SPACE_BACKOFF: Duration = Duration::from_millis(500);
+
+/// The maximum wait for another broker. It is below the timeout of calls, whose error looks like a lost connection.
+const LEADER_TIMEOUT: Duration = CALL_TIMEOUT.saturating_sub(Duration::from_secs(1));
 
 /// Asks the leader of a partition to append a client's messages. The sender has checked the client's permissions.
 #[derive(Serialize, Deserialize)]
@@ -32,11 +35,13 @@ pub(crate) struct Publish {
     batch: Vec<u8>,
 }
 
-/// The result of an append that has not failed.
+/// The result of an append that the leader has not rejected.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Outcome {
     Stored,
     NoSpace,
+    /// The leader is slow, and may still store the batch. Sending it again would duplicate it.
+    TimedOut,
 }
 
 impl PeerRequest for Publish {
@@ -77,9 +82,9 @@ impl Publisher {
         self.waiting.is_empty()
     }
 
-    /// Returns true if the messages wait for free disk space.
-    pub(super) fn is_blocked(&self) -> bool {
-        self.is_blocked
+    /// Returns true if a message with a lower id is on its way, and not just waiting for free disk space.
+    pub(super) fn is_storing_before(&self, id: u64) -> bool {
+        !self.is_blocked && self.waiting.front().is_some_and(|(first, _)| *first < id)
     }
 
     /// Forgets all messages. Later ones still wait for the running append.
@@ -102,6 +107,7 @@ impl Publisher {
         let mut events = Vec::from_iter(has_changed.then_some(Event::Blocked(is_blocked)));
         let result = match outcome {
             Ok(Ok(Outcome::Stored)) => Ok(()),
+            Ok(Ok(Outcome::TimedOut)) => Err(QueueError::Unavailable),
             Ok(Err(AppendError::Rejected(reason))) => Err(QueueError::NotStored(reason)),
             _ => return events,
         };
@@ -139,7 +145,11 @@ impl Publisher {
 async fn attempt(service: Arc<Queues>, request: Result<Publish, AppendError>) -> Result<Outcome, AppendError> {
     let request = request?;
     let answer = match service.leader_at(request.partition) {
-        Ok(leader) => request.send(&service, leader).await.ok(),
+        Ok(leader) if leader == service.id() => request.send(&service, leader).await.ok(),
+        Ok(leader) => match timeout(LEADER_TIMEOUT, request.send(&service, leader)).await {
+            Ok(answer) => answer.ok(),
+            Err(_) => return Ok(Outcome::TimedOut),
+        },
         Err(_) => None,
     };
     let result = answer.unwrap_or(Err(AppendError::NotLeader));

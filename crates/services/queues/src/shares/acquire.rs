@@ -170,11 +170,7 @@ impl SharePartition {
                 return read_ahead.map(|()| Taken { unreadable: set_aside, ..Taken::default() });
             };
             if let Some(&unread) = chosen.iter().find(|offset| records.is_unread(**offset, &settings.limits)) {
-                if let Err(error) = self.read_again(records, unread, to.now, settings) {
-                    self.set_aside(records, unread, &error, to.now, settings);
-                    records.put_off(unread, to.now, &settings.limits); // also if the error names no range
-                    set_aside = Some(error);
-                }
+                set_aside = self.read_again(records, unread, to.now, settings).err().or(set_aside);
                 continue;
             }
             match self.acquire_offsets(chosen, records, to, max_bytes, settings) {

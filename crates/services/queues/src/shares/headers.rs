@@ -91,9 +91,8 @@ pub(super) fn take_back_batch(records: &mut InFlight, batch: &BatchView<'_>, ord
 pub(super) fn relearn_batch(records: &mut InFlight, batch: &BatchView<'_>, now: Now, settings: &ShareSettings) {
     let Ok(decoded) = Records::of(batch, MAX_DECOMPRESSED_BATCH_BYTES) else { return };
     for record in (&decoded).into_iter().map_while(Result::ok) {
-        if records.is_unread(record.offset, &settings.limits) {
-            records.relearn(record.offset, traits_of(&record, settings.order, settings.may_delay, |_| {}), now);
-        }
+        let traits = traits_of(&record, settings.order, settings.may_delay, |_| {});
+        records.relearn(record.offset, traits, now, &settings.limits);
     }
 }
 

@@ -44,17 +44,24 @@ impl PeerRequest for ChangeGroup {
     fn answer(self, service: Arc<Queues>) -> BoxFuture<Self::Response> {
         let ChangeGroup { group, change } = self;
         Box::pin(async move {
-            match change {
+            let changed = match change {
                 GroupChange::None => service.idle_share_group_exists(&group).await.map(drop),
                 GroupChange::Reset(starts) => service.reset_share_states(&group, starts).await,
                 GroupChange::Delete => {
-                    service.controller.refresh().await?; // the group of a queue that still exists is protected
+                    service.controller.refresh().await?;
+                    service.groups.check_not_part_of_queue(&group)?;
                     match service.delete_with_states(&group).await {
                         Err(ErrorCode::GroupIdNotFound) => Ok(()),
-                        deleted => Ok(deleted?),
+                        deleted => deleted.map_err(Rejection::from),
                     }
                 }
-            }
+            };
+            changed.map_err(|rejection| match rejection.code {
+                code @ ErrorCode::NonEmptyGroup => {
+                    Rejection::new(code, format!("{group} has members: stop them first"))
+                }
+                _ => rejection,
+            })
         })
     }
 }
@@ -81,21 +88,38 @@ impl Queues {
         queue: &str,
     ) -> Confirmed<Result<(), Rejection>> {
         let delete = async {
-            let denied = |code| Rejection::new(code, format!("it needs an ACL for Delete on the group {queue}"));
-            client.require(Operation::Delete, ResourceType::Group, queue).map_err(denied)?;
-            self.change_group(queue, GroupChange::None).await?;
             self.controller.refresh().await?;
+            // Another queue may have the name of the group for redrives.
+            let redrives =
+                Some(redrive_group(queue)).filter(|it| !self.image().topic(it).is_some_and(|it| is_queue(it)));
+            let groups: Vec<&str> = redrives.as_deref().into_iter().chain([queue]).collect();
+            for group in groups.iter().rev() {
+                let denied = |code| Rejection::new(code, format!("it needs an ACL for Delete on the group {group}"));
+                client.require(Operation::Delete, ResourceType::Group, group).map_err(denied)?;
+            }
+            self.change_group(queue, GroupChange::None).await?;
             self.delete_topics_of(client, queue).await?;
-            let resource = Resource::Group(queue.to_owned());
-            let reset = SettingsChange { resource, replace: true, changes: Vec::new() };
-            self.controller.set_settings(vec![reset]).await?.into_iter().collect::<Result<(), _>>()?;
-            self.spread_image().await;
-            self.change_group(&redrive_group(queue), GroupChange::Delete).await?;
-            self.change_group(queue, GroupChange::Delete).await?;
-            client.log_change(|| format!("deleted group {queue}"));
-            Ok(())
+            self.delete_groups_of(client, queue, &groups).await.map_err(|Rejection { code, message }| {
+                Rejection::new(code, format!("{message}; `tidelog queue delete {queue}` finishes the deletion"))
+            })
         };
         self.backups.confirmed(delete).await
+    }
+
+    async fn delete_groups_of(
+        self: &Arc<Self>,
+        client: Client<'_>,
+        queue: &str,
+        groups: &[&str],
+    ) -> Result<(), Rejection> {
+        let reset = SettingsChange { resource: Resource::Group(queue.to_owned()), replace: true, changes: Vec::new() };
+        self.controller.set_settings(vec![reset]).await?.into_iter().collect::<Result<(), _>>()?;
+        self.spread_image().await;
+        for group in groups {
+            self.change_group(group, GroupChange::Delete).await?;
+            client.log_change(|| format!("deleted group {group}"));
+        }
+        Ok(())
     }
 
     async fn delete_topics_of(&self, client: Client<'_>, queue: &str) -> Result<(), Rejection> {
@@ -115,21 +139,17 @@ impl Queues {
     }
 
     async fn change_group(self: &Arc<Self>, group: &str, change: GroupChange) -> Result<(), Rejection> {
-        use ErrorCode::{CoordinatorLoadInProgress, CoordinatorNotAvailable, NonEmptyGroup, NotCoordinator};
+        use ErrorCode::{CoordinatorLoadInProgress, CoordinatorNotAvailable, NotCoordinator};
+        let is_moving = |code| matches!(code, NotCoordinator | CoordinatorNotAvailable | CoordinatorLoadInProgress);
         let attempts = async {
             loop {
                 self.ensure_internal(TopicName::CONSUMER_OFFSETS).await;
                 let request = ChangeGroup { group: group.to_owned(), change: change.clone() };
                 if let Some(coordinator) = self.coordinator_in(TopicName::CONSUMER_OFFSETS, group)
                     && let Ok(result) = request.send(self, coordinator).await
+                    && !result.as_ref().is_err_and(|rejection| is_moving(rejection.code))
                 {
-                    match result.as_ref().map_err(|rejection| rejection.code) {
-                        Err(NotCoordinator | CoordinatorNotAvailable | CoordinatorLoadInProgress) => {}
-                        Err(NonEmptyGroup) => {
-                            return Err(Rejection::new(NonEmptyGroup, format!("{group} has members: stop them first")));
-                        }
-                        _ => return result,
-                    }
+                    return result;
                 }
                 sleep(RETRY_BACKOFF).await;
             }

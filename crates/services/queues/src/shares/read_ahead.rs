@@ -128,7 +128,7 @@ impl SharePartition {
         (from..end).contains(&offset) && records.put_off_range(offset..end, now, &settings.limits)
     }
 
-    /// Reads the headers of a record that was set aside as unreadable. Fails if it still is.
+    /// Reads the headers of a record that was set aside as unreadable. If it still is, it is set aside again.
     pub(super) fn read_again(
         &self,
         records: &mut InFlight,
@@ -136,16 +136,23 @@ impl SharePartition {
         now: Now,
         settings: &ShareSettings,
     ) -> Result<(), LogError> {
-        if let Some(bytes) = self.batch_at(offset)? {
-            match BatchView::new(&bytes).and_then(|batch| batch.verify_crc().map(|()| batch)) {
-                Ok(batch) => relearn_batch(records, &batch, now, settings),
-                Err(error) => return Err(self.partition.log.batch_error(offset, error)),
+        let log = &self.partition.log;
+        let read = self.batch_at(offset).and_then(|bytes| {
+            let Some(bytes) = bytes else { return Ok(()) };
+            let batch = BatchView::new(&bytes).and_then(|batch| batch.verify_crc().map(|()| batch));
+            batch
+                .map(|batch| relearn_batch(records, &batch, now, settings))
+                .map_err(|error| log.batch_error(offset, error))
+        });
+        match &read {
+            Ok(()) => records.relearn(offset, Traits::default(), now, &settings.limits), // unless it was in the batch
+            Err(error) => {
+                // Without a corrupt range, the whole file probably can't be read.
+                let end = if let LogError::Corrupt { to, .. } = error { *to } else { log.segment_with(offset).end };
+                records.put_off_unread(offset..end.max(offset + 1), now, &settings.limits);
             }
         }
-        if records.is_unread(offset, &settings.limits) {
-            records.relearn(offset, Traits::default(), now); // the log no longer has it, or it can't be decoded
-        }
-        Ok(())
+        read
     }
 
     /// Reads some of the delayed records again that the group has passed over, if it has room for them now.
