@@ -98,13 +98,16 @@ for number in range(300):
 assert hasty.queue_declare("inbox", passive=True).method.message_count == 300
 assert hasty.basic_get("inbox", auto_ack=True)[1].correlation_id == "c0"
 assert drain(hasty, "inbox") == [str(number) for number in range(1, 300)]
+for _ in range(30):
+    hasty.basic_publish("", "inbox", "x" * 100_000)
+    assert hasty.basic_get("inbox", auto_ack=True)[2]
 channel.basic_publish("", "inbox", "later", pika.BasicProperties(headers={"queue.delay.ms": "1h", "CC": ["inbox"]}))
 channel.basic_publish("", "inbox", "now", mandatory=True)
 assert [counts("inbox")[state] for state in ["ready", "delayed"]] == [1, 1]
 assert channel.queue_purge("inbox").method.message_count == 2
 assert [counts("inbox")[state] for state in ["ready", "delayed"]] == [0, 0]
 
-# Compaction would keep only one message, because all have the queue's name as their key.
+# The source topic's settings apply: compaction needs a key.
 tidelog("topic", "create", "table", "--config", "cleanup.policy=compact")
 tidelog("queue", "create", "changes", "--topic", "table")
 try:

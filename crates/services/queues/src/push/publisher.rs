@@ -118,12 +118,10 @@ impl Publisher {
     /// Returns the request for the first messages that belong to one partition and fit into a batch, and their number.
     fn next_request(&self, service: &Queues, source: &str) -> (Result<Publish, AppendError>, usize) {
         let image = service.image();
-        let reject_all =
-            |reason| (Err(AppendError::Rejected(format!("its topic {source} {reason}"))), self.waiting.len());
-        let Some(topic) = image.topic(source) else { return reject_all("does not exist") };
-        if service.topics.settings(topic).config.cleanup_policy.compact {
-            return reject_all("is compacted, which would delete all but the last message with this routing key");
-        }
+        let Some(topic) = image.topic(source) else {
+            return (Err(AppendError::Rejected(format!("its topic {source} does not exist"))), self.waiting.len());
+        };
+        // Messages without a key share a partition too, so they keep their order.
         let index_of = |message: &Message| partition_for_key(message.key(), topic.partitions.len());
         let index = self.waiting.front().map_or(0, |(_, first)| index_of(first));
         let max_bytes = service.batch_bytes(topic.id);
