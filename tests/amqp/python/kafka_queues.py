@@ -98,9 +98,6 @@ for number in range(300):
 assert hasty.queue_declare("inbox", passive=True).method.message_count == 300
 assert hasty.basic_get("inbox", auto_ack=True)[1].correlation_id == "c0"
 assert drain(hasty, "inbox") == [str(number) for number in range(1, 300)]
-for _ in range(30):
-    hasty.basic_publish("", "inbox", "x" * 100_000)
-    assert hasty.basic_get("inbox", auto_ack=True)[2]
 channel.basic_publish("", "inbox", "later", pika.BasicProperties(headers={"queue.delay.ms": "1h", "CC": ["inbox"]}))
 channel.basic_publish("", "inbox", "now", mandatory=True)
 assert [counts("inbox")[state] for state in ["ready", "delayed"]] == [1, 1]

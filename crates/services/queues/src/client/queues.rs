@@ -130,7 +130,6 @@ impl QueueClient {
         let log = || self.client().log_change(|| format!("purged queue {name}"));
         let purge = async {
             if let Engine::ShareGroup(source) = &queue.engine {
-                self.request(queue.id, Request::Count { is_use: false }).await.map_err(failed)?; // lets earlier sends go first
                 let purged = self.service.purge_share_queue(&name.name, source).await;
                 return purged.inspect(|_| log()).map_err(|rejection| ClientError::Rejected(name.clone(), rejection));
             }

@@ -82,11 +82,6 @@ impl Publisher {
         self.waiting.is_empty()
     }
 
-    /// Returns true if a message with a lower id is on its way, and not just waiting for free disk space.
-    pub(super) fn is_storing_before(&self, id: u64) -> bool {
-        !self.is_blocked && self.waiting.front().is_some_and(|(first, _)| *first < id)
-    }
-
     /// Forgets all messages. Later ones still wait for the running append.
     pub(super) fn clear(&mut self) {
         *self = Publisher { running: self.running.take().map(|(append, _)| (append, 0)), ..Publisher::default() };

@@ -4,7 +4,7 @@
 //! only as many records as it has credit for, and gets them immediately. Nothing else is stored, and the group's rules apply.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -31,9 +31,6 @@ const MAX_BATCH: usize = 500;
 /// A flush fails once a verdict of its client has been waiting for this long.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The longest time for which a request is parked.
-const PUBLISH_WAIT: Duration = Duration::from_secs(1);
-
 /// No records are delivered while this many verdicts can't be stored.
 const MAX_UNSTORED_VERDICTS: usize = 10_000;
 
@@ -46,7 +43,6 @@ struct Relay {
     source: String,
     session: u64,
     publisher: Publisher,
-    parked: VecDeque<Parked>,
     members: BTreeMap<ConsumerId, Member>,
     /// The delivered records and their members, by the offsets that the gateway knows. These count deliveries.
     held: BTreeMap<i64, (Holder, Reference)>,
@@ -56,14 +52,6 @@ struct Relay {
     last_settlement: Option<u64>,
     /// The clients that wait for their verdicts, by the id of their request.
     flushes: BTreeMap<u64, Option<u64>>,
-}
-
-/// A request that waits for the messages that were sent before it, so that its reply includes them.
-struct Parked {
-    id: u64,
-    request: Request,
-    client: Option<u64>,
-    until: Instant,
 }
 
 /// The member that has got a record.
@@ -106,7 +94,6 @@ pub(super) async fn run(service: Arc<Queues>, topic: Arc<TopicImage>, inputs: &m
         source: source_of(&topic).unwrap_or_default().to_owned(),
         session: 0,
         publisher: Publisher::default(),
-        parked: VecDeque::new(),
         members: BTreeMap::new(),
         held: BTreeMap::new(),
         next_offset: 0,
@@ -126,7 +113,6 @@ pub(super) async fn run(service: Arc<Queues>, topic: Arc<TopicImage>, inputs: &m
                 Input::Check | Input::Lose(_) => {}
             }
         }
-        relay.answer_parked().await;
         relay.store_verdicts().await;
         relay.answer_flushes();
         let mut has_delivered = true;
@@ -146,7 +132,7 @@ pub(super) async fn run(service: Arc<Queues>, topic: Arc<TopicImage>, inputs: &m
             }
             _ = inputs.recv_many(&mut received, MAX_BATCH) => {}
             () = wait, if has_consumer => {}
-            () = sleep(RETRY_BACKOFF), if !relay.verdicts.is_empty() || !relay.parked.is_empty() => {}
+            () = sleep(RETRY_BACKOFF), if !relay.verdicts.is_empty() => {}
         }
     }
 }
@@ -170,31 +156,14 @@ impl Relay {
             Command::Grant { consumer, limit } => {
                 self.members.entry(consumer).and_modify(|member| member.consumer.limit = limit);
             }
-            Command::Request { id, request: request @ (Request::Take | Request::Count { .. }), client }
-                if self.publisher.is_storing_before(id) =>
-            {
-                self.parked.push_back(Parked { id, request, client, until: Instant::now() + PUBLISH_WAIT });
+            Command::Request { id, request, client } => {
+                self.store_verdicts().await;
+                if let Some(result) = self.answer(id, request, client).await.transpose() {
+                    self.send(Event::Reply { id, result });
+                }
             }
-            Command::Request { id, request, client } => self.reply_to(id, request, client).await,
             Command::Publish { id, message } => self.publisher.push(id, message),
             Command::Absent => {}
-        }
-    }
-
-    /// Answers the requests that no longer wait for earlier messages.
-    async fn answer_parked(&mut self) {
-        let may_go =
-            |publisher: &Publisher, it: &Parked| !publisher.is_storing_before(it.id) || it.until <= Instant::now();
-        while let Some(Parked { id, request, client, .. }) = self.parked.pop_front_if(|it| may_go(&self.publisher, it))
-        {
-            self.reply_to(id, request, client).await;
-        }
-    }
-
-    async fn reply_to(&mut self, id: u64, request: Request, client: Option<u64>) {
-        self.store_verdicts().await;
-        if let Some(result) = self.answer(id, request, client).await.transpose() {
-            self.send(Event::Reply { id, result });
         }
     }
 
@@ -210,7 +179,6 @@ impl Relay {
         self.session = session;
         self.flushes.clear();
         self.publisher.clear();
-        self.parked.clear();
         self.send(Event::Attached { lost: Vec::new() });
     }
 
