@@ -15,7 +15,7 @@ use support::{LIMIT, amqp};
 use testkit::amqp::Event;
 use testkit::process::{Broker, Launch};
 
-use crate::bucket::command;
+use crate::bucket::{command, wait_until};
 use crate::kit::files::{cut, named};
 use crate::kit::mount::Tmpfs;
 use crate::kit::records::{KeptRecords, bounds};
@@ -277,4 +277,17 @@ async fn the_acknowledged_messages_of_a_queue_make_room_unless_somebody_wants_th
     for topic in ["kept", "shared", "unfinished"] {
         assert_eq!(command(&broker, &format!("consume {topic} -b --no-follow")).run(), "first\n");
     }
+}
+
+#[test]
+fn a_purged_queue_makes_room_although_nobody_uses_it() {
+    let disk = Tmpfs::of_mib(DISK_MIB);
+    let mut broker = Broker::launch().within(disk.path()).set("disk.reserve.bytes", 14 << 20).start().unwrap();
+    command(&broker, "queue create jobs").run();
+    let messages = format!("{}\n", "x".repeat(100_000)).repeat(10);
+    let send = |broker: &Broker| command(broker, "queue send jobs --timeout 2s").input(messages.clone()).finish();
+    assert!((0..DISK_MIB).any(|_| !send(&broker).status.success()));
+    command(&broker, "queue purge jobs --yes").run();
+    broker.process().wait_for_lines("acknowledged messages of a queue were deleted", 1, LIMIT).unwrap();
+    wait_until("free space", || send(&broker).status.success());
 }

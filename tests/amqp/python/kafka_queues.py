@@ -2,6 +2,7 @@
 
 import json
 import os
+from concurrent.futures import ThreadPoolExecutor
 
 import pika
 from checks import connect, drain, error_of, eventually, tidelog
@@ -132,4 +133,10 @@ tidelog("queue", "send", "twin-redrive", "finished", "waiting")
 assert channel.basic_get("twin-redrive", auto_ack=True)[2] == b"finished"
 channel.queue_delete("twin")
 assert drain(channel, "twin-redrive") == ["waiting"]
+
+# Several clients may delete a queue at the same time.
+tidelog("queue", "create", "popular")
+with ThreadPoolExecutor() as pool:
+    list(pool.map(lambda other: other.queue_delete("popular"), [connect() for _ in range(4)]))
+assert "popular" not in tidelog("queue", "list")
 print("done")

@@ -93,6 +93,11 @@ with mock.patch.dict(os.environ, TIDELOG_PASSWORD="tea-and-biscuits"):
     tidelog("queue", "redrive", "shop.jobs", "--user", "shop")
 assert drain(shop, "shop.jobs") == drain(admin, "hidden") == ["failed"]
 
+# A producer for such a queue gets the ACL for its topic.
+tidelog("user", "add", "sender", "--produce", "shop.jobs", "--new-password-file", os.environ["PASSWORD_FILE"], "--user", "admin")
+connect("sender", "tea-and-biscuits").basic_publish("", "shop.jobs", "sent")
+assert drain(shop, "shop.jobs") == ["sent"]
+
 subscriber = connect("shop", "tea-and-biscuits")
 subscriber.exchange_declare("shop.news", "fanout")
 private = subscriber.queue_declare("", exclusive=True).method.queue

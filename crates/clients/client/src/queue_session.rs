@@ -70,17 +70,18 @@ impl QueueSession {
 }
 
 impl Client {
-    /// Deletes a share group, with everything that makes it a queue. Returns false if the broker can't do that.
+    /// Deletes a share group, with everything that makes it a queue. Returns false if the cluster can't do that.
     ///
     /// # Errors
     /// Returns the cluster's error.
     pub async fn delete_share_queue(&self, queue: &str) -> Result<bool, ClientError> {
         let (session, request) = (QueueSession::default(), Request::DeleteShareQueue(queue.to_owned()));
         let what = format!("deleting the queue {queue}");
-        // During an upgrade, another broker may know this request although the coordinator does not.
-        let attempt =
-            || session.call(|_| self.own_coordinator_connection(queue), &what, &request, self.options().timeout);
-        Ok(self.retry().run(attempt).await?.is_some())
+        let attempt = || session.call(|last| self.own_connection_to_any(last), &what, &request, self.options().timeout);
+        match self.retry().run(attempt).await {
+            Err(error) if error.code() == Some(ErrorCode::UnsupportedVersion) => Ok(false),
+            response => Ok(response?.is_some()),
+        }
     }
 
     /// Returns false if the broker knows that no queue delivers the records of a topic.

@@ -17,7 +17,7 @@ pub fn parse_duration(text: &str) -> Result<Duration, String> {
 
 /// Parses a duration to milliseconds. A number without a unit is one of milliseconds.
 pub fn parse_ms(text: &str) -> Option<i64> {
-    let text = text.trim();
+    let text = Some(text.trim()).filter(|text| !text.contains(','))?; // `1,000s` would be one second
     text.parse().ok().or_else(|| parse_duration(text).ok()?.as_millis().try_into().ok())
 }
 
@@ -76,7 +76,7 @@ mod tests {
         for (text, hours) in [("60 min", 1), ("2h", 2), ("1d", 24), ("1h60m", 2), ("1w", 168)] {
             assert_eq!(parse_ms(text), Some(hours * hour), "{text}");
         }
-        assert_eq!(["m", "", "1mo", "200000000000d"].map(parse_ms), [None; 4]);
+        assert_eq!(["m", "", "1mo", "1,000s", "200000000000d"].map(parse_ms), [None; 5]);
     }
 
     #[test]

@@ -53,7 +53,7 @@ pub enum Request {
     /// Takes or keeps the lock of a group, which its coordinator gives to one connection at a time. It excludes only other
     /// connections that ask for it, which get CONCURRENT_TRANSACTIONS.
     Lock(String),
-    /// Deletes a share group, with everything that makes it a queue.
+    /// Deletes a share group, with everything that makes it a queue. UNSUPPORTED_VERSION leaves that to the client.
     DeleteShareQueue(String),
     /// Asks whether any queue delivers the records of this topic, even one that the client may not see.
     IsReadByQueue(String),

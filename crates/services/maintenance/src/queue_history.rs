@@ -67,12 +67,15 @@ async fn delete_history(service: &Maintenance, here: &ShardReplica, low_broker: 
     let mut topics = Vec::new();
     for partition in here.shard.view().all() {
         let Some(topic) = image.topic_by_id(partition.id.topic).filter(|_| partition.is_open()) else { continue };
-        let is_kept = asks_for_history(service, topic);
-        let Some(finished) = service.queues.finished_in(partition.id).filter(|it| it.is_own_topic && !is_kept) else {
+        let log = &partition.log;
+        if log.segment_with(log.log_end()).start <= log.log_start() || asks_for_history(service, topic) {
+            continue;
+        }
+        let Some(finished) = service.queues.finished_in(partition.id).await.filter(|it| it.is_own_topic) else {
             continue;
         };
-        let offset = partition.log.segment_with(finished.end).start; // only whole segments free space
-        if offset > partition.log.log_start() && queues::readers_of(&image, topic).count() == 1 {
+        let offset = log.segment_with(finished.end).start; // only whole segments free space
+        if offset > log.log_start() && queues::readers_of(&image, topic).count() == 1 {
             partitions.push(LogStart { id: partition.id, offset });
             topics.push(topic.name.clone());
         }

@@ -48,10 +48,12 @@ async fn enforce(service: &Maintenance, here: &ShardReplica) {
             TimestampType::CreateTime => log.retention_start(now_ms, ms, bytes),
             TimestampType::LogAppendTime => log.retention_start_by_append_time(now_ms, ms, bytes),
         };
+        let Some(start) = start.filter(|start| *start > log.log_start()) else { continue };
         // A queue keeps its unfinished messages, however old they are.
-        let limit = service.queues.finished_in(partition.id).map_or(i64::MAX, |finished| finished.end);
-        let start = start.map(|start| start.min(limit)).filter(|start| *start > log.log_start());
-        partitions.extend(start.map(|offset| LogStart { id: partition.id, offset }));
+        let offset = service.queues.finished_in(partition.id).await.map_or(start, |finished| finished.end.min(start));
+        if offset > log.log_start() {
+            partitions.push(LogStart { id: partition.id, offset });
+        }
     }
     if partitions.is_empty() {
         return;

@@ -1,5 +1,6 @@
 //! The records that queues still need, which retention must keep.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use amqp_routing::{QueueDefinition, Storage};
@@ -13,7 +14,7 @@ use crate::service::Queues;
 /// The progress of a queue in a partition that this broker leads.
 #[derive(Clone, Copy)]
 pub struct Finished {
-    /// The offset before which the queue has finished all records. It is 0 while the queue is not open here.
+    /// The offset before which the queue has finished all records. It is 0 if that is not known.
     pub end: i64,
     /// True if the topic was created for the queue.
     pub is_own_topic: bool,
@@ -21,17 +22,18 @@ pub struct Finished {
 
 impl Queues {
     /// Returns the progress of the queues that protect their unfinished records in a partition, if there are any.
-    pub fn finished_in(&self, partition: PartitionId) -> Option<Finished> {
+    pub async fn finished_in(self: &Arc<Self>, partition: PartitionId) -> Option<Finished> {
         let image = self.image();
         let pushed = image.topology().queue_of_topic(partition.topic).map(|queue| Finished {
             end: self.push.owned.read().get(&queue.id).map_or(0, |it| it.stored_start.load(Ordering::Relaxed)),
             is_own_topic: matches!(queue.storage, Storage::Topic { is_owned: true, .. }),
         });
-        let shared = owner_of(&image, image.topic_by_id(partition.topic)?).map(|queue| Finished {
-            end: self.first_unfinished(queue.name.as_str(), partition).unwrap_or(0),
-            is_own_topic: true,
-        });
-        pushed.into_iter().chain(shared).min_by_key(|finished| finished.end)
+        let Some(owner) = owner_of(&image, image.topic_by_id(partition.topic)?) else { return pushed };
+        // An idle queue is not open yet, and would keep its records forever.
+        let group: Arc<str> = owner.name.as_str().into();
+        let opened = self.share_partition(&group, partition, &self.shares.settings_of(self, &group)).await;
+        let shared = Finished { end: opened.map_or(0, |it| it.first_unfinished()), is_own_topic: true };
+        pushed.into_iter().chain([shared]).min_by_key(|finished| finished.end)
     }
 
     /// Returns true if a push queue has a topic of its own that another queue reads, and that can be kept for it.

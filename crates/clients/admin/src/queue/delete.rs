@@ -17,7 +17,7 @@ pub(super) async fn delete_queue(client: &Client, queue: &str) -> Result<(), Cli
     if client.delete_share_queue(queue).await? { Ok(()) } else { delete_parts(client, queue).await }
 }
 
-/// Does the same at Apache Kafka, or at an older Tidelog. There, no queue has a topic that was created for it.
+/// Does the same at Apache Kafka, or in a cluster that may have older brokers, for a queue without its own topic.
 async fn delete_parts(client: &Client, queue: &str) -> Result<(), ClientError> {
     // A topic with the same name as the share group is not necessarily a queue. Such a topic is kept.
     if max_workers(client, queue).await?.is_some() {

@@ -33,8 +33,16 @@ pub struct NewUser {
 }
 
 impl NewUser {
-    /// Finds the queues among the topics to read, and adds the topics whose records they deliver: workers read both.
+    /// Finds the queues among the topics, and adds the topics whose records they deliver: clients need both.
     pub async fn find_queues(&mut self, client: &Client) {
+        for name in std::mem::take(&mut self.produce) {
+            let source = source_topic(client, &name).await.ok().flatten();
+            for topic in source.into_iter().chain([name]) {
+                if !self.produce.contains(&topic) {
+                    self.produce.push(topic);
+                }
+            }
+        }
         for name in self.consume.clone() {
             // A topic that does not exist yet, or that the caller may not describe, gets the ACLs of an ordinary topic.
             if let Ok(Some(source)) = source_topic(client, &name).await {

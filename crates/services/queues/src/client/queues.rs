@@ -143,8 +143,8 @@ impl QueueClient {
 
     /// Deletes a queue if it exists, and returns the number of its ready messages.
     pub async fn delete(&self, name: &Name, condition: DeleteIf) -> Result<u64, ClientError> {
-        if let Some(queue) = self.share_queue(name) {
-            return self.delete_share_queue(&queue, condition).await;
+        if let Some(Queue { engine: Engine::ShareGroup(source), .. }) = self.share_queue(name) {
+            return self.delete_share_queue(name, &source, condition).await;
         }
         let queue = match self.push_queue(name, Operation::Delete) {
             Err(ClientError::NoQueue(_)) => return self.confirm_existing(Scope::Backup).await.map(|()| 0),
@@ -169,14 +169,14 @@ impl QueueClient {
         self.scope_of_queue(queue.id).confirmed(&self.service.backups, delete).await?
     }
 
-    async fn delete_share_queue(&self, queue: &Queue, condition: DeleteIf) -> Result<u64, ClientError> {
-        let name = &queue.name;
+    async fn delete_share_queue(&self, name: &Name, source: &str, condition: DeleteIf) -> Result<u64, ClientError> {
         self.check(Operation::Delete, "queue", name)?;
         // No broker sees all of its workers and producers, so a condition could be false before the deletion is done.
         if condition.unused || condition.empty {
             return Err(ClientError::NoConditionalDelete(name.clone()));
         }
-        let ready = self.describe(queue).await?.ready;
+        self.check_upgraded()?;
+        let (ready, _) = self.service.count_ready(&name.name, source).await;
         let deleted = self.service.delete_share_queue(self.client(), &name.name).await?;
         deleted.map(|()| ready).map_err(|rejection| ClientError::Rejected(name.clone(), rejection))
     }

@@ -116,8 +116,10 @@ impl Publisher {
         let Some(topic) = image.topic(source) else {
             return (Err(AppendError::Rejected(format!("its topic {source} does not exist"))), self.waiting.len());
         };
-        // Messages without a key share a partition too, so they keep their order.
-        let index_of = |message: &Message| partition_for_key(message.key(), topic.partitions.len());
+        let index_of = |message: &Message| match message.key() {
+            [] => 0, // they keep their order, even if the topic grows
+            key => partition_for_key(key, topic.partitions.len()),
+        };
         let index = self.waiting.front().map_or(0, |(_, first)| index_of(first));
         let max_bytes = service.batch_bytes(topic.id);
         let mut messages = Vec::new();

@@ -194,12 +194,12 @@ impl Relay {
                 let member = ConsumerId(client.unwrap_or_else(|| self.service.push.gateway.unique_number()));
                 reply.delivery = self.take(member, 1, &Worker::default()).await?.pop();
                 // A partition without a leader does not keep the others' records back, but the queue must not look empty.
-                let (ready, is_complete) = self.count().await;
+                let (ready, is_complete) = self.service.count_ready(&self.group, &self.source).await;
                 reply.ready =
                     if is_complete || reply.delivery.is_some() { ready } else { return Err(QueueError::Unavailable) };
             }
             Request::Extend(offset) => self.extend(offset).await?,
-            Request::Count { is_use: true } => match self.count().await {
+            Request::Count { is_use: true } => match self.service.count_ready(&self.group, &self.source).await {
                 (ready, true) => reply.ready = ready,
                 (_, false) => return Err(QueueError::Unavailable),
             },
@@ -311,14 +311,6 @@ impl Relay {
             Some(session) => Worker::new(Some("tidelog queue"), session.address.ip().to_canonical()),
             None => Worker { client_id: "AMQP".to_owned(), host: format!("broker {}", self.service.id()) },
         }
-    }
-
-    /// Returns the number of records that the share group has available, and true if all partitions are counted.
-    async fn count(&self) -> (u64, bool) {
-        let partitions: Vec<_> = self.service.image().topic(&self.source).into_iter().flat_map(|it| it.ids()).collect();
-        let described = self.service.describe_shares(&self.group, partitions.iter().copied()).await;
-        let ready = described.values().map(|partition| partition.counts().ready.unsigned_abs()).sum();
-        (ready, described.len() == partitions.len())
     }
 
     fn settle(&mut self, offset: i64, verdict: Verdict, client: Option<u64>) {

@@ -193,7 +193,7 @@ impl Queues {
                 partition.flight().records.forget_before(partition.partition.log.log_start());
                 partition.handle_failures(self);
                 let mut described = self.env.blocking(move || this.describe(&limits)).await;
-                let first = partition.flight().records.first_unfinished();
+                let first = partition.first_unfinished();
                 let corrupt = partition.partition.log.corrupt_ranges().into_iter().filter(|it| it.end > first);
                 let failed = self.partitions.failed_reads.offset_in(id).filter(|offset| *offset >= first);
                 let unreadable = corrupt.map(|it| it.start.max(first)).chain(failed).min();

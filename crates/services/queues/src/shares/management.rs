@@ -1,4 +1,4 @@
-//! Purges and deletes the queue of a share group. Any broker can do that: it asks the coordinator to change the group.
+//! Counts, purges and deletes the queue of a share group. Any broker can do that: it asks the coordinator to change the group.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,8 +16,11 @@ use tokio::time::{sleep, timeout};
 
 use crate::retention::readers_of;
 use crate::service::Queues;
+use crate::shares::describe::Described;
+use crate::shares::settings::DeadLetters;
 
-/// The maximum wait for a coordinator, and the pause between attempts to reach it.
+/// The maximum waits for the leaders of partitions and for a coordinator, and the pause between attempts.
+const LEADER_TIMEOUT: Duration = Duration::from_secs(30);
 const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 
@@ -50,10 +53,7 @@ impl PeerRequest for ChangeGroup {
                 GroupChange::Delete => {
                     service.controller.refresh().await?;
                     service.groups.check_not_part_of_queue(&group)?;
-                    match service.delete_with_states(&group).await {
-                        Err(ErrorCode::GroupIdNotFound) => Ok(()),
-                        deleted => deleted.map_err(Rejection::from),
-                    }
+                    service.delete_with_states(&group).await.map_err(Rejection::from)
                 }
             };
             changed.map_err(|rejection| match rejection.code {
@@ -69,15 +69,34 @@ impl PeerRequest for ChangeGroup {
 impl Queues {
     /// Makes a queue skip all records that are in its source topic now. Returns the number of those that were waiting.
     pub(crate) async fn purge_share_queue(self: &Arc<Self>, queue: &str, source: &str) -> Result<u64, Rejection> {
+        let with_all_leaders = async {
+            loop {
+                match self.describe_source(queue, source).await {
+                    (described, true) => return described,
+                    (_, false) => sleep(RETRY_BACKOFF).await,
+                }
+            }
+        };
+        let described = timeout(LEADER_TIMEOUT, with_all_leaders).await.map_err(|_| {
+            let reason = format!("a partition of {source} has no leader; see `tidelog cluster status`");
+            Rejection::new(ErrorCode::LeaderNotAvailable, reason)
+        })?;
+        let ends = described.iter().map(|it| (it.partition, it.end)).collect();
+        self.change_group(queue, GroupChange::Reset(ends)).await?;
+        Ok(described.iter().map(Described::counts).map(|it| (it.ready + it.delayed).unsigned_abs()).sum())
+    }
+
+    /// Returns the number of a queue's ready records, and true if all partitions are counted.
+    pub(crate) async fn count_ready(self: &Arc<Self>, queue: &str, source: &str) -> (u64, bool) {
+        let (described, is_complete) = self.describe_source(queue, source).await;
+        (described.iter().map(|it| it.counts().ready.unsigned_abs()).sum(), is_complete)
+    }
+
+    async fn describe_source(self: &Arc<Self>, queue: &str, source: &str) -> (Vec<Described>, bool) {
         let partitions: Vec<PartitionId> = self.image().topic(source).into_iter().flat_map(|it| it.ids()).collect();
         let described = self.describe_shares(queue, partitions.iter().copied()).await;
-        if described.len() < partitions.len() {
-            let reason = format!("a partition of {source} has no leader; see `tidelog cluster status`");
-            return Err(Rejection::new(ErrorCode::LeaderNotAvailable, reason));
-        }
-        let ends = described.values().map(|it| (it.partition, it.end)).collect();
-        self.change_group(queue, GroupChange::Reset(ends)).await?;
-        Ok(described.values().map(|it| it.counts()).map(|it| (it.ready + it.delayed).unsigned_abs()).sum())
+        let is_complete = described.len() == partitions.len();
+        (described.into_values().collect(), is_complete)
     }
 
     /// Deletes a share group, its settings, the topic that its Kafka workers read, and the topic that was created for it.
@@ -88,19 +107,17 @@ impl Queues {
         queue: &str,
     ) -> Confirmed<Result<(), Rejection>> {
         let delete = async {
-            self.controller.refresh().await?;
-            // Another queue may have the name of the group for redrives.
-            let redrives =
-                Some(redrive_group(queue)).filter(|it| !self.image().topic(it).is_some_and(|it| is_queue(it)));
-            let groups: Vec<&str> = redrives.as_deref().into_iter().chain([queue]).collect();
-            for group in groups.iter().rev() {
+            let redrives = redrive_group(queue);
+            for group in [queue, &redrives] {
                 let denied = |code| Rejection::new(code, format!("it needs an ACL for Delete on the group {group}"));
                 client.require(Operation::Delete, ResourceType::Group, group).map_err(denied)?;
             }
             self.change_group(queue, GroupChange::None).await?;
+            self.controller.refresh().await?;
             self.delete_topics_of(client, queue).await?;
-            self.delete_groups_of(client, queue, &groups).await.map_err(|Rejection { code, message }| {
-                Rejection::new(code, format!("{message}; `tidelog queue delete {queue}` finishes the deletion"))
+            self.delete_groups_of(client, queue, &redrives).await.map_err(|Rejection { code, message }| {
+                let advice = format!("`tidelog queue delete {queue}` deletes the rest");
+                Rejection::new(code, format!("its topics are deleted, but {message}; {advice}"))
             })
         };
         self.backups.confirmed(delete).await
@@ -110,14 +127,19 @@ impl Queues {
         self: &Arc<Self>,
         client: Client<'_>,
         queue: &str,
-        groups: &[&str],
+        redrives: &str,
     ) -> Result<(), Rejection> {
         let reset = SettingsChange { resource: Resource::Group(queue.to_owned()), replace: true, changes: Vec::new() };
         self.controller.set_settings(vec![reset]).await?.into_iter().collect::<Result<(), _>>()?;
         self.spread_image().await;
-        for group in groups {
-            self.change_group(group, GroupChange::Delete).await?;
-            client.log_change(|| format!("deleted group {group}"));
+        for group in [redrives, queue] {
+            match self.change_group(group, GroupChange::Delete).await {
+                Ok(()) => client.log_change(|| format!("deleted group {group}")),
+                Err(Rejection { code: ErrorCode::GroupIdNotFound, .. }) => {}
+                // The group of redrives never has members. So this is another group or queue with that name.
+                Err(Rejection { code: ErrorCode::NonEmptyGroup, .. }) if group == redrives => {}
+                Err(rejection) => return Err(rejection),
+            }
         }
         Ok(())
     }
@@ -132,8 +154,11 @@ impl Queues {
         }
         sleep(Duration::from_millis(quota.wait_ms.unsigned_abs().into())).await;
         for (topic, deleted) in topics.iter().zip(self.controller.delete_topics(ids).await?) {
-            deleted?;
-            client.log_change(|| format!("deleted topic {}", topic.name));
+            match deleted {
+                Ok(_) => client.log_change(|| format!("deleted topic {}", topic.name)),
+                Err(Rejection { code: ErrorCode::UnknownTopicId, .. }) => {} // another client was faster
+                Err(rejection) => return Err(rejection),
+            }
         }
         Ok(())
     }
@@ -171,15 +196,23 @@ fn topics_of<'a>(
             && for_workers.is_none_or(|it| source_of(it) == Some(own.name.as_str()))
     });
     if let Some(own) = own
-        && let Some(other) = readers_of(image, own).find(|reader| *reader != queue)
+        && let Some(other) =
+            readers_of(image, own).chain(dead_letter_writers_of(image, own)).find(|other| *other != queue)
     {
         let may_see = client.permissions(image).may(Operation::Describe, ResourceType::Topic, other);
         let other = if may_see { other } else { "that queue" };
         let reason =
-            format!("{queue} would be deleted with {}, which another queue reads: delete {other} first", own.name);
+            format!("{queue} would be deleted with {}, which another queue uses: delete {other} first", own.name);
         return Err(Rejection::new(ErrorCode::PolicyViolation, reason));
     }
     Ok(for_workers.into_iter().chain(own).collect())
+}
+
+fn dead_letter_writers_of<'a>(image: &'a ClusterImage, topic: &'a TopicImage) -> impl Iterator<Item = &'a str> {
+    image.all_settings().filter_map(|(resource, settings)| match resource {
+        Resource::Group(group) if *settings.get(DeadLetters::TOPIC)? == topic.name.as_str() => Some(group.as_str()),
+        _ => None,
+    })
 }
 
 fn explain_for_topic(Rejection { code, message }: Rejection, topic: &TopicImage) -> Rejection {

@@ -21,7 +21,7 @@
 //! | `settings`, `check` | the settings of a group; checks of requests |
 //! | `describe` | counts a group's records by state, and lists which member holds which records |
 //! | `workers` | the client id and host of each member |
-//! | `management` | purges and deletes the queue of a group, from any broker |
+//! | `management` | counts, purges and deletes the queue of a group, from any broker |
 //! | `deletion` | deletes groups |
 //! | `offsets` | resets and deletes the offsets of a group |
 //! | `close` | makes leaders forget a group that an administrator has changed |

@@ -68,12 +68,6 @@ impl Queues {
         Ok(())
     }
 
-    /// Returns the first record that a group has not finished, if the group is open in a partition that this broker leads.
-    pub(crate) fn first_unfinished(&self, group: &str, partition: PartitionId) -> Option<i64> {
-        let known = self.shares.partitions().get(&ShareKey { group: group.into(), partition }).cloned()?;
-        known.partition.holds(self).then(|| known.flight().records.first_unfinished())
-    }
-
     /// Returns the state of a group in a partition that this broker leads. The first call loads the state from the
     /// group's coordinator, or initializes it if the group is new to the partition.
     pub(crate) async fn share_partition(

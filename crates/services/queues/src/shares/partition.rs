@@ -62,6 +62,11 @@ impl SharePartition {
         self.flight.lock()
     }
 
+    /// Returns the first record that the group has not finished.
+    pub(crate) fn first_unfinished(&self) -> i64 {
+        self.flight().records.first_unfinished()
+    }
+
     /// Lets later records overtake some that can't be read. Returns false if the group must keep its order.
     pub(crate) fn put_off(&self, offsets: &[i64], now: Now, settings: &ShareSettings) -> bool {
         let records = &mut self.flight().records;

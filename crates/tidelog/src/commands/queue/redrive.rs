@@ -42,6 +42,10 @@ impl Redrive {
             Some(from) => from.clone(),
             None => queue.dead_letter_destinations(&client).await?.join(","),
         };
+        if let Some(failed @ 1..) = queue.summary(&client).await.ok().and_then(|status| status.counts.failed) {
+            let failed = count(failed, "failed message");
+            eprintln!("not redriven: {failed} without a dead letter yet; see `tidelog queue describe {}`", self.queue);
+        }
         let mut report = self.output.step_report();
         let done = json!({ "queue": self.queue, "dead_letters": from, "moved": moved, "skipped": skipped });
         report.step(&format!("{} redriven", letters(moved)), done)?;
