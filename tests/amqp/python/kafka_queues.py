@@ -131,6 +131,11 @@ tidelog("queue", "create", "twin")
 tidelog("queue", "create", "twin-redrive")
 tidelog("queue", "send", "twin-redrive", "finished", "waiting")
 assert channel.basic_get("twin-redrive", auto_ack=True)[2] == b"finished"
+channel.basic_publish("", "twin", "failed")
+channel.basic_reject(channel.basic_get("twin")[0].delivery_tag, requeue=False)
+eventually(lambda: counts("twin")["dead"] == 1)
+tidelog("queue", "redrive", "twin", fails=True)  # it can't store its progress, so it must write nothing
+assert drain(channel, "twin") == []
 channel.queue_delete("twin")
 assert drain(channel, "twin-redrive") == ["waiting"]
 

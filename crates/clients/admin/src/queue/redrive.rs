@@ -82,6 +82,7 @@ async fn write_one(client: &Client, queue: &str, partition: i32, offset: i64) ->
         ClientError::Invalid(format!("{queue} has no dead letter at offset {offset} of {topic}-{partition} any more"))
     })?;
     let mut producers = BTreeMap::new();
+    Redrive { client, queue, topic: &topic, partition, limit: None }.save(&mut producers, &pending).await?; // as in `run`
     if !write(client, &mut producers, letter).await? {
         return Ok(false);
     }
@@ -114,6 +115,7 @@ impl Redrive<'_> {
         let positions = BTreeMap::from([(partition, range.start)]);
         let mut reader = Reader::new(client.clone(), client.topic(topic).await?, positions, ReaderOptions::default());
         let mut producers: BTreeMap<String, Producer> = BTreeMap::new();
+        self.save(&mut producers, &pending).await?; // if this fails only later, each run writes the same records again
         let mut next = range.start;
         let mut failed = None;
         let has_more = |next: i64, moved: u64| next < range.end && limit.is_none_or(|limit| moved < limit);

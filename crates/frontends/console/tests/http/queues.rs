@@ -24,22 +24,28 @@ async fn site_with_queues() -> Site {
             let batch = BatchBuilder::new().record(SystemClock.now_ms() - HOUR_MS, None, Some(value.as_bytes()));
             site.client.append(&topic, 0, batch.build().unwrap()).await.unwrap();
         }
-        page_with(&site, url, "ready", 3).await;
+        // The age is known once a new queue has stored its progress.
+        page_where(&site, url, "3 messages and their age", |page| page["ready"] == 3 && page["oldest_ms"].is_i64())
+            .await;
     }
     site
 }
 
 /// Returns a page as soon as one of its figures has this value.
 async fn page_with(site: &Site, url: &str, key: &str, expected: i64) -> Value {
+    page_where(site, url, &format!("{key} {expected}"), |page| page[key] == expected).await
+}
+
+async fn page_where(site: &Site, url: &str, what: &str, is_reached: impl Fn(&Value) -> bool) -> Value {
     let reached = async {
         loop {
             let page = site.json(url).await;
-            if page[key] == expected {
+            if is_reached(&page) {
                 return page;
             }
         }
     };
-    tokio::time::timeout(LIMIT, reached).await.unwrap_or_else(|_| panic!("{key} of {url} is not {expected}"))
+    tokio::time::timeout(LIMIT, reached).await.unwrap_or_else(|_| panic!("{url} does not show {what}"))
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -176,9 +176,10 @@ impl QueueClient {
             return Err(ClientError::NoConditionalDelete(name.clone()));
         }
         self.check_upgraded()?;
-        let (ready, _) = self.service.count_ready(&name.name, source).await;
-        let deleted = self.service.delete_share_queue(self.client(), &name.name).await?;
-        deleted.map(|()| ready).map_err(|rejection| ClientError::Rejected(name.clone(), rejection))
+        let rejected = |rejection| ClientError::Rejected(name.clone(), rejection);
+        let described = self.service.describe_whole_source(&name.name, source).await.map_err(rejected)?;
+        self.service.delete_share_queue(self.client(), &name.name).await?.map_err(rejected)?;
+        Ok(described.iter().map(|it| it.counts().ready.unsigned_abs()).sum())
     }
 
     /// Returns the id of a queue of any kind. Checks no ACL.

@@ -69,18 +69,7 @@ impl PeerRequest for ChangeGroup {
 impl Queues {
     /// Makes a queue skip all records that are in its source topic now. Returns the number of those that were waiting.
     pub(crate) async fn purge_share_queue(self: &Arc<Self>, queue: &str, source: &str) -> Result<u64, Rejection> {
-        let with_all_leaders = async {
-            loop {
-                match self.describe_source(queue, source).await {
-                    (described, true) => return described,
-                    (_, false) => sleep(RETRY_BACKOFF).await,
-                }
-            }
-        };
-        let described = timeout(LEADER_TIMEOUT, with_all_leaders).await.map_err(|_| {
-            let reason = format!("a partition of {source} has no leader; see `tidelog cluster status`");
-            Rejection::new(ErrorCode::LeaderNotAvailable, reason)
-        })?;
+        let described = self.describe_whole_source(queue, source).await?;
         let ends = described.iter().map(|it| (it.partition, it.end)).collect();
         self.change_group(queue, GroupChange::Reset(ends)).await?;
         Ok(described.iter().map(Described::counts).map(|it| (it.ready + it.delayed).unsigned_abs()).sum())
@@ -90,6 +79,26 @@ impl Queues {
     pub(crate) async fn count_ready(self: &Arc<Self>, queue: &str, source: &str) -> (u64, bool) {
         let (described, is_complete) = self.describe_source(queue, source).await;
         (described.iter().map(|it| it.counts().ready.unsigned_abs()).sum(), is_complete)
+    }
+
+    /// Describes a queue as soon as all partitions of its source topic have leaders.
+    pub(crate) async fn describe_whole_source(
+        self: &Arc<Self>,
+        queue: &str,
+        source: &str,
+    ) -> Result<Vec<Described>, Rejection> {
+        let with_all_leaders = async {
+            loop {
+                match self.describe_source(queue, source).await {
+                    (described, true) => return described,
+                    (_, false) => sleep(RETRY_BACKOFF).await,
+                }
+            }
+        };
+        timeout(LEADER_TIMEOUT, with_all_leaders).await.map_err(|_| {
+            let reason = format!("a partition of {source} has no leader; see `tidelog cluster status`");
+            Rejection::new(ErrorCode::LeaderNotAvailable, reason)
+        })
     }
 
     async fn describe_source(self: &Arc<Self>, queue: &str, source: &str) -> (Vec<Described>, bool) {
