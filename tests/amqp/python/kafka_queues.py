@@ -136,6 +136,7 @@ channel.basic_reject(channel.basic_get("twin")[0].delivery_tag, requeue=False)
 eventually(lambda: counts("twin")["dead"] == 1)
 tidelog("queue", "redrive", "twin", fails=True)  # it can't store its progress, so it must write nothing
 assert drain(channel, "twin") == []
+assert "delete twin first" in tidelog("queue", "delete", "twin-redrive", "--yes", fails=True)
 channel.queue_delete("twin")
 assert drain(channel, "twin-redrive") == ["waiting"]
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use access::Client;
 use backup_sync::Confirmed;
-use config::{QUEUE_OWNER, own_topic_name, redrive_group};
+use config::{QUEUE_OWNER, own_topic_name, queue_of_redrive_group, redrive_group};
 use controller::{ClusterImage, Rejection, Resource, SettingsChange, TopicImage};
 use model::{ErrorCode, PartitionId, TopicName};
 use node::{PeerRequest, is_queue, kinds, source_of};
@@ -200,6 +200,11 @@ fn topics_of<'a>(
     queue: &str,
 ) -> Result<Vec<&'a Arc<TopicImage>>, Rejection> {
     let for_workers = image.topic(queue).filter(|topic| is_queue(topic));
+    // That queue would protect this one's group from deletion.
+    if let Some(other) = queue_of_redrive_group(queue).filter(|it| image.topic(it).is_some_and(|it| is_queue(it))) {
+        let reason = format!("the queue {other} needs the name {queue} for its redrives: delete {other} first");
+        return Err(Rejection::new(ErrorCode::PolicyViolation, reason));
+    }
     let own = image.topic(&own_topic_name(queue)).filter(|own| {
         own.configs.get(QUEUE_OWNER).is_some_and(|owner| owner == queue)
             && for_workers.is_none_or(|it| source_of(it) == Some(own.name.as_str()))
