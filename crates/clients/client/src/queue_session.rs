@@ -75,10 +75,8 @@ impl Client {
     /// # Errors
     /// Returns the cluster's error.
     pub async fn delete_share_queue(&self, queue: &str) -> Result<bool, ClientError> {
-        let (session, request) = (QueueSession::default(), Request::DeleteShareQueue(queue.to_owned()));
         let what = format!("deleting the queue {queue}");
-        let attempt = || session.call(|last| self.own_connection_to_any(last), &what, &request, self.options().timeout);
-        match self.retry().run(attempt).await {
+        match self.ask_about_queues(&what, &Request::DeleteShareQueue(queue.to_owned())).await {
             Err(error) if error.code() == Some(ErrorCode::UnsupportedVersion) => Ok(false),
             response => Ok(response?.is_some()),
         }
@@ -89,10 +87,16 @@ impl Client {
     /// # Errors
     /// Returns the cluster's error.
     pub async fn may_be_read_by_queue(&self, topic: &str) -> Result<bool, ClientError> {
-        let (session, request) = (QueueSession::default(), Request::IsReadByQueue(topic.to_owned()));
         let what = format!("looking for the queues of the topic {topic}");
-        let attempt = || session.call(|last| self.own_connection_to_any(last), &what, &request, self.options().timeout);
-        Ok(!matches!(self.retry().run(attempt).await?, Some(Response::IsRead(false))))
+        let response = self.ask_about_queues(&what, &Request::IsReadByQueue(topic.to_owned())).await?;
+        Ok(!matches!(response, Some(Response::IsRead(false))))
+    }
+
+    /// Sends one request to any broker, on a connection of its own. Retries transient errors.
+    async fn ask_about_queues(&self, what: &str, request: &Request) -> Result<Option<Response>, ClientError> {
+        let session = QueueSession::default();
+        let attempt = || session.call(|last| self.own_connection_to_any(last), what, request, self.options().timeout);
+        self.retry().run(attempt).await
     }
 
     /// Runs `work` while no other client does that for the same group. A broker without such locks lets all of them run.

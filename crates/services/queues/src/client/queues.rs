@@ -11,6 +11,7 @@ use super::QueueClient;
 use super::changes::Scope;
 use super::error::ClientError;
 use crate::push::relay_id;
+use crate::shares::management::sum_of_ready;
 
 /// A queue that the client may describe.
 pub struct Queue {
@@ -179,7 +180,7 @@ impl QueueClient {
         let rejected = |rejection| ClientError::Rejected(name.clone(), rejection);
         let described = self.service.describe_whole_source(&name.name, source).await.map_err(rejected)?;
         self.service.delete_share_queue(self.client(), &name.name).await?.map_err(rejected)?;
-        Ok(described.iter().map(|it| it.counts().ready.unsigned_abs()).sum())
+        Ok(sum_of_ready(&described))
     }
 
     /// Returns the id of a queue of any kind. Checks no ACL.

@@ -78,7 +78,7 @@ impl Queues {
     /// Returns the number of a queue's ready records, and true if all partitions are counted.
     pub(crate) async fn count_ready(self: &Arc<Self>, queue: &str, source: &str) -> (u64, bool) {
         let (described, is_complete) = self.describe_source(queue, source).await;
-        (described.iter().map(|it| it.counts().ready.unsigned_abs()).sum(), is_complete)
+        (sum_of_ready(&described), is_complete)
     }
 
     /// Describes a queue as soon as all partitions of its source topic have leaders.
@@ -193,18 +193,24 @@ impl Queues {
     }
 }
 
+/// Returns the number of ready records in these partitions.
+pub(crate) fn sum_of_ready(partitions: &[Described]) -> u64 {
+    partitions.iter().map(|it| it.counts().ready.unsigned_abs()).sum()
+}
+
 /// Returns the topics that are deleted with a queue. Fails if another queue needs one of them.
 fn topics_of<'a>(
     image: &'a ClusterImage,
     client: Client<'_>,
     queue: &str,
 ) -> Result<Vec<&'a Arc<TopicImage>>, Rejection> {
-    let for_workers = image.topic(queue).filter(|topic| is_queue(topic));
+    let queue_named = |name: &str| image.topic(name).filter(|topic| is_queue(topic));
     // That queue would protect this one's group from deletion.
-    if let Some(other) = queue_of_redrive_group(queue).filter(|it| image.topic(it).is_some_and(|it| is_queue(it))) {
+    if let Some(other) = queue_of_redrive_group(queue).filter(|it| queue_named(it).is_some()) {
         let reason = format!("the queue {other} needs the name {queue} for its redrives: delete {other} first");
         return Err(Rejection::new(ErrorCode::PolicyViolation, reason));
     }
+    let for_workers = queue_named(queue);
     let own = image.topic(&own_topic_name(queue)).filter(|own| {
         own.configs.get(QUEUE_OWNER).is_some_and(|owner| owner == queue)
             && for_workers.is_none_or(|it| source_of(it) == Some(own.name.as_str()))
