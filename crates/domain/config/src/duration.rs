@@ -18,7 +18,21 @@ pub fn parse_duration(text: &str) -> Result<Duration, String> {
 /// Parses a duration to milliseconds. A number without a unit is one of milliseconds.
 pub fn parse_ms(text: &str) -> Option<i64> {
     let text = Some(text.trim()).filter(|text| !text.contains(','))?; // `1,000s` would be one second
-    text.parse().ok().or_else(|| parse_duration(text).ok()?.as_millis().try_into().ok())
+    one_unit_ms(text).or_else(|| parse_duration(text).ok()?.as_millis().try_into().ok())
+}
+
+/// Reads a whole number of one unit. Unlike a `Span`, it may be negative or above 20,000 years.
+fn one_unit_ms(text: &str) -> Option<i64> {
+    let number = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
+    let unit_ms = match &text[number.len()..] {
+        "" | "ms" => 1,
+        "s" => 1_000,
+        "m" | "min" => 60_000,
+        "h" => 3_600_000,
+        "d" => 86_400_000,
+        _ => return None,
+    };
+    number.trim_end().parse::<i64>().ok()?.checked_mul(unit_ms)
 }
 
 /// Parses a duration such as `P1DT2H30M0.5S` to milliseconds. Returns `None` if it is malformed, negative, or too long
@@ -73,7 +87,9 @@ mod tests {
         for (text, ms) in [("250", 250), (" 250 ms", 250), ("-5", -5), ("90s", 90_000), ("10m", hour / 6)] {
             assert_eq!(parse_ms(text), Some(ms), "{text}");
         }
-        for (text, hours) in [("60 min", 1), ("2h", 2), ("1d", 24), ("1h60m", 2), ("1w", 168)] {
+        for (text, hours) in
+            [("60 min", 1), ("2h", 2), ("1d", 24), ("1h60m", 2), ("1w", 168), ("9999999d", 239_999_976), ("-1h", -1)]
+        {
             assert_eq!(parse_ms(text), Some(hours * hour), "{text}");
         }
         assert_eq!(["m", "", "1mo", "1,000s", "200000000000d"].map(parse_ms), [None; 5]);
