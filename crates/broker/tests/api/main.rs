@@ -101,6 +101,8 @@ mod long_jobs;
 mod markers;
 #[path = "own/memory.rs"]
 mod memory;
+#[path = "own/queue_specs.rs"]
+mod queue_specs;
 #[path = "own/queues.rs"]
 mod queues;
 #[path = "own/racing.rs"]

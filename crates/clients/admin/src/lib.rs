@@ -28,15 +28,15 @@ mod time;
 mod user;
 
 pub use amqp::{AmqpQueue, Listing, import_definitions};
-pub use config::{own_topic_name, parse_duration};
+pub use config::{ATTEMPTS, DEAD_LETTERS, own_topic_name, parse_duration};
 pub use health::{ClusterState, Problem, UnderReplicated};
 pub use json::{InputRecord, JsonFields, JsonObject, JsonValues, MessageJson, RecordJson};
 pub use plain::plain_value;
 pub use progress::{PartitionProgress, group_positions, group_progress};
 pub use queue::{
-    ATTEMPTS, ConnectedWorkers, DEAD_LETTERS, DeadLetter, MessageCounts, NewQueue, PendingDeadLetters, Queue,
-    QueueStatus, Redriven, Worker, create_queue, dead_letter_topic, dead_letters_left, drop_dead_letters,
-    parse_dead_letter, queue_of_dead_letter, redrive_one, source_topic, sources_of_queues, take_dead_letter,
+    ConnectedWorkers, DeadLetter, MessageCounts, PendingDeadLetters, Queue, QueueStatus, Redriven, Worker,
+    create_queue, dead_letter_topic, dead_letters_left, drop_dead_letters, parse_dead_letter, queue_of_dead_letter,
+    redrive_one, source_topic, sources_of_queues, take_dead_letter,
 };
 pub use registry::{Decoder, Encoded, SchemaError, SchemaUse, Schemas};
 pub use reset::{Reset, ResetOffset, move_group, reset_offsets};

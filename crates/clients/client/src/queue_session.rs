@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use model::{ErrorCode, HostPort};
-use queue_api::{KEEP_ALIVE_INTERVAL, Request, Response};
+use queue_api::{KEEP_ALIVE_INTERVAL, Request, Response, UNREADABLE};
+use queue_spec::QueueSpec;
 use tokio::sync::Mutex;
 use tokio::time::sleep;
 use wire::messages::admin::{AdminRequest, payload_of};
@@ -57,6 +58,7 @@ impl QueueSession {
         })?;
         let Some(payload) = payload_of(&response) else { return Ok(None) };
         match queue_api::decode(payload).map_err(ClientError::Invalid)? {
+            Response::Failed { reason, .. } if reason == UNREADABLE => Ok(None),
             Response::Failed { code, reason } => {
                 let code = ErrorCode::from_code(code);
                 if matches!(code, ErrorCode::NotCoordinator | ErrorCode::LeaderNotAvailable) {
@@ -70,16 +72,24 @@ impl QueueSession {
 }
 
 impl Client {
+    /// Creates the queue of a share group. Returns false if it exists already for the same source, and `None` if the cluster
+    /// can't create queues.
+    ///
+    /// # Errors
+    /// Returns the cluster's error.
+    pub async fn create_share_queue(&self, spec: &QueueSpec) -> Result<Option<bool>, ClientError> {
+        let what = format!("creating the queue {}", spec.name.name);
+        let response = self.ask_about_queues(&what, &Request::CreateShareQueue(Box::new(spec.clone()))).await?;
+        Ok(response.map(|response| matches!(response, Response::Created(true))))
+    }
+
     /// Deletes a share group, with everything that makes it a queue. Returns false if the cluster can't do that.
     ///
     /// # Errors
     /// Returns the cluster's error.
     pub async fn delete_share_queue(&self, queue: &str) -> Result<bool, ClientError> {
         let what = format!("deleting the queue {queue}");
-        match self.ask_about_queues(&what, &Request::DeleteShareQueue(queue.to_owned())).await {
-            Err(error) if error.code() == Some(ErrorCode::UnsupportedVersion) => Ok(false),
-            response => Ok(response?.is_some()),
-        }
+        Ok(self.ask_about_queues(&what, &Request::DeleteShareQueue(queue.to_owned())).await?.is_some())
     }
 
     /// Returns false if the broker knows that no queue delivers the records of a topic.
@@ -92,11 +102,15 @@ impl Client {
         Ok(!matches!(response, Some(Response::IsRead(false))))
     }
 
-    /// Sends one request to any broker, on a connection of its own. Retries transient errors.
+    /// Sends one request to any broker, on a connection of its own. Retries transient errors. Returns `None` if the
+    /// cluster does not support the request.
     async fn ask_about_queues(&self, what: &str, request: &Request) -> Result<Option<Response>, ClientError> {
         let session = QueueSession::default();
         let attempt = || session.call(|last| self.own_connection_to_any(last), what, request, self.options().timeout);
-        self.retry().run(attempt).await
+        match self.retry().run(attempt).await {
+            Err(error) if error.code() == Some(ErrorCode::UnsupportedVersion) => Ok(None),
+            response => response,
+        }
     }
 
     /// Runs `work` while no other client does that for the same group. A broker without such locks lets all of them run.

@@ -18,6 +18,7 @@
 //! | `copies` | state and batches that are copied from other brokers |
 //! | `moves` | moving partitions from one shard to another |
 //! | `live_config`, `topics` | settings that change while the broker runs; topic settings |
+//! | `dead_letter_topics` | topics that may receive the dead letters of share groups |
 //! | `topic_kinds` | topics that clients may not write to: queues, and the copies of mirrors |
 //! | `image_sync` | waiting until all brokers have the newest image |
 
@@ -25,6 +26,7 @@ mod bucket_access;
 mod calls;
 mod changes;
 mod copies;
+mod dead_letter_topics;
 mod directory;
 mod error;
 mod host;
@@ -46,6 +48,7 @@ pub use calls::kinds;
 pub use calls::links::{AnswerCall, CLOSE_BEHIND, Links};
 pub use calls::request::{Outcome, PeerRequest, encode};
 pub use copies::repair_requests::RepairRequests;
+pub use dead_letter_topics::{accepts_dead_letters, check_dead_letter_topic, check_keeps_dead_letters};
 pub use directory::Lock;
 pub use directory::meta::{FORMAT, Meta};
 pub use directory::permissions::{first_denied, hint as hint_for_denied};
@@ -76,5 +79,5 @@ pub use live_config::LiveConfig;
 pub use node::{Node, Stop};
 pub use problem::{Effect, Problem};
 pub use shard_replica::{ShardReplica, Shards};
-pub use topic_kinds::{QUEUE_SOURCE, is_queue, prefetch_of, read_only_reason, source_of};
+pub use topic_kinds::{is_queue, prefetch_of, read_only_reason, source_of};
 pub use topics::{TopicSettings, Topics};

@@ -1,12 +1,7 @@
 //! Recognizes the topics that clients may not write to: queues, and the copies of mirrors.
 
+use config::{QUEUE_PREFETCH, QUEUE_SOURCE};
 use controller::TopicImage;
-
-/// The topic setting that makes a topic a queue, and names its source.
-pub const QUEUE_SOURCE: &str = "queue.topic";
-
-/// The topic setting for the number of records that a consumer gets before it acknowledges one.
-const PREFETCH: &str = "queue.prefetch";
 
 /// Returns true if the partitions of a topic deliver the records of another one.
 pub fn is_queue(topic: &TopicImage) -> bool {
@@ -20,7 +15,7 @@ pub fn source_of(topic: &TopicImage) -> Option<&str> {
 
 /// Returns the number of records that a consumer of a queue may have at a time.
 pub fn prefetch_of(queue: &TopicImage) -> usize {
-    queue.configs.get(PREFETCH).and_then(|value| value.parse().ok()).unwrap_or(1)
+    queue.configs.get(QUEUE_PREFETCH).and_then(|value| value.parse().ok()).unwrap_or(1)
 }
 
 /// Returns the reason why clients can't change a topic, if it is a mirror's copy.

@@ -20,6 +20,11 @@ pub struct Name {
 }
 
 impl Name {
+    /// Returns a name in the virtual host `/`.
+    pub fn in_default_vhost(name: &str) -> Name {
+        Name { vhost: "/".into(), name: name.into() }
+    }
+
     /// Returns another name in the same virtual host.
     #[must_use]
     pub fn sibling(&self, name: impl Into<Arc<str>>) -> Name {

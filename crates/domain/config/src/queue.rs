@@ -1,5 +1,17 @@
 //! Names and settings of queues that the broker and its tools agree on.
 
+/// The topic setting that makes a topic a queue, and names its source.
+pub const QUEUE_SOURCE: &str = "queue.topic";
+
+/// The topic setting for the number of records that a consumer gets before it acknowledges one.
+pub const QUEUE_PREFETCH: &str = "queue.prefetch";
+
+/// The group setting with the maximum number of deliveries of a record.
+pub const ATTEMPTS: &str = "share.delivery.count.limit";
+
+/// The group setting with the dead-letter topic.
+pub const DEAD_LETTERS: &str = "errors.deadletterqueue.topic.name";
+
 /// The name of the topic setting that allows dead letters.
 pub const ALLOWS_DEAD_LETTERS: &str = "errors.deadletterqueue.group.enable";
 

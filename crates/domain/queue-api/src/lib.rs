@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use queue_spec::QueueSpec;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 pub use serde_bytes::ByteBuf;
@@ -15,6 +16,9 @@ pub const SESSION_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The longest time between the requests of a client that holds something.
 pub const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The reason with which a broker fails a request of a later version. Clients recognize it, so it must not change.
+pub const UNREADABLE: &str = "a message about queues can't be read; use the same version for all brokers and tools";
 
 /// The name of a queue.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,6 +57,8 @@ pub enum Request {
     /// Takes or keeps the lock of a group, which its coordinator gives to one connection at a time. It excludes only other
     /// connections that ask for it, which get CONCURRENT_TRANSACTIONS.
     Lock(String),
+    /// Creates the queue of a share group, unless it exists for the same source. UNSUPPORTED_VERSION leaves that to the client.
+    CreateShareQueue(Box<QueueSpec>),
     /// Deletes a share group, with everything that makes it a queue. UNSUPPORTED_VERSION leaves that to the client.
     DeleteShareQueue(String),
     /// Asks whether any queue delivers the records of this topic, even one that the client may not see.
@@ -84,6 +90,8 @@ pub enum Response {
         /// True if none is left, or the limit is reached.
         is_complete: bool,
     },
+    /// The answer to [`Request::CreateShareQueue`]: false if the queue existed already.
+    Created(bool),
     /// The answer to [`Request::IsReadByQueue`].
     IsRead(bool),
     /// The client is over its quota. Nothing was done, and it may repeat the request later.
@@ -132,6 +140,5 @@ pub fn encode(message: &impl Serialize) -> Vec<u8> {
 /// # Errors
 /// Fails for the message of a later version.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
-    let malformed = "a message about queues can't be read; use the same version for all brokers and tools";
-    rmp_serde::from_slice(bytes).map_err(|_| malformed.to_owned())
+    rmp_serde::from_slice(bytes).map_err(|_| UNREADABLE.to_owned())
 }

@@ -21,6 +21,7 @@ use queues::Queues;
 use settings::SettingsService;
 use tokio::time::timeout;
 use transactions::Transactions;
+use upgrades::Upgrades;
 
 /// The maximum time that a stop waits for other brokers to take over leadership.
 const TRANSFER_AT_STOP: Duration = Duration::from_millis(300);
@@ -50,6 +51,8 @@ pub struct Broker {
     pub settings: Arc<SettingsService>,
     /// Changes of topics, users, ACLs and brokers.
     pub metadata: Arc<MetadataService>,
+    /// Changes of feature levels.
+    pub upgrades: Arc<Upgrades>,
     /// The background work on the logs.
     pub maintenance: Arc<Maintenance>,
     /// The broker's problems.
@@ -66,14 +69,23 @@ impl Broker {
         let groups = Groups::new(node.clone());
         let transactions = Transactions::new(node.clone(), backups.clone());
         let partitions = Partitions::new(node.clone(), access.clone(), backups.clone(), transactions.clone());
-        let queues = Queues::new(node.clone(), access.clone(), backups.clone(), partitions.clone(), groups.clone());
         let mirrors = MirrorService::new(node.clone(), partitions.clone(), groups.clone());
         let settings = SettingsService::new(node.clone(), backups.clone(), partitions.clone());
+        let metadata = MetadataService::new(node.clone(), backups.clone());
+        let queues = Queues::new(
+            node.clone(),
+            access.clone(),
+            backups.clone(),
+            partitions.clone(),
+            groups.clone(),
+            metadata.clone(),
+            settings.clone(),
+        );
         let maintenance =
             Maintenance::new(node.clone(), access.clone(), backups.clone(), partitions.clone(), queues.clone());
         let health =
             Health::new(node.clone(), access.clone(), partitions.clone(), maintenance.clone(), mirrors.clone());
-        let metadata = MetadataService::new(node.clone(), backups.clone(), health.clone());
+        let upgrades = Upgrades::new(node.clone(), backups.clone(), health.clone());
         let metrics = Metrics::new(
             node.clone(),
             access.clone(),
@@ -100,6 +112,7 @@ impl Broker {
             mirrors,
             settings,
             metadata,
+            upgrades,
             maintenance,
             health,
             metrics,

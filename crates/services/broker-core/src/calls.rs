@@ -15,6 +15,7 @@ impl Broker {
             kinds::OPEN_TRANSACTION => transactions::HasOpenRequest::serve(&self.transactions, body).await,
             kinds::APPEND => partitions::AppendRequest::serve(&self.partitions, body).await,
             kinds::SCHEMAS => partitions::FindUnknown::serve(&self.partitions, body).await,
+            kinds::LOG_BOUNDS => partitions::LogBounds::serve(&self.partitions, body).await,
             kinds::TIERS => partitions::DescribeTiers::serve(&self.partitions, body).await,
             kinds::CLOSE_SHARES
             | kinds::DESCRIBE_SHARES

@@ -1,4 +1,4 @@
-//! Changes the cluster's metadata for clients, for every protocol. Settings have their own crate.
+//! Changes the cluster's metadata for clients, for every protocol. Settings and feature levels have their own crates.
 //!
 //! Each change checks the client's ACLs, and writes an explicit change to the audit log. A call that returns a
 //! [`Confirmed`](backup_sync::Confirmed) is rejected on a fenced broker, and waits for the backup. Moves of replicas and
@@ -10,16 +10,13 @@
 //! | `topics` | creates, grows and deletes topics |
 //! | `permissions` | users, ACLs and quotas |
 //! | `tokens` | delegation tokens |
-//! | `features` | feature levels |
 //! | `replicas` | reassignments, elections, and the removal of brokers |
 
-mod features;
 mod permissions;
 mod replicas;
 mod service;
 mod tokens;
 mod topics;
 
-pub use features::{FeatureUpdate, UpgradeType};
 pub use service::{MetadataService, Results};
 pub use tokens::NewToken;

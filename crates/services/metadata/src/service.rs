@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use backup_sync::{BackupSync, Confirmed};
 use controller::{ClusterImage, Rejection, SubmitError};
-use health::Health;
 use node::Node;
 
 /// One result for each item of a request, in order.
@@ -15,13 +14,12 @@ pub type Results<T> = Vec<Result<T, Rejection>>;
 pub struct MetadataService {
     node: Arc<Node>,
     pub(crate) backups: Arc<BackupSync>,
-    pub(crate) health: Arc<Health>,
 }
 
 impl MetadataService {
     /// Creates the service.
-    pub fn new(node: Arc<Node>, backups: Arc<BackupSync>, health: Arc<Health>) -> Arc<Self> {
-        Arc::new(MetadataService { node, backups, health })
+    pub fn new(node: Arc<Node>, backups: Arc<BackupSync>) -> Arc<Self> {
+        Arc::new(MetadataService { node, backups })
     }
 
     /// Returns a cluster image with all changes that any broker has confirmed so far.

@@ -98,13 +98,23 @@ impl MetadataService {
     fn check_new(&self, quota: &mut Mutations<'_>, spec: TopicSpec) -> Result<TopicSpec, Rejection> {
         quota.client.permissions(&self.image()).require_create_topic(spec.name.as_str())?;
         let name = check_name(&self.image(), &spec.name);
-        let named = spec.configs.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
-        if let Err(err) = Owner::Topic.check_change(&spec.configs, &named, &self.config()) {
-            return name.and(Err(Rejection::new(err.code(), err.to_string())));
+        if let Err(rejection) = self.check_settings(&spec) {
+            return name.and(Err(rejection));
         }
         // A name that can't be used takes nothing from the quota. The controller rejects it, because this broker's image
         // may be out of date.
         if name.is_err() || quota.allow(spec.layout.partitions()) { Ok(spec) } else { Err(over_quota()) }
+    }
+
+    /// Checks the name, the settings and the layout of a new topic. Checks no ACL, and charges no quota.
+    pub fn check_topic(&self, spec: &TopicSpec) -> Result<(), Rejection> {
+        self.plan(spec).and_then(|_| self.check_settings(spec))
+    }
+
+    fn check_settings(&self, TopicSpec { configs, .. }: &TopicSpec) -> Result<(), Rejection> {
+        let named = configs.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
+        let checked = Owner::Topic.check_change(configs, &named, &self.config());
+        checked.map_err(|err| Rejection::new(err.code(), err.to_string()))
     }
 
     fn plan(&self, spec: &TopicSpec) -> Result<Arc<TopicImage>, Rejection> {

@@ -9,11 +9,13 @@
 //! | `service` | the state that all modules share |
 //! | `append` | checks batches, proposes them, and waits until they are durable |
 //! | `read` | reads records, and waits for new ones |
+//! | `bounds` | asks leaders for start and end offsets |
 //! | `delete_records` | raises log start offsets |
 //! | `tiers` | asks which segments of other replicas are in the bucket |
 //! | `traffic` | counts the records that clients write and read |
 
 mod append;
+mod bounds;
 mod delete_records;
 mod read;
 mod service;
@@ -28,6 +30,7 @@ pub use append::own_records::AppendRequest;
 pub use append::pipeline::TransactionOptions;
 pub use append::rejected::Rejected;
 pub use append::schemas::FindUnknown;
+pub use bounds::LogBounds;
 pub use read::failed_reads::{FailedReads, log_error_code};
 pub use read::nearby::Nearness;
 pub use read::once::{Reader, check_epoch};

@@ -11,9 +11,9 @@ use crate::lanes::source::Order;
 use crate::push::publisher::Publish;
 use crate::push::transport::Envelopes;
 use crate::service::Queues;
+use crate::share_queues::group::ChangeGroup;
 use crate::shares::close::CloseShares;
 use crate::shares::describe::DescribeShares;
-use crate::shares::management::ChangeGroup;
 use crate::shares::state::ShareStates;
 
 impl Queues {

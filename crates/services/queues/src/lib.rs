@@ -10,9 +10,10 @@
 //! |---|---|
 //! | `service` | the state that all modules share |
 //! | `client` | the interface for front ends |
-//! | `session` | answers `tidelog queue send`, `receive`, `work` and `redrive` |
+//! | `session` | answers the requests of `tidelog queue` |
 //! | `calls` | answers the requests of other brokers |
 //! | `shares` | share groups, at the leaders of their partitions |
+//! | `share_queues` | creates, alters, purges and deletes the queues of share groups |
 //! | `lanes` | lets plain consumer groups read a share group |
 //! | `push` | runs the push queues |
 //! | `retention` | the records that queues still need |
@@ -28,6 +29,7 @@ mod push;
 mod retention;
 mod service;
 mod session;
+mod share_queues;
 mod shares;
 
 pub use client::buffers::{BufferLimits, Buffers, FREE_INPUT_BYTES, Reading};
@@ -53,7 +55,6 @@ pub use session::QueueSession;
 pub use shares::Shares;
 pub use shares::acknowledge::{Acknowledgements, acknowledged};
 pub use shares::acquire::Taken;
-pub use shares::dead_letters::check_topic;
 pub use shares::deletion::NotDeleted;
 pub use shares::describe::{Counts, Described, DescribedLock};
 pub use shares::fetch::ShareFetch;

@@ -7,10 +7,12 @@ use std::sync::Arc;
 use access::AccessControl;
 use backup_sync::BackupSync;
 use groups::Groups;
+use metadata::MetadataService;
 use model::Mutex;
 use node::Node;
 use partitions::Partitions;
 use push_queue::ConsumerId;
+use settings::SettingsService;
 
 use crate::lanes::Lanes;
 use crate::push::PushQueues;
@@ -25,6 +27,8 @@ pub struct Queues {
     pub(crate) backups: Arc<BackupSync>,
     pub(crate) partitions: Arc<Partitions>,
     pub(crate) groups: Arc<Groups>,
+    pub(crate) metadata: Arc<MetadataService>,
+    pub(crate) settings_service: Arc<SettingsService>,
     /// The share groups.
     pub shares: Shares,
     /// The lanes.
@@ -45,6 +49,8 @@ impl Queues {
         backups: Arc<BackupSync>,
         partitions: Arc<Partitions>,
         groups: Arc<Groups>,
+        metadata: Arc<MetadataService>,
+        settings_service: Arc<SettingsService>,
     ) -> Arc<Self> {
         Arc::new_cyclic(|this| {
             let push = PushQueues::new(Box::new(BrokerTransport::new(this.clone())), &node);
@@ -60,6 +66,8 @@ impl Queues {
                 backups,
                 partitions,
                 groups,
+                metadata,
+                settings_service,
             }
         })
     }

@@ -1,8 +1,8 @@
 //! Rejects the changes of settings that would make a queue lose its identity.
 
+use config::QUEUE_SOURCE;
 use controller::{Rejection, Settings};
 use model::{ErrorCode, TopicName};
-use node::QUEUE_SOURCE;
 
 /// Rejects changes of a topic's settings that would break a queue. The log of a queue has references to the records of
 /// its source, and means nothing to another topic.

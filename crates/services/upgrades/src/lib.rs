@@ -1,14 +1,32 @@
-//! Sets feature levels (KIP-584).
+//! Sets feature levels (KIP-584), once all brokers support them.
+
+use std::ops::Deref;
+use std::sync::Arc;
 
 use access::Client;
-use backup_sync::Confirmed;
+use backup_sync::{BackupSync, Confirmed};
 use controller::{
     ClusterImage, Command, FinalizedFeatures, METADATA_VERSION, MIRROR_VERSION, Rejection, SetFeatures, feature,
 };
+use health::Health;
 use model::{BrokerId, ErrorCode};
+use node::Node;
 use security::Operation;
 
-use crate::service::MetadataService;
+/// The feature levels of a cluster, as clients change them.
+pub struct Upgrades {
+    node: Arc<Node>,
+    backups: Arc<BackupSync>,
+    health: Arc<Health>,
+}
+
+impl Deref for Upgrades {
+    type Target = Node;
+
+    fn deref(&self) -> &Node {
+        &self.node
+    }
+}
 
 /// A requested level of a feature.
 pub struct FeatureUpdate {
@@ -33,7 +51,12 @@ pub enum UpgradeType {
     Unknown,
 }
 
-impl MetadataService {
+impl Upgrades {
+    /// Creates the service.
+    pub fn new(node: Arc<Node>, backups: Arc<BackupSync>, health: Arc<Health>) -> Arc<Self> {
+        Arc::new(Upgrades { node, backups, health })
+    }
+
     /// Sets feature levels, all or none. With `validate_only`, only returns the result that this would have.
     pub async fn set_features(
         &self,

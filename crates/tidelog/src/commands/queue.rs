@@ -93,7 +93,7 @@ command is interrupted, run it again to resume.")]
     /// Delete queues with their settings and their progress
     #[command(
         alias = "rm",
-        after_help = "A topic that was created for a queue is deleted with it. Any other topic keeps its records."
+        after_help = "A topic that was created for the messages of a queue is deleted with it. Any other topic keeps its records, and so does the dead-letter topic."
     )]
     Delete(Delete),
     /// Deliver the messages of a queue again, from an offset or a time

@@ -89,6 +89,17 @@ fn the_groups_of_a_queue_are_only_deleted_with_the_queue() {
 }
 
 #[test]
+fn a_redrive_names_the_queue_that_has_the_name_of_its_group() {
+    let broker = start_broker();
+    let at = &broker.address();
+    run(at, &["queue", "create", "jobs"]);
+    run(at, &["queue", "create", "jobs-redrive"]);
+    write(at, "jobs-dead", "a letter\n");
+    let error = fail(at, &["queue", "redrive", "jobs"]);
+    assert!(error.contains("the group jobs-redrive, which is another queue"), "{error}");
+}
+
+#[test]
 fn a_setting_neither_breaks_a_queue_nor_turns_a_topic_into_one() {
     let broker = broker_with_jobs();
     let at = &broker.address();

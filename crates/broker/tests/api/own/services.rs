@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use access::{Client, Peer};
-use amqp_routing::{Exchange, ExchangeKind, Fields, Name, QueueDefinition, Table};
+use amqp_routing::{Exchange, ExchangeKind, Fields, Name, Table};
 use broker::Running;
 use broker_core::Broker;
 use bucket::SimStore;
@@ -14,6 +14,7 @@ use disk::SimDisk;
 use model::{SystemClock, TopicName, Verdict};
 use partitions::Deadline;
 use push_queue::{Consumer, Credit, Message, Notice, Options};
+use queue_spec::{DeadLetterRoute, Kind, PushSpec, QueueSpec, ShareSpec, Source};
 use queues::{ClientError, DeleteIf, NextStep, QueueClient};
 use security::{Acl, Credential, Operation, Pattern, Permission, ResourceType, Scram};
 use settings::{ConfigChange, resource_type};
@@ -22,20 +23,32 @@ use transactions::ManualMarker;
 use crate::audit::Log;
 use crate::own::{SETTINGS, in_process, start};
 
-fn name(name: &str) -> Name {
-    Name { vhost: "/".into(), name: name.into() }
+pub(super) fn name(name: &str) -> Name {
+    Name::in_default_vhost(name)
 }
 
-fn spec(name: &str) -> TopicSpec {
+fn exclusive(queue: &str, owner: &QueueClient) -> QueueSpec {
+    QueueSpec::new(name(queue), Kind::Push(PushSpec { exclusive_to: owner.connection_number(), ..PushSpec::default() }))
+}
+
+pub(super) fn share_rules() -> ShareSpec {
+    ShareSpec { source: Source::Own, workers: 2, prefetch: 1, backoff: Duration::ZERO, lock: None }
+}
+
+pub(super) fn share_queue(queue: &str) -> QueueSpec {
+    QueueSpec::new(name(queue), Kind::Share(share_rules()))
+}
+
+pub(super) fn spec(name: &str) -> TopicSpec {
     let layout = Layout::Spread { partitions: 1, replication_factor: 1 };
     TopicSpec { name: TopicName::parse(name).unwrap(), layout, configs: Default::default() }
 }
 
-fn message(_delay_ms: Option<i64>) -> Message {
+pub(super) fn message(_delay_ms: Option<i64>) -> Message {
     Message::new(0, b"", b"job", std::iter::empty())
 }
 
-fn read_acl(topic: &str) -> Acl {
+pub(super) fn read_acl(topic: &str) -> Acl {
     Acl {
         resource: ResourceType::Topic,
         name: topic.to_owned(),
@@ -48,12 +61,12 @@ fn read_acl(topic: &str) -> Acl {
 }
 
 /// Returns a new client of a listener. The first listener has no logins, and its clients are super users.
-fn peer(broker: &Broker, listener: usize) -> Peer {
+pub(super) fn peer(broker: &Broker, listener: usize) -> Peer {
     broker.access.admit(&broker.listeners()[listener], ([127, 0, 0, 1], 1).into()).unwrap().peer().clone()
 }
 
 /// Returns a user who has logged in, and has no ACL.
-async fn stranger(broker: &Broker) -> Peer {
+pub(super) async fn stranger(broker: &Broker) -> Peer {
     broker.access.create_user("stranger", "secret").await.unwrap();
     let mut peer = peer(broker, 1);
     let login = broker.access.log_in_with_password(&peer, "stranger", "secret").await.unwrap();
@@ -69,8 +82,9 @@ async fn prepare(running: &Running) -> QueueClient {
     broker.ensure_internal(TopicName::TRANSACTION_STATE).await;
     let (queues, _) = broker.queues.connect(peer(broker, 0), None).await.unwrap();
     for queue in ["jobs", "unused"] {
-        queues.declare(&QueueDefinition::durable(name(queue))).await.unwrap();
+        queues.declare(&QueueSpec::durable(name(queue))).await.unwrap();
     }
+    queues.declare(&share_queue("locked")).await.unwrap();
     queues
 }
 
@@ -137,20 +151,23 @@ async fn changes(broker: &Broker, peer: Peer) -> Results {
         metadata.add_acls(client, vec![read_acl("other")]).await,
         metadata.remove_acls(client, &[]).await,
         metadata.change_quotas(client, Vec::new()).await,
-        metadata.set_features(client, &[], false).await,
+        broker.upgrades.set_features(client, &[], false).await,
         broker.settings.alter(client, &change, false).await,
         broker.partitions.delete_records(client, &[("orders", 0, 0)], Deadline::new(1000)).await,
         acknowledge().await,
         broker.queues.reset_share_offsets(client, "workers", &[("orders", 0, 0)]).await,
         broker.queues.delete_share_offsets(client, "workers", &["orders"]).await,
         broker.queues.delete_groups(client, &["workers"]).await,
-        queues.declare(&QueueDefinition::durable(name("more"))).await.map(drop),
-        queues.declare(&QueueDefinition::durable(name("jobs"))).await.map(drop),
+        queues.declare(&QueueSpec::durable(name("more"))).await.map(drop),
+        queues.declare(&QueueSpec::durable(name("jobs"))).await.map(drop),
         queues.declare_exchange(name("amq.fanout"), Exchange::plain(ExchangeKind::Fanout), false).await,
         queues.declare_exchange(name("events"), Exchange::plain(ExchangeKind::Fanout), false).await,
         queues.delete_exchange(name("events"), false).await,
         bind().await,
-        queues.alter(&QueueDefinition::durable(name("jobs"))).await,
+        queues.alter(&QueueSpec::durable(name("jobs"))).await,
+        queues.declare(&share_queue("shared")).await.map(drop),
+        queues.declare(&share_queue("locked")).await.map(drop),
+        queues.alter(&QueueSpec { max_attempts: Some(3), ..share_queue("locked") }).await,
         queues.purge(&name("jobs")).await,
         queues.delete(&name("unused"), DeleteIf { unused: false, empty: false }).await,
         queues.delete(&name("missing"), DeleteIf { unused: false, empty: false }).await,
@@ -233,11 +250,9 @@ async fn a_change_that_the_backup_lacks_is_not_confirmed_but_audited() {
     let queues = prepare(&running).await;
     broker.backups.confirm().await.unwrap();
     store.set_unreachable(true);
-    queues.declare(&QueueDefinition::durable(name("jobs"))).await.expect("the backup has this queue");
+    queues.declare(&QueueSpec::durable(name("jobs"))).await.expect("the backup has this queue");
     assert_all(changes(broker, peer(broker, 0)).await, |result| result.contains("NotInBucket"));
-    let in_memory =
-        QueueDefinition { exclusive_to: queues.connection_number(), ..QueueDefinition::durable(name("mine")) };
-    queues.declare(&in_memory).await.expect("a queue in memory needs no backup");
+    queues.declare(&exclusive("mine", &queues)).await.expect("a queue in memory needs no backup");
     for change in [
         "created topic new",
         "reset group workers",
@@ -297,8 +312,7 @@ async fn an_altered_queue_applies_its_new_limit_to_old_messages_and_keeps_it_aft
     let running = start(&disk, &[]).await;
     prepare(&running).await;
     let (client, mut notices) = running.broker.queues.connect(peer(&running.broker, 0), None).await.unwrap();
-    let exclusive_to = client.connection_number();
-    client.declare(&QueueDefinition { exclusive_to, ..QueueDefinition::durable(name("mine")) }).await.unwrap();
+    client.declare(&exclusive("mine", &client)).await.unwrap();
     let options =
         Options { max_messages: Some(1), ttl_ms: Some(1 << 60), has_dead_letters: true, ..Options::default() };
     let dead = client.find(&name("unused")).unwrap();
@@ -307,12 +321,9 @@ async fn an_altered_queue_applies_its_new_limit_to_old_messages_and_keeps_it_aft
             client.send(client.route(&name(""), &[queue.into()], Fields::default(), message).unwrap(), ticket);
             assert!(matches!(notices.recv().await, Some(Notice::Published(_, Ok(())))));
         }
-        let wanted = QueueDefinition {
-            options: options.clone(),
-            dead_letter_exchange: Some("".into()),
-            dead_letter_key: Some("unused".into()),
-            ..QueueDefinition::durable(name(queue))
-        };
+        let limits = PushSpec { max_messages: options.max_messages, ttl_ms: options.ttl_ms, ..PushSpec::default() };
+        let dead_letters_to = Some(DeadLetterRoute::Queue("unused".into()));
+        let wanted = QueueSpec { dead_letters: dead_letters_to, ..QueueSpec::new(name(queue), Kind::Push(limits)) };
         client.alter(&wanted).await.unwrap();
         while client.describe(&dead).await.unwrap().ready < dead_letters {
             tokio::time::sleep(Duration::from_millis(10)).await;

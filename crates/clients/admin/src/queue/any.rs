@@ -7,9 +7,8 @@ use config::AMQP_GROUP_PREFIX;
 use queue_api::QueueName;
 
 use super::dead_letters::{count_dead_letters, dead_letter_topic};
-use super::delete::delete_queue;
 use super::redrive::{Redriven, redrive};
-use super::seek;
+use super::{older_brokers, seek};
 use crate::{AmqpQueue, Target};
 
 /// A queue of any kind. Its methods return the cluster's errors.
@@ -151,7 +150,11 @@ impl Queue {
     /// Fails if a share group still has members.
     pub async fn delete(&self, client: &Client) -> Result<(), ClientError> {
         match self {
-            Queue::Share(name) => delete_queue(client, name).await,
+            Queue::Share(name) if !client.share_members(name).await?.is_empty() => {
+                Err(ClientError::Invalid(format!("{name} has members: stop them first")))
+            }
+            Queue::Share(name) if client.delete_share_queue(name).await? => Ok(()),
+            Queue::Share(name) => older_brokers::delete(client, name).await,
             Queue::Amqp(queue) => queue.delete(client).await,
         }
     }

@@ -8,11 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use client::{Client, ClientError, Committed, OffsetAt, Resource, TopicPartition};
-use config::{DEAD_LETTER_TOPIC, redrive_group};
+use config::{DEAD_LETTER_TOPIC, DEAD_LETTERS, redrive_group};
 use model::ErrorCode;
 use record::RecordView;
 
-use super::{DEAD_LETTERS, offsets_at};
+use super::{offsets_at, source_topic};
 
 /// The name prefix of the headers that describe a dead letter's origin. The header names are Kafka's.
 const HEADER_PREFIX: &str = "__dlq.";
@@ -170,7 +170,15 @@ pub(super) async fn exclusively<T>(
     queue: &str,
     change: impl Future<Output = Result<T, ClientError>>,
 ) -> Result<T, ClientError> {
-    client.with_group_lock(&redrive_group(queue), change).await
+    let group = redrive_group(queue);
+    match client.with_group_lock(&group, change).await {
+        Err(_) if source_topic(client, &group).await.is_ok_and(|source| source.is_some()) => {
+            let reason =
+                format!("{queue} stores its redrives in the group {group}, which is another queue: delete one");
+            Err(ClientError::Invalid(reason))
+        }
+        result => result,
+    }
 }
 
 /// Returns an error if the offset metadata has no space to list another dead letter that is redriven out of order.

@@ -5,19 +5,20 @@
 
 use std::collections::BTreeMap;
 
-use client::{Client, ClientError, OffsetAt, Resource, SettingSource, Topic, TopicPartition};
+use client::{Client, ClientError, OffsetAt, Resource, Topic, TopicPartition};
+use config::QUEUE_SOURCE;
 
 mod any;
 mod create;
 mod dead_letters;
-mod delete;
+mod older_brokers;
 mod redrive;
 mod seek;
 mod status;
 mod workers;
 
 pub use any::Queue;
-pub use create::{NewQueue, create_queue};
+pub use create::create_queue;
 pub use dead_letters::{
     DeadLetter, PendingDeadLetters, dead_letter_topic, dead_letters_left, drop_dead_letters, parse_dead_letter,
     queue_of_dead_letter, take_dead_letter,
@@ -25,15 +26,6 @@ pub use dead_letters::{
 pub use redrive::{Redriven, redrive_one};
 pub use status::{MessageCounts, QueueStatus};
 pub use workers::{ConnectedWorkers, Worker};
-
-/// The group setting with the maximum number of deliveries of a record.
-pub const ATTEMPTS: &str = "share.delivery.count.limit";
-
-/// The group setting with the dead-letter topic.
-pub const DEAD_LETTERS: &str = "errors.deadletterqueue.topic.name";
-
-/// The topic setting that names the topic whose records a queue delivers.
-const SOURCE_TOPIC: &str = "queue.topic";
 
 /// Returns a queue's maximum number of workers, which is the partition count of its own topic. Returns `None` for a
 /// share group without such a topic.
@@ -51,21 +43,15 @@ async fn max_workers(client: &Client, queue: &str) -> Result<Option<usize>, Clie
 /// Returns the cluster's error.
 pub async fn source_topic(client: &Client, topic: &str) -> Result<Option<String>, ClientError> {
     // Only this setting is requested, because any user who may read the topic may see it.
-    let source = client.setting(&Resource::Topic(topic.to_owned()), SOURCE_TOPIC).await?;
+    let source = client.setting(&Resource::Topic(topic.to_owned()), QUEUE_SOURCE).await?;
     Ok(source.and_then(|setting| setting.value).filter(|source| !source.is_empty()))
 }
 
 /// Maps each queue among these topics to its source topic, for display. It omits those whose settings can't be read.
 pub async fn sources_of_queues(client: &Client, topics: &[Topic]) -> BTreeMap<String, String> {
     let names: Vec<String> = topics.iter().map(|topic| topic.name.clone()).collect();
-    let sources = client.settings_of_topics(&names, &[SOURCE_TOPIC]).await.unwrap_or_default().into_iter();
-    sources.filter_map(|(name, mut all)| Some((name, all.remove(SOURCE_TOPIC).filter(|it| !it.is_empty())?))).collect()
-}
-
-/// Returns the settings that are overridden for a group, each mapped to `None`: the change that removes the override.
-async fn own_settings(client: &Client, group: &Resource) -> Result<BTreeMap<String, Option<String>>, ClientError> {
-    let own = client.settings(group).await?.into_iter().filter(|setting| setting.source == SettingSource::Group);
-    Ok(own.map(|setting| (setting.name, None)).collect())
+    let sources = client.settings_of_topics(&names, &[QUEUE_SOURCE]).await.unwrap_or_default().into_iter();
+    sources.filter_map(|(name, mut all)| Some((name, all.remove(QUEUE_SOURCE).filter(|it| !it.is_empty())?))).collect()
 }
 
 /// Returns the start or end offset of each partition of a topic.

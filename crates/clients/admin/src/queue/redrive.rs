@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use client::{Client, ClientError, OffsetAt, Producer, ProducerOptions, Reader, ReaderOptions, Record};
+use client::{Client, ClientError, OffsetAt, Producer, ProducerOptions, Reader, ReaderOptions, Record, TopicPartition};
 use config::redrive_group;
 use model::ErrorCode;
 use record::Header;
@@ -81,8 +81,8 @@ async fn write_one(client: &Client, queue: &str, partition: i32, offset: i64) ->
     let letter = letter.ok_or_else(|| {
         ClientError::Invalid(format!("{queue} has no dead letter at offset {offset} of {topic}-{partition} any more"))
     })?;
+    commit(client, queue, (topic.clone(), partition), &pending).await?; // as in `run`
     let mut producers = BTreeMap::new();
-    Redrive { client, queue, topic: &topic, partition, limit: None }.save(&mut producers, &pending).await?; // as in `run`
     if !write(client, &mut producers, letter).await? {
         return Ok(false);
     }
@@ -191,9 +191,18 @@ impl Redrive<'_> {
         for producer in producers.values_mut() {
             producer.flush().await?;
         }
-        let offsets = BTreeMap::from([((self.topic.to_owned(), self.partition), remaining.to_commit())]);
-        self.client.commit_with_metadata(&redrive_group(self.queue), &offsets).await
+        commit(self.client, self.queue, (self.topic.to_owned(), self.partition), remaining).await
     }
+}
+
+/// Stores which dead letters of a partition are pending.
+async fn commit(
+    client: &Client,
+    queue: &str,
+    at: TopicPartition,
+    pending: &PendingDeadLetters,
+) -> Result<(), ClientError> {
+    client.commit_with_metadata(&redrive_group(queue), &BTreeMap::from([(at, pending.to_commit())])).await
 }
 
 /// Writes a dead letter's record to its source topic. Returns false if the original record is gone, and the dead letter

@@ -78,5 +78,7 @@ pub const TIERS: u8 = 34;
 pub const DELETE_HISTORY: u8 = 35;
 /// Asks the leader of a partition to store messages that were sent to the queue of a share group.
 pub const PUBLISH: u8 = 36;
-/// Asks the coordinator of a group for a step of purging or deleting a queue.
+/// Asks the coordinator of a group for a step of creating, purging or deleting a queue.
 pub const CHANGE_GROUP: u8 = 37;
+/// Asks a leader for the start and end offsets of partitions.
+pub const LOG_BOUNDS: u8 = 38;

@@ -1,8 +1,9 @@
 //! Declares queues.
 
-use amqp_routing::{GENERATED_PREFIX, Name, QueueDefinition, Value};
-use push_queue::{Options, Order, Overflow};
-use queues::{ClientError, QueueCounts};
+use amqp_routing::{GENERATED_PREFIX, Name, Value};
+use push_queue::Overflow;
+use queue_spec::{DeadLetterRoute, Kind, Order, PushSpec, QueueSpec};
+use queues::{ClientError, Queue, QueueCounts};
 
 use super::arguments::Arguments;
 use super::{Defined, check_not_reserved};
@@ -64,8 +65,8 @@ pub(super) async fn declare(context: &Context, declare: DeclareQueue) -> Result<
                 queue => queue?,
             },
         };
-        if let Some((declared, current)) = declared.as_ref().zip(queue.definition()) {
-            check_equivalent(declared, current)?;
+        if let Some(declared) = &declared {
+            check_equivalent(declared, &queue)?;
         }
         match context.queues.describe(&queue).await {
             Ok(QueueCounts { ready, consumers }) => return Ok(Defined::Queue { name: name.name, ready, consumers }),
@@ -77,7 +78,7 @@ pub(super) async fn declare(context: &Context, declare: DeclareQueue) -> Result<
 }
 
 /// Checks a declaration, and returns the queue that it asks for.
-fn define(context: &Context, name: &Name, declare: &DeclareQueue) -> Result<QueueDefinition, Exception> {
+fn define(context: &Context, name: &Name, declare: &DeclareQueue) -> Result<QueueSpec, Exception> {
     let arguments = Arguments::new(&declare.arguments, "queue", name)?;
     if declare.arguments.fields().get(TYPE) == Some(Value::Text(b"stream")) {
         return Err(arguments.invalid(TYPE, "streams are not supported; read a queue's topic with a Kafka client"));
@@ -94,42 +95,45 @@ fn define(context: &Context, name: &Name, declare: &DeclareQueue) -> Result<Queu
     }
     let count = |name| Ok::<_, Exception>(arguments.integer(name, 0..=i64::MAX)?.map(i64::unsigned_abs));
     let delivery_limit = arguments.integer("x-delivery-limit", i64::MIN..=i64::MAX)?; // a negative one means none
-    let options = Options {
-        order: match arguments.integer("x-max-priority", 0..=255)? {
-            None | Some(0) => Order::Arrival,
-            Some(max) => Order::Priority(max as u8),
-        },
+    let delivery_limit = delivery_limit.or(is_quorum.then_some(QUORUM_DELIVERY_LIMIT));
+    let order = match arguments.integer("x-max-priority", 0..=255)? {
+        None | Some(0) => Order::Arrival,
+        Some(max) => Order::Priority(max as u8),
+    };
+    let push = PushSpec {
+        is_durable: declare.is_durable && !declare.is_exclusive,
+        exclusive_to: context.queues.connection_number().filter(|_| declare.is_exclusive),
+        is_auto_delete: declare.is_auto_delete,
         ttl_ms: arguments.integer("x-message-ttl", 0..=i64::MAX)?,
         max_messages: count("x-max-length")?,
         max_bytes: count("x-max-length-bytes")?,
         overflow: arguments.choice("x-overflow", &OVERFLOWS)?.unwrap_or_default(),
-        max_releases: delivery_limit.or(is_quorum.then_some(QUORUM_DELIVERY_LIMIT)).and_then(|it| it.try_into().ok()),
-        has_dead_letters: dead_letter_exchange.is_some(),
         has_single_active_consumer: arguments.flag("x-single-active-consumer")?,
-        is_auto_delete: declare.is_auto_delete,
         idle_timeout_ms: arguments.integer("x-expires", 1..=i64::MAX)?,
-    };
-    Ok(QueueDefinition {
-        is_durable: declare.is_durable && !declare.is_exclusive,
-        exclusive_to: context.queues.connection_number().filter(|_| declare.is_exclusive),
-        options,
-        dead_letter_exchange,
-        dead_letter_key,
         arguments: declare.arguments.clone(),
-        ..QueueDefinition::durable(name.clone())
+    };
+    Ok(QueueSpec {
+        name: name.clone(),
+        order,
+        // The first delivery does not count towards the limit.
+        max_attempts: delivery_limit.and_then(|limit| u64::try_from(limit).ok()).map(|limit| limit + 1),
+        dead_letters: dead_letter_exchange.map(|exchange| DeadLetterRoute::through(exchange, dead_letter_key)),
+        kind: Kind::Push(push),
     })
 }
 
-fn check_equivalent(declared: &QueueDefinition, current: &QueueDefinition) -> Result<(), Exception> {
+/// Checks a declaration against an existing queue. The queue of a share group has no arguments to compare.
+fn check_equivalent(QueueSpec { name, kind, .. }: &QueueSpec, queue: &Queue) -> Result<(), Exception> {
+    let (Kind::Push(declared), Some(current)) = (kind, queue.definition()) else { return Ok(()) };
     if declared.exclusive_to != current.exclusive_to {
-        return Err(ClientError::Locked(declared.name.clone()).into());
+        return Err(ClientError::Locked(name.clone()).into());
     }
-    let arguments = Arguments::new(&declared.arguments, "queue", &declared.name)?;
+    let arguments = Arguments::new(&declared.arguments, "queue", name)?;
     arguments.check_same("durable", declared.is_durable, current.is_durable)?;
-    arguments.check_same("auto_delete", declared.options.is_auto_delete, current.options.is_auto_delete)?;
+    arguments.check_same("auto_delete", declared.is_auto_delete, current.options.is_auto_delete)?;
     // An imported queue may have its type from the default of its virtual host, which its clients don't repeat.
-    let [declared_type, current_type] = [declared, current]
-        .map(|it| it.arguments.fields().get(TYPE).and_then(Value::as_str).filter(|it| *it != NO_TYPE));
+    let [declared_type, current_type] = [&declared.arguments, &current.arguments]
+        .map(|it| it.fields().get(TYPE).and_then(Value::as_str).filter(|it| *it != NO_TYPE));
     declared_type.map_or(Ok(()), |declared| arguments.check_same(TYPE, declared, current_type.unwrap_or("classic")))?;
     arguments.check_same_arguments(&SUPPORTED[1..], &current.arguments)
 }

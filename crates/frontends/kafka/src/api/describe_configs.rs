@@ -5,13 +5,13 @@
 //! |---|---|
 //! | 3 | the response has the type of each setting, and its documentation if the client asks (KIP-569) |
 
+use config::QUEUE_SOURCE;
 use config::{
     BrokerConfig, Described, describe_broker, describe_client_metrics, describe_cluster_default, describe_group,
     describe_topic,
 };
 use controller::{ClusterImage, Rejection, Resource, Settings};
 use model::{BrokerId, ErrorCode, TopicName};
-use node::QUEUE_SOURCE;
 use security::Operation::{Describe, DescribeConfigs};
 use settings::resource_type::{BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC};
 use wire::messages::describe_configs_request::DescribeConfigsResource;

@@ -5,9 +5,9 @@
 //! | 1 | the request can ask for a check only, and tells safe downgrades from unsafe ones (KIP-778) |
 //! | 2 | the response has no result for each feature any more |
 
-use metadata::{FeatureUpdate, UpgradeType};
 use model::ErrorCode;
 use security::Operation::Alter;
+use upgrades::{FeatureUpdate, UpgradeType};
 use wire::messages::update_features_request::FeatureUpdateKey;
 use wire::messages::update_features_response::UpdatableFeatureResult;
 use wire::messages::{UpdateFeaturesRequest, UpdateFeaturesResponse};
@@ -27,7 +27,7 @@ pub(crate) fn guard(_: &mut UpdateFeaturesRequest, access: &Access) -> Guard<Upd
 pub(crate) async fn handle(context: Context, request: UpdateFeaturesRequest) -> Result<UpdateFeaturesResponse, Close> {
     let updates = last_of_each(request.feature_updates.iter().map(|update| (string(&update.feature), update)));
     let updates: Vec<FeatureUpdate> = updates.into_iter().map(read).collect();
-    if let Err(err) = context.broker.metadata.set_features(context.client(), &updates, request.validate_only).await? {
+    if let Err(err) = context.broker.upgrades.set_features(context.client(), &updates, request.validate_only).await? {
         return Ok(failed(err.code, &err.message));
     }
     let done = |name: String| {

@@ -1,15 +1,13 @@
 //! Finds the source's topics that a mirror copies, with their settings.
 
 use client::{Catalog, Setting, Topic};
+use config::QUEUE_SOURCE;
 use model::ErrorCode;
 use node::Node;
 
 use super::settings::{COPIED_SETTINGS, TIMESTAMP_DIFFERENCE, modernized};
 use crate::link::Link;
 use crate::source::explain;
-
-/// The setting that makes a Tidelog topic a queue. Fetching from such a topic would take its jobs from the workers.
-const QUEUE_SOURCE: &str = "queue.topic";
 
 /// The maximum number of topics in one request for settings.
 const TOPICS_PER_REQUEST: usize = 500;

@@ -5,8 +5,8 @@
 //! a fenced broker, is written to the audit log, and returns when the backup allows its confirmation. Dropping the client
 //! releases its messages.
 //!
-//! A name may stand for a push queue, or for a share group that `tidelog queue create` has made a queue. Only push
-//! queues are declared, altered and bound here: the settings of a share group are Kafka's, and have their own service.
+//! A name may stand for a push queue, or for the queue of a share group. A [`QueueSpec`](queue_spec::QueueSpec) defines
+//! both. Only push queues can be bound to exchanges.
 //!
 //! | module | job |
 //! |---|---|
@@ -188,7 +188,7 @@ impl QueueClient {
         if self.service.image().features().level(AMQP_VERSION) < 1 { Err(ClientError::NotEnabled) } else { Ok(()) }
     }
 
-    /// Returns an error if some brokers may be too old to alter a queue, or to send to or delete that of a share group.
+    /// Returns an error if some brokers may be too old to alter a push queue, or to create, delete or send to that of a share group.
     fn check_upgraded(&self) -> Result<(), ClientError> {
         if self.service.image().features().level(QUEUE_VERSION) < 1 { Err(ClientError::NotUpgraded) } else { Ok(()) }
     }

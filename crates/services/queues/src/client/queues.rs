@@ -3,15 +3,17 @@
 use std::sync::Arc;
 
 use amqp_routing::{Change, Name, QueueDefinition, Storage};
+use controller::Rejection;
 use node::source_of;
 use push_queue::{QueueError, QueueId, Request};
+use queue_spec::{Kind, QueueSpec};
 use security::Operation;
 
 use super::QueueClient;
 use super::changes::Scope;
 use super::error::ClientError;
 use crate::push::relay_id;
-use crate::shares::management::sum_of_ready;
+use crate::share_queues::counts::sum_of_ready;
 
 /// A queue that the client may describe.
 pub struct Queue {
@@ -55,7 +57,7 @@ impl Queue {
         &self.name
     }
 
-    /// Returns the definition of a push queue. A share group has settings instead.
+    /// Returns the stored form of a push queue. [`QueueClient::spec`] has the definition of any queue.
     pub fn definition(&self) -> Option<&QueueDefinition> {
         match &self.engine {
             Engine::Push(definition) => Some(definition),
@@ -73,17 +75,25 @@ impl QueueClient {
         }
     }
 
-    /// Returns the queue with the name of `queue`, and creates it if there is none. The service sets its id and its
-    /// storage: memory for a queue that is exclusive, or transient and auto-delete, and otherwise a topic.
-    pub async fn declare(&self, queue: &QueueDefinition) -> Result<Queue, ClientError> {
-        match self.find(&queue.name) {
-            Err(ClientError::NoQueue(_)) => self.create(queue.clone()).await.and_then(|()| self.find(&queue.name)),
+    /// Returns the queue with this name, whatever its definition, and creates it if there is none.
+    pub async fn declare(&self, spec: &QueueSpec) -> Result<Queue, ClientError> {
+        match self.find(&spec.name) {
+            Err(ClientError::NoQueue(_)) => self.create(spec).await.and_then(|()| self.find(&spec.name)),
             Ok(found) => self.confirm_existing(self.scope_of_queue(found.id)).await.map(|()| found),
             Err(error) => Err(error),
         }
     }
 
-    async fn create(&self, queue: QueueDefinition) -> Result<(), ClientError> {
+    async fn create(&self, spec: &QueueSpec) -> Result<(), ClientError> {
+        let Kind::Share(_) = spec.kind else { return self.create_push_queue(definition_of(spec)?).await };
+        self.check_upgraded()?;
+        // Boxed, because every declaration of a push queue would otherwise be as large.
+        let created = Box::pin(self.service.create_share_queue(self.client(), spec)).await;
+        created.map(drop).map_err(|failed| failed.of_queue(&spec.name))
+    }
+
+    /// Stores a queue in memory if it is exclusive, or transient and auto-delete, and otherwise in a topic.
+    async fn create_push_queue(&self, queue: QueueDefinition) -> Result<(), ClientError> {
         let name = &queue.name;
         let is_in_memory = queue.exclusive_to.is_some() || (queue.options.is_auto_delete && !queue.is_durable);
         if is_in_memory {
@@ -95,14 +105,30 @@ impl QueueClient {
         if is_in_memory { self.create_in_memory(queue).await } else { self.create_on_topic(queue).await }
     }
 
-    /// Gives the push queue with the name of `wanted` its options, its dead-letter route and its arguments. They also apply
-    /// to the messages that are already in the queue.
-    pub async fn alter(&self, wanted: &QueueDefinition) -> Result<(), ClientError> {
-        let queue = self.push_queue(&wanted.name, Operation::AlterConfigs)?;
-        self.check_dead_letter_route(wanted)?;
+    /// Returns the definition of a queue.
+    pub fn spec(&self, queue: &Queue) -> Result<QueueSpec, ClientError> {
+        let name = &queue.name;
+        let Some(definition) = queue.definition() else {
+            let spec = self.service.share_queue_spec(self.client(), &name.name).map_err(rejected(name))?;
+            return spec.ok_or_else(|| ClientError::NoQueue(name.clone()));
+        };
+        Ok(definition.into())
+    }
+
+    /// Gives a queue other rules, which also apply to the messages that it has already. Its kind and its storage stay.
+    pub async fn alter(&self, wanted: &QueueSpec) -> Result<(), ClientError> {
+        let name = &wanted.name;
+        if self.share_queue(name).is_some() {
+            let current = self.spec(&self.find(name)?)?;
+            let altered = self.service.alter_share_queue(self.client(), &current, wanted).await;
+            return altered.map_err(|failed| failed.of_queue(name));
+        }
+        let queue = self.push_queue(name, Operation::AlterConfigs)?;
+        let wanted = definition_of(wanted)?;
+        self.check_dead_letter_route(&wanted)?;
         self.check_upgraded()?;
-        let current = queue.definition().ok_or_else(|| ClientError::NotPushQueue(wanted.name.clone()))?;
-        self.apply(Change::AlterQueue(Arc::new(current.with_settings_of(wanted))), None).await?;
+        let current = queue.definition().ok_or_else(|| ClientError::NotPushQueue(name.clone()))?;
+        self.apply(Change::AlterQueue(Arc::new(current.with_settings_of(&wanted))), None).await?;
         drop(self.request(queue.id, Request::Count { is_use: false })); // wakes an idle owner
         Ok(())
     }
@@ -132,7 +158,7 @@ impl QueueClient {
         let purge = async {
             if let Engine::ShareGroup(source) = &queue.engine {
                 let purged = self.service.purge_share_queue(&name.name, source).await;
-                return purged.inspect(|_| log()).map_err(|rejection| ClientError::Rejected(name.clone(), rejection));
+                return purged.inspect(|_| log()).map_err(rejected(name));
             }
             let [purged, saved] = [Request::Purge, Request::Flush].map(|request| self.request(queue.id, request));
             let count = purged.await.map_err(failed)?.ready;
@@ -177,9 +203,8 @@ impl QueueClient {
             return Err(ClientError::NoConditionalDelete(name.clone()));
         }
         self.check_upgraded()?;
-        let rejected = |rejection| ClientError::Rejected(name.clone(), rejection);
-        let described = self.service.describe_whole_source(&name.name, source).await.map_err(rejected)?;
-        self.service.delete_share_queue(self.client(), &name.name).await?.map_err(rejected)?;
+        let described = self.service.describe_whole_source(&name.name, source).await.map_err(rejected(name))?;
+        self.service.delete_share_queue(self.client(), &name.name).await.map_err(|failed| failed.of_queue(name))?;
         Ok(sum_of_ready(&described))
     }
 
@@ -209,4 +234,12 @@ impl QueueClient {
         let engine = Engine::ShareGroup(source_of(topic)?.to_owned());
         Some(Queue { id: relay_id(topic.id), name: name.clone(), engine })
     }
+}
+
+fn definition_of(spec: &QueueSpec) -> Result<QueueDefinition, ClientError> {
+    spec.to_definition().map_err(Rejection::invalid_request).map_err(rejected(&spec.name))
+}
+
+fn rejected(name: &Name) -> impl FnOnce(Rejection) -> ClientError {
+    |rejection| ClientError::Rejected(name.clone(), rejection)
 }

@@ -5,6 +5,7 @@ use model::ErrorCode;
 use push_queue::QueueError;
 
 use crate::client::error::ClientError;
+use crate::share_queues::error::Failed;
 
 /// The code and the reason of a failure.
 pub(super) struct Failure(pub(super) ErrorCode, pub(super) String);
@@ -31,6 +32,15 @@ impl From<ClientError> for Failure {
 impl From<Rejection> for Failure {
     fn from(Rejection { code, message }: Rejection) -> Self {
         Failure(code, message)
+    }
+}
+
+impl From<Failed> for Failure {
+    fn from(failed: Failed) -> Self {
+        match failed {
+            Failed::Rejected(rejection) => rejection.into(),
+            Failed::Unconfirmed(reason) => ClientError::from(reason).into(),
+        }
     }
 }
 

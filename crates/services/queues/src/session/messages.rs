@@ -80,7 +80,10 @@ impl Open {
             }
             Request::Settle(outcome) => self.settle(outcome).await?,
             Request::Redrive { queue, from, limit } => return self.redrive(&name_of(queue), from, limit).await,
-            Request::Lock(_) | Request::DeleteShareQueue(_) | Request::IsReadByQueue(_) => {
+            Request::Lock(_)
+            | Request::CreateShareQueue(_)
+            | Request::DeleteShareQueue(_)
+            | Request::IsReadByQueue(_) => {
                 return Err(invalid("this request needs a connection that uses no queue"));
             }
         }

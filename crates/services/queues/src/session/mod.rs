@@ -15,12 +15,10 @@ mod redrive;
 use std::sync::{Arc, Weak};
 
 use access::Client;
-use config::own_topic_name;
-use controller::{QUEUE_VERSION, Rejection};
+use controller::Rejection;
 use failure::{Failure, invalid};
 use lock::GroupLock;
 use messages::Open;
-use model::ErrorCode;
 use queue_api::{Request, Response, SESSION_TIMEOUT};
 use security::{Operation, ResourceType};
 use tokio::sync::Mutex;
@@ -68,13 +66,11 @@ impl State {
                 self.lock = Some(service.lock_group(client, group, self.lock.take())?);
                 Ok(Response::Done)
             }
+            (Request::CreateShareQueue(spec), None) => {
+                Ok(Response::Created(Box::pin(service.create_share_queue(client, &spec)).await?))
+            }
             (Request::DeleteShareQueue(queue), None) => {
-                // Other brokers may be too old to take part. The tool can do it alone, unless the queue has its own topic.
-                let image = service.image();
-                if image.features().level(QUEUE_VERSION) < 1 && image.topic(&own_topic_name(&queue)).is_none() {
-                    return Err(Rejection::from(ErrorCode::UnsupportedVersion).into());
-                }
-                service.delete_share_queue(client, &queue).await.map_err(ClientError::from)??;
+                service.delete_share_queue(client, &queue).await?;
                 Ok(Response::Done)
             }
             (Request::IsReadByQueue(topic), None) => {

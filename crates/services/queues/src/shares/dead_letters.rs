@@ -11,10 +11,10 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
-use config::{ALLOWS_DEAD_LETTERS, BrokerConfig, DEAD_LETTER_TOPIC, TopicConfig};
-use controller::{ClusterImage, Defaults, Layout, Settings, TopicSpec};
+use config::{DEAD_LETTER_TOPIC, TopicConfig};
+use controller::{Defaults, Layout, Settings, TopicSpec};
 use model::{ErrorCode, PartitionId, TopicName};
-use node::{PartitionBatch, is_queue};
+use node::{PartitionBatch, check_dead_letter_topic};
 use record::{BatchBuilder, BatchView, Header, MAX_DECOMPRESSED_BATCH_BYTES, RecordView, Records};
 use shard::Partition;
 use share::{Failure, Undeliverable};
@@ -233,50 +233,10 @@ impl Queues {
             created.map_err(|err| err.to_string())?.into_iter().next().transpose().map_err(|err| err.message)?;
         }
         let image = self.image();
-        check_topic(&image, &self.config(), target, Some(source.topic.as_str()))?;
+        check_dead_letter_topic(&image, &self.config(), &target.topic, Some(source.topic.as_str()))?;
         let topic = image.topic(&target.topic).ok_or("the topic is being created")?;
         let partitions = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
         let id = PartitionId { topic: topic.id, index: source.id.index % partitions };
         Ok((id, self.topics.settings(topic).config))
     }
-}
-
-/// Checks that a topic may receive a group's dead letters. `source` is the topic that the group reads, if known. An
-/// existing topic needs the setting [`ALLOWS_DEAD_LETTERS`], and may have any name. The configured prefix only limits
-/// which topics are created automatically.
-pub fn check_topic(
-    image: &ClusterImage,
-    config: &BrokerConfig,
-    target: &DeadLetters,
-    source: Option<&str>,
-) -> Result<(), String> {
-    let name = &target.topic;
-    TopicName::parse(name).map_err(|err| format!("the dead-letter topic can't be {name}: {err}"))?;
-    let Some(topic) = image.topic(name) else {
-        let prefix = config.dead_letter_topic_prefix();
-        return if config.dead_letter_topics_are_created() && name.starts_with(prefix) {
-            Ok(())
-        } else {
-            Err(format!("the topic {name} does not exist; create it with the setting {ALLOWS_DEAD_LETTERS}=true"))
-        };
-    };
-    if source == Some(name) {
-        return Err(format!(
-            "the dead letters of {name} can't go to {name}, where they would be delivered again; choose another topic"
-        ));
-    }
-    if is_queue(topic) {
-        return Err(format!("the topic {name} is a queue, which can't store dead letters; choose another topic"));
-    }
-    if topic.configs.get(ALLOWS_DEAD_LETTERS).is_none_or(|value| value != "true") {
-        return Err(format!(
-            "the topic {name} does not accept dead letters; set its setting {ALLOWS_DEAD_LETTERS} to true"
-        ));
-    }
-    if TopicConfig::from_overrides(&topic.configs, config).is_ok_and(|settings| settings.cleanup_policy.compact) {
-        return Err(format!(
-            "the topic {name} is compacted, which deletes dead letters with the same key; set its cleanup.policy to delete"
-        ));
-    }
-    Ok(())
 }

@@ -40,7 +40,7 @@ impl Queues {
 
     /// Deletes the states of a share group before the group itself. Otherwise a later group with the same name would
     /// continue there.
-    pub(super) async fn delete_with_states(self: &Arc<Self>, group: &str) -> Result<(), ErrorCode> {
+    pub(crate) async fn delete_with_states(self: &Arc<Self>, group: &str) -> Result<(), ErrorCode> {
         if group.is_empty() {
             return Err(ErrorCode::GroupIdNotFound); // no group has this name
         }

@@ -21,7 +21,6 @@
 //! | `settings`, `check` | the settings of a group; checks of requests |
 //! | `describe` | counts a group's records by state, and lists which member holds which records |
 //! | `workers` | the client id and host of each member |
-//! | `management` | counts, purges and deletes the queue of a group, from any broker |
 //! | `deletion` | deletes groups |
 //! | `offsets` | resets and deletes the offsets of a group |
 //! | `close` | makes leaders forget a group that an administrator has changed |
@@ -36,7 +35,6 @@ pub(crate) mod describe;
 pub(crate) mod failures;
 pub(crate) mod fetch;
 pub(crate) mod headers;
-pub(crate) mod management;
 pub(crate) mod member;
 pub(crate) mod min_bytes;
 pub(crate) mod offsets;

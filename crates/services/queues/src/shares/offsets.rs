@@ -98,7 +98,7 @@ impl Queues {
         Ok(())
     }
 
-    pub(super) async fn reset_share_states(
+    pub(crate) async fn reset_share_states(
         self: &Arc<Self>,
         group: &str,
         starts: Vec<(PartitionId, i64)>,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use config::{BrokerConfig, group_value, parse_iso_8601_ms};
+use config::{ATTEMPTS, BrokerConfig, DEAD_LETTERS, group_value, parse_iso_8601_ms};
 use controller::{ClusterImage, QUEUE_VERSION, Resource, SHARE_VERSION, Settings};
 use model::RwLock;
 use node::Node;
@@ -51,12 +51,9 @@ pub struct DeadLetters {
 }
 
 impl DeadLetters {
-    /// The group setting that names the topic.
-    pub const TOPIC: &str = "errors.deadletterqueue.topic.name";
-
     /// Reads the settings of a group. `text` returns a setting's value.
-    pub fn read(text: impl Fn(&str) -> String) -> Option<Self> {
-        let topic = text(Self::TOPIC);
+    fn read(text: impl Fn(&str) -> String) -> Option<Self> {
+        let topic = text(DEAD_LETTERS);
         let is_on = |name: &str| text(name) == "true";
         (!topic.is_empty()).then(|| DeadLetters {
             topic,
@@ -117,7 +114,7 @@ impl ShareSettings {
         };
         ShareSettings {
             limits: ShareLimits {
-                deliveries: i16::try_from(number("share.delivery.count.limit", 5)).unwrap_or(i16::MAX),
+                deliveries: i16::try_from(number(ATTEMPTS, 5)).unwrap_or(i16::MAX),
                 records: number("share.partition.max.record.locks", 2_000),
                 lock_ms: number("share.record.lock.duration.ms", 30_000),
                 has_dead_letters: dead_letters.is_some(),

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use admin::{NewQueue, create_queue, own_topic_name, parse_duration};
+use admin::{create_queue, own_topic_name, parse_duration};
 use clap::{Args, ValueEnum};
 use client::Client;
+use queue_spec::{DeadLetterRoute, Kind, Name, QueueSpec, ShareSpec, Source};
 use serde_json::json;
 
 use super::super::Failure;
@@ -24,8 +25,8 @@ pub(crate) struct Create {
     workers: i32,
     /// Maximum delivery attempts for a record, from 2 to the broker's limit, usually 10. After the last one, the record
     /// becomes a dead letter
-    #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(i32).range(2..=25))]
-    attempts: i32,
+    #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u64).range(2..=25))]
+    attempts: u64,
     /// Dead-letter topic for the records that were not processed; it is created if it does not exist [default:
     /// QUEUE-dead]
     #[arg(long, value_name = "TOPIC")]
@@ -72,22 +73,24 @@ enum Order {
     Priority,
 }
 
-impl Order {
-    fn setting(self) -> Option<&'static str> {
-        match self {
-            Order::Log => None,
-            Order::Key => Some("key"),
-            Order::Priority => Some("priority"),
+impl From<Order> for queue_spec::Order {
+    fn from(order: Order) -> Self {
+        match order {
+            Order::Log => Self::Arrival,
+            Order::Key => Self::Key,
+            Order::Priority => Self::SHARE_PRIORITY,
         }
     }
 }
 
 impl Create {
     pub(super) async fn run(&self, client: Client) -> Result<(), Failure> {
-        let new = self.new_queue();
-        let (queue, topic) = (&self.queue, &new.topic);
+        let queue = &self.queue;
+        let topic = self.topic.clone().unwrap_or_else(|| own_topic_name(queue));
+        let dead_letters =
+            self.dead_letters.clone().or_else(|| (!self.no_dead_letters).then(|| format!("{queue}-dead")));
         let mut report = self.output.step_report();
-        if !create_queue(&client, &new, self.if_not_exists).await? {
+        if !create_queue(&client, &self.spec(dead_letters.clone()), self.if_not_exists).await? {
             let line = format!("{queue} exists, and delivers the records of {topic}");
             report.step(&line, json!({ "queue": queue, "topic": topic, "created": false }))?;
             return report.end(Ok(()));
@@ -99,30 +102,25 @@ impl Create {
             "created {queue}, which delivers the records of {topic} to up to {workers}; they may use any consumer \
              group name except {queue}"
         );
-        if let Some(letters) = &new.dead_letters {
+        if let Some(letters) = &dead_letters {
             line += &format!("\nrecords that fail {} times are kept in {letters}", self.attempts);
         }
         let created = json!({
-            "queue": queue, "topic": topic, "workers": self.workers, "created": true, "dead_letters": new.dead_letters
+            "queue": queue, "topic": topic, "workers": self.workers, "created": true, "dead_letters": dead_letters
         });
         report.step(&line, created)?;
         report.end(Ok(()))
     }
 
-    fn new_queue(&self) -> NewQueue {
-        let dead_letters = || self.dead_letters.clone().unwrap_or_else(|| format!("{}-dead", self.queue));
-        NewQueue {
-            name: self.queue.clone(),
-            topic: self.topic.clone().unwrap_or_else(|| own_topic_name(&self.queue)),
-            is_own_topic: self.topic.is_none(),
-            workers: self.workers,
-            attempts: self.attempts,
-            dead_letters: (!self.no_dead_letters).then(dead_letters),
-            pause: self.backoff,
-            lock: self.lock,
-            order: self.order.setting(),
-            prefetch: self.prefetch,
-            from_beginning: self.from_beginning,
+    fn spec(&self, dead_letters: Option<String>) -> QueueSpec {
+        let Create { workers, prefetch, backoff, lock, from_beginning, .. } = *self;
+        let source = self.topic.clone().map_or(Source::Own, |name| Source::Topic { name, from_beginning });
+        QueueSpec {
+            name: Name::in_default_vhost(&self.queue),
+            order: self.order.into(),
+            max_attempts: Some(self.attempts),
+            dead_letters: dead_letters.map(DeadLetterRoute::Topic),
+            kind: Kind::Share(ShareSpec { source, workers, prefetch, backoff, lock }),
         }
     }
 }

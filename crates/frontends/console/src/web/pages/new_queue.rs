@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use admin::{NewQueue, create_queue, own_topic_name, parse_duration};
+use admin::{create_queue, parse_duration};
 use http_common::{Failure, HttpResult, RequestContext};
 use maud::html;
+use queue_spec::{DeadLetterRoute, Kind, Name, Order, QueueSpec, ShareSpec, Source};
 use serde::Deserialize;
 
 use crate::web::form::{Change, optional};
@@ -61,21 +62,28 @@ pub(crate) async fn create(Change(context, new): Change<New>) -> HttpResult {
         "" => Ok(None),
         text => parse_duration(text).map(Some).map_err(|reason| Failure::Field(field, reason)),
     };
-    let name = new.name.trim().to_owned();
-    let topic = new.topic.trim();
-    let queue = NewQueue {
-        topic: if topic.is_empty() { own_topic_name(&name) } else { topic.to_owned() },
-        is_own_topic: topic.is_empty(),
+    let name = new.name.trim();
+    let share = ShareSpec {
+        source: match new.topic.trim() {
+            "" => Source::Own,
+            topic => Source::Topic { name: topic.to_owned(), from_beginning: new.from_beginning.is_some() },
+        },
         workers: optional("workers", &new.workers)?.unwrap_or(10),
-        attempts: optional("attempts", &new.attempts)?.unwrap_or(5),
-        dead_letters: new.drop.is_none().then(|| format!("{name}-dead")),
-        pause: time("pause", &new.pause)?.unwrap_or(Duration::from_secs(5)),
-        lock: time("lock", &new.lock)?,
-        order: ["key", "priority"].into_iter().find(|order| *order == new.order),
         prefetch: 1,
-        from_beginning: new.from_beginning.is_some(),
-        name,
+        backoff: time("pause", &new.pause)?.unwrap_or(Duration::from_secs(5)),
+        lock: time("lock", &new.lock)?,
     };
-    create_queue(&context.client, &queue, false).await?;
-    context.done(&format!("/queues/{}", part(&queue.name)))
+    let spec = QueueSpec {
+        name: Name::in_default_vhost(name),
+        order: match new.order.as_str() {
+            "key" => Order::Key,
+            "priority" => Order::SHARE_PRIORITY,
+            _ => Order::Arrival,
+        },
+        max_attempts: optional("attempts", &new.attempts)?.or(Some(5)),
+        dead_letters: new.drop.is_none().then(|| DeadLetterRoute::Topic(format!("{name}-dead"))),
+        kind: Kind::Share(share),
+    };
+    create_queue(&context.client, &spec, false).await?;
+    context.done(&format!("/queues/{}", part(name)))
 }

@@ -1,0 +1,186 @@
+//! One definition declares, describes and alters the queues of both engines.
+
+use std::time::Duration;
+
+use amqp_routing::Fields;
+use controller::Resource;
+use disk::SimDisk;
+use model::Verdict;
+use push_queue::{Notice, Overflow};
+use queue_spec::{DeadLetterRoute, Kind, Order, PushSpec, QueueSpec, ShareSpec, Source};
+use queues::{ClientError, QueueClient};
+use security::{Acl, Operation, ResourceType};
+use settings::{ConfigChange, resource_type};
+
+use super::services::{message, name, peer, read_acl, share_queue, share_rules, spec, stranger};
+use crate::own::start;
+
+async fn wait_for_ready(client: &QueueClient, queue: &str, count: u64) {
+    let is_reached = async {
+        while client.describe(&client.find(&name(queue)).unwrap()).await.unwrap().ready != count {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), is_reached).await.expect(queue);
+}
+
+#[tokio::test(start_paused = true)]
+async fn both_engines_apply_an_altered_limit_of_attempts_and_route_dead_letters_to_a_queue() {
+    let running = start(&SimDisk::new(0), &[]).await;
+    let (client, mut notices) = running.broker.queues.connect(peer(&running.broker, 0), None).await.unwrap();
+    let pairs = [
+        (QueueSpec::durable(name("pushed")), QueueSpec::durable(name("a"))),
+        (share_queue("shared"), QueueSpec::durable(name("b"))),
+        (share_queue("other"), share_queue("c")),
+    ];
+    for (plain, dead) in pairs {
+        client.declare(&dead).await.unwrap();
+        client.declare(&plain).await.unwrap();
+        let queue = plain.name.name.clone();
+        client.send(client.route(&name(""), &[queue.clone()], Fields::default(), message).unwrap(), 0);
+        assert!(matches!(notices.recv().await, Some(Notice::Published(_, Ok(())))));
+        let dead_letters = Some(DeadLetterRoute::Queue(dead.name.name.clone()));
+        client.alter(&QueueSpec { max_attempts: Some(3), dead_letters, ..plain }).await.unwrap();
+        let readable = client.find_readable(&name(&queue)).unwrap();
+        for attempt in 1..=3 {
+            let taken = client.take(&readable).await.unwrap().delivery;
+            let offset = taken.unwrap_or_else(|| panic!("attempt {attempt} in {queue}")).offset;
+            client.settle(&readable, vec![offset], Verdict::Release).unwrap();
+            client.flush(readable.queue().id()).await.unwrap();
+        }
+        wait_for_ready(&client, &dead.name.name, 1).await;
+        assert!(client.take(&readable).await.unwrap().delivery.is_none(), "{queue}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_definition_comes_back_as_it_was_declared_and_altered_even_after_a_restart() {
+    let disk = SimDisk::new(0);
+    let running = start(&disk, &[]).await;
+    running.broker.create(vec![spec("orders")]).await.unwrap();
+    let (client, _) = running.broker.queues.connect(peer(&running.broker, 0), None).await.unwrap();
+    let push = PushSpec {
+        is_durable: true,
+        is_auto_delete: true,
+        idle_timeout_ms: Some(1 << 40),
+        ttl_ms: Some(2),
+        max_messages: Some(3),
+        max_bytes: Some(4),
+        overflow: Overflow::Reject,
+        has_single_active_consumer: true,
+        ..PushSpec::default()
+    };
+    let source = Source::Topic { name: "orders".to_owned(), from_beginning: false };
+    let on_topic = ShareSpec { source, ..share_rules() };
+    let lock = Some(Duration::from_secs(20));
+    let share = ShareSpec { prefetch: 7, backoff: Duration::from_millis(8), lock, ..on_topic.clone() };
+    let exchange = DeadLetterRoute::Exchange { name: "amq.topic".into(), key: Some("key".into()) };
+    let topic = || DeadLetterRoute::Topic("letters".to_owned());
+    let full = |plain: QueueSpec, order, route, kind| {
+        (plain.clone(), QueueSpec { order, max_attempts: Some(9), dead_letters: Some(route), kind, ..plain })
+    };
+    let all = [
+        full(QueueSpec::durable(name("pushed")), Order::Priority(5), exchange, Kind::Push(push)),
+        full(QueueSpec::new(name("work"), Kind::Share(on_topic)), Order::Key, topic(), Kind::Share(share)),
+        full(share_queue("own"), Order::SHARE_PRIORITY, topic(), Kind::Share(share_rules())),
+    ];
+    let read = |client: &QueueClient, spec: &QueueSpec| client.spec(&client.find(&spec.name).unwrap()).unwrap();
+    for (plain, full) in &all {
+        client.declare(full).await.unwrap();
+        assert_eq!(read(&client, full), *full);
+        for wanted in [plain, full] {
+            client.alter(wanted).await.unwrap();
+            assert_eq!(read(&client, wanted), *wanted);
+        }
+    }
+    drop(client);
+    running.stop().await;
+    let running = start(&disk, &[]).await;
+    let (client, _) = running.broker.queues.connect(peer(&running.broker, 0), None).await.unwrap();
+    all.iter().for_each(|(_, full)| assert_eq!(read(&client, full), *full));
+}
+
+#[tokio::test(start_paused = true)]
+async fn altering_a_share_queue_keeps_the_settings_that_its_definition_does_not_have() {
+    let running = start(&SimDisk::new(0), &[]).await;
+    let broker = &running.broker;
+    let (client, _) = broker.queues.connect(peer(broker, 0), None).await.unwrap();
+    client.declare(&share_queue("jobs")).await.unwrap();
+    let own = [("share.isolation.level", "read_committed"), ("queue.delay.enable", "false")];
+    let settings = own.map(|(name, value)| (name.to_owned(), settings::Operation::Set(Some(value.to_owned())))).into();
+    let change = ConfigChange { kind: resource_type::GROUP, name: "jobs".to_owned(), replace: false, settings };
+    broker.settings.alter(client.client(), &[change], false).await.unwrap();
+    client.alter(&QueueSpec { order: Order::Key, ..share_queue("jobs") }).await.unwrap();
+    let stored = broker.image().settings(&Resource::Group("jobs".to_owned())).cloned().unwrap();
+    for (name, value) in own.into_iter().chain([("queue.order", "key")]) {
+        assert_eq!(stored[name], value);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rule_that_the_engine_does_not_have_is_rejected_and_changes_nothing() {
+    let running = start(&SimDisk::new(0), &[]).await;
+    let (client, _) = running.broker.queues.connect(peer(&running.broker, 0), None).await.unwrap();
+    let (pushed, shared) = (QueueSpec::durable(name("pushed")), share_queue("shared"));
+    for existing in [&pushed, &shared] {
+        client.declare(existing).await.unwrap();
+    }
+    let letters = Some(DeadLetterRoute::Topic("letters".to_owned()));
+    let with = |rules| QueueSpec { kind: Kind::Share(rules), dead_letters: letters.clone(), ..shared.clone() };
+    let routed = |route| QueueSpec { dead_letters: Some(route), ..shared.clone() };
+    let version = running.broker.image().version();
+    for (wrong, reason) in [
+        (QueueSpec { order: Order::Key, ..pushed.clone() }, "no order by key"),
+        (QueueSpec { max_attempts: Some(0), ..pushed.clone() }, "needs an attempt"),
+        (QueueSpec { dead_letters: letters.clone(), ..pushed.clone() }, "to a queue or an exchange"),
+        (QueueSpec { order: Order::Priority(3), ..shared.clone() }, "from 0 to 9"),
+        (QueueSpec { max_attempts: Some(1), ..with(share_rules()) }, "share.delivery.count.limit"),
+        (with(ShareSpec { prefetch: 0, ..share_rules() }), "queue.prefetch"),
+        (with(ShareSpec { workers: 0, ..share_rules() }), "umber of"),
+        (routed(DeadLetterRoute::through("amq.topic".into(), None)), "go to a topic"),
+        (routed(DeadLetterRoute::Queue("missing".into())), "need a durable queue"),
+    ] {
+        let altered = client.alter(&wrong).await;
+        let declared = client.declare(&QueueSpec { name: name("new"), ..wrong }).await.map(drop);
+        for result in [altered, declared] {
+            assert!(result.as_ref().is_err_and(|error| error.to_string().contains(reason)), "{reason}: {result:?}");
+        }
+    }
+    for (queue, kind) in [(&pushed, &shared.kind), (&shared, &pushed.kind)] {
+        let other_kind = client.alter(&QueueSpec { kind: kind.clone(), ..queue.clone() }).await;
+        assert!(matches!(other_kind, Err(ClientError::Rejected(..))), "{other_kind:?}");
+    }
+    assert_eq!(running.broker.image().version(), version);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_creation_that_lacks_one_acl_names_it_and_leaves_nothing_behind() {
+    use Operation::{AlterConfigs, Create, Read};
+    use ResourceType::{Group, Topic};
+    let running = start(&SimDisk::new(0), &[]).await;
+    let broker = &running.broker;
+    broker.create(vec![spec("letters")]).await.unwrap();
+    let needed = [
+        (Create, Topic, "jobs"),
+        (Create, Topic, "jobs-messages"),
+        (Read, Topic, "jobs-messages"),
+        (Create, Topic, "letters"),
+        (AlterConfigs, Topic, "letters"),
+        (AlterConfigs, Group, "jobs"),
+        (Read, Group, "jobs"),
+    ];
+    let needed = needed.map(|(operation, resource, name)| Acl { operation, resource, ..read_acl(name) });
+    broker.controller.change_acls(needed.to_vec(), Vec::new()).await.unwrap();
+    let (client, _) = broker.queues.connect(stranger(broker).await, None).await.unwrap();
+    let jobs = QueueSpec { dead_letters: Some(DeadLetterRoute::Topic("letters".to_owned())), ..share_queue("jobs") };
+    for acl in needed {
+        broker.controller.change_acls(Vec::new(), vec![acl.clone()]).await.unwrap();
+        let version = broker.image().version();
+        let error = client.declare(&jobs).await.err().unwrap_or_else(|| panic!("created without {acl:?}")).to_string();
+        let kind = if acl.resource == Topic { "topic" } else { "group" };
+        assert!(error.ends_with(&format!(" on the {kind} {}", acl.name)), "{acl:?}: {error}");
+        assert_eq!(broker.image().version(), version, "{acl:?}");
+        broker.controller.change_acls(vec![acl], Vec::new()).await.unwrap();
+    }
+    client.declare(&jobs).await.unwrap();
+}

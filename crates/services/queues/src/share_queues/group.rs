@@ -1,0 +1,90 @@
+//! Changes a share group at its coordinator.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use controller::{QUEUE_VERSION, Rejection};
+use model::{ErrorCode, PartitionId, TopicName};
+use node::{PeerRequest, kinds};
+use peer::BoxFuture;
+use serde::{Deserialize, Serialize};
+use tokio::time::{sleep, timeout};
+
+use super::RETRY_BACKOFF;
+use crate::service::Queues;
+
+/// The maximum wait for a coordinator.
+const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Asks the coordinator of a group to change it. The sender has checked the client's permissions.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct ChangeGroup {
+    group: String,
+    change: GroupChange,
+}
+
+/// Each of these fails if the group has members.
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) enum GroupChange {
+    None,
+    Reset(Vec<(PartitionId, i64)>),
+    Delete,
+}
+
+impl PeerRequest for ChangeGroup {
+    const KIND: u8 = kinds::CHANGE_GROUP;
+    type Service = Queues;
+    type Response = Result<(), Rejection>;
+
+    fn answer(self, service: Arc<Queues>) -> BoxFuture<Self::Response> {
+        let ChangeGroup { group, change } = self;
+        Box::pin(async move {
+            let changed = match change {
+                GroupChange::None => service.idle_share_group_exists(&group).await.map(drop),
+                GroupChange::Reset(starts) => service.reset_share_states(&group, starts).await,
+                GroupChange::Delete => {
+                    service.controller.refresh().await?;
+                    service.groups.check_not_part_of_queue(&group)?;
+                    service.delete_with_states(&group).await.map_err(Rejection::from)
+                }
+            };
+            changed.map_err(|rejection| match rejection.code {
+                code @ ErrorCode::NonEmptyGroup => {
+                    Rejection::new(code, format!("{group} has members: stop them first"))
+                }
+                _ => rejection,
+            })
+        })
+    }
+}
+
+impl Queues {
+    /// Fails if a coordinator may be too old for [`ChangeGroup`]. After this error, tools send Kafka's requests instead.
+    pub(super) fn check_coordinators_upgraded(&self) -> Result<(), Rejection> {
+        if self.image().features().level(QUEUE_VERSION) < 1 {
+            Err(ErrorCode::UnsupportedVersion.into())
+        } else {
+            Ok(())
+        }
+    }
+
+    pub(super) async fn change_group(self: &Arc<Self>, group: &str, change: GroupChange) -> Result<(), Rejection> {
+        use ErrorCode::{CoordinatorLoadInProgress, CoordinatorNotAvailable, NotCoordinator};
+        let is_moving = |code| matches!(code, NotCoordinator | CoordinatorNotAvailable | CoordinatorLoadInProgress);
+        let attempts = async {
+            loop {
+                self.ensure_internal(TopicName::CONSUMER_OFFSETS).await;
+                let request = ChangeGroup { group: group.to_owned(), change: change.clone() };
+                if let Some(coordinator) = self.coordinator_in(TopicName::CONSUMER_OFFSETS, group)
+                    && let Ok(result) = request.send(self, coordinator).await
+                    && !result.as_ref().is_err_and(|rejection| is_moving(rejection.code))
+                {
+                    return result;
+                }
+                sleep(RETRY_BACKOFF).await;
+            }
+        };
+        let reason = "its coordinator does not respond, or has an older version; see `tidelog cluster status`";
+        timeout(COORDINATOR_TIMEOUT, attempts).await.unwrap_or(Err(Rejection::new(CoordinatorNotAvailable, reason)))
+    }
+}
