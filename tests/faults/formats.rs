@@ -1,6 +1,10 @@
-//! Data directories that earlier versions wrote open whole. `formats` has two for each format, written by the version
-//! that released it: one of a broker that was stopped, and one of a broker that was killed under the same load. Beside
-//! each is what that version's clients read. These files never change, and a new format gets two more.
+//! Data directories that earlier versions wrote open whole. These files in `formats` never change:
+//!
+//! | file | written by | content |
+//! |---|---|---|
+//! | `1-stopped`, `1-killed` | `a5cac6e` | topics and groups; beside each is what that version's clients read |
+//! | `1-queues` | `2c3a4a3` | a queue, transactions and a user, from a broker that was killed |
+//! | `1-amqp` | `d0f75686` | the same, and AMQP queues and a paused mirror |
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -34,17 +38,23 @@ fn sorted(lines: &str) -> Vec<String> {
     lines
 }
 
-#[track_caller]
-fn assert_opens(name: &str) -> Broker {
+/// Starts a broker on a stored data directory.
+fn open(name: &str) -> Broker {
     // The records and the commits are older than the default retention.
     let launch = Broker::launch().set("log.retention.ms", -1).set("offsets.retention.minutes", i32::MAX);
-    let mut broker = launch.set("amqp", "127.0.0.1:0").start().unwrap();
+    let launch = launch.set("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
+    let mut broker = launch.set("super.users", "User:ANONYMOUS").set("amqp", "127.0.0.1:0").start().unwrap();
     broker.kill().unwrap();
     fs::remove_dir_all(broker.data_dir()).unwrap();
     let archive = fixture(&format!("{name}.tar.gz"));
     Program::new("tar").arg("-xzf").arg(archive).arg("-C").arg(broker.data_dir().parent().unwrap()).run();
     broker.restart().unwrap();
+    broker
+}
 
+#[track_caller]
+fn assert_opens(name: &str) -> Broker {
+    let mut broker = open(name);
     let expected = sorted(&fs::read_to_string(fixture(&format!("{name}.txt"))).unwrap());
     assert_eq!(records(&broker), expected);
     let readers = run_tidelog(&broker, &["group", "describe", "readers"]);
@@ -84,4 +94,71 @@ async fn amqp_waits_for_an_upgrade_of_the_cluster() {
     let mut client = amqp::connect(&mut broker).await;
     client.declare("jobs", &[]).await.unwrap();
     assert!(amqp::publish_confirmed(&mut client, "", "jobs", b"first").await);
+}
+
+/// Runs a command whose arguments have no spaces.
+#[track_caller]
+fn run_line(broker: &Broker, line: &str) -> String {
+    run_tidelog(broker, &line.split(' ').collect::<Vec<_>>())
+}
+
+/// Returns what a status command prints. It fails, because the mirror's source is gone.
+fn status(broker: &Broker, of: &str) -> String {
+    Program::new(binary()).args([of, "status"]).env("TIDELOG_BOOTSTRAP", &broker.address()).finish().stdout
+}
+
+/// The sample's queue has finished two of five jobs, and its last transaction is still open.
+#[track_caller]
+fn assert_has_queue_transactions_and_user(broker: &Broker) {
+    assert_eq!(run_line(broker, "consume work --group workers --count 3"), "3\n4\n5\n");
+    assert_eq!(run_line(broker, "consume ledger -b --no-follow"), "first\nsecond\naborted\nthird\nopen\n");
+    assert_eq!(run_line(broker, "consume ledger -b --no-follow --read-committed"), "first\nsecond\nthird\n");
+    let user = run_line(broker, "user show ada");
+    assert!(user.contains("SCRAM-SHA-512") && user.contains("orders"), "{user}");
+}
+
+#[test]
+fn the_directory_with_a_queue_transactions_and_a_user_opens() {
+    assert_has_queue_transactions_and_user(&open("1-queues"));
+}
+
+#[tokio::test]
+async fn the_directory_with_amqp_queues_and_a_mirror_opens() {
+    let mut broker = open("1-amqp");
+    assert_has_queue_transactions_and_user(&broker);
+    assert_eq!(run_line(&broker, "consume copied -b --no-follow"), "x\ny\nz\n");
+    assert!(status(&broker, "mirror").contains("paused\tyes"));
+    // `a` was acknowledged, and `b` was rejected.
+    let mut client = amqp::connect(&mut broker).await;
+    assert!(amqp::publish_confirmed(&mut client, "events", "job.new", b"f").await);
+    let next = client.get("jobs").await.unwrap().unwrap();
+    client.reject(next.tag, false).await.unwrap();
+    client.close().await.unwrap();
+    assert_eq!(run_line(&broker, "queue receive jobs --count 3"), "d\ne\nf\n");
+    assert_eq!(run_line(&broker, "queue receive failed --count 2 --wait 30s"), "b\nc\n");
+}
+
+#[test]
+fn queues_are_created_and_deleted_alike_before_and_after_an_upgrade_of_the_cluster() {
+    let broker = open("1-amqp");
+    assert!(status(&broker, "cluster").contains("queue.version 2"));
+    let create_and_delete = |name: &str| {
+        let mut printed = String::new();
+        for source in ["", " --topic orders --from-beginning --order key --lock 20s"] {
+            let create = format!("queue create {name} --if-not-exists{source}");
+            for line in [&create, &create, &format!("config get group {name}"), &format!("config get topic {name}")] {
+                printed += &run_line(&broker, line);
+            }
+            let described = run_line(&broker, &format!("queue describe {name}"));
+            assert!(described.contains(if source.is_empty() { "ready\t0" } else { "ready\t5" }), "{described}");
+            printed += &run_line(&broker, &format!("config get topic {name}-dead"));
+            printed += &run_line(&broker, &format!("queue delete {name} --yes"));
+            let topics = run_line(&broker, "topic list");
+            assert_eq!(topics.lines().filter(|line| line.starts_with(name)).count(), 1, "{topics}");
+        }
+        printed.replace(name, "NAME")
+    };
+    let before = create_and_delete("earlier");
+    run_line(&broker, "cluster upgrade");
+    assert_eq!(create_and_delete("later"), before);
 }
