@@ -140,6 +140,16 @@ assert "delete twin first" in tidelog("queue", "delete", "twin-redrive", "--yes"
 channel.queue_delete("twin")
 assert drain(channel, "twin-redrive") == ["waiting"]
 
+# A queue with its own topic takes the dead letters of an AMQP queue, which can be redriven from there.
+tidelog("queue", "create", "parked")
+channel.queue_declare("fragile", durable=True, arguments={"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "parked"})
+for body in ["first", "second"]:
+    channel.basic_publish("", "fragile", body)
+    channel.basic_reject(channel.basic_get("fragile")[0].delivery_tag, requeue=False)
+eventually(lambda: counts("parked")["ready"] == 2)
+tidelog("queue", "redrive", "fragile", "--from", "parked")
+assert (drain(channel, "fragile"), drain(channel, "parked")) == (["first", "second"], [])
+
 # Several clients may delete a queue at the same time.
 tidelog("queue", "create", "popular")
 with ThreadPoolExecutor() as pool:

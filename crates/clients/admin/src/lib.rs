@@ -28,7 +28,7 @@ mod time;
 mod user;
 
 pub use amqp::{AmqpQueue, Listing, import_definitions};
-pub use config::{ATTEMPTS, DEAD_LETTERS, own_topic_name, parse_duration};
+pub use config::{ATTEMPTS_SETTING, DEAD_LETTERS_SETTING, own_topic_name, parse_duration};
 pub use health::{ClusterState, Problem, UnderReplicated};
 pub use json::{InputRecord, JsonFields, JsonObject, JsonValues, MessageJson, RecordJson};
 pub use plain::plain_value;

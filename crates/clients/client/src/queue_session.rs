@@ -14,6 +14,15 @@ use wire::messages::admin::{AdminRequest, payload_of};
 use crate::connection::Connection;
 use crate::{Client, ClientError};
 
+/// The errors after which another broker may be able to answer, because this one may be cut off.
+const FOR_ANOTHER_BROKER: [ErrorCode; 5] = [
+    ErrorCode::CoordinatorNotAvailable,
+    ErrorCode::LeaderNotAvailable,
+    ErrorCode::NotController,
+    ErrorCode::NotCoordinator,
+    ErrorCode::RequestTimedOut,
+];
+
 /// A connection that opens on first use.
 #[derive(Default)]
 pub(crate) struct QueueSession(Arc<Mutex<State>>);
@@ -61,8 +70,8 @@ impl QueueSession {
             Response::Failed { reason, .. } if reason == UNREADABLE => Ok(None),
             Response::Failed { code, reason } => {
                 let code = ErrorCode::from_code(code);
-                if matches!(code, ErrorCode::NotCoordinator | ErrorCode::LeaderNotAvailable) {
-                    state.connection = None; // another broker may be able to answer
+                if FOR_ANOTHER_BROKER.contains(&code) {
+                    state.connection = None;
                 }
                 Err(ClientError::rejected(what, code, Some(reason)))
             }

@@ -18,9 +18,11 @@ const DEATHS: &str = "x-death";
 const MAX_DEATHS: usize = 100;
 
 /// Returns the copies of a dead letter, each with its queue. There are none if no binding matches, as in RabbitMQ.
+/// `outside` is the destination, if the queue's route names one that the topology does not have.
 pub fn route_dead_letter(
     topology: &Topology,
     queue: &QueueDefinition,
+    outside: Option<QueueId>,
     letter: &DeadLetter,
     now_ms: i64,
 ) -> Vec<(QueueId, Message)> {
@@ -43,6 +45,9 @@ pub fn route_dead_letter(
     content.route.exchange = &exchange.name;
     if let Some(key) = &queue.dead_letter_key {
         (content.route.key, content.blind_keys) = (key, &[]);
+    }
+    if let Some(outside) = outside {
+        return vec![(outside, content.to_message(now_ms, None))];
     }
     let mut copies = copies(topology, &exchange, content, now_ms);
     copies.retain(|(id, _)| topology.queue_by_id(*id).is_some_and(|to| !is_cycle(headers.fields(), &to.name.name)));

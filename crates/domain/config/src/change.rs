@@ -85,6 +85,15 @@ impl Owner {
             }
         }
     }
+
+    /// Checks the settings of a new resource.
+    ///
+    /// # Errors
+    /// Those of [`check_change`](Self::check_change).
+    pub fn check_new(self, settings: &Settings, broker: &BrokerConfig) -> Result<(), ConfigError> {
+        let named = settings.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
+        self.check_change(settings, &named, broker)
+    }
 }
 
 /// Limits for copying replicas, in bytes a second. They can only be set while running, and they limit partitions that

@@ -93,8 +93,9 @@ pub use load::{Flags, Property, Sources, environment_name, is_reserved, parse_pr
 pub use model::{DEFAULT_PORT, HostPort};
 pub use origin::Origin;
 pub use queue::{
-    ALLOWS_DEAD_LETTERS, AMQP_GROUP_PREFIX, ATTEMPTS, DEAD_LETTER_TOPIC, DEAD_LETTERS, QUEUE_OWNER, QUEUE_PREFETCH,
-    QUEUE_SEGMENT_BYTES, QUEUE_SOURCE, own_topic_name, queue_of_redrive_group, redrive_group,
+    ALLOWS_DEAD_LETTERS, AMQP_GROUP_PREFIX, ATTEMPTS_SETTING, BACKOFF_SETTING, DEAD_LETTER_TOPIC, DEAD_LETTERS_SETTING,
+    LOCK_SETTING, ORDER_SETTING, QUEUE_OWNER, QUEUE_PREFETCH, QUEUE_SEGMENT_BYTES, QUEUE_SOURCE, own_topic_name,
+    queue_of_redrive_group, redrive_group,
 };
 pub use reference::reference_page;
 pub use rule::Rule;

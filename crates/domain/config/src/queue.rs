@@ -7,10 +7,19 @@ pub const QUEUE_SOURCE: &str = "queue.topic";
 pub const QUEUE_PREFETCH: &str = "queue.prefetch";
 
 /// The group setting with the maximum number of deliveries of a record.
-pub const ATTEMPTS: &str = "share.delivery.count.limit";
+pub const ATTEMPTS_SETTING: &str = "share.delivery.count.limit";
 
 /// The group setting with the dead-letter topic.
-pub const DEAD_LETTERS: &str = "errors.deadletterqueue.topic.name";
+pub const DEAD_LETTERS_SETTING: &str = "errors.deadletterqueue.topic.name";
+
+/// The group setting with the order of delivery.
+pub const ORDER_SETTING: &str = "queue.order";
+
+/// The group setting with the backoff before the second delivery, in milliseconds.
+pub const BACKOFF_SETTING: &str = "queue.retry.pause.ms";
+
+/// The group setting with the duration of a lock, in milliseconds.
+pub const LOCK_SETTING: &str = "share.record.lock.duration.ms";
 
 /// The name of the topic setting that allows dead letters.
 pub const ALLOWS_DEAD_LETTERS: &str = "errors.deadletterqueue.group.enable";

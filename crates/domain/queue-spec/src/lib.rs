@@ -62,7 +62,8 @@ pub enum Order {
 /// The destination of a queue's dead letters, in its virtual host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DeadLetterRoute {
-    /// Another queue. For a share group, this stands for the topic with that queue's messages.
+    /// Another queue of either kind. Where a share group is involved, that queue needs a topic of its own: other clients
+    /// would read the dead letters in any other topic.
     Queue(Arc<str>),
     /// A topic, which is created if it does not exist. Only for a share group.
     Topic(String),

@@ -36,7 +36,9 @@ impl QueueSpec {
     /// # Errors
     /// Names the rule that a push queue does not have.
     pub fn to_definition(&self) -> Result<QueueDefinition, String> {
-        let Kind::Push(push) = &self.kind else { return Err("a push queue has no locks".to_owned()) };
+        let Kind::Push(push) = &self.kind else {
+            return Err("a push queue can't become the queue of a share group".to_owned());
+        };
         let order = match self.order {
             Order::Arrival => push_queue::Order::Arrival,
             Order::Priority(max) => push_queue::Order::Priority(max),

@@ -3,15 +3,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use config::{ATTEMPTS, DEAD_LETTERS, QUEUE_PREFETCH, QUEUE_SOURCE, own_topic_name};
+use config::{
+    ATTEMPTS_SETTING, BACKOFF_SETTING, DEAD_LETTERS_SETTING, LOCK_SETTING, ORDER_SETTING, QUEUE_PREFETCH, QUEUE_SOURCE,
+    own_topic_name,
+};
 use model::TopicName;
 use serde::{Deserialize, Serialize};
 
 use crate::{DeadLetterRoute, Kind, Name, Order, QueueSpec};
-
-const ORDER: &str = "queue.order";
-const BACKOFF_MS: &str = "queue.retry.pause.ms";
-const LOCK_MS: &str = "share.record.lock.duration.ms";
 
 /// The values of `queue.order`, except its default.
 const ORDERS: [(Order, &str); 2] = [(Order::Key, "key"), (Order::SHARE_PRIORITY, "priority")];
@@ -72,7 +71,9 @@ impl QueueSpec {
     /// # Errors
     /// Names an invalid name, or the rule that a share group does not have.
     pub fn to_parts(&self) -> Result<ShareParts, String> {
-        let Kind::Share(share) = &self.kind else { return Err("the queue of a share group has locks".to_owned()) };
+        let Kind::Share(share) = &self.kind else {
+            return Err("the queue of a share group can't become a push queue".to_owned());
+        };
         if &*self.name.vhost != "/" {
             return Err("the queue of a share group is in the virtual host '/'".to_owned());
         }
@@ -91,7 +92,7 @@ impl QueueSpec {
             source,
             from_beginning,
         };
-        parts.check_names().map(|()| parts)
+        parts.check().map(|()| parts)
     }
 
     fn group_settings(&self, share: &ShareSpec) -> Result<Settings, String> {
@@ -107,17 +108,17 @@ impl QueueSpec {
         let ms = |time: Duration| time.as_millis().to_string();
         let with_dead_letters = dead_letters.as_ref().map(|_| "true".to_owned());
         let settings = [
-            (ATTEMPTS, self.max_attempts.map(|attempts| attempts.to_string())),
-            (DEAD_LETTERS, dead_letters),
+            (ATTEMPTS_SETTING, self.max_attempts.map(|attempts| attempts.to_string())),
+            (DEAD_LETTERS_SETTING, dead_letters),
             ("errors.deadletterqueue.copy.record.enable", with_dead_letters.clone()),
             ("queue.dead.letter.headers.enable", with_dead_letters),
-            (BACKOFF_MS, Some(ms(share.backoff))),
+            (BACKOFF_SETTING, Some(ms(share.backoff))),
             ("queue.delay.enable", Some("true".to_owned())),
-            (ORDER, order),
+            (ORDER_SETTING, order),
             // A new queue gets offsets for all partitions of its source. Any other partition is newer than the queue: it was
             // added to the topic later, or belongs to a recreated topic.
             ("share.auto.offset.reset", Some("earliest".to_owned())),
-            (LOCK_MS, share.lock.map(ms)),
+            (LOCK_SETTING, share.lock.map(ms)),
         ];
         Ok(settings.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect())
     }
@@ -126,16 +127,16 @@ impl QueueSpec {
 impl ShareParts {
     /// Returns the dead-letter topic.
     pub fn dead_letters(&self) -> Option<&String> {
-        self.group_settings.get(DEAD_LETTERS).filter(|topic| !topic.is_empty())
+        self.group_settings.get(DEAD_LETTERS_SETTING).filter(|topic| !topic.is_empty())
     }
 
-    /// Returns the names of all topics that the queue uses.
-    pub fn topics(&self) -> impl Iterator<Item = &String> {
-        [&self.name, &self.source].into_iter().chain(self.dead_letters())
-    }
-
-    fn check_names(&self) -> Result<(), String> {
-        self.topics().try_for_each(|topic| TopicName::parse(topic).map(drop)).map_err(|err| err.to_string())?;
+    fn check(&self) -> Result<(), String> {
+        for topic in [&self.name, &self.source].into_iter().chain(self.group_settings.get(DEAD_LETTERS_SETTING)) {
+            TopicName::parse(topic).map_err(|err| err.to_string())?;
+        }
+        if self.workers < 1 {
+            return Err("the number of workers must be at least 1".to_owned());
+        }
         if self.dead_letters().is_some_and(|topic| [&self.name, &self.source].contains(&topic)) {
             return Err("dead letters need a separate topic: choose another name for --dead-letters".to_owned());
         }
@@ -160,7 +161,7 @@ impl ShareParts {
 
     /// Returns the error for a name that another topic or queue has.
     pub fn name_is_taken(&self) -> String {
-        format!("{} already exists: choose another name, or delete that topic", self.name)
+        format!("{} already exists: choose another name, or delete that topic or queue", self.name)
     }
 
     /// Returns the error for a name that a consumer group has.
@@ -172,19 +173,20 @@ impl ShareParts {
 impl From<&ShareParts> for QueueSpec {
     fn from(parts: &ShareParts) -> Self {
         let number = |name: &str| parts.group_settings.get(name)?.parse::<u64>().ok();
-        let order = ORDERS.iter().find(|(_, value)| parts.group_settings.get(ORDER).is_some_and(|it| it == value));
+        let order =
+            ORDERS.iter().find(|(_, value)| parts.group_settings.get(ORDER_SETTING).is_some_and(|it| it == value));
         let existing = Source::Topic { name: parts.source.clone(), from_beginning: parts.from_beginning };
         QueueSpec {
             name: Name::in_default_vhost(&parts.name),
             order: order.map_or(Order::Arrival, |(order, _)| *order),
-            max_attempts: number(ATTEMPTS),
+            max_attempts: number(ATTEMPTS_SETTING),
             dead_letters: parts.dead_letters().cloned().map(DeadLetterRoute::Topic),
             kind: Kind::Share(ShareSpec {
                 source: if parts.is_own_source { Source::Own } else { existing },
                 workers: parts.workers,
                 prefetch: parts.topic_settings.get(QUEUE_PREFETCH).and_then(|it| it.parse().ok()).unwrap_or(1),
-                backoff: Duration::from_millis(number(BACKOFF_MS).unwrap_or(0)),
-                lock: number(LOCK_MS).map(Duration::from_millis),
+                backoff: Duration::from_millis(number(BACKOFF_SETTING).unwrap_or(0)),
+                lock: number(LOCK_SETTING).map(Duration::from_millis),
             }),
         }
     }

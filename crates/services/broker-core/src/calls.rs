@@ -21,6 +21,7 @@ impl Broker {
             | kinds::DESCRIBE_SHARES
             | kinds::SHARE_STATE
             | kinds::CHANGE_GROUP
+            | kinds::LOCK_QUEUE
             | kinds::QUEUE
             | kinds::ENVELOPES
             | kinds::PUBLISH => self.queues.answer_call(kind, body).await,

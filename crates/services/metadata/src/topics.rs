@@ -111,10 +111,8 @@ impl MetadataService {
         self.plan(spec).and_then(|_| self.check_settings(spec))
     }
 
-    fn check_settings(&self, TopicSpec { configs, .. }: &TopicSpec) -> Result<(), Rejection> {
-        let named = configs.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
-        let checked = Owner::Topic.check_change(configs, &named, &self.config());
-        checked.map_err(|err| Rejection::new(err.code(), err.to_string()))
+    fn check_settings(&self, spec: &TopicSpec) -> Result<(), Rejection> {
+        Owner::Topic.check_new(&spec.configs, &self.config()).map_err(|err| Rejection::new(err.code(), err.to_string()))
     }
 
     fn plan(&self, spec: &TopicSpec) -> Result<Arc<TopicImage>, Rejection> {

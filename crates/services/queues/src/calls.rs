@@ -12,6 +12,7 @@ use crate::push::publisher::Publish;
 use crate::push::transport::Envelopes;
 use crate::service::Queues;
 use crate::share_queues::group::ChangeGroup;
+use crate::share_queues::lock::LockQueue;
 use crate::shares::close::CloseShares;
 use crate::shares::describe::DescribeShares;
 use crate::shares::state::ShareStates;
@@ -24,6 +25,7 @@ impl Queues {
             kinds::DESCRIBE_SHARES => DescribeShares::serve(self, body).boxed(),
             kinds::SHARE_STATE => ShareStates::serve(self, body).boxed(),
             kinds::CHANGE_GROUP => ChangeGroup::serve(self, body).boxed(),
+            kinds::LOCK_QUEUE => LockQueue::serve(self, body).boxed(),
             kinds::PUBLISH => Publish::serve(self, body).boxed(),
             kinds::QUEUE => Order::serve(self, body).boxed(),
             kinds::ENVELOPES => Envelopes::serve(self, body).boxed(),

@@ -16,6 +16,7 @@
 //! | `share_queues` | creates, alters, purges and deletes the queues of share groups |
 //! | `lanes` | lets plain consumer groups read a share group |
 //! | `push` | runs the push queues |
+//! | `topics` | the topics of queues, and the queues that use a topic |
 //! | `retention` | the records that queues still need |
 //! | `group_offsets` | commits and deletes the offsets of consumer groups |
 //! | `deleted_topics` | removes what groups have stored about deleted topics |
@@ -31,6 +32,7 @@ mod service;
 mod session;
 mod share_queues;
 mod shares;
+mod topics;
 
 pub use client::buffers::{BufferLimits, Buffers, FREE_INPUT_BYTES, Reading};
 pub use client::error::ClientError;
@@ -49,7 +51,7 @@ pub use lanes::viewers::Viewer;
 pub use push::meter::Meter;
 pub use push::supervisor::supervise_queues;
 pub use push::{PushQueues, Unavailable};
-pub use retention::{Finished, readers_of};
+pub use retention::Finished;
 pub use service::Queues;
 pub use session::QueueSession;
 pub use shares::Shares;
@@ -64,3 +66,4 @@ pub use shares::sessions::{FINAL_EPOCH, INITIAL_EPOCH};
 pub use shares::settings::{DeadLetters, ShareSettings};
 pub use shares::workers::SessionConsumer;
 pub use shares::workers::Worker;
+pub use topics::readers_of;

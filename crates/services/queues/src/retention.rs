@@ -4,12 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use amqp_routing::{QueueDefinition, Storage};
-use config::QUEUE_OWNER;
-use controller::{ClusterImage, QUEUE_VERSION, TopicImage};
+use controller::QUEUE_VERSION;
 use model::PartitionId;
-use node::source_of;
 
 use crate::service::Queues;
+use crate::topics::{owner_of, users_of};
 
 /// The progress of a queue in a partition that this broker leads.
 #[derive(Clone, Copy)]
@@ -36,25 +35,12 @@ impl Queues {
         pushed.into_iter().chain([shared]).min_by_key(|finished| finished.end)
     }
 
-    /// Returns true if a push queue has a topic of its own that another queue reads, and that can be kept for it.
-    pub(crate) fn has_other_reader(&self, queue: &QueueDefinition) -> bool {
+    /// Returns true if a push queue has a topic of its own that another queue uses, and that can be kept for it.
+    pub(crate) fn is_topic_needed(&self, queue: &QueueDefinition) -> bool {
         let image = self.image();
         let Storage::Topic { id, is_owned: true } = queue.storage else { return false };
         image.features().level(QUEUE_VERSION) >= 1
             && self.lanes.exist(&image)
-            && image.topic_by_id(id).is_some_and(|own| readers_of(&image, own).count() > 1)
+            && image.topic_by_id(id).is_some_and(|own| users_of(&image, own).count() > 1)
     }
-}
-
-/// Returns the names of the queues that deliver the records of a topic.
-pub fn readers_of<'a>(image: &'a ClusterImage, topic: &'a TopicImage) -> impl Iterator<Item = &'a str> {
-    let shared = image.topics().filter(|queue| source_of(queue) == Some(topic.name.as_str()));
-    let pushed = image.topology().queue_of_topic(topic.id);
-    shared.map(|queue| queue.name.as_str()).chain(pushed.map(|queue| &*queue.name.name))
-}
-
-/// Returns the queue for which `tidelog queue create` has created a topic.
-fn owner_of<'a>(image: &'a ClusterImage, topic: &TopicImage) -> Option<&'a TopicImage> {
-    let queue: &TopicImage = image.topic(topic.configs.get(QUEUE_OWNER)?)?;
-    (source_of(queue) == Some(topic.name.as_str())).then_some(queue)
 }

@@ -17,6 +17,7 @@ use settings::SettingsService;
 use crate::lanes::Lanes;
 use crate::push::PushQueues;
 use crate::push::transport::BrokerTransport;
+use crate::share_queues::lock::QueueLocks;
 use crate::shares::Shares;
 use crate::shares::workers::SessionConsumer;
 
@@ -39,6 +40,8 @@ pub struct Queues {
     pub session_consumers: Mutex<BTreeMap<ConsumerId, SessionConsumer>>,
     /// The groups that a connection has locked.
     pub(crate) locked_groups: Mutex<BTreeSet<String>>,
+    /// The queues that a client is creating or deleting.
+    pub(crate) queue_locks: Mutex<QueueLocks>,
 }
 
 impl Queues {
@@ -61,6 +64,7 @@ impl Queues {
                 lanes: Lanes::default(),
                 session_consumers: Mutex::default(),
                 locked_groups: Mutex::default(),
+                queue_locks: Mutex::default(),
                 node,
                 access,
                 backups,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use access::Client;
 use backup_sync::Confirmed;
-use config::{ConfigError, DEAD_LETTERS, Owner};
+use config::{ConfigError, DEAD_LETTERS_SETTING, Owner};
 use controller::{
     ClusterImage, Precondition, Rejection, Resource, SettingChange, Settings, SettingsChange, SubmitError,
 };
@@ -144,7 +144,7 @@ impl SettingsService {
         let is_unknown = |topic: &str| !topic.is_empty() && image.topic(topic).is_none();
         let names_unknown = |request: &ConfigChange| {
             let resource = resource::read(request.kind, &request.name, self.id());
-            let mut for_dead_letters = request.settings.iter().filter(|(name, _)| name == DEAD_LETTERS);
+            let mut for_dead_letters = request.settings.iter().filter(|(name, _)| name == DEAD_LETTERS_SETTING);
             matches!(resource, Ok(Resource::Topic(name)) if is_unknown(name.as_str()))
                 || for_dead_letters.any(|(_, topic)| matches!(topic, Operation::Set(Some(topic)) if is_unknown(topic)))
         };
@@ -191,7 +191,7 @@ impl SettingsService {
     /// Rejects a group's dead-letter topic if that topic does not accept dead letters. Otherwise records that the group
     /// no longer delivers would wait forever.
     fn check_dead_letters(&self, image: &ClusterImage, resource: &Resource, after: &Settings) -> Result<(), Rejection> {
-        match (resource, after.get(DEAD_LETTERS).filter(|topic| !topic.is_empty())) {
+        match (resource, after.get(DEAD_LETTERS_SETTING).filter(|topic| !topic.is_empty())) {
             (Resource::Group(group), Some(wanted)) => {
                 let source = image.topic(group).and_then(|queue| source_of(queue));
                 let checked = check_dead_letter_topic(image, &self.config(), wanted, source);

@@ -5,10 +5,10 @@ use std::time::Duration;
 use amqp_routing::Fields;
 use controller::Resource;
 use disk::SimDisk;
-use model::Verdict;
+use model::{TopicName, Verdict};
 use push_queue::{Notice, Overflow};
 use queue_spec::{DeadLetterRoute, Kind, Order, PushSpec, QueueSpec, ShareSpec, Source};
-use queues::{ClientError, QueueClient};
+use queues::{ClientError, DeleteIf, QueueClient};
 use security::{Acl, Operation, ResourceType};
 use settings::{ConfigChange, resource_type};
 
@@ -32,16 +32,19 @@ async fn both_engines_apply_an_altered_limit_of_attempts_and_route_dead_letters_
         (QueueSpec::durable(name("pushed")), QueueSpec::durable(name("a"))),
         (share_queue("shared"), QueueSpec::durable(name("b"))),
         (share_queue("other"), share_queue("c")),
+        (QueueSpec::durable(name("last")), share_queue("d")),
     ];
     for (plain, dead) in pairs {
         client.declare(&dead).await.unwrap();
         client.declare(&plain).await.unwrap();
         let queue = plain.name.name.clone();
-        client.send(client.route(&name(""), &[queue.clone()], Fields::default(), message).unwrap(), 0);
+        client.send(client.route(&name(""), std::slice::from_ref(&queue), Fields::default(), message).unwrap(), 0);
         assert!(matches!(notices.recv().await, Some(Notice::Published(_, Ok(())))));
         let dead_letters = Some(DeadLetterRoute::Queue(dead.name.name.clone()));
-        client.alter(&QueueSpec { max_attempts: Some(3), dead_letters, ..plain }).await.unwrap();
+        let limited = QueueSpec { max_attempts: Some(3), dead_letters, ..plain };
+        client.alter(&limited).await.unwrap();
         let readable = client.find_readable(&name(&queue)).unwrap();
+        assert_eq!(client.spec(readable.queue()).unwrap(), limited);
         for attempt in 1..=3 {
             let taken = client.take(&readable).await.unwrap().delivery;
             let offset = taken.unwrap_or_else(|| panic!("attempt {attempt} in {queue}")).offset;
@@ -51,6 +54,32 @@ async fn both_engines_apply_an_altered_limit_of_attempts_and_route_dead_letters_
         wait_for_ready(&client, &dead.name.name, 1).await;
         assert!(client.take(&readable).await.unwrap().delivery.is_none(), "{queue}");
     }
+    let always = DeleteIf { unused: false, empty: false };
+    client.delete(&name("b"), always).await.unwrap();
+    assert!(running.broker.image().topic("b").is_some(), "`shared` still writes its dead letters there");
+    assert!(client.delete(&name("c"), always).await.is_err(), "and `other` does here");
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_dead_letter_reaches_the_existing_topic_that_a_queue_reads() {
+    let running = start(&SimDisk::new(0), &[]).await;
+    running.broker.create(vec![spec("orders")]).await.unwrap();
+    let (client, mut notices) = running.broker.queues.connect(peer(&running.broker, 0), None).await.unwrap();
+    let source = Source::Topic { name: "orders".to_owned(), from_beginning: true };
+    client.declare(&QueueSpec::new(name("work"), Kind::Share(ShareSpec { source, ..share_rules() }))).await.unwrap();
+    let routed = |plain| QueueSpec { dead_letters: Some(DeadLetterRoute::Queue("work".into())), ..plain };
+    assert!(client.declare(&routed(share_queue("shared"))).await.is_err());
+    client.declare(&routed(QueueSpec::durable(name("pushed")))).await.unwrap();
+    client.send(client.route(&name(""), &["pushed".into()], Fields::default(), message).unwrap(), 0);
+    assert!(matches!(notices.recv().await, Some(Notice::Published(_, Ok(())))));
+    let pushed = client.find_readable(&name("pushed")).unwrap();
+    let offset = client.take(&pushed).await.unwrap().delivery.unwrap().offset;
+    client.settle(&pushed, vec![offset], Verdict::Reject).unwrap();
+    let id = running.broker.image().topic("pushed").unwrap().ids().next().unwrap();
+    while running.broker.queues.finished_in(id).await.unwrap().end == 0 {
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+    assert_eq!(client.describe(&client.find(&name("work")).unwrap()).await.unwrap().ready, 0);
 }
 
 #[tokio::test(start_paused = true)]
@@ -137,8 +166,10 @@ async fn a_rule_that_the_engine_does_not_have_is_rejected_and_changes_nothing() 
         (QueueSpec { max_attempts: Some(1), ..with(share_rules()) }, "share.delivery.count.limit"),
         (with(ShareSpec { prefetch: 0, ..share_rules() }), "queue.prefetch"),
         (with(ShareSpec { workers: 0, ..share_rules() }), "umber of"),
+        (routed(DeadLetterRoute::Topic(String::new())), "empty"),
+        (routed(DeadLetterRoute::Topic("__letters".to_owned())), "__"),
         (routed(DeadLetterRoute::through("amq.topic".into(), None)), "go to a topic"),
-        (routed(DeadLetterRoute::Queue("missing".into())), "need a durable queue"),
+        (routed(DeadLetterRoute::Queue("missing".into())), "a topic of its own"),
     ] {
         let altered = client.alter(&wrong).await;
         let declared = client.declare(&QueueSpec { name: name("new"), ..wrong }).await.map(drop);
@@ -160,6 +191,7 @@ async fn a_creation_that_lacks_one_acl_names_it_and_leaves_nothing_behind() {
     let running = start(&SimDisk::new(0), &[]).await;
     let broker = &running.broker;
     broker.create(vec![spec("letters")]).await.unwrap();
+    broker.ensure_internal(TopicName::CONSUMER_OFFSETS).await;
     let needed = [
         (Create, Topic, "jobs"),
         (Create, Topic, "jobs-messages"),
@@ -183,4 +215,32 @@ async fn a_creation_that_lacks_one_acl_names_it_and_leaves_nothing_behind() {
         broker.controller.change_acls(vec![acl], Vec::new()).await.unwrap();
     }
     client.declare(&jobs).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn of_two_creations_at_once_the_later_one_changes_nothing() {
+    let running = start(&SimDisk::new(0), &[]).await;
+    let (client, _) = running.broker.queues.connect(peer(&running.broker, 0), None).await.unwrap();
+    let [first, second] = ["a", "b"]
+        .map(|topic| QueueSpec { dead_letters: Some(DeadLetterRoute::Topic(topic.to_owned())), ..share_queue("jobs") });
+    let (queue, _) = tokio::try_join!(client.declare(&first), client.declare(&second)).unwrap();
+    let created: Vec<&str> = ["a", "b"].into_iter().filter(|it| running.broker.image().topic(it).is_some()).collect();
+    assert_eq!(created.len(), 1);
+    assert_eq!(client.spec(&queue).unwrap().dead_letters, Some(DeadLetterRoute::Topic(created[0].to_owned())));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_queue_that_is_created_while_it_is_deleted_is_whole() {
+    let running = start(&SimDisk::new(0), &[]).await;
+    let broker = &running.broker;
+    let (client, _) = broker.queues.connect(peer(broker, 0), None).await.unwrap();
+    let jobs = QueueSpec { max_attempts: Some(3), ..share_queue("jobs") };
+    client.declare(&jobs).await.unwrap();
+    let always = DeleteIf { unused: false, empty: false };
+    let create_again = async {
+        broker.controller.watch().wait_for(|image| image.topic("jobs").is_none()).await.map(drop).unwrap();
+        client.declare(&jobs).await
+    };
+    let (_, queue) = tokio::try_join!(client.delete(&jobs.name, always), create_again).unwrap();
+    assert_eq!(client.spec(&queue).unwrap(), jobs);
 }

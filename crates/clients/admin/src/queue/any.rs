@@ -8,7 +8,7 @@ use queue_api::QueueName;
 
 use super::dead_letters::{count_dead_letters, dead_letter_topic};
 use super::redrive::{Redriven, redrive};
-use super::{older_brokers, seek};
+use super::{fallback, seek};
 use crate::{AmqpQueue, Target};
 
 /// A queue of any kind. Its methods return the cluster's errors.
@@ -154,7 +154,7 @@ impl Queue {
                 Err(ClientError::Invalid(format!("{name} has members: stop them first")))
             }
             Queue::Share(name) if client.delete_share_queue(name).await? => Ok(()),
-            Queue::Share(name) => older_brokers::delete(client, name).await,
+            Queue::Share(name) => fallback::delete(client, name).await,
             Queue::Amqp(queue) => queue.delete(client).await,
         }
     }

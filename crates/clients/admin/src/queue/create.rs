@@ -3,7 +3,7 @@
 use client::{Client, ClientError};
 use queue_spec::QueueSpec;
 
-use super::older_brokers;
+use super::fallback;
 
 /// Creates the queue of a share group. Returns false if it exists already for the same topic, and `may_exist` is true.
 ///
@@ -20,7 +20,9 @@ pub async fn create_queue(client: &Client, spec: &QueueSpec, may_exist: bool) ->
     }
     let is_new = match client.create_share_queue(spec).await? {
         Some(is_new) => is_new,
-        None => older_brokers::create(client, &parts).await?,
+        None => fallback::create(client, &parts).await?,
     };
-    if is_new || may_exist { Ok(is_new) } else { Err(ClientError::Invalid(parts.name_is_taken())) }
+    let exists =
+        || format!("{} already exists: choose another name, or keep that queue with --if-not-exists", parts.name);
+    if is_new || may_exist { Ok(is_new) } else { Err(ClientError::Invalid(exists())) }
 }

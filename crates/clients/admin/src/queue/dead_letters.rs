@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use client::{Client, ClientError, Committed, OffsetAt, Resource, TopicPartition};
-use config::{DEAD_LETTER_TOPIC, DEAD_LETTERS, redrive_group};
+use config::{DEAD_LETTER_TOPIC, DEAD_LETTERS_SETTING, redrive_group};
 use model::ErrorCode;
 use record::RecordView;
 
@@ -107,7 +107,7 @@ impl PendingDeadLetters {
 /// # Errors
 /// Returns the cluster's error.
 pub async fn dead_letter_topic(client: &Client, queue: &str) -> Result<Option<String>, ClientError> {
-    let setting = client.setting(&Resource::Group(queue.to_owned()), DEAD_LETTERS).await?;
+    let setting = client.setting(&Resource::Group(queue.to_owned()), DEAD_LETTERS_SETTING).await?;
     Ok(setting.and_then(|setting| setting.value).filter(|topic| !topic.is_empty()))
 }
 
@@ -172,9 +172,8 @@ pub(super) async fn exclusively<T>(
 ) -> Result<T, ClientError> {
     let group = redrive_group(queue);
     match client.with_group_lock(&group, change).await {
-        Err(_) if source_topic(client, &group).await.is_ok_and(|source| source.is_some()) => {
-            let reason =
-                format!("{queue} stores its redrives in the group {group}, which is another queue: delete one");
+        Err(error) if source_topic(client, &group).await.is_ok_and(|source| source.is_some()) => {
+            let reason = format!("{error}; {queue} stores its redrives in the group {group}, which is another queue");
             Err(ClientError::Invalid(reason))
         }
         result => result,

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use client::{Client, ClientError, NewTopic, OffsetAt, Resource, SettingChange, SettingSource};
-use config::{ALLOWS_DEAD_LETTERS, DEAD_LETTER_TOPIC, DEAD_LETTERS, QUEUE_OWNER, redrive_group};
+use config::{ALLOWS_DEAD_LETTERS, DEAD_LETTER_TOPIC, DEAD_LETTERS_SETTING, QUEUE_OWNER, redrive_group};
 use model::ErrorCode;
 use queue_spec::ShareParts;
 
@@ -28,6 +28,15 @@ pub(super) async fn create(client: &Client, parts: &ShareParts) -> Result<bool, 
         Err(err) if err.code() == Some(ErrorCode::TopicAlreadyExists) => Ok(false),
         created => created.map(|_| true),
     };
+    if parts.is_own_source {
+        match create(source, Some(1), vec![(QUEUE_OWNER.to_owned(), name.clone())]).await {
+            Err(err) if err.code() == Some(ErrorCode::InvalidConfig) => {
+                return Err(ClientError::Invalid(format!("{err}; upgrade the brokers, or name a topic with --topic")));
+            }
+            Ok(false) => check_source(client, parts).await?,
+            created => drop(created?),
+        }
+    }
     let for_dead_letters = DEAD_LETTER_TOPIC.map(|(name, value)| (name.to_owned(), value.to_owned()));
     if let Some(topic) = parts.dead_letters()
         && !create(topic, None, for_dead_letters.to_vec()).await?
@@ -36,9 +45,6 @@ pub(super) async fn create(client: &Client, parts: &ShareParts) -> Result<bool, 
         client.change_settings(&Resource::Topic(topic.clone()), &[change], false).await?;
     }
     replace_settings(client, name, &parts.group_settings).await?;
-    if parts.is_own_source && !create(source, Some(1), vec![(QUEUE_OWNER.to_owned(), name.clone())]).await? {
-        check_source(client, parts).await?;
-    }
     let starts = offsets_at(client, source, if parts.from_beginning { OffsetAt::Start } else { OffsetAt::End }).await?;
     // Another client may have created the queue meanwhile, and workers may use it.
     if client.topic(name).await.is_err() {
@@ -59,7 +65,7 @@ async fn check(client: &Client, parts: &ShareParts) -> Result<(), ClientError> {
     if client.group(&parts.name).await.is_ok() {
         return Err(ClientError::Invalid(parts.name_is_of_group()));
     }
-    let settings = parts.group_settings.iter().filter(|(name, _)| *name != DEAD_LETTERS);
+    let settings = parts.group_settings.iter().filter(|(name, _)| *name != DEAD_LETTERS_SETTING);
     let changes: Vec<_> =
         settings.map(|(name, value)| SettingChange { name: name.clone(), value: Some(value.clone()) }).collect();
     client.change_settings(&Resource::Group(parts.name.clone()), &changes, true).await

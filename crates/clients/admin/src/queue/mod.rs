@@ -11,7 +11,7 @@ use config::QUEUE_SOURCE;
 mod any;
 mod create;
 mod dead_letters;
-mod older_brokers;
+mod fallback;
 mod redrive;
 mod seek;
 mod status;

@@ -82,3 +82,5 @@ pub const PUBLISH: u8 = 36;
 pub const CHANGE_GROUP: u8 = 37;
 /// Asks a leader for the start and end offsets of partitions.
 pub const LOG_BOUNDS: u8 = 38;
+/// Asks the coordinator of a group for the lock under which its queue is created or deleted.
+pub const LOCK_QUEUE: u8 = 39;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use config::{QUEUE_SEGMENT_BYTES, TopicConfig};
+use config::{QUEUE_OWNER, QUEUE_SEGMENT_BYTES, TopicConfig};
 use controller::placement::internal_replicas;
 use controller::{Defaults, Growth, Layout, Rejection, Settings, SubmitError, TopicImage, TopicSpec};
 use model::{ErrorCode, TopicName};
@@ -73,6 +73,16 @@ impl Node {
     pub fn new_topic_settings(&self) -> Settings {
         let uses_bucket = self.config().default_remote_storage_enable();
         uses_bucket.then(|| ("remote.storage.enable".to_owned(), "true".to_owned())).into_iter().collect()
+    }
+
+    /// Returns the settings of a new topic whose creator has asked for these.
+    pub fn settings_for_new(&self, requested: impl IntoIterator<Item = (String, String)>) -> Settings {
+        let mut configs = self.new_topic_settings();
+        configs.extend(requested);
+        if configs.contains_key(QUEUE_OWNER) {
+            self.use_queue_segments(&mut configs);
+        }
+        configs
     }
 
     /// Gives a queue's own topic small segments, so that acknowledged messages can be deleted early. Tiered topics keep theirs.

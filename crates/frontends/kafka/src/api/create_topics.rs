@@ -79,15 +79,12 @@ fn layout_and_configs(context: &Context, topic: &CreatableTopic) -> Result<(Layo
     let assigned = assigned.map(|row| (row.partition_index, brokers(&row.broker_ids))).collect();
     let defaults = context.broker.layout_defaults();
     let layout = Layout::from_request(topic.num_partitions, topic.replication_factor, assigned, defaults)?;
-    let mut configs = configs(topic, context.broker.new_topic_settings())?;
-    if configs.contains_key(config::QUEUE_OWNER) {
-        context.broker.use_queue_segments(&mut configs);
-    }
-    Ok((layout, configs))
+    Ok((layout, context.broker.settings_for_new(configs(topic)?)))
 }
 
-/// Adds the requested settings to `configs`. If a setting is named twice, the last value counts.
-fn configs(topic: &CreatableTopic, mut configs: Settings) -> Result<Settings, Rejection> {
+/// Returns the requested settings. If a setting is named twice, the last value counts.
+fn configs(topic: &CreatableTopic) -> Result<Settings, Rejection> {
+    let mut configs = Settings::new();
     let mut null = Vec::new();
     for setting in &topic.configs {
         match &setting.value {

@@ -188,7 +188,7 @@ impl QueueClient {
         if self.service.image().features().level(AMQP_VERSION) < 1 { Err(ClientError::NotEnabled) } else { Ok(()) }
     }
 
-    /// Returns an error if some brokers may be too old to alter a push queue, or to create, delete or send to that of a share group.
+    /// Returns an error if some brokers may be too old to alter a push queue, or to delete or send to that of a share group.
     fn check_upgraded(&self) -> Result<(), ClientError> {
         if self.service.image().features().level(QUEUE_VERSION) < 1 { Err(ClientError::NotUpgraded) } else { Ok(()) }
     }

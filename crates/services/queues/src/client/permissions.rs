@@ -6,7 +6,9 @@
 //! | Describe | look it up |
 //! | AlterConfigs | change the settings of a queue |
 //! | Read | receive from a queue or purge it; bind to an exchange |
-//! | Write | send to it, or make it the destination of a binding |
+//! | Write | send to it, or make it the destination of a binding or of dead letters |
+//!
+//! The queue of a share group also needs the ACLs of its group and its topics, as in Kafka.
 
 use std::sync::atomic::Ordering;
 

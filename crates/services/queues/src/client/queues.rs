@@ -14,6 +14,7 @@ use super::changes::Scope;
 use super::error::ClientError;
 use crate::push::relay_id;
 use crate::share_queues::counts::sum_of_ready;
+use crate::topics::share_queue_topic;
 
 /// A queue that the client may describe.
 pub struct Queue {
@@ -86,7 +87,6 @@ impl QueueClient {
 
     async fn create(&self, spec: &QueueSpec) -> Result<(), ClientError> {
         let Kind::Share(_) = spec.kind else { return self.create_push_queue(definition_of(spec)?).await };
-        self.check_upgraded()?;
         // Boxed, because every declaration of a push queue would otherwise be as large.
         let created = Box::pin(self.service.create_share_queue(self.client(), spec)).await;
         created.map(drop).map_err(|failed| failed.of_queue(&spec.name))
@@ -229,8 +229,7 @@ impl QueueClient {
     /// Returns the share group's queue with this name, unless a push queue hides it. Checks no ACL.
     pub(super) fn share_queue(&self, name: &Name) -> Option<Queue> {
         let image = self.service.image();
-        let topic =
-            image.topic(&name.name).filter(|_| &*name.vhost == "/" && image.topology().queue(name).is_none())?;
+        let topic = share_queue_topic(&image, name)?;
         let engine = Engine::ShareGroup(source_of(topic)?.to_owned());
         Some(Queue { id: relay_id(topic.id), name: name.clone(), engine })
     }

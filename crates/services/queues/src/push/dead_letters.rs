@@ -7,11 +7,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use amqp_routing::{QueueDefinition, route_dead_letter};
+use controller::{ClusterImage, QUEUE_VERSION};
 use push_queue::{DeadLetter, Inbox, Message, Notice, QueueError, QueueId};
 use tokio::time::sleep;
 
 use crate::push::drops::DropReason;
+use crate::push::relay_id;
 use crate::service::Queues;
+use crate::topics::{own_topic_of, share_queue_topic};
 
 /// The first and the longest pause between attempts.
 const FIRST_BACKOFF_MS: i64 = 50;
@@ -61,8 +64,9 @@ pub(super) async fn forward(
     if failed.is_due(now_ms) {
         (attempt, failed.bytes, failed.retry_ms) = (std::mem::take(&mut failed.letters), 0, None);
     }
+    let share_queue = share_queue_for(&image, &queue);
     for letter in letters {
-        let copies = route_dead_letter(image.topology(), &queue, &letter, now_ms);
+        let copies = route_dead_letter(image.topology(), &queue, share_queue, &letter, now_ms);
         if copies.is_empty() {
             service.push.drops.count(&queue.name, DropReason::Discarded(letter.reason), 1);
         }
@@ -84,6 +88,14 @@ pub(super) async fn forward(
         (_, Some(_)) => {}
     }
     (stored, failed)
+}
+
+/// Returns the share group's queue that a route names. The queue's declarer had Write on that name, which covers a topic
+/// that was created for it, and no other.
+fn share_queue_for(image: &ClusterImage, queue: &QueueDefinition) -> Option<QueueId> {
+    let key = queue.dead_letter_key.clone().filter(|_| queue.dead_letter_exchange.as_deref() == Some(""))?;
+    let topic = share_queue_topic(image, &queue.name.sibling(key))?;
+    own_topic_of(image, topic).filter(|_| image.features().level(QUEUE_VERSION) >= 1).map(|_| relay_id(topic.id))
 }
 
 /// Forwards letters until all are stored.

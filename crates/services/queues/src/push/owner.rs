@@ -364,7 +364,7 @@ impl Owner {
     async fn close(mut self) {
         while self.queue.must_be_deleted() && self.exists() && self.service.should_own(&self.definition) {
             let id = self.definition.id;
-            let is_needed = self.service.has_other_reader(&self.definition);
+            let is_needed = self.service.is_topic_needed(&self.definition);
             let change = if is_needed { Change::KeepTopic(id) } else { Change::DeleteQueues(vec![id]) };
             if self.service.apply_change(change, None).await.is_err() {
                 sleep(RETRY_BACKOFF).await;

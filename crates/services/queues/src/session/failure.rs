@@ -1,5 +1,6 @@
 //! The failure of a request.
 
+use backup_sync::Unconfirmed;
 use controller::Rejection;
 use model::ErrorCode;
 use push_queue::QueueError;
@@ -39,6 +40,9 @@ impl From<Failed> for Failure {
     fn from(failed: Failed) -> Self {
         match failed {
             Failed::Rejected(rejection) => rejection.into(),
+            Failed::Unconfirmed(reason @ Unconfirmed::NotInBucket) => {
+                Failure(ErrorCode::RequestTimedOut, reason.to_string())
+            }
             Failed::Unconfirmed(reason) => ClientError::from(reason).into(),
         }
     }

@@ -25,8 +25,8 @@ use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep_until};
 
 use crate::client::error::ClientError;
-use crate::retention::readers_of;
 use crate::service::Queues;
+use crate::topics::readers_of;
 
 /// The state of a connection. Dropping it releases its message and its lock.
 #[derive(Default)]

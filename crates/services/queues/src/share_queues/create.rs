@@ -15,7 +15,8 @@ use settings::resource_type::GROUP;
 use super::ask_all_leaders;
 use super::error::Failed;
 use super::group::GroupChange;
-use super::steps::{DEFAULT, difference, require_on_group, require_on_topic, wait_for_quota};
+use super::lock::WITH_LOCKS;
+use super::steps::{DEFAULT, difference, require_create, require_on_group, require_on_topic, require_route};
 use crate::service::Queues;
 
 /// The checked topics of a new queue.
@@ -32,39 +33,54 @@ impl Queues {
         client: Client<'_>,
         spec: &QueueSpec,
     ) -> Result<bool, Failed> {
-        let image = self.metadata.current_image().await?;
-        self.check_coordinators_upgraded()?;
-        let parts = &self.parts_of(client, spec)?;
-        if let Some(existing) = image.topic(&parts.name) {
-            return self.confirm_existing(client, parts, existing).await;
+        self.controller.refresh().await?;
+        self.check_level(WITH_LOCKS)?;
+        require_route(client, spec)?;
+        let parts = &self.parts_of(spec)?;
+        let mut existing = self.image().topic(&parts.name).cloned();
+        if existing.is_none() {
+            require_create(client, &parts.name)?;
+            existing = self.with_lock(&parts.name, self.create_parts(client, parts)).await?;
         }
-        wait_for_quota(client).await;
+        match &existing {
+            Some(existing) => self.confirm_existing(client, parts, existing).await?,
+            None => client.log_change(|| format!("declared queue {}", spec.name)),
+        }
+        Ok(existing.is_none())
+    }
+
+    /// Returns the topic that has the queue's name, if there is one already.
+    async fn create_parts(
+        self: &Arc<Self>,
+        client: Client<'_>,
+        parts: &ShareParts,
+    ) -> Result<Option<Arc<TopicImage>>, Failed> {
+        let name = &parts.name;
+        if let Some(existing) = self.metadata.current_image().await?.topic(name) {
+            return Ok(Some(existing.clone()));
+        }
         let Plan { dead_letters, own_source, for_workers } = self.plan(client, parts).await?;
-        let starts = self.start_offsets(parts).await?;
+        let mut starts = self.start_offsets(parts).await?;
 
         self.prepare_dead_letters(client, dead_letters).await?;
-        if let Some(own) = own_source
-            && let Some(existing) = self.create_unless_taken(client, own).await?
-        {
-            check_source(parts, &existing)?;
-        }
-        // Another client may have created the queue meanwhile, and workers may use it.
-        if let Some(existing) = self.metadata.current_image().await?.topic(&parts.name) {
-            return self.confirm_existing(client, parts, existing).await;
-        }
-        let settings = difference(GROUP, &parts.name, &Settings::new(), &parts.group_settings);
-        self.change_settings(client, &[ConfigChange { replace: true, ..settings }], false).await?;
-        let starts = if starts.is_empty() { self.start_offsets(parts).await? } else { starts };
-        self.change_group(&parts.name, GroupChange::Reset(starts)).await?;
-        client.log_change(|| format!("reset group {} to the start of its new queue", parts.name));
-        // Workers can read this topic immediately, so it comes last.
-        match self.create_unless_taken(client, for_workers).await? {
-            Some(existing) => self.confirm_existing(client, parts, &existing).await,
-            None => {
-                self.spread_image().await;
-                Ok(true)
+        if let Some(own) = own_source {
+            if let Some(existing) = self.create_unless_taken(client, own).await? {
+                check_source(parts, &existing)?;
             }
+            starts = self.start_offsets(parts).await?;
         }
+        let settings = difference(GROUP, name, &Settings::new(), &parts.group_settings);
+        self.change_settings(client, &[ConfigChange { replace: true, ..settings }], false).await?;
+        // Older tools take no lock, and workers may use the queue that one of them has just created.
+        if let Some(existing) = self.metadata.current_image().await?.topic(name) {
+            return Ok(Some(existing.clone()));
+        }
+        self.change_group(name, GroupChange::Reset(starts.clone())).await?;
+        starts.iter().for_each(|start| self.log_reset(client, name, *start));
+        // Workers can read this topic immediately, so it comes last.
+        let existing = self.create_unless_taken(client, for_workers).await?;
+        self.spread_image().await;
+        Ok(existing)
     }
 
     async fn plan(self: &Arc<Self>, client: Client<'_>, parts: &ShareParts) -> Result<Plan, Failed> {
@@ -88,8 +104,8 @@ impl Queues {
                 return Err(Rejection::invalid_request(format!("there is no topic '{source}'; create it first")).into());
             }
         }
-        self.check_group_settings(client, parts).await?;
-        match self.change_group(name, GroupChange::None).await {
+        self.check_group_settings(client, parts)?;
+        match self.change_group(name, GroupChange::Check).await {
             Err(Rejection { code: ErrorCode::GroupIdNotFound, .. }) => {
                 Err(Rejection::invalid_request(parts.name_is_of_group()).into())
             }
@@ -115,15 +131,14 @@ impl Queues {
         client: Client<'_>,
         parts: &ShareParts,
         existing: &TopicImage,
-    ) -> Result<bool, Failed> {
+    ) -> Result<(), Failed> {
         if !client.permissions(&self.image()).may_create_topic(&parts.name) {
             require_on_topic(client, Operation::Describe, &parts.name)?;
         }
         if source_of(existing) != Some(&parts.source) {
             return Err(Rejection::invalid_request(parts.name_is_taken()).into());
         }
-        self.backups.confirm_image().await?;
-        Ok(false)
+        Ok(self.backups.confirm_image().await?)
     }
 }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use access::Client;
-use config::{DEAD_LETTERS, QUEUE_OWNER, own_topic_name, queue_of_redrive_group, redrive_group};
+use config::{QUEUE_OWNER, own_topic_name, queue_of_redrive_group, redrive_group};
 use controller::{ClusterImage, Rejection, Resource, SettingsChange, TopicImage};
 use model::ErrorCode;
 use node::{is_queue, source_of};
@@ -13,23 +13,24 @@ use tokio::time::sleep;
 
 use super::error::Failed;
 use super::group::GroupChange;
+use super::lock::WITH_LOCKS;
 use super::steps::require_on_group;
-use crate::retention::readers_of;
 use crate::service::Queues;
+use crate::topics::users_of;
 
 impl Queues {
     /// Deletes a share group, its settings, the topic that its Kafka workers read, and the topic that was created for it.
     /// The group goes last, so that an interrupted deletion can be repeated.
     pub(crate) async fn delete_share_queue(self: &Arc<Self>, client: Client<'_>, queue: &str) -> Result<(), Failed> {
+        // A tool can't delete the queue's own topic by itself, because it may not see all queues that read it.
+        if self.image().topic(&own_topic_name(queue)).is_none() {
+            self.check_level(1)?;
+        }
+        let redrives = redrive_group(queue);
+        require_on_group(client, Operation::Delete, queue)?;
+        require_on_group(client, Operation::Delete, &redrives)?;
         let delete = async {
-            // A tool can't delete the queue's own topic by itself, because it may not see all queues that read it.
-            if self.image().topic(&own_topic_name(queue)).is_none() {
-                self.check_coordinators_upgraded()?;
-            }
-            let redrives = redrive_group(queue);
-            require_on_group(client, Operation::Delete, queue)?;
-            require_on_group(client, Operation::Delete, &redrives)?;
-            self.change_group(queue, GroupChange::None).await?;
+            self.change_group(queue, GroupChange::Check).await?;
             self.controller.refresh().await?;
             self.delete_topics_of(client, queue).await?;
             self.delete_groups_of(client, queue, &redrives).await.map_err(|Rejection { code, message }| {
@@ -37,7 +38,8 @@ impl Queues {
                 Rejection::new(code, format!("its topics are deleted, but {message}; {advice}"))
             })
         };
-        Ok(self.backups.confirmed(delete).await??)
+        let confirmed = async { Ok(self.backups.confirmed(delete).await??) };
+        if self.check_level(WITH_LOCKS).is_ok() { self.with_lock(queue, confirmed).await } else { confirmed.await }
     }
 
     async fn delete_groups_of(
@@ -99,8 +101,7 @@ fn topics_of<'a>(
             && for_workers.is_none_or(|it| source_of(it) == Some(own.name.as_str()))
     });
     if let Some(own) = own
-        && let Some(other) =
-            readers_of(image, own).chain(dead_letter_writers_of(image, own)).find(|other| *other != queue)
+        && let Some(other) = users_of(image, own).find(|other| *other != queue)
     {
         let may_see = client.permissions(image).may(Operation::Describe, ResourceType::Topic, other);
         let other = if may_see { other } else { "that queue" };
@@ -109,13 +110,6 @@ fn topics_of<'a>(
         return Err(Rejection::new(ErrorCode::PolicyViolation, reason));
     }
     Ok(for_workers.into_iter().chain(own).collect())
-}
-
-fn dead_letter_writers_of<'a>(image: &'a ClusterImage, topic: &'a TopicImage) -> impl Iterator<Item = &'a str> {
-    image.all_settings().filter_map(|(resource, settings)| match resource {
-        Resource::Group(group) if *settings.get(DEAD_LETTERS)? == topic.name.as_str() => Some(group.as_str()),
-        _ => None,
-    })
 }
 
 fn explain_for_topic(Rejection { code, message }: Rejection, topic: &TopicImage) -> Rejection {

@@ -11,13 +11,14 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, timeout};
 
 use super::RETRY_BACKOFF;
+use crate::client::error::ClientError;
 use crate::service::Queues;
 
 /// The maximum wait for a coordinator.
 const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Asks the coordinator of a group to change it. The sender has checked the client's permissions.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct ChangeGroup {
     group: String,
     change: GroupChange,
@@ -26,7 +27,9 @@ pub(crate) struct ChangeGroup {
 /// Each of these fails if the group has members.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) enum GroupChange {
-    None,
+    /// Changes nothing.
+    #[serde(rename = "None")]
+    Check,
     Reset(Vec<(PartitionId, i64)>),
     Delete,
 }
@@ -40,7 +43,7 @@ impl PeerRequest for ChangeGroup {
         let ChangeGroup { group, change } = self;
         Box::pin(async move {
             let changed = match change {
-                GroupChange::None => service.idle_share_group_exists(&group).await.map(drop),
+                GroupChange::Check => service.idle_share_group_exists(&group).await.map(drop),
                 GroupChange::Reset(starts) => service.reset_share_states(&group, starts).await,
                 GroupChange::Delete => {
                     service.controller.refresh().await?;
@@ -59,24 +62,30 @@ impl PeerRequest for ChangeGroup {
 }
 
 impl Queues {
-    /// Fails if a coordinator may be too old for [`ChangeGroup`]. After this error, tools send Kafka's requests instead.
-    pub(super) fn check_coordinators_upgraded(&self) -> Result<(), Rejection> {
-        if self.image().features().level(QUEUE_VERSION) < 1 {
-            Err(ErrorCode::UnsupportedVersion.into())
-        } else {
-            Ok(())
+    /// Fails below a level of `queue.version`. After this error, tools send Kafka's requests instead.
+    pub(super) fn check_level(&self, level: i16) -> Result<(), Rejection> {
+        if self.image().features().level(QUEUE_VERSION) < level {
+            return Err(Rejection::new(ErrorCode::UnsupportedVersion, ClientError::NotUpgraded.to_string()));
         }
+        Ok(())
     }
 
     pub(super) async fn change_group(self: &Arc<Self>, group: &str, change: GroupChange) -> Result<(), Rejection> {
+        self.ask_coordinator(group, &ChangeGroup { group: group.to_owned(), change }).await
+    }
+
+    /// Sends a request to the coordinator of a group, and follows that role to other brokers.
+    pub(super) async fn ask_coordinator<R>(self: &Arc<Self>, group: &str, request: &R) -> Result<(), Rejection>
+    where
+        R: PeerRequest<Service = Queues, Response = Result<(), Rejection>> + Clone,
+    {
         use ErrorCode::{CoordinatorLoadInProgress, CoordinatorNotAvailable, NotCoordinator};
         let is_moving = |code| matches!(code, NotCoordinator | CoordinatorNotAvailable | CoordinatorLoadInProgress);
         let attempts = async {
             loop {
                 self.ensure_internal(TopicName::CONSUMER_OFFSETS).await;
-                let request = ChangeGroup { group: group.to_owned(), change: change.clone() };
                 if let Some(coordinator) = self.coordinator_in(TopicName::CONSUMER_OFFSETS, group)
-                    && let Ok(result) = request.send(self, coordinator).await
+                    && let Ok(result) = request.clone().send(self, coordinator).await
                     && !result.as_ref().is_err_and(|rejection| is_moving(rejection.code))
                 {
                     return result;

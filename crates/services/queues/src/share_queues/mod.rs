@@ -7,6 +7,7 @@
 //! | `counts` | counts and purges the waiting records |
 //! | `steps` | the ACL checks, topics and settings that these share |
 //! | `group` | changes the group at its coordinator |
+//! | `lock` | lets one client at a time create or delete a queue |
 //! | `error` | the reason why a change has failed |
 
 mod alter;
@@ -15,6 +16,7 @@ mod create;
 mod delete;
 pub(crate) mod error;
 pub(crate) mod group;
+pub(crate) mod lock;
 mod steps;
 
 use std::time::Duration;
@@ -23,8 +25,10 @@ use controller::Rejection;
 use model::ErrorCode;
 use tokio::time::{sleep, timeout};
 
-/// The maximum wait for the leaders of partitions, and the pause between attempts to reach a leader or a coordinator.
-const LEADER_TIMEOUT: Duration = Duration::from_secs(30);
+/// The maximum wait for the leaders of partitions, or for a lock. By default, clients give up on a request after 30 seconds.
+const LEADER_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// The pause between attempts to reach a leader or a coordinator.
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 
 /// Repeats a request to the leaders of a topic until it returns true, which says that all of them have answered.

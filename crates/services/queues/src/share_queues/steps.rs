@@ -2,39 +2,33 @@
 //! again, charge the quota and write the audit log.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use access::Client;
-use config::{ALLOWS_DEAD_LETTERS, DEAD_LETTER_TOPIC, DEAD_LETTERS, QUEUE_OWNER};
+use config::{ALLOWS_DEAD_LETTERS, DEAD_LETTER_TOPIC, Owner};
 use controller::{Layout, Rejection, Settings, TopicImage, TopicSpec};
 use model::{ErrorCode, TopicName};
-use node::{accepts_dead_letters, check_keeps_dead_letters, source_of};
+use node::{accepts_dead_letters, check_keeps_dead_letters};
 use queue_spec::{DeadLetterRoute, QueueSpec, ShareParts};
 use security::{Operation, ResourceType};
-use settings::resource_type::{GROUP, TOPIC};
+use settings::resource_type::TOPIC;
 use settings::{ConfigChange, Operation as Edit};
-use tokio::time::sleep;
 
 use super::error::Failed;
 use crate::service::Queues;
+use crate::topics::topic_created_for;
 
 /// The partition count or replication factor that stands for the broker's default.
 pub(super) const DEFAULT: i16 = -1;
 
 impl Queues {
-    /// Returns the stored form of a definition. Dead letters for another queue go to the topic with that queue's messages.
-    pub(super) fn parts_of(&self, client: Client<'_>, spec: &QueueSpec) -> Result<ShareParts, Rejection> {
+    /// Returns the stored form of a definition. Dead letters for another queue go to that queue's own topic.
+    pub(super) fn parts_of(&self, spec: &QueueSpec) -> Result<ShareParts, Rejection> {
         let mut spec = spec.clone();
         if let Some(DeadLetterRoute::Queue(name)) = &spec.dead_letters {
             let (image, name) = (self.image(), spec.name.sibling(name.clone()));
-            require_on_topic(client, Operation::Describe, name.topic_name().as_str())?;
-            let topic = match image.topology().queue(&name) {
-                Some(queue) => queue.partition().and_then(|it| Some(image.topic_by_id(it.topic)?.name.as_str())),
-                None => image.topic(&name.name).and_then(|queue| source_of(queue)),
-            };
-            let missing =
-                || Rejection::invalid_request(format!("dead letters need a durable queue, and {name} is none"));
-            spec.dead_letters = Some(DeadLetterRoute::Topic(topic.ok_or_else(missing)?.to_owned()));
+            let missing = || format!("dead letters need a queue with a topic of its own, and {name} is none");
+            let topic = topic_created_for(&image, &name).ok_or_else(missing).map_err(Rejection::invalid_request)?;
+            spec.dead_letters = Some(DeadLetterRoute::Topic(topic.name.to_string()));
         }
         spec.to_parts().map_err(Rejection::invalid_request)
     }
@@ -47,16 +41,10 @@ impl Queues {
         (partitions, replicas): (i32, i16),
         settings: impl IntoIterator<Item = (String, String)>,
     ) -> Result<TopicSpec, Rejection> {
-        let allowed = client.permissions(&self.image()).require_create_topic(name);
-        allowed.map_err(|code| denied(code, Operation::Create, "topic", name))?;
-        let mut configs = self.new_topic_settings();
-        configs.extend(settings);
-        if configs.contains_key(QUEUE_OWNER) {
-            self.use_queue_segments(&mut configs);
-        }
+        require_create(client, name)?;
         let name = TopicName::parse(name).map_err(|err| Rejection::invalid_request(err.to_string()))?;
         let layout = Layout::from_request(partitions, replicas, Vec::new(), self.layout_defaults())?;
-        let spec = TopicSpec { name, layout, configs };
+        let spec = TopicSpec { name, layout, configs: self.settings_for_new(settings) };
         match self.metadata.check_topic(&spec) {
             Err(rejection) if rejection.code != ErrorCode::TopicAlreadyExists => Err(rejection),
             _ => Ok(spec),
@@ -73,7 +61,7 @@ impl Queues {
         if let Some(existing) = self.image().topic(name.as_str()) {
             return Ok(Some(existing.clone()));
         }
-        match only(self.metadata.create_topics(&mut client.mutations(false), vec![Ok(spec)], false).await?) {
+        match only(self.metadata.create_topics(&mut client.mutations(true), vec![Ok(spec)], false).await?) {
             Err(rejection) if rejection.code == ErrorCode::TopicAlreadyExists => {
                 self.metadata.current_image().await?.topic(name.as_str()).cloned().map(Some).ok_or(rejection.into())
             }
@@ -114,12 +102,11 @@ impl Queues {
         self.change_settings(client, &[difference(TOPIC, topic.name.as_str(), &Settings::new(), &allowed)], false).await
     }
 
-    /// Checks the values of a group's settings. Its dead-letter topic may not exist yet, so that setting is left out.
-    pub(super) async fn check_group_settings(&self, client: Client<'_>, parts: &ShareParts) -> Result<(), Failed> {
+    /// Checks that the client may give a queue's group its settings, and that their values are valid.
+    pub(super) fn check_group_settings(&self, client: Client<'_>, parts: &ShareParts) -> Result<(), Rejection> {
         require_on_group(client, Operation::AlterConfigs, &parts.name)?;
-        let mut change = difference(GROUP, &parts.name, &Settings::new(), &parts.group_settings);
-        change.settings.retain(|(name, _)| name != DEAD_LETTERS);
-        self.change_settings(client, &[ConfigChange { replace: true, ..change }], true).await
+        let checked = Owner::Group.check_new(&parts.group_settings, &self.config());
+        checked.map_err(|err| Rejection::new(err.code(), err.to_string()))
     }
 
     pub(super) async fn change_settings(
@@ -147,11 +134,15 @@ pub(super) fn difference(kind: i8, name: &str, old: &Settings, new: &Settings) -
     ConfigChange { kind, name: name.to_owned(), replace: false, settings: set.chain(deleted).collect() }
 }
 
-/// Waits while the client is over its quota for partitions. A pause after the change could outlast the client's timeout.
-pub(super) async fn wait_for_quota(client: Client<'_>) {
-    let mut quota = client.mutations(false);
-    quota.allow(0);
-    sleep(Duration::from_millis(quota.wait_ms.unsigned_abs().into())).await;
+/// Checks that the client may send to the queue that gets its dead letters, as for a push queue.
+pub(super) fn require_route(client: Client<'_>, spec: &QueueSpec) -> Result<(), Rejection> {
+    let Some(DeadLetterRoute::Queue(name)) = &spec.dead_letters else { return Ok(()) };
+    require_on_topic(client, Operation::Write, spec.name.sibling(name.clone()).topic_name().as_str())
+}
+
+pub(super) fn require_create(client: Client<'_>, topic: &str) -> Result<(), Rejection> {
+    let allowed = client.permissions(&client.access.image()).require_create_topic(topic);
+    allowed.map_err(|code| denied(code, Operation::Create, "topic", topic))
 }
 
 pub(super) fn require_on_topic(client: Client<'_>, operation: Operation, name: &str) -> Result<(), Rejection> {

@@ -35,11 +35,7 @@ impl Queues {
                 self.image().partition(id).map(|_| (id, offset)).ok_or(ErrorCode::UnknownTopicOrPartition)
             };
             let found: Vec<Result<(PartitionId, i64), ErrorCode>> = offsets.iter().map(find).collect();
-            let log = |&(id, offset): &(PartitionId, i64)| {
-                client.log_change(|| {
-                    format!("reset group {group} to offset {offset} of {}-{}", self.topic_name(id.topic), id.index)
-                });
-            };
+            let log = |start: &(PartitionId, i64)| self.log_reset(client, group, *start);
             let Some((queue, partition)) = self.queue_of_group(group) else {
                 self.reset_share_states(group, found.iter().flatten().copied().collect()).await?;
                 found.iter().flatten().for_each(log);
@@ -58,6 +54,12 @@ impl Queues {
             Ok(results)
         };
         self.backups.confirmed(reset).await
+    }
+
+    pub(crate) fn log_reset(&self, client: Client<'_>, group: &str, (id, offset): (PartitionId, i64)) {
+        client.log_change(|| {
+            format!("reset group {group} to offset {offset} of {}-{}", self.topic_name(id.topic), id.index)
+        });
     }
 
     /// Deletes the state of a group without members in some topics, where it then begins like a new one. Returns the id of

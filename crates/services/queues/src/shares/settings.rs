@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use config::{ATTEMPTS, BrokerConfig, DEAD_LETTERS, group_value, parse_iso_8601_ms};
+use config::{
+    ATTEMPTS_SETTING, BACKOFF_SETTING, BrokerConfig, DEAD_LETTERS_SETTING, LOCK_SETTING, ORDER_SETTING, group_value,
+    parse_iso_8601_ms,
+};
 use controller::{ClusterImage, QUEUE_VERSION, Resource, SHARE_VERSION, Settings};
 use model::RwLock;
 use node::Node;
@@ -53,7 +56,7 @@ pub struct DeadLetters {
 impl DeadLetters {
     /// Reads the settings of a group. `text` returns a setting's value.
     fn read(text: impl Fn(&str) -> String) -> Option<Self> {
-        let topic = text(DEAD_LETTERS);
+        let topic = text(DEAD_LETTERS_SETTING);
         let is_on = |name: &str| text(name) == "true";
         (!topic.is_empty()).then(|| DeadLetters {
             topic,
@@ -106,17 +109,17 @@ impl ShareSettings {
         let begins = text("share.auto.offset.reset");
         let is_allowed = image.features().level(SHARE_VERSION) >= WITH_DEAD_LETTERS_AND_DELAYS;
         let dead_letters = DeadLetters::read(text).filter(|_| is_allowed);
-        let first_ms = if is_allowed { number("queue.retry.pause.ms", 0) } else { 0 };
-        let order = match text("queue.order").as_str() {
+        let first_ms = if is_allowed { number(BACKOFF_SETTING, 0) } else { 0 };
+        let order = match text(ORDER_SETTING).as_str() {
             "key" => Order::Key,
             "priority" => Order::Priority,
             _ => Order::Log,
         };
         ShareSettings {
             limits: ShareLimits {
-                deliveries: i16::try_from(number(ATTEMPTS, 5)).unwrap_or(i16::MAX),
+                deliveries: i16::try_from(number(ATTEMPTS_SETTING, 5)).unwrap_or(i16::MAX),
                 records: number("share.partition.max.record.locks", 2_000),
-                lock_ms: number("share.record.lock.duration.ms", 30_000),
+                lock_ms: number(LOCK_SETTING, 30_000),
                 has_dead_letters: dead_letters.is_some(),
                 may_set_aside: is_allowed,
                 may_pass_over: image.features().level(QUEUE_VERSION) >= 1 && order != Order::Key,

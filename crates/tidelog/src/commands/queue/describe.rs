@@ -1,6 +1,8 @@
 //! `tidelog queue list` and `tidelog queue describe`: the messages of queues by their state.
 
-use admin::{ATTEMPTS, AmqpQueue, ConnectedWorkers, DEAD_LETTERS, Listing, MessageCounts, Queue, QueueStatus};
+use admin::{
+    ATTEMPTS_SETTING, AmqpQueue, ConnectedWorkers, DEAD_LETTERS_SETTING, Listing, MessageCounts, Queue, QueueStatus,
+};
 use clap::Args;
 use client::{Client, Resource, ShareFigures, SharePartition};
 use model::{Clock, SystemClock};
@@ -86,12 +88,12 @@ async fn describe_share(client: &Client, queue: &Queue, status: &QueueStatus) ->
     let mut details = Details::new();
     details.field("queue", queue.name());
     details.field("workers", status.max_workers);
-    details.field("attempts", setting(ATTEMPTS));
+    details.field("attempts", setting(ATTEMPTS_SETTING));
     details.field("ready", counts.ready);
     details.field("in work", counts.in_work);
     details.field("delayed", counts.delayed);
     details.field("failed", counts.failed);
-    add_dead_letters(&mut details, status, setting(DEAD_LETTERS));
+    add_dead_letters(&mut details, status, setting(DEAD_LETTERS_SETTING));
     if let Some(problem) = status.partitions.iter().find_map(|partition| partition.problem.clone()) {
         details.field("problem", problem);
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use admin::{ATTEMPTS, ConnectedWorkers, Listing, MessageCounts, Queue, QueueStatus, Worker};
+use admin::{ATTEMPTS_SETTING, ConnectedWorkers, Listing, MessageCounts, Queue, QueueStatus, Worker};
 use axum::Extension;
 use axum::extract::Path;
 use client::{Resource, SharePartition};
@@ -123,7 +123,8 @@ async fn details(
     match queue {
         Queue::Share(name) => {
             let group = Resource::Group(name.clone());
-            let (attempts, letters) = tokio::join!(client.setting(&group, ATTEMPTS), dead_letters::read(context, name));
+            let (attempts, letters) =
+                tokio::join!(client.setting(&group, ATTEMPTS_SETTING), dead_letters::read(context, name));
             Ok(Details {
                 queue: name.as_str().into(),
                 problem: problem(client, name, &status.partitions).await?,

@@ -1,0 +1,49 @@
+//! Finds the topics of queues, and the queues that use a topic.
+
+use amqp_routing::{Name, Storage};
+use config::{DEAD_LETTERS_SETTING, QUEUE_OWNER};
+use controller::{ClusterImage, Resource, TopicImage};
+use node::{is_queue, source_of};
+
+/// Returns the names of the queues that deliver the records of a topic.
+pub fn readers_of<'a>(image: &'a ClusterImage, topic: &'a TopicImage) -> impl Iterator<Item = &'a str> {
+    let shared = image.topics().filter(|queue| source_of(queue) == Some(topic.name.as_str()));
+    let pushed = image.topology().queue_of_topic(topic.id);
+    shared.map(|queue| queue.name.as_str()).chain(pushed.map(|queue| &*queue.name.name))
+}
+
+/// Returns the names of the queues that deliver the records of a topic, and of the groups that write dead letters to it.
+pub(crate) fn users_of<'a>(image: &'a ClusterImage, topic: &'a TopicImage) -> impl Iterator<Item = &'a str> {
+    let writers = image.all_settings().filter_map(|(resource, settings)| match resource {
+        Resource::Group(group) if *settings.get(DEAD_LETTERS_SETTING)? == topic.name.as_str() => Some(group.as_str()),
+        _ => None,
+    });
+    readers_of(image, topic).chain(writers)
+}
+
+/// Returns the topic that Kafka's workers read, if a name stands for the queue of a share group. A push queue hides it.
+pub(crate) fn share_queue_topic<'a>(image: &'a ClusterImage, name: &Name) -> Option<&'a TopicImage> {
+    let topic: &TopicImage = image.topic(&name.name)?;
+    (&*name.vhost == "/" && is_queue(topic) && image.topology().queue(name).is_none()).then_some(topic)
+}
+
+/// Returns the topic that `tidelog queue create` has created for a queue.
+pub(crate) fn own_topic_of<'a>(image: &'a ClusterImage, queue: &TopicImage) -> Option<&'a TopicImage> {
+    let source: &TopicImage = image.topic(source_of(queue)?)?;
+    (owner_of(image, source)?.id == queue.id).then_some(source)
+}
+
+/// Returns the queue for which `tidelog queue create` has created a topic.
+pub(crate) fn owner_of<'a>(image: &'a ClusterImage, topic: &TopicImage) -> Option<&'a TopicImage> {
+    let queue: &TopicImage = image.topic(topic.configs.get(QUEUE_OWNER)?)?;
+    (source_of(queue) == Some(topic.name.as_str())).then_some(queue)
+}
+
+/// Returns the topic that was created for a queue of any kind.
+pub(crate) fn topic_created_for<'a>(image: &'a ClusterImage, queue: &Name) -> Option<&'a TopicImage> {
+    match image.topology().queue(queue).map(|pushed| pushed.storage) {
+        Some(Storage::Topic { id, is_owned: true }) => Some(image.topic_by_id(id)?),
+        Some(_) => None,
+        None => own_topic_of(image, share_queue_topic(image, queue)?),
+    }
+}
