@@ -12,7 +12,7 @@
 //! | `exchange`, `requests` | a connection, and the bytes of requests and responses |
 //! | `rows`, `meter`, `figures`, `table` | the measurements, their results, and the printed table |
 //! | `stolen` | the time that other machines took |
-//! | `scale` | many partitions, connections and groups |
+//! | `scale` | many partitions, connections, groups and brokers |
 //! | `http` | the HTTP port |
 //! | `mirror` | a mirror of a Kafka topic, beside MirrorMaker 2 |
 //! | `perf_test` | Kafka's own benchmarks |
@@ -52,7 +52,7 @@ use messages::Messages;
 use mirror::Mirror;
 use perf_test::PerfTest;
 use rows::{Lengths, Row};
-use scale::Scale;
+use scale::{ClusterScale, Scale};
 use stolen::Stolen;
 
 /// An error that ends the measurement.
@@ -86,6 +86,8 @@ struct Arguments {
 enum Command {
     /// Measures how much one node holds: partitions, connections, members of groups
     Scale(Scale),
+    /// Measures a large cluster on loopback: idle brokers, new topics, failover, and adding and draining a broker
+    ClusterScale(ClusterScale),
     /// Measures single messages beside NATS, RabbitMQ, Redis and Kafka's share groups: written, and worked on
     Messages(Messages),
     /// Measures the memory of a long AMQP queue, and the CPU time of many idle ones
@@ -105,6 +107,7 @@ fn main() -> Result<(), Failure> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     match &arguments.command {
         Some(Command::Scale(scale)) => return scale.measure(&runtime),
+        Some(Command::ClusterScale(scale)) => return scale.measure(&runtime),
         Some(Command::Messages(messages)) => return messages.measure(&runtime),
         Some(Command::AmqpScale(scale)) => return runtime.block_on(scale.measure()),
         Some(Command::Http(http)) => return http.measure(&runtime),

@@ -88,8 +88,15 @@ const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 impl Row {
     /// The rows that can measure a cluster, because they send each request to the leader of its partitions.
-    pub(crate) const OF_CLUSTERS: [Row; 6] =
-        [Row::Batches16k, Row::Batches256k, Row::Small20k, Row::Partitions1000, Row::Single100, Row::Single1];
+    pub(crate) const OF_CLUSTERS: [Row; 7] = [
+        Row::Batches16k,
+        Row::Batches64k,
+        Row::Batches256k,
+        Row::Small20k,
+        Row::Partitions1000,
+        Row::Single100,
+        Row::Single1,
+    ];
 
     pub(crate) fn name(self) -> &'static str {
         match self {

@@ -55,17 +55,17 @@ pub(super) fn measure(runtime: &Runtime, binary: &Path, idle: Duration) -> Resul
     Ok(())
 }
 
-fn usages(cluster: &mut Cluster) -> Result<Vec<Usage>, Failure> {
+pub(super) fn usages(cluster: &mut Cluster) -> Result<Vec<Usage>, Failure> {
     let usage = |broker: &mut Broker| Usage::of(broker.process().id()).ok_or_else(|| "a broker is gone".into());
     cluster.brokers_mut().iter_mut().map(usage).collect()
 }
 
 /// Waits until each partition has a leader other than this broker.
-async fn led_without(address: &str, without: Option<i32>) -> Result<(), Failure> {
+pub(super) async fn led_without(address: &str, without: Option<i32>) -> Result<(), Failure> {
     until(address, |partition| partition.leader.is_some_and(|leader| Some(leader.0) != without)).await
 }
 
-async fn in_sync(address: &str) -> Result<(), Failure> {
+pub(super) async fn in_sync(address: &str) -> Result<(), Failure> {
     until(address, |partition| partition.in_sync.len() == BROKERS).await
 }
 

@@ -1,12 +1,13 @@
 //! The capacity of a node for partitions, connections and members of groups, and their cost while nothing happens.
 
+mod brokers;
 mod cluster;
 mod connections;
 mod groups;
 mod partitions;
 
 use std::future::Future;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use clap::{Args, ValueEnum};
@@ -18,6 +19,8 @@ use crate::Failure;
 use crate::contender::{Contender, Durability, Started};
 use crate::exchange::Exchange;
 use testkit::process::Usage;
+
+pub(crate) use brokers::ClusterScale;
 
 /// Arguments of `load scale`.
 #[derive(Args)]
@@ -52,12 +55,9 @@ impl Scale {
         if self.answer_heartbeats {
             return runtime.block_on(groups::answer_heartbeats());
         }
-        let binary = match &self.binary {
-            Some(binary) => binary.clone(),
-            None => std::env::current_exe()?.with_file_name("tidelog"),
-        };
+        let binary = binary_or_own(self.binary.as_deref())?;
         let idle = Duration::from_secs_f64(self.idle);
-        println!("{:<44} {:>12}  {:>12}", "", "measured", "promised");
+        print_head();
         for many in if self.many.is_empty() { Many::value_variants() } else { &self.many } {
             let start = || Contender::Tidelog(binary.clone(), Durability::Fsync).start();
             match many {
@@ -69,6 +69,18 @@ impl Scale {
         }
         Ok(())
     }
+}
+
+/// Returns the given executable of Tidelog, or the one beside this program.
+fn binary_or_own(given: Option<&Path>) -> Result<PathBuf, Failure> {
+    match given {
+        Some(binary) => Ok(binary.to_owned()),
+        None => Ok(std::env::current_exe()?.with_file_name("tidelog")),
+    }
+}
+
+fn print_head() {
+    print_figure("", "measured", "promised");
 }
 
 /// Prints a line of the report: the name of a figure, its value, and the limit that is promised, if there is one.
