@@ -2,6 +2,7 @@
 
 import json
 import os
+import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
 import pika
@@ -25,6 +26,12 @@ def produce(queue, *values):
 
 def counts(name):
     return next(queue for queue in json.loads(tidelog("queue", "list", "--output", "json")) if queue["queue"] == name)
+
+
+def dropped():
+    with urllib.request.urlopen(os.environ["HTTP_URL"] + "/metrics") as response:
+        lines = response.read().decode().splitlines()
+    return sum(float(line.split()[-1]) for line in lines if line.startswith("tidelog_amqp_dropped_messages_total"))
 
 
 class Worker:
@@ -149,6 +156,14 @@ for body in ["first", "second"]:
 eventually(lambda: counts("parked")["ready"] == 2)
 tidelog("queue", "redrive", "fragile", "--from", "parked")
 assert (drain(channel, "fragile"), drain(channel, "parked")) == (["first", "second"], [])
+
+# A dead letter that waits for its queue counts as dropped when that queue is deleted.
+channel.basic_publish("", "fragile", "x" * 2_000_000)
+channel.basic_reject(channel.basic_get("fragile")[0].delivery_tag, requeue=False)
+eventually(lambda: counts("fragile")["failed"] == 1)
+before = dropped()
+channel.queue_delete("parked")
+eventually(lambda: dropped() == before + 1)
 
 # Several clients may delete a queue at the same time.
 tidelog("queue", "create", "popular")

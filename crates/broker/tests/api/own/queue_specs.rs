@@ -244,3 +244,21 @@ async fn a_queue_that_is_created_while_it_is_deleted_is_whole() {
     let (_, queue) = tokio::try_join!(client.delete(&jobs.name, always), create_again).unwrap();
     assert_eq!(client.spec(&queue).unwrap(), jobs);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_creation_that_was_frozen_until_another_one_had_finished_changes_nothing() {
+    let running = start(&SimDisk::new(0), &[]).await;
+    let broker = &running.broker;
+    let (client, _) = broker.queues.connect(peer(broker, 0), None).await.unwrap();
+    let [first, second] = [3, 9].map(|limit| QueueSpec { max_attempts: Some(limit), ..share_queue("jobs") });
+    let (mut frozen, mut images) = (Box::pin(client.declare(&first)), broker.controller.watch());
+    tokio::select! {
+        biased;
+        _ = images.wait_for(|image| image.topic("jobs-messages").is_some()) => {}
+        _ = &mut frozen => panic!("it was to be interrupted"),
+    }
+    let queue = client.declare(&second).await.unwrap();
+    let version = broker.image().version();
+    assert!(frozen.await.is_err());
+    assert_eq!((client.spec(&queue).unwrap(), broker.image().version()), (second, version));
+}

@@ -134,9 +134,12 @@ impl Queue {
                 Err(ClientError::Invalid(format!("{name} is no AMQP queue, so its dead letters are in one topic")))
             }
             Queue::Share(name) => redrive(client, name, limit, report).await,
-            Queue::Amqp(queue) if from.is_none() && queue.dead_letter_queues().next().is_none() => Err(
-                ClientError::Invalid(format!("{} has no dead-letter queue that this user may describe", queue.name)),
-            ),
+            Queue::Amqp(queue) if from.is_none() && queue.dead_letter_queues().next().is_none() => {
+                Err(ClientError::Invalid(format!(
+                    "{} has no dead-letter queue among the AMQP queues that this user may describe; name one with --from",
+                    queue.name
+                )))
+            }
             Queue::Amqp(AmqpQueue { vhost, name, .. }) => {
                 let connection = QueueConnection::new(client, QueueName { vhost: vhost.clone(), name: name.clone() });
                 Ok(Redriven { moved: connection.redrive(from, limit.unwrap_or(u64::MAX)).await?, skipped: 0 })

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use amqp_routing::{QueueDefinition, route_dead_letter};
+use amqp_routing::{Name, QueueDefinition, route_dead_letter};
 use controller::{ClusterImage, QUEUE_VERSION};
 use push_queue::{DeadLetter, Inbox, Message, Notice, QueueError, QueueId};
 use tokio::time::sleep;
@@ -72,7 +72,7 @@ pub(super) async fn forward(
         }
         attempt.push((letter, copies));
     }
-    let error = publish(&service, &mut attempt).await;
+    let error = publish(&service, &queue.name, &mut attempt).await;
     let stored = attempt.extract_if(.., |(_, copies)| copies.is_empty()).map(|(letter, _)| letter).collect();
     failed.bytes += attempt.iter().map(|(letter, _)| letter.message.size_bytes()).sum::<usize>();
     failed.letters.extend(attempt);
@@ -116,8 +116,9 @@ async fn pause() {
     sleep(Duration::from_millis(FIRST_BACKOFF_MS.unsigned_abs())).await;
 }
 
-/// Publishes copies, and keeps those that have failed. Returns the error of one of them.
-async fn publish(service: &Queues, letters: &mut [Unstored]) -> Option<QueueError> {
+/// Publishes copies, and keeps those that have failed. Returns the error of one of them. A copy for a deleted queue counts
+/// as dropped.
+async fn publish(service: &Queues, from: &Name, letters: &mut [Unstored]) -> Option<QueueError> {
     let (inbox, mut notices) = Inbox::open(None);
     let mut errors = Vec::new();
     for (queue, message) in letters.iter().flat_map(|(_, copies)| copies) {
@@ -127,10 +128,18 @@ async fn publish(service: &Queues, letters: &mut [Unstored]) -> Option<QueueErro
     drop(inbox); // the channel closes with the last result
     while let Some(notice) = notices.recv().await {
         if let Notice::Published(ticket, result) = notice {
-            errors[ticket as usize] = result.err().filter(|error| *error != QueueError::Deleted);
+            errors[ticket as usize] = result.err();
         }
     }
-    let mut has_failed = errors.iter().map(Option::is_some);
-    letters.iter_mut().for_each(|(_, copies)| copies.retain(|_| has_failed.next() == Some(true)));
-    errors.into_iter().flatten().next()
+    let mut results = errors.iter();
+    for (letter, copies) in letters {
+        copies.retain(|_| match results.next() {
+            Some(Some(QueueError::Deleted)) => {
+                service.push.drops.count(from, DropReason::Discarded(letter.reason), 1);
+                false
+            }
+            result => result.is_some_and(Option::is_some),
+        });
+    }
+    errors.into_iter().flatten().find(|error| *error != QueueError::Deleted)
 }
