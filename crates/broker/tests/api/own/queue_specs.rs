@@ -257,6 +257,7 @@ async fn a_creation_that_was_frozen_until_another_one_had_finished_changes_nothi
         _ = images.wait_for(|image| image.topic("jobs-messages").is_some()) => {}
         _ = &mut frozen => panic!("it was to be interrupted"),
     }
+    tokio::time::advance(Duration::from_secs(6)).await; // no task runs meanwhile
     let queue = client.declare(&second).await.unwrap();
     let version = broker.image().version();
     assert!(frozen.await.is_err());

@@ -132,10 +132,10 @@ async fn publish(service: &Queues, from: &Name, letters: &mut [Unstored]) -> Opt
         }
     }
     let mut results = errors.iter();
-    for (letter, copies) in letters {
+    for (_, copies) in letters {
         copies.retain(|_| match results.next() {
             Some(Some(QueueError::Deleted)) => {
-                service.push.drops.count(from, DropReason::Discarded(letter.reason), 1);
+                service.push.drops.count(from, DropReason::Deleted, 1);
                 false
             }
             result => result.is_some_and(Option::is_some),

@@ -19,7 +19,7 @@ const MAX_SUBJECTS: usize = 100;
 pub(crate) enum DropReason {
     /// A queue has discarded it, and has no dead-letter exchange that routes it.
     Discarded(DeadReason),
-    /// Its record was deleted from the queue's topic.
+    /// Its record was deleted from the queue's topic, or the queue for which its dead letter waited was deleted.
     Deleted,
     /// Its queue had no space for it, or no leader.
     NotStored,

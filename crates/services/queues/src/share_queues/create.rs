@@ -26,6 +26,14 @@ struct Plan {
     for_workers: TopicSpec,
 }
 
+/// The state of a creation before its last step.
+enum Prepared {
+    /// Only the topic for workers is missing.
+    Ready(TopicSpec),
+    /// This topic has the queue's name.
+    Taken(Arc<TopicImage>),
+}
+
 impl Queues {
     /// Creates the queue of a share group. Returns false if it exists already for the same source.
     pub(crate) async fn create_share_queue(
@@ -37,11 +45,10 @@ impl Queues {
         self.check_level(WITH_LOCKS)?;
         require_route(client, spec)?;
         let parts = &self.parts_of(spec)?;
-        let mut existing = self.image().topic(&parts.name).cloned();
-        if existing.is_none() {
-            require_create(client, &parts.name)?;
-            existing = self.with_lock(&parts.name, self.create_parts(client, parts)).await?;
-        }
+        let existing = match self.image().topic(&parts.name) {
+            Some(existing) => Some(existing.clone()),
+            None => self.create_parts(client, parts).await?,
+        };
         match &existing {
             Some(existing) => self.confirm_existing(client, parts, existing).await?,
             None => client.log_change(|| format!("declared queue {}", spec.name)),
@@ -55,9 +62,24 @@ impl Queues {
         client: Client<'_>,
         parts: &ShareParts,
     ) -> Result<Option<Arc<TopicImage>>, Failed> {
+        require_create(client, &parts.name)?;
+        let lock = self.lock_queue(&parts.name).await?;
+        match lock.guard(self.prepare(client, parts)).await? {
+            Prepared::Taken(existing) => Ok(Some(existing)),
+            // Workers can read this topic immediately, so it comes last. It completes the queue, so losing the lock must
+            // not end this step: the client would try again, and be told that the name is taken.
+            Prepared::Ready(for_workers) => {
+                let existing = self.create_unless_taken(client, for_workers).await?;
+                self.spread_image().await;
+                Ok(existing)
+            }
+        }
+    }
+
+    async fn prepare(self: &Arc<Self>, client: Client<'_>, parts: &ShareParts) -> Result<Prepared, Failed> {
         let name = &parts.name;
         if let Some(existing) = self.metadata.current_image().await?.topic(name) {
-            return Ok(Some(existing.clone()));
+            return Ok(Prepared::Taken(existing.clone()));
         }
         let Plan { dead_letters, own_source, for_workers } = self.plan(client, parts).await?;
         let mut starts = self.start_offsets(parts).await?;
@@ -73,14 +95,11 @@ impl Queues {
         self.change_settings(client, &[ConfigChange { replace: true, ..settings }], false).await?;
         // Older tools take no lock, and workers may use the queue that one of them has just created.
         if let Some(existing) = self.metadata.current_image().await?.topic(name) {
-            return Ok(Some(existing.clone()));
+            return Ok(Prepared::Taken(existing.clone()));
         }
         self.change_group(name, GroupChange::Reset(starts.clone())).await?;
         starts.iter().for_each(|start| self.log_reset(client, name, *start));
-        // Workers can read this topic immediately, so it comes last.
-        let existing = self.create_unless_taken(client, for_workers).await?;
-        self.spread_image().await;
-        Ok(existing)
+        Ok(Prepared::Ready(for_workers))
     }
 
     async fn plan(self: &Arc<Self>, client: Client<'_>, parts: &ShareParts) -> Result<Plan, Failed> {

@@ -39,7 +39,10 @@ impl Queues {
             })
         };
         let confirmed = async { Ok(self.backups.confirmed(delete).await??) };
-        if self.check_level(WITH_LOCKS).is_ok() { self.with_lock(queue, confirmed).await } else { confirmed.await }
+        if self.check_level(WITH_LOCKS).is_err() {
+            return confirmed.await;
+        }
+        self.lock_queue(queue).await?.guard(confirmed).await
     }
 
     async fn delete_groups_of(

@@ -11,11 +11,12 @@ use std::task::Poll;
 use std::time::Duration;
 
 use controller::Rejection;
-use model::{ErrorCode, Mutex, TopicName};
+use model::{ErrorCode, TopicName};
 use node::{PeerRequest, kinds};
 use peer::BoxFuture;
 use serde::{Deserialize, Serialize};
-use tokio::time::{Instant, sleep};
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout};
 
 use super::error::Failed;
 use super::{LEADER_TIMEOUT, RETRY_BACKOFF};
@@ -80,48 +81,56 @@ impl PeerRequest for LockQueue {
     }
 }
 
+/// A lock that this broker holds. Dropping it releases the lock.
+pub(super) struct HeldLock {
+    /// The time until which the lock is certainly held, or the reason why it is lost.
+    trusted_until: watch::Receiver<Result<Instant, Rejection>>,
+}
+
 impl Queues {
-    /// Runs `change` with the lock of a queue, and ends it if the lock is lost. A cancelled call keeps the lock until it
-    /// expires, because its last step may still be applied.
-    pub(super) async fn with_lock<T>(
-        self: &Arc<Self>,
-        queue: &str,
-        change: impl Future<Output = Result<T, Failed>>,
-    ) -> Result<T, Failed> {
+    /// Takes the lock of a queue. Waits while another client has it.
+    pub(super) async fn lock_queue(self: &Arc<Self>, queue: &str) -> Result<HeldLock, Failed> {
         self.backups.check_fence()?;
-        let holder = self.env.random.number();
-        let request = |action| LockQueue { queue: queue.to_owned(), holder, action };
+        let take = LockQueue { queue: queue.to_owned(), holder: self.env.random.number(), action: Action::Take };
         let deadline = Instant::now() + LEADER_TIMEOUT;
-        while let Err(rejection) = self.ask_coordinator(queue, &request(Action::Take)).await {
+        while let Err(rejection) = self.ask_coordinator(queue, &take).await {
             if rejection.code != ErrorCode::ConcurrentTransactions || Instant::now() >= deadline {
                 return Err(rejection.into());
             }
             sleep(RETRY_BACKOFF).await;
         }
-        let trusted_until = Mutex::new(Instant::now());
-        let lost = async {
-            loop {
-                let asked = Instant::now();
-                if let Err(rejection) = self.ask_coordinator(queue, &request(Action::Renew)).await {
-                    return rejection;
-                }
-                *trusted_until.lock() = asked + TRUSTED_FOR;
-                sleep(RENEWAL_INTERVAL).await;
+        let (renewals, trusted_until) = watch::channel(Ok(Instant::now()));
+        model::spawn(self.clone().keep_lock(take, renewals));
+        Ok(HeldLock { trusted_until })
+    }
+
+    /// Renews a lock until it is lost, or its holder is dropped.
+    async fn keep_lock(self: Arc<Self>, lock: LockQueue, renewals: watch::Sender<Result<Instant, Rejection>>) {
+        let (renew, queue) = (LockQueue { action: Action::Renew, ..lock.clone() }, lock.queue.clone());
+        while renewals.borrow().is_ok() && !renewals.is_closed() {
+            let asked = Instant::now();
+            let renewed = self.ask_coordinator(&queue, &renew).await;
+            renewals.send_modify(|until| *until = renewed.map(|()| asked + TRUSTED_FOR));
+            timeout(RENEWAL_INTERVAL, renewals.closed()).await.ok();
+        }
+        // If this fails, the lock expires.
+        self.ask_coordinator(&queue, &LockQueue { action: Action::Release, ..lock }).await.ok();
+    }
+}
+
+impl HeldLock {
+    /// Runs `steps`, but only at times when the lock is certainly held. Ends them if it is lost.
+    pub(super) async fn guard<T>(&self, steps: impl Future<Output = Result<T, Failed>>) -> Result<T, Failed> {
+        let (mut steps, mut renewals) = (pin!(steps), self.trusted_until.clone());
+        loop {
+            let until = renewals.borrow_and_update().clone()?;
+            let while_trusted =
+                poll_fn(|context| if Instant::now() < until { steps.as_mut().poll(context) } else { Poll::Pending });
+            tokio::select! {
+                biased;
+                Ok(()) = renewals.changed() => {}
+                result = while_trusted => return result,
             }
-        };
-        let mut change = pin!(change);
-        // Each renewal wakes this task, and is polled first.
-        let while_trusted = poll_fn(|context| {
-            let is_trusted = Instant::now() < *trusted_until.lock();
-            if is_trusted { change.as_mut().poll(context) } else { Poll::Pending }
-        });
-        let result = tokio::select! {
-            biased;
-            rejection = lost => return Err(rejection.into()),
-            result = while_trusted => result,
-        };
-        let (service, release) = (self.clone(), request(Action::Release));
-        model::spawn(async move { service.ask_coordinator(&release.queue, &release).await });
-        result
+        }
     }
 }
