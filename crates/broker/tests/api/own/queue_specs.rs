@@ -263,3 +263,23 @@ async fn a_creation_that_was_frozen_until_another_one_had_finished_changes_nothi
     assert!(frozen.await.is_err());
     assert_eq!((client.spec(&queue).unwrap(), broker.image().version()), (second, version));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_deletion_that_was_frozen_spares_the_queue_that_was_created_meanwhile() {
+    let running = start(&SimDisk::new(0), &[]).await;
+    let broker = &running.broker;
+    let (client, _) = broker.queues.connect(peer(broker, 0), None).await.unwrap();
+    let jobs = QueueSpec { max_attempts: Some(3), ..share_queue("jobs") };
+    client.declare(&jobs).await.unwrap();
+    let always = DeleteIf { unused: false, empty: false };
+    let (mut frozen, mut images) = (Box::pin(client.delete(&jobs.name, always)), broker.controller.watch());
+    tokio::select! {
+        biased;
+        _ = images.wait_for(|image| image.topic("jobs").is_none()) => {}
+        _ = &mut frozen => panic!("it was to be interrupted"),
+    }
+    tokio::time::advance(Duration::from_secs(6)).await; // no task runs meanwhile
+    let queue = client.declare(&jobs).await.unwrap();
+    frozen.await.unwrap();
+    assert_eq!(client.spec(&queue).unwrap(), jobs);
+}

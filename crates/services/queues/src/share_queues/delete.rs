@@ -6,7 +6,7 @@ use std::time::Duration;
 use access::Client;
 use config::{QUEUE_OWNER, own_topic_name, queue_of_redrive_group, redrive_group};
 use controller::{ClusterImage, Rejection, Resource, SettingsChange, TopicImage};
-use model::ErrorCode;
+use model::{ErrorCode, TopicId};
 use node::{is_queue, source_of};
 use security::{Operation, ResourceType};
 use tokio::time::sleep;
@@ -26,35 +26,51 @@ impl Queues {
         if self.image().topic(&own_topic_name(queue)).is_none() {
             self.check_level(1)?;
         }
-        let redrives = redrive_group(queue);
         require_on_group(client, Operation::Delete, queue)?;
-        require_on_group(client, Operation::Delete, &redrives)?;
-        let delete = async {
-            self.change_group(queue, GroupChange::Check).await?;
-            self.controller.refresh().await?;
-            self.delete_topics_of(client, queue).await?;
-            self.delete_groups_of(client, queue, &redrives).await.map_err(|Rejection { code, message }| {
-                let advice = format!("`tidelog queue delete {queue}` deletes the rest");
-                Rejection::new(code, format!("its topics are deleted, but {message}; {advice}"))
-            })
-        };
-        let confirmed = async { Ok(self.backups.confirmed(delete).await??) };
+        require_on_group(client, Operation::Delete, &redrive_group(queue))?;
+        let target = self.current_queue_id(queue).await?;
+        let delete = || async { Ok(self.backups.confirmed(self.delete_parts(client, queue, target)).await??) };
         if self.check_level(WITH_LOCKS).is_err() {
-            return confirmed.await;
+            return delete().await;
         }
-        self.lock_queue(queue).await?.guard(confirmed).await
+        // A lost lock is taken again here. A client that tried again could hit a later queue with this name.
+        loop {
+            match self.lock_queue(queue).await?.guard(delete()).await {
+                Err(Failed::Rejected(rejection)) if rejection.code == ErrorCode::ConcurrentTransactions => {}
+                result => return result,
+            }
+        }
     }
 
-    async fn delete_groups_of(
+    /// Returns the id of the topic that a queue's workers read. Each creation of the queue gives it another one.
+    async fn current_queue_id(&self, queue: &str) -> Result<Option<TopicId>, Rejection> {
+        Ok(self.metadata.current_image().await?.topic(queue).filter(|topic| is_queue(topic)).map(|topic| topic.id))
+    }
+
+    /// Deletes what is left of the queue `target`. Nothing is left if another queue has its name now.
+    async fn delete_parts(
         self: &Arc<Self>,
         client: Client<'_>,
         queue: &str,
-        redrives: &str,
+        target: Option<TopicId>,
     ) -> Result<(), Rejection> {
+        if self.current_queue_id(queue).await?.is_some_and(|id| Some(id) != target) {
+            return Ok(());
+        }
+        self.change_group(queue, GroupChange::Check).await?;
+        self.delete_topics_of(client, queue).await?;
+        self.delete_groups_of(client, queue).await.map_err(|Rejection { code, message }| {
+            let advice = format!("`tidelog queue delete {queue}` deletes the rest");
+            Rejection::new(code, format!("its topics are deleted, but {message}; {advice}"))
+        })
+    }
+
+    async fn delete_groups_of(self: &Arc<Self>, client: Client<'_>, queue: &str) -> Result<(), Rejection> {
+        let redrives = &redrive_group(queue);
         let reset = SettingsChange { resource: Resource::Group(queue.to_owned()), replace: true, changes: Vec::new() };
         self.controller.set_settings(vec![reset]).await?.into_iter().collect::<Result<(), _>>()?;
         self.spread_image().await;
-        for group in [redrives, queue] {
+        for group in [redrives.as_str(), queue] {
             match self.change_group(group, GroupChange::Delete).await {
                 Ok(()) => client.log_change(|| format!("deleted group {group}")),
                 Err(Rejection { code: ErrorCode::GroupIdNotFound, .. }) => {}
