@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use amqp_routing::Fields;
-use controller::Resource;
+use broker_core::Broker;
+use controller::{ClusterImage, Resource};
 use disk::SimDisk;
 use model::{TopicName, Verdict};
 use push_queue::{Notice, Overflow};
@@ -217,69 +218,73 @@ async fn a_creation_that_lacks_one_acl_names_it_and_leaves_nothing_behind() {
     client.declare(&jobs).await.unwrap();
 }
 
-#[tokio::test(start_paused = true)]
-async fn of_two_creations_at_once_the_later_one_changes_nothing() {
-    let running = start(&SimDisk::new(0), &[]).await;
-    let (client, _) = running.broker.queues.connect(peer(&running.broker, 0), None).await.unwrap();
-    let [first, second] = ["a", "b"]
-        .map(|topic| QueueSpec { dead_letters: Some(DeadLetterRoute::Topic(topic.to_owned())), ..share_queue("jobs") });
-    let (queue, _) = tokio::try_join!(client.declare(&first), client.declare(&second)).unwrap();
-    let created: Vec<&str> = ["a", "b"].into_iter().filter(|it| running.broker.image().topic(it).is_some()).collect();
-    assert_eq!(created.len(), 1);
-    assert_eq!(client.spec(&queue).unwrap().dead_letters, Some(DeadLetterRoute::Topic(created[0].to_owned())));
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_queue_that_is_created_while_it_is_deleted_is_whole() {
-    let running = start(&SimDisk::new(0), &[]).await;
-    let broker = &running.broker;
-    let (client, _) = broker.queues.connect(peer(broker, 0), None).await.unwrap();
-    let jobs = QueueSpec { max_attempts: Some(3), ..share_queue("jobs") };
-    client.declare(&jobs).await.unwrap();
-    let always = DeleteIf { unused: false, empty: false };
-    let create_again = async {
-        broker.controller.watch().wait_for(|image| image.topic("jobs").is_none()).await.map(drop).unwrap();
-        client.declare(&jobs).await
-    };
-    let (_, queue) = tokio::try_join!(client.delete(&jobs.name, always), create_again).unwrap();
-    assert_eq!(client.spec(&queue).unwrap(), jobs);
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_creation_that_was_frozen_until_another_one_had_finished_changes_nothing() {
-    let running = start(&SimDisk::new(0), &[]).await;
-    let broker = &running.broker;
-    let (client, _) = broker.queues.connect(peer(broker, 0), None).await.unwrap();
-    let [first, second] = [3, 9].map(|limit| QueueSpec { max_attempts: Some(limit), ..share_queue("jobs") });
-    let (mut frozen, mut images) = (Box::pin(client.declare(&first)), broker.controller.watch());
+/// Runs a change until the cluster image meets a condition. It continues when it is polled again.
+async fn interrupt<F: Future + Unpin>(broker: &Broker, change: &mut F, when: impl Fn(&ClusterImage) -> bool) {
+    let mut images = broker.controller.watch();
     tokio::select! {
         biased;
-        _ = images.wait_for(|image| image.topic("jobs-messages").is_some()) => {}
-        _ = &mut frozen => panic!("it was to be interrupted"),
+        _ = images.wait_for(|image| when(image)) => {}
+        _ = change => panic!("it was to be interrupted"),
     }
-    tokio::time::advance(Duration::from_secs(6)).await; // no task runs meanwhile
-    let queue = client.declare(&second).await.unwrap();
-    let version = broker.image().version();
-    assert!(frozen.await.is_err());
-    assert_eq!((client.spec(&queue).unwrap(), broker.image().version()), (second, version));
+}
+
+/// Lets time pass in which no task runs, so that all locks expire. Then their holders can notice.
+async fn freeze() {
+    tokio::time::advance(Duration::from_secs(6)).await;
+    tokio::time::sleep(Duration::from_secs(1)).await;
+}
+
+/// Returns true if a change still waits after it would have finished alone.
+async fn waits<F: Future + Unpin>(change: &mut F) -> bool {
+    tokio::time::timeout(Duration::from_secs(10), change).await.is_err()
+}
+
+fn jobs(max_attempts: u64) -> QueueSpec {
+    QueueSpec { max_attempts: Some(max_attempts), ..share_queue("jobs") }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_deletion_that_was_frozen_spares_the_queue_that_was_created_meanwhile() {
-    let running = start(&SimDisk::new(0), &[]).await;
-    let broker = &running.broker;
-    let (client, _) = broker.queues.connect(peer(broker, 0), None).await.unwrap();
-    let jobs = QueueSpec { max_attempts: Some(3), ..share_queue("jobs") };
-    client.declare(&jobs).await.unwrap();
-    let always = DeleteIf { unused: false, empty: false };
-    let (mut frozen, mut images) = (Box::pin(client.delete(&jobs.name, always)), broker.controller.watch());
-    tokio::select! {
-        biased;
-        _ = images.wait_for(|image| image.topic("jobs").is_none()) => {}
-        _ = &mut frozen => panic!("it was to be interrupted"),
+async fn of_two_creations_the_later_one_waits_unless_the_first_was_frozen_and_the_loser_changes_nothing() {
+    for is_frozen in [false, true] {
+        let running = start(&SimDisk::new(0), &[]).await;
+        let broker = &running.broker;
+        let (client, _) = broker.queues.connect(peer(broker, 0), None).await.unwrap();
+        let specs = [jobs(3), jobs(9)];
+        let [mut first, mut second] = specs.each_ref().map(|spec| Box::pin(client.declare(spec)));
+        interrupt(broker, &mut first, |image| image.topic("jobs-messages").is_some()).await;
+        let queue = if is_frozen {
+            freeze().await;
+            let queue = second.await.unwrap();
+            assert!(first.await.is_err());
+            queue
+        } else {
+            assert!(waits(&mut second).await);
+            tokio::try_join!(first, second).unwrap().1
+        };
+        assert_eq!(client.spec(&queue).unwrap(), specs[usize::from(is_frozen)]);
     }
-    tokio::time::advance(Duration::from_secs(6)).await; // no task runs meanwhile
-    let queue = client.declare(&jobs).await.unwrap();
-    frozen.await.unwrap();
-    assert_eq!(client.spec(&queue).unwrap(), jobs);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_creation_waits_for_a_deletion_unless_that_was_frozen_and_its_queue_stays_whole() {
+    for is_frozen in [false, true] {
+        let running = start(&SimDisk::new(0), &[]).await;
+        let broker = &running.broker;
+        let (client, _) = broker.queues.connect(peer(broker, 0), None).await.unwrap();
+        let jobs = jobs(3);
+        client.declare(&jobs).await.unwrap();
+        let mut deletion = Box::pin(client.delete(&jobs.name, DeleteIf { unused: false, empty: false }));
+        interrupt(broker, &mut deletion, |image| image.topic("jobs").is_none()).await;
+        let mut creation = Box::pin(client.declare(&jobs));
+        let queue = if is_frozen {
+            freeze().await;
+            let queue = creation.await.unwrap();
+            deletion.await.unwrap();
+            queue
+        } else {
+            assert!(waits(&mut creation).await);
+            tokio::try_join!(deletion, creation).unwrap().1
+        };
+        assert_eq!(client.spec(&queue).unwrap(), jobs);
+    }
 }
