@@ -1,5 +1,6 @@
 //! Many brokers on loopback: their cost while nothing happens, and the time for changes of the cluster.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::thread;
@@ -53,10 +54,14 @@ impl ClusterScale {
         print_figure("  each further one", &seconds(begun.elapsed() / (TOPICS - 1)), "");
         self.measure_idle(&mut cluster)?;
 
-        cluster.broker(2).kill()?;
-        timed("  led by others after kill -9", || runtime.block_on(led_without(&address, Some(2))))?;
-        cluster.broker(2).restart()?;
-        timed("  in sync after its restart", || runtime.block_on(in_sync(&address)))?;
+        let (victim, led) = runtime.block_on(busiest_leader(&address))?;
+        let broker = cluster.broker(usize::try_from(victim)?);
+        timed(&format!("  {led} partitions led again after kill -9"), || {
+            broker.kill()?;
+            runtime.block_on(led_without(&address, Some(victim)))
+        })?;
+        broker.restart()?;
+        runtime.block_on(in_sync(&address))?;
         timed("  a broker added", || Ok(cluster.join(&launch)?))?;
         timed("  a broker drained", || {
             let mut drain = Command::new(&binary);
@@ -92,6 +97,15 @@ impl ClusterScale {
         print_figure("    memory", &mib(used.memory_kib / u64::from(self.brokers)), "");
         Ok(())
     }
+}
+
+/// Returns the broker that leads the most partitions, and their number. The first broker answers requests, so it is spared.
+async fn busiest_leader(address: &str) -> Result<(i32, usize), Failure> {
+    let mut led = BTreeMap::new();
+    for partition in client(address)?.topics().await?.iter().flat_map(|topic| &topic.partitions) {
+        *led.entry(partition.leader.map_or(1, |leader| leader.0)).or_insert(0) += 1;
+    }
+    Ok(led.into_iter().filter(|(id, _)| *id != 1).max_by_key(|(_, count)| *count).ok_or("only one broker leads")?)
 }
 
 /// Runs a step, and prints its duration.
