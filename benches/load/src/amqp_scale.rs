@@ -9,6 +9,7 @@ use testkit::process::{Broker, Usage};
 use tokio::net::TcpStream;
 
 use crate::Failure;
+use crate::contender::binary_or_own;
 use crate::requests::{VALUE_BYTES, value};
 use crate::table;
 
@@ -59,7 +60,7 @@ impl AmqpScale {
     }
 
     async fn start(&self) -> Result<(Broker, AmqpClient<TcpStream>), Failure> {
-        let binary = self.binary.clone().unwrap_or(std::env::current_exe()?.with_file_name("tidelog"));
+        let binary = binary_or_own(self.binary.as_deref())?;
         let mut broker = Broker::launch().binary(&binary).http(None).set("amqp", "127.0.0.1:0").start()?;
         let stream = TcpStream::connect(broker.amqp_address()?).await?;
         stream.set_nodelay(true)?;

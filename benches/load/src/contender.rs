@@ -1,7 +1,7 @@
 //! The measured brokers.
 
 use std::fmt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 use testkit::process::{Broker, Cluster, ProcessError, Usage};
@@ -31,6 +31,14 @@ impl Durability {
 
 /// The number of brokers in a measured cluster. Each has a replica of every partition.
 pub(crate) const CLUSTER_SIZE: u16 = 3;
+
+/// Returns the given executable of Tidelog, or the one beside this program.
+pub(crate) fn binary_or_own(given: Option<&Path>) -> Result<PathBuf, Failure> {
+    match given {
+        Some(binary) => Ok(binary.to_owned()),
+        None => Ok(std::env::current_exe()?.with_file_name("tidelog")),
+    }
+}
 
 /// A broker to measure, or a cluster.
 #[derive(Clone, Debug)]
@@ -73,7 +81,7 @@ impl Selection {
         if let Some(address) = &self.bootstrap {
             return Ok(vec![Contender::Running(address.clone())]);
         }
-        let own = std::env::current_exe()?.with_file_name("tidelog");
+        let own = binary_or_own(None)?;
         let binaries = if self.binary.is_empty() { std::slice::from_ref(&own) } else { &self.binary };
         let durabilities: &[Durability] = match &self.durability {
             Some(one) => std::slice::from_ref(one),

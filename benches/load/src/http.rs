@@ -11,7 +11,7 @@ use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
 
 use crate::Failure;
-use crate::contender::Started;
+use crate::contender::{Started, binary_or_own};
 use crate::figures::Figures;
 use crate::meter::{Latencies, Meter};
 use crate::requests::VALUE_BYTES;
@@ -39,7 +39,7 @@ pub(crate) struct Http {
 
 impl Http {
     pub(crate) fn measure(&self, runtime: &Runtime) -> Result<(), Failure> {
-        let binary = self.binary.clone().unwrap_or(std::env::current_exe()?.with_file_name("tidelog"));
+        let binary = binary_or_own(self.binary.as_deref())?;
         let mut broker = Broker::launch().binary(&binary).http(Some("127.0.0.1:0")).start()?;
         let find = |line: &str| Some(line.split_whitespace().find_map(|word| word.strip_prefix("http://"))?.to_owned());
         let address = broker.process().wait_for_line("name the HTTP port", Duration::from_secs(60), find)?;

@@ -11,6 +11,7 @@ use client::OffsetAt;
 use testkit::process::{Broker, Child, Usage};
 use tokio::time::{sleep, sleep_until, timeout};
 
+use crate::contender::binary_or_own;
 use crate::exchange::Exchange;
 use crate::kafka::Kafka;
 use crate::perf_test::JARS;
@@ -52,7 +53,7 @@ struct Replication {
 
 impl Mirror {
     pub(crate) async fn measure(&self) -> Result<(), Failure> {
-        let binary = self.binary.clone().unwrap_or(std::env::current_exe()?.with_file_name("tidelog"));
+        let binary = binary_or_own(self.binary.as_deref())?;
         let (kafka, folder) = (Kafka::start(false)?, tempfile::tempdir()?);
         table::machine();
         println!(

@@ -18,6 +18,7 @@ use tokio::time::sleep;
 use self::cgroup::Cgroup;
 use self::clients::{Clients, PARTITIONS, Role, TOPIC};
 use crate::Failure;
+use crate::contender::binary_or_own;
 use crate::rows::{client, make_topic};
 
 /// How long the run goes on after its end if the large request has not been acknowledged.
@@ -50,7 +51,7 @@ pub(crate) struct Memory {
 
 impl Memory {
     pub(crate) fn measure(&self, runtime: &Runtime) -> Result<(), Failure> {
-        let binary = self.binary.clone().unwrap_or(std::env::current_exe()?.with_file_name("tidelog"));
+        let binary = binary_or_own(self.binary.as_deref())?;
         let parent = self.cgroup.clone().map_or_else(Cgroup::own, Ok)?;
         let create = |number| Cgroup::create(&parent, number, self.limit_mib << 20);
         let cgroups: Vec<Cgroup> = (0..self.brokers).map(create).collect::<Result<_, _>>()?;

@@ -26,6 +26,7 @@ use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
 use crate::Failure;
+use crate::contender::binary_or_own;
 use crate::figures::Figures;
 use crate::meter::{Latencies, Meter};
 use crate::requests::{VALUE_BYTES, value};
@@ -76,7 +77,7 @@ const LOADS: [Load; 6] =
 
 impl Messages {
     pub(crate) fn measure(&self, runtime: &Runtime) -> Result<(), Failure> {
-        let beside = [std::env::current_exe()?.with_file_name("tidelog")];
+        let beside = [binary_or_own(None)?];
         let binaries = if self.binary.is_empty() { &beside[..] } else { &self.binary };
         let measured = Duration::from_secs_f64(self.seconds);
         table::machine();

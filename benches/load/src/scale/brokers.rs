@@ -12,9 +12,9 @@ use testkit::process::{Broker, Cluster, Usage};
 use tokio::runtime::Runtime;
 
 use super::cluster::{in_sync, led_without, usages};
-use super::{binary_or_own, mib, print_figure, print_head, seconds};
+use super::{mib, print_figure, print_head, seconds};
 use crate::Failure;
-use crate::contender::CLUSTER_SIZE;
+use crate::contender::{CLUSTER_SIZE, binary_or_own};
 use crate::rows::client;
 
 /// The partitions of each topic, for each broker. So every broker leads some.

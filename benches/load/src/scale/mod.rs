@@ -7,7 +7,7 @@ mod groups;
 mod partitions;
 
 use std::future::Future;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use clap::{Args, ValueEnum};
@@ -16,7 +16,7 @@ use tokio::task::{JoinSet, LocalSet};
 use tokio::time::sleep;
 
 use crate::Failure;
-use crate::contender::{Contender, Durability, Started};
+use crate::contender::{Contender, Durability, Started, binary_or_own};
 use crate::exchange::Exchange;
 use testkit::process::Usage;
 
@@ -68,14 +68,6 @@ impl Scale {
             }
         }
         Ok(())
-    }
-}
-
-/// Returns the given executable of Tidelog, or the one beside this program.
-fn binary_or_own(given: Option<&Path>) -> Result<PathBuf, Failure> {
-    match given {
-        Some(binary) => Ok(binary.to_owned()),
-        None => Ok(std::env::current_exe()?.with_file_name("tidelog")),
     }
 }
 

@@ -74,10 +74,7 @@ impl Groups {
         let replicas = if topic.replication_factor == 0 { -1 } else { topic.replication_factor };
         let layout = Layout::from_request(topic.partitions, replicas, Default::default(), self.layout_defaults())?;
         let configs: Settings = topic.configs.iter().cloned().collect();
-        let named = configs.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
-        Owner::Topic
-            .check_change(&configs, &named, &self.config())
-            .map_err(|err| Rejection::new(err.code(), err.to_string()))?;
+        Owner::Topic.check_new(&configs, &self.config()).map_err(|err| Rejection::new(err.code(), err.to_string()))?;
         Ok(TopicSpec { name, layout, configs })
     }
 }

@@ -139,7 +139,7 @@ impl Transport for BrokerTransport {
     fn count_unstored(&self, queue: QueueId) {
         let Some(service) = self.service.upgrade() else { return };
         let image = service.image();
-        let of_relay = || Some(Name { vhost: "/".into(), name: relayed(&image, queue)?.name.as_str().into() });
+        let of_relay = || Some(Name::in_default_vhost(relayed(&image, queue)?.name.as_str()));
         if let Some(name) = image.topology().queue_by_id(queue).map(|it| it.name.clone()).or_else(of_relay) {
             service.push.drops.count(&name, DropReason::NotStored, 1);
         }
