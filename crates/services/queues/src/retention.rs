@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use amqp_routing::{QueueDefinition, Storage};
-use controller::QUEUE_VERSION;
+use controller::TopicImage;
 use model::PartitionId;
 
 use crate::service::Queues;
-use crate::topics::{owner_of, users_of};
+use crate::topics::{dead_letter_writers, owner_of, readers_of};
 
 /// The progress of a queue in a partition that this broker leads.
 #[derive(Clone, Copy)]
@@ -39,8 +39,10 @@ impl Queues {
     pub(crate) fn is_topic_needed(&self, queue: &QueueDefinition) -> bool {
         let image = self.image();
         let Storage::Topic { id, is_owned: true } = queue.storage else { return false };
-        image.features().level(QUEUE_VERSION) >= 1
-            && self.lanes.exist(&image)
-            && image.topic_by_id(id).is_some_and(|own| users_of(&image, own).count() > 1)
+        // The search for readers visits all topics, so it is spared if the cluster has only push queues.
+        let has_other_reader = |own: &TopicImage| self.lanes.exist(&image) && readers_of(&image, own).count() > 1;
+        let is_used =
+            |own: &Arc<TopicImage>| has_other_reader(own) || dead_letter_writers(&image, own).next().is_some();
+        self.has_queue_level(1) && image.topic_by_id(id).is_some_and(is_used)
     }
 }

@@ -14,11 +14,15 @@ pub fn readers_of<'a>(image: &'a ClusterImage, topic: &'a TopicImage) -> impl It
 
 /// Returns the names of the queues that deliver the records of a topic, and of the groups that write dead letters to it.
 pub(crate) fn users_of<'a>(image: &'a ClusterImage, topic: &'a TopicImage) -> impl Iterator<Item = &'a str> {
-    let writers = image.all_settings().filter_map(|(resource, settings)| match resource {
+    readers_of(image, topic).chain(dead_letter_writers(image, topic))
+}
+
+/// Returns the names of the groups that write dead letters to a topic.
+pub(crate) fn dead_letter_writers<'a>(image: &'a ClusterImage, topic: &'a TopicImage) -> impl Iterator<Item = &'a str> {
+    image.all_settings().filter_map(|(resource, settings)| match resource {
         Resource::Group(group) if *settings.get(DEAD_LETTERS_SETTING)? == topic.name.as_str() => Some(group.as_str()),
         _ => None,
-    });
-    readers_of(image, topic).chain(writers)
+    })
 }
 
 /// Returns the topic that Kafka's workers read, if a name stands for the queue of a share group. A push queue hides it.

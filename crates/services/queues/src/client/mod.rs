@@ -35,7 +35,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use access::{Client, Peer};
 use amqp_routing::{Change, Topology};
 use buffers::Buffers;
-use controller::{AMQP_VERSION, QUEUE_VERSION};
+use controller::AMQP_VERSION;
 use error::ClientError;
 use push_queue::{Inbox, Notice, Pending, QueueId, Request};
 use quotas::Throttles;
@@ -190,7 +190,7 @@ impl QueueClient {
 
     /// Returns an error if some brokers may be too old to alter a push queue, or to delete or send to that of a share group.
     fn check_upgraded(&self) -> Result<(), ClientError> {
-        if self.service.image().features().level(QUEUE_VERSION) < 1 { Err(ClientError::NotUpgraded) } else { Ok(()) }
+        if self.service.has_queue_level(1) { Ok(()) } else { Err(ClientError::NotUpgraded) }
     }
 
     fn request(&self, queue: QueueId, request: Request) -> Pending {

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use controller::Rejection;
 use model::PartitionId;
 
-use super::ask_all_leaders;
 use super::group::GroupChange;
 use crate::service::Queues;
 use crate::shares::describe::Described;
@@ -21,7 +20,7 @@ impl Queues {
 
     /// Returns the number of a queue's ready records, and true if all partitions are counted.
     pub(crate) async fn count_ready(self: &Arc<Self>, queue: &str, source: &str) -> (u64, bool) {
-        let (described, is_complete) = self.describe_source(queue, source).await;
+        let (described, is_complete) = self.ask_leaders(source, |ids| self.describe_all(queue, ids)).await;
         (sum_of_ready(&described), is_complete)
     }
 
@@ -31,14 +30,11 @@ impl Queues {
         queue: &str,
         source: &str,
     ) -> Result<Vec<Described>, Rejection> {
-        ask_all_leaders(source, || self.describe_source(queue, source)).await
+        self.ask_all_leaders(source, |ids| self.describe_all(queue, ids)).await
     }
 
-    async fn describe_source(self: &Arc<Self>, queue: &str, source: &str) -> (Vec<Described>, bool) {
-        let partitions: Vec<PartitionId> = self.image().topic(source).into_iter().flat_map(|it| it.ids()).collect();
-        let described = self.describe_shares(queue, partitions.iter().copied()).await;
-        let is_complete = described.len() == partitions.len();
-        (described.into_values().collect(), is_complete)
+    async fn describe_all(self: &Arc<Self>, queue: &str, partitions: Vec<PartitionId>) -> Vec<Described> {
+        self.describe_shares(queue, partitions.into_iter()).await.into_values().collect()
     }
 }
 

@@ -12,7 +12,6 @@ use security::Operation;
 use settings::ConfigChange;
 use settings::resource_type::GROUP;
 
-use super::ask_all_leaders;
 use super::error::Failed;
 use super::group::GroupChange;
 use super::lock::WITH_LOCKS;
@@ -134,13 +133,8 @@ impl Queues {
 
     /// Returns the offsets at which the group begins. There are none while the source does not exist.
     async fn start_offsets(&self, parts: &ShareParts) -> Result<Vec<(PartitionId, i64)>, Rejection> {
-        let ask = || async {
-            let all: Vec<PartitionId> = self.image().topic(&parts.source).into_iter().flat_map(|it| it.ids()).collect();
-            let bounds = self.partitions.log_bounds(&all).await;
-            let is_complete = bounds.len() == all.len();
-            (bounds, is_complete)
-        };
-        let bounds = ask_all_leaders(&parts.source, ask).await?.into_iter();
+        let ask = |partitions: Vec<PartitionId>| async move { self.partitions.log_bounds(&partitions).await };
+        let bounds = self.ask_all_leaders(&parts.source, ask).await?.into_iter();
         Ok(bounds.map(|(id, offsets)| (id, if parts.from_beginning { offsets.start } else { offsets.end })).collect())
     }
 

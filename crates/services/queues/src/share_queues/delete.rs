@@ -30,7 +30,7 @@ impl Queues {
         require_on_group(client, Operation::Delete, &redrive_group(queue))?;
         let target = self.current_queue_id(queue).await?;
         let delete = || async { Ok(self.backups.confirmed(self.delete_parts(client, queue, target)).await??) };
-        if self.check_level(WITH_LOCKS).is_err() {
+        if !self.has_queue_level(WITH_LOCKS) {
             return delete().await;
         }
         // A lost lock is taken again here. A client that tried again could hit a later queue with this name.

@@ -62,9 +62,14 @@ impl PeerRequest for ChangeGroup {
 }
 
 impl Queues {
+    /// Returns true if all brokers support a level of `queue.version`.
+    pub(crate) fn has_queue_level(&self, level: i16) -> bool {
+        self.image().features().level(QUEUE_VERSION) >= level
+    }
+
     /// Fails below a level of `queue.version`. After this error, tools send Kafka's requests instead.
     pub(super) fn check_level(&self, level: i16) -> Result<(), Rejection> {
-        if self.image().features().level(QUEUE_VERSION) < level {
+        if !self.has_queue_level(level) {
             return Err(Rejection::new(ErrorCode::UnsupportedVersion, ClientError::NotUpgraded.to_string()));
         }
         Ok(())

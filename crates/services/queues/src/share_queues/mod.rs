@@ -22,8 +22,10 @@ mod steps;
 use std::time::Duration;
 
 use controller::Rejection;
-use model::ErrorCode;
+use model::{ErrorCode, PartitionId};
 use tokio::time::{sleep, timeout};
+
+use crate::service::Queues;
 
 /// The maximum wait for the leaders of partitions, or for a lock. By default, clients give up on a request after 30 seconds.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(20);
@@ -31,18 +33,35 @@ const LEADER_TIMEOUT: Duration = Duration::from_secs(20);
 /// The pause between attempts to reach a leader or a coordinator.
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 
-/// Repeats a request to the leaders of a topic until it returns true, which says that all of them have answered.
-async fn ask_all_leaders<T, F: Future<Output = (T, bool)>>(topic: &str, ask: impl Fn() -> F) -> Result<T, Rejection> {
-    let attempts = async {
-        loop {
-            match ask().await {
-                (answers, true) => return answers,
-                (_, false) => sleep(RETRY_BACKOFF).await,
+impl Queues {
+    /// Asks about all partitions of a topic. Returns the answers, and true if there is one for each partition.
+    async fn ask_leaders<T, F>(&self, topic: &str, ask: impl Fn(Vec<PartitionId>) -> F) -> (Vec<T>, bool)
+    where
+        F: Future<Output = Vec<T>>,
+    {
+        let partitions: Vec<PartitionId> = self.image().topic(topic).into_iter().flat_map(|it| it.ids()).collect();
+        let count = partitions.len();
+        let answers = ask(partitions).await;
+        let is_complete = answers.len() == count;
+        (answers, is_complete)
+    }
+
+    /// Repeats [`Self::ask_leaders`] until all of them have answered.
+    async fn ask_all_leaders<T, F>(&self, topic: &str, ask: impl Fn(Vec<PartitionId>) -> F) -> Result<Vec<T>, Rejection>
+    where
+        F: Future<Output = Vec<T>>,
+    {
+        let attempts = async {
+            loop {
+                match self.ask_leaders(topic, &ask).await {
+                    (answers, true) => return answers,
+                    (_, false) => sleep(RETRY_BACKOFF).await,
+                }
             }
-        }
-    };
-    timeout(LEADER_TIMEOUT, attempts).await.map_err(|_| {
-        let reason = format!("a partition of {topic} has no leader; see `tidelog cluster status`");
-        Rejection::new(ErrorCode::LeaderNotAvailable, reason)
-    })
+        };
+        timeout(LEADER_TIMEOUT, attempts).await.map_err(|_| {
+            let reason = format!("a partition of {topic} has no leader; see `tidelog cluster status`");
+            Rejection::new(ErrorCode::LeaderNotAvailable, reason)
+        })
+    }
 }
