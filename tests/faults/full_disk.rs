@@ -195,7 +195,8 @@ fn a_broker_starts_without_a_byte_left_and_serves_what_there_is() {
 fn a_broker_that_cannot_replay_its_journal_reports_no_earlier_end() {
     let disk = Tmpfs::of_mib(DISK_MIB);
     let mut broker = launch_on(&disk).start().unwrap();
-    create_topic(&broker.address(), "kept", 2, &[]);
+    // The replay must close a segment. Otherwise it could keep all records in memory.
+    create_topic(&broker.address(), "kept", 2, &[("internal.segment.bytes", "200000")]);
     let mut kept = KeptRecords::of("kept");
     kept.produce(&broker.address(), 0, 10, 1000);
     broker.stop().unwrap();

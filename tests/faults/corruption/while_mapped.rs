@@ -14,7 +14,7 @@ use tempfile::TempDir;
 use testkit::process::{Broker, Cluster, binary};
 
 use super::{names, partition_dir};
-use crate::kit::files::{cut, named};
+use crate::kit::files::cut;
 
 const PASSWORD: &str = "only for this test";
 
@@ -85,9 +85,9 @@ fn tidelog(address: &str, arguments: &str) -> Program {
 fn segment_with(broker: &Broker, bytes: usize) -> PathBuf {
     let deadline = Instant::now() + LIMIT;
     loop {
-        let segments = broker.data_dir().join("topics/kept").exists().then(|| named(&partition_dir(broker, 0), ".log"));
-        if let Some(segment) = segments.into_iter().flatten().find(|it| fs::metadata(it).unwrap().len() > bytes as u64)
-        {
+        let dir = broker.data_dir().join("topics/kept").exists().then(|| partition_dir(broker, 0));
+        let segment = dir.map(|dir| dir.join("00000000000000000000.log"));
+        if let Some(segment) = segment.filter(|it| fs::metadata(it).is_ok_and(|it| it.len() > bytes as u64)) {
             return segment;
         }
         assert!(Instant::now() < deadline, "no segment has {bytes} bytes");

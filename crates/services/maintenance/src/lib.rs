@@ -5,6 +5,7 @@
 //! | `service`, `tasks` | the state and the counters of all tasks; the list of the tasks |
 //! | `reconcile` | opens, closes and configures the shards' partitions to match the cluster image |
 //! | `checkpoints` | takes checkpoints, so that the journal can free old entries |
+//! | `write_behind` | writes the newest records to their segments |
 //! | `retention` | advances log start offsets past old records |
 //! | `queue_history` | deletes the acknowledged messages of queues when a disk runs low |
 //! | `shard_clocks` | keeps a shard's clock running after it was set ahead |
@@ -41,6 +42,7 @@ mod tasks;
 mod tiering;
 mod unreadable_files;
 mod upload;
+mod write_behind;
 
 pub use bucket_problems::{BucketDescription, bucket_differences};
 pub use forecast::DiskUsage;

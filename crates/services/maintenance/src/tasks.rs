@@ -11,7 +11,7 @@ use crate::checkpoints::{Troubles, checkpoint_all};
 use crate::service::Maintenance;
 use crate::{
     bucket_check, checkpoints, compaction, disk_space, missing_files, queue_history, reconcile, retention, scrub,
-    shard_clocks, tiering, unreadable_files,
+    shard_clocks, tiering, unreadable_files, write_behind,
 };
 
 /// The maximum time for the last checkpoint of a stop. Users expect Ctrl-C to work within a second.
@@ -25,6 +25,7 @@ impl Maintenance {
     pub fn start(self: &Arc<Self>, spawn: &dyn Fn(&'static str, BoxFuture<'static, ()>)) {
         spawn("reconciliation of shards", reconcile::run(self.clone()).boxed());
         spawn("checkpoints", checkpoints::run(self.clone()).boxed());
+        self.env.executor.worker("segments", write_behind::run(self.clone()).boxed());
         spawn("disk space check", disk_space::run(self.clone()).boxed());
         spawn("retention", retention::run(self.clone()).boxed());
         spawn("history of queues", queue_history::run(self.clone()).boxed());

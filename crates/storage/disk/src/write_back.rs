@@ -7,7 +7,7 @@ use crate::File;
 const STEP_BYTES: u64 = 1 << 20;
 
 /// Starts the write-back of the steps that a file has completed by growing from `before` to `after` bytes. On a busy disk
-/// this call takes up to 50 ms, like a write, which is short enough for the calling thread to send its heartbeats in time.
+/// this call takes up to 50 ms, like a write.
 pub fn pace_write_back(file: &dyn File, before: u64, after: u64) {
     if let Some(steps) = write_back_steps(before, after) {
         file.start_write_back(steps.start, steps.end - steps.start);

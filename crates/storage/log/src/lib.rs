@@ -80,3 +80,4 @@ pub use tiering::{LocalRetention, NextObject, ObjectLabels, SegmentObject, Store
 pub use transfer::{PIECE_BYTES, Piece, Transfer, disk_bytes_needed};
 pub use write::checkpoint::{SyncJob, delete_dir};
 pub use write::write_back::WriteBack;
+pub use write::write_behind::WriteBehind;

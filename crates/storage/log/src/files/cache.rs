@@ -10,7 +10,9 @@ use model::Mutex;
 use crate::files::open_files::OpenFiles;
 use crate::log_state::SharedLog;
 use crate::tiering::RemoteBlocks;
+use crate::write::flush::Cause;
 use crate::write::write_back::WriteBack;
+use crate::write::write_behind::WriteBehind;
 
 /// The maximum number of files that an open segment needs. The broker computes the capacity of the cache from its limit
 /// of open files.
@@ -26,6 +28,7 @@ pub struct FileCache {
     pub(crate) open: Arc<OpenFiles>,
     /// The logs that may have something in their write buffer.
     buffered: Mutex<Vec<Weak<SharedLog>>>,
+    write_behind: WriteBehind,
 }
 
 impl FileCache {
@@ -37,7 +40,11 @@ impl FileCache {
     /// Creates a cache whose logs keep at most `bytes` of their newest batches in memory before they write them. With 0
     /// each batch is written at once.
     pub fn with_buffer_memory(disk: Arc<dyn Disk>, capacity: usize, bytes: usize) -> Arc<Self> {
-        Arc::new(FileCache { open: Arc::new(OpenFiles::new(disk, capacity, bytes)), buffered: Mutex::default() })
+        Arc::new(FileCache {
+            open: Arc::new(OpenFiles::new(disk, capacity, bytes)),
+            buffered: Mutex::default(),
+            write_behind: WriteBehind::default(),
+        })
     }
 
     /// Sets the bucket (object storage) that holds old segments, and the size of the cache for reads from it. Only the
@@ -54,6 +61,11 @@ impl FileCache {
     /// Returns the disk that the files are on.
     pub fn disk(&self) -> &Arc<dyn Disk> {
         self.open.disk()
+    }
+
+    /// Returns the queue of full write buffers.
+    pub fn write_behind(&self) -> &WriteBehind {
+        &self.write_behind
     }
 
     /// Returns the write-back of all logs.
@@ -82,9 +94,7 @@ impl FileCache {
         for log in logs.iter().filter_map(Weak::upgrade) {
             // Done before the flush, so that an append during the flush lists the log again.
             Arc::make_mut(&mut log.state().buffer).unlist();
-            if let Err(error) = log.flush(&log.write_lock()) {
-                tracing::debug!(dir = %log.dir.display(), %error, "the newest records stay in memory for now");
-            }
+            log.try_to_write_buffer(Cause::Flush);
         }
     }
 

@@ -39,15 +39,48 @@ fn a_read_continues_from_the_files_to_memory() {
 }
 
 #[test]
-fn large_batches_are_written_immediately_and_their_index_entries_together() {
+fn full_buffers_are_written_behind_the_appends_and_their_index_entries_together() {
     let disk = new_disk(1);
     let log = new_log(&disk, LogSettings::default());
-    let batches = fill(&log, 100, 40_000);
-    // One write for each batch, and one for each of the two indexes after every 32 entries.
-    assert_eq!(writes(&disk), 100 + 3 * 2);
-    for from in [0, 31, 64, 97, 99] {
+    let behind = log.files.write_behind();
+    behind.enable(|| {});
+    let mut batches = Vec::new();
+    for round in 0..4 {
+        batches.extend(fill(&log, 10, 40_000));
+        assert_eq!(writes(&disk), round, "the appends have written nothing");
+        assert_eq!(read(&log, 0, usize::MAX), batches.concat());
+        assert!(behind.write_next() && !behind.write_next());
+        assert_eq!(file(&disk, &path("00000000000000000000.log")), batches.concat());
+    }
+    assert_eq!(writes(&disk), 4 + 2, "each of the two indexes is written after 32 entries");
+    for from in [0, 9, 10, 31, 39] {
         assert_eq!(read(&log, from as i64, 1), batches[from]);
     }
+}
+
+#[test]
+fn an_append_writes_the_buffer_itself_if_nobody_else_does() {
+    let disk = new_disk(1);
+    let log = new_log(&disk, LogSettings::default());
+    log.files.write_behind().enable(|| {});
+    let batches = fill(&log, 60, 40_000);
+    assert_eq!(file(&disk, &path("00000000000000000000.log")), batches[..53].concat(), "2 MiB, and the next batch");
+    assert_eq!(read(&log, 0, usize::MAX), batches.concat());
+}
+
+#[test]
+fn a_log_that_has_become_idle_gives_the_memory_of_its_full_buffer_back() {
+    let disk = new_disk(1);
+    let files = crate::FileCache::with_buffer_memory(std::sync::Arc::new(disk.clone()), 8, 512 << 10);
+    files.write_behind().enable(|| {});
+    let log = |name: &str| PartitionLog::create(files.clone(), name.into(), LogSettings::default(), 0);
+    let (idle, busy) = (log("topics/t/1"), log("topics/t/2"));
+    fill(&idle, 1, 300_000);
+    assert!(files.write_behind().write_next());
+    files.write_buffers();
+    let before = writes(&disk);
+    fill(&busy, 1, 300_000);
+    assert_eq!(writes(&disk), before);
 }
 
 #[test]

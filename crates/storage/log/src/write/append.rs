@@ -17,6 +17,7 @@ use crate::segments::index::{OFFSET_ENTRY_BYTES, OffsetEntry, TIME_ENTRY_BYTES, 
 use crate::segments::name::{Kind, Name};
 use crate::segments::scan::ScanError;
 use crate::segments::segment::{IncomingBatch, Segment, SegmentInfo};
+use crate::write::flush::Cause;
 use crate::{LogError, LogSettings, PartitionLog};
 
 impl PartitionLog {
@@ -43,10 +44,15 @@ impl PartitionLog {
         let parts = [head.as_bytes(), body];
         let is_buffered = shared.reserve_in_buffer(HEADER_BYTES + body.len());
         if !is_buffered {
-            shared.write_buffer(&write_lock, Some(parts))?;
+            shared.write_buffer(&write_lock, Cause::Full(Some(parts)))?;
         }
-        if shared.publish(segment.info, head, &batch, &settings, is_buffered.then_some(parts)) {
+        let buffer = shared.publish(segment.info, head, &batch, &settings, is_buffered.then_some(parts));
+        drop(write_lock); // the thread that is woken below needs it
+        if buffer.is_newly_listed {
             self.files.list_buffered(&self.shared);
+        }
+        if buffer.has_become_full {
+            self.files.write_behind().add(&self.shared);
         }
         Ok(())
     }
@@ -58,6 +64,12 @@ impl PartitionLog {
         }
         Err(LogError::NotAtEnd { dir: self.dir().to_owned(), base, last, end })
     }
+}
+
+/// The changes of a write buffer that the [`FileCache`](crate::FileCache) must hear of.
+struct BufferChange {
+    is_newly_listed: bool,
+    has_become_full: bool,
 }
 
 impl SharedLog {
@@ -121,8 +133,7 @@ impl SharedLog {
     }
 
     /// Makes the batch visible to readers. `buffered` is the batch if it goes to the write buffer, and `None` if it is
-    /// in the file already. Returns true if the caller must add the log to the [`FileCache`](crate::FileCache)'s list
-    /// of logs with a write buffer.
+    /// in the file already.
     fn publish(
         &self,
         mut info: SegmentInfo,
@@ -130,12 +141,13 @@ impl SharedLog {
         batch: &IncomingBatch,
         settings: &LogSettings,
         buffered: Option<[&[u8]; 2]>,
-    ) -> bool {
+    ) -> BufferChange {
         let position = info.log_bytes;
         info.add_batch(batch);
         info.add_header(head);
         let mut state = self.state();
         let buffer = Arc::make_mut(&mut state.buffer);
+        let was_full = buffer.is_full();
         if let Some(parts) = buffered {
             buffer.push(parts, self.log_end.load(Ordering::Acquire), batch.last_offset);
         }
@@ -151,13 +163,14 @@ impl SharedLog {
                 info.add_time_entry();
             }
         }
-        let is_newly_listed = buffer.mark_listed();
+        let change =
+            BufferChange { is_newly_listed: buffer.mark_listed(), has_become_full: !was_full && buffer.is_full() };
         let appended = state.replace_active(info);
         self.size_bytes.fetch_add(appended, Ordering::Relaxed);
         state.epochs.assign(head.leader_epoch(), head.base_offset());
         self.log_end.store(head.last_offset() + 1, Ordering::Release);
         self.warmth.appended(appended, head.last_offset() + 1);
-        is_newly_listed
+        change
     }
 
     pub(crate) fn io_error(&self, kind: Kind, name: Name) -> impl FnOnce(io::Error) -> LogError {

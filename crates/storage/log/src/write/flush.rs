@@ -12,9 +12,18 @@ use crate::segments::name::Kind;
 use crate::write::write_back::Target;
 use crate::write::write_buffer::BufferedBatches;
 
-/// The number of index entries that may stay in memory while batches bypass the write buffer. Until the entries are
-/// written, readers find the batches after the last written entry by scanning their headers.
+/// The number of index entries that may stay in memory after their batches were written. Until the entries are written,
+/// readers find the batches after the last written entry by scanning their headers.
 const MAX_WAITING_INDEX_ENTRIES: usize = 32;
+
+/// The reason why a write buffer is written.
+#[derive(Clone, Copy)]
+pub(crate) enum Cause<'a> {
+    /// The files must hold the whole log.
+    Flush,
+    /// The buffer is full, or has no room for this batch, which is written after it. More batches will follow.
+    Full(Option<[&'a [u8]; 2]>),
+}
 
 impl SharedLog {
     /// Reserves room for a batch of this size. Returns false if there is none, and the caller must
@@ -34,24 +43,35 @@ impl SharedLog {
 
     /// Writes the write buffer to the files, so that they hold the whole log.
     pub(crate) fn flush(&self, write_lock: &MutexGuard<'_, ()>) -> Result<(), LogError> {
-        self.write_buffer(write_lock, None)
+        self.write_buffer(write_lock, Cause::Flush)
     }
 
-    /// Writes the write buffer, and `batch` after it. After an error the write buffer is as before. Readers see `batch`
-    /// only after the caller has added it to the segment's facts.
+    /// Writes the write buffer if the disk allows it. Otherwise a later append or checkpoint reports the error.
+    pub(crate) fn try_to_write_buffer(&self, cause: Cause<'_>) {
+        if let Err(error) = self.write_buffer(&self.write_lock(), cause) {
+            tracing::debug!(dir = %self.dir.display(), %error, "the newest records stay in memory for now");
+        }
+    }
+
+    /// Writes the write buffer. After an error the write buffer is as before. Readers see a batch in `cause` only after the
+    /// caller has added it to the segment's facts.
     ///
     /// The `state` lock is not held during the write, since the disk may be slow and readers must continue.
-    pub(crate) fn write_buffer(
-        &self,
-        _write_lock: &MutexGuard<'_, ()>,
-        batch: Option<[&[u8]; 2]>,
-    ) -> Result<(), LogError> {
+    pub(crate) fn write_buffer(&self, _write_lock: &MutexGuard<'_, ()>, cause: Cause<'_>) -> Result<(), LogError> {
+        let (is_flush, batch) = match cause {
+            Cause::Flush => (true, None),
+            Cause::Full(batch) => (false, batch),
+        };
         let (active, buffer) = {
-            let state = self.state();
+            let mut state = self.state();
             let Some(active) = state.active_in_files() else { return Ok(()) };
+            if state.buffer.is_empty() && batch.is_none() {
+                state.drop_buffer(&self.files.buffer_memory); // it may have kept its memory
+                return Ok(());
+            }
             (active, state.buffer.clone())
         };
-        if (buffer.is_empty() && batch.is_none()) || self.deleted.load(Ordering::Acquire) {
+        if self.deleted.load(Ordering::Acquire) {
             return Ok(());
         }
         let open = self.open(&active)?;
@@ -67,7 +87,7 @@ impl SharedLog {
             self.files.write_back.wrote(&*open.log, target, position, end);
         }
         let waiting_entries = buffer.bytes_of(Kind::OffsetIndex).len() / OFFSET_ENTRY_BYTES as usize;
-        let writes_indexes = batch.is_none() || waiting_entries >= MAX_WAITING_INDEX_ENTRIES;
+        let writes_indexes = is_flush || waiting_entries >= MAX_WAITING_INDEX_ENTRIES;
         for kind in [Kind::OffsetIndex, Kind::TimeIndex].into_iter().filter(|_| writes_indexes) {
             let bytes = buffer.bytes_of(kind);
             if !bytes.is_empty() {
@@ -81,7 +101,7 @@ impl SharedLog {
         let mut state = self.state();
         let buffer = Arc::make_mut(&mut state.buffer);
         // A log that has filled the whole buffer with appends will soon fill it again.
-        buffer.clear(&self.files.buffer_memory, batch.is_some() && buffer.is_at_max_capacity());
+        buffer.clear(&self.files.buffer_memory, !is_flush && buffer.is_full());
         if writes_indexes {
             buffer.clear_indexes();
         }

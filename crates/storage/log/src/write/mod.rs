@@ -4,4 +4,5 @@ pub(crate) mod append;
 pub(crate) mod checkpoint;
 pub(crate) mod flush;
 pub(crate) mod write_back;
+pub(crate) mod write_behind;
 pub(crate) mod write_buffer;

@@ -2,9 +2,9 @@
 //! in large writes.
 //!
 //! A write of a few hundred bytes costs as much as one of many KiB. A crash loses nothing: the journal keeps the
-//! batches until a checkpoint has written and synced them. Readers are served from the buffer. Every few seconds the
-//! broker calls [`FileCache::write_buffers`](crate::FileCache::write_buffers), so that other programs find nearly all
-//! records in the files.
+//! batches until a checkpoint has written and synced them. Readers are served from the buffer. A full buffer is
+//! [written behind](crate::WriteBehind) the appends. Every few seconds the broker calls
+//! [`FileCache::write_buffers`](crate::FileCache::write_buffers), so that other programs find nearly all records in the files.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -15,11 +15,12 @@ use crate::read::range::ReadRange;
 use crate::segments::index::{OffsetEntry, TimeEntry};
 use crate::segments::name::Kind;
 
-/// The maximum number of bytes of batches in the write buffer of one log.
-const MAX_BUFFER_BYTES: usize = 256 << 10;
+/// The size from which a write buffer is written. A larger write would cost hardly less for each byte.
+const FULL_BUFFER_BYTES: usize = 256 << 10;
 
-/// A batch of this size or more bypasses the buffer: a copy in memory would cost more than the write saves.
-const LARGE_BATCH_BYTES: usize = 32 << 10;
+/// The maximum number of bytes of batches in the write buffer of one log. A batch of the default maximum size fits behind a
+/// full buffer.
+const MAX_BUFFER_BYTES: usize = 2 << 20;
 
 /// The smallest amount of memory that a write buffer takes.
 const MIN_BUFFER_BYTES: usize = 1 << 10;
@@ -77,7 +78,7 @@ impl WriteBuffer {
     /// left. The caller must then write it to the file.
     pub(crate) fn reserve(&mut self, batch_bytes: usize, memory: &BufferMemory) -> bool {
         let needed = self.batches.len() + batch_bytes;
-        if batch_bytes >= LARGE_BATCH_BYTES || needed > MAX_BUFFER_BYTES {
+        if needed > MAX_BUFFER_BYTES {
             return false;
         }
         if needed > self.reserved_bytes {
@@ -126,9 +127,9 @@ impl WriteBuffer {
         (!self.batches.is_empty()).then_some(self.base_offset)
     }
 
-    /// Returns true if `batches` can't grow any more.
-    pub(crate) fn is_at_max_capacity(&self) -> bool {
-        self.reserved_bytes == MAX_BUFFER_BYTES
+    /// Returns true if the buffer should be written.
+    pub(crate) fn is_full(&self) -> bool {
+        self.batches.len() >= FULL_BUFFER_BYTES
     }
 
     pub(crate) fn bytes_of(&self, kind: Kind) -> &[u8] {
