@@ -41,11 +41,14 @@ pub fn rebalance(image: &ClusterImage, known: &Known, policy: &Policy, now_ms: i
         return None;
     }
     let mut loads = Loads::of(image);
+    let available: Vec<&BrokerImage> =
+        image.brokers().map(AsRef::as_ref).filter(|broker| broker.is_available()).collect();
     let mut shards: Vec<MembersChange> = Vec::new();
     while shards.len() < policy.moves {
         let movable = usable().filter(|shard| !shard.pinned);
         let free = movable.filter(|shard| !shards.iter().any(|change| change.shard == shard.id));
-        let steps = free.flat_map(|shard| steps(image, shard, &loads));
+        let balance = Balance::new(image, &available, &loads);
+        let steps = free.flat_map(|shard| balance.steps(shard));
         let best = steps.min_by_key(|(change, shard, to)| (*change, shard.id, to.clone()));
         let Some((_, shard, to)) = best else { break };
         loads.change(&shard.members, &to, weight(shard));
@@ -54,47 +57,76 @@ pub fn rebalance(image: &ClusterImage, known: &Known, policy: &Policy, now_ms: i
     (!shards.is_empty()).then_some(ChangeShardMembers { shards })
 }
 
-/// Returns the changes to one shard that improve the balance enough, each with its [`imbalance_change`]. An empty shard
-/// never changes, because [`new_shards`] would recreate it on the old brokers.
-fn steps<'a>(image: &ClusterImage, shard: &'a ShardImage, loads: &Loads) -> Vec<(i64, &'a ShardImage, Vec<BrokerId>)> {
-    if shard.partitions == 0 {
-        return Vec::new();
-    }
-    let available: Vec<&BrokerImage> =
-        image.brokers().map(AsRef::as_ref).filter(|broker| broker.is_available()).collect();
-    let orders = (1..shard.members.len()).map(|place| {
-        let mut members = shard.members.clone();
-        members.swap(0, place);
-        members
-    });
-    // Improvements are negative numbers, and so is the threshold. A step copies partitions, so a small improvement is
-    // not worth it.
-    let threshold = -tenth_of_average(loads, &available) * weight(shard);
-    let all = exchanges(image, shard, &available).into_iter().chain(orders);
-    all.map(|to| (imbalance_change(loads, shard, &to), shard, to)).filter(|(change, ..)| *change < threshold).collect()
+/// The state of the balance, from which the next step is chosen.
+struct Balance<'a> {
+    image: &'a ClusterImage,
+    available: &'a [&'a BrokerImage],
+    loads: &'a Loads,
+    /// A tenth of the average load of a broker. A step copies partitions, so a smaller improvement is not worth it.
+    min_gain: i64,
+    /// The lowest loads of the available brokers.
+    least_carried: i64,
+    least_led: i64,
 }
 
-/// Returns a tenth of the average load of a broker.
-fn tenth_of_average(loads: &Loads, available: &[&BrokerImage]) -> i64 {
-    let all: i64 = available.iter().map(|broker| loads.carried(broker.id)).sum();
-    all / (10 * available.len().max(1) as i64)
-}
-
-/// Returns every member list that results from replacing one available member with another broker, without putting more
-/// members into the same rack.
-fn exchanges(image: &ClusterImage, shard: &ShardImage, available: &[&BrokerImage]) -> Vec<Vec<BrokerId>> {
-    let mut all = Vec::new();
-    for leaving in available.iter().filter(|broker| shard.members.contains(&broker.id)) {
-        let staying: Vec<BrokerId> = shard.members.iter().copied().filter(|id| *id != leaving.id).collect();
-        let shared = in_rack_of(image, leaving, &staying);
-        for coming in available.iter().filter(|broker| !shard.members.contains(&broker.id)) {
-            if in_rack_of(image, coming, &staying) <= shared {
-                let exchange = |id: &BrokerId| if *id == leaving.id { coming.id } else { *id };
-                all.push(shard.members.iter().map(exchange).collect());
-            }
+impl<'a> Balance<'a> {
+    fn new(image: &'a ClusterImage, available: &'a [&'a BrokerImage], loads: &'a Loads) -> Self {
+        let carried = || available.iter().map(|broker| loads.carried(broker.id));
+        Balance {
+            image,
+            available,
+            loads,
+            min_gain: carried().sum::<i64>() / (10 * available.len().max(1) as i64),
+            least_carried: carried().min().unwrap_or(0),
+            least_led: available.iter().map(|broker| loads.led(broker.id)).min().unwrap_or(0),
         }
     }
-    all
+
+    /// Returns the changes to one shard that improve the balance enough, each with its [`imbalance_change`]. An empty shard
+    /// never changes, because [`new_shards`] would recreate it on the old brokers.
+    fn steps<'s>(&self, shard: &'s ShardImage) -> Vec<(i64, &'s ShardImage, Vec<BrokerId>)> {
+        if shard.partitions == 0 {
+            return Vec::new();
+        }
+        let orders = (1..shard.members.len()).map(|place| {
+            let mut members = shard.members.clone();
+            members.swap(0, place);
+            members
+        });
+        // Improvements are negative numbers, and so is the threshold.
+        let threshold = -self.min_gain * weight(shard);
+        let all = self.exchanges(shard).into_iter().chain(orders);
+        all.map(|to| (imbalance_change(self.loads, shard, &to), shard, to))
+            .filter(|(change, ..)| *change < threshold)
+            .collect()
+    }
+
+    /// Returns the member lists that result from replacing one available member with another broker, without putting more
+    /// members into the same rack.
+    fn exchanges(&self, shard: &ShardImage) -> Vec<Vec<BrokerId>> {
+        let mut all = Vec::new();
+        let members = shard.members.iter().filter_map(|id| self.image.broker(*id));
+        for leaving in members.filter(|member| member.is_available() && self.may_gain(shard, member.id)) {
+            let staying: Vec<BrokerId> = shard.members.iter().copied().filter(|id| *id != leaving.id).collect();
+            let shared = in_rack_of(self.image, leaving, &staying);
+            for coming in self.available.iter().filter(|broker| !shard.members.contains(&broker.id)) {
+                if in_rack_of(self.image, coming, &staying) <= shared {
+                    let exchange = |id: &BrokerId| if *id == leaving.id { coming.id } else { *id };
+                    all.push(shard.members.iter().map(exchange).collect());
+                }
+            }
+        }
+        all
+    }
+
+    /// Returns false if even the least loaded broker would not improve the balance enough in place of a member. So in a
+    /// balanced cluster, no shard is compared with every broker.
+    fn may_gain(&self, shard: &ShardImage, leaving: BrokerId) -> bool {
+        let gain = |load: i64, least: i64| 2 * (load - least - weight(shard));
+        let led =
+            if shard.preferred_leader() == Some(leaving) { gain(self.loads.led(leaving), self.least_led) } else { 0 };
+        gain(self.loads.carried(leaving), self.least_carried) + led > self.min_gain
+    }
 }
 
 /// Returns the change to the sum of the squares of all loads, stored and led, if a shard gets the members `to`. It is
