@@ -43,7 +43,7 @@ impl Running {
         };
         let workers = match port {
             None => Workers::together(env.executor.clone()).await,
-            Some(_) => Workers::apart(env.executor.clone()),
+            Some(_) => Workers::in_cluster(env.executor.clone()).await,
         };
         let mut running = Running::open(config, env, workers, listeners, port).await?;
         let threads = ClientThreads::start(&running.broker).await;
@@ -72,7 +72,10 @@ impl Running {
         }
         let cluster = config.cluster_config().zip(incoming);
         let port = cluster.map(|(cluster, incoming)| Port::from_channel(cluster, incoming));
-        let workers = Workers::apart(env.executor.clone());
+        let workers = match port {
+            None => Workers::apart(env.executor.clone()),
+            Some(_) => Workers::in_cluster(env.executor.clone()).await,
+        };
         Running::open(config, env, workers, listeners, port).await
     }
 

@@ -20,10 +20,11 @@
 //! | [`limits`] | limits that several crates share |
 //! | `seams`, `network` | clock, randomness, threads and connections as traits |
 //! | `process` | several simulated processes in one thread |
-//! | `lateness` | the delay of a broker's own timers on a busy machine |
+//! | `cadence`, `lateness` | common times for a broker's periodic work; the delay of its timers on a busy machine |
 //! | `lock` | locks that can't fail |
 //! | `histogram` | histograms of durations, for metrics |
 
+mod cadence;
 mod epoch;
 mod error_code;
 mod histogram;
@@ -39,6 +40,7 @@ mod topic;
 pub mod varint;
 mod verdict;
 
+pub use cadence::Cadence;
 pub use epoch::leader_epoch;
 pub use error_code::ErrorCode;
 pub use histogram::{BUCKETS, Histogram, Times, bucket_limit};

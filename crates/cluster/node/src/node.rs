@@ -11,6 +11,7 @@ use log::FileCache;
 use model::BrokerId;
 use raft::MemberId;
 use tokio::sync::watch;
+use tokio::time::timeout_at;
 
 use crate::bucket_access::BucketAccess;
 use crate::calls::links::{AnswerCall, Links};
@@ -95,6 +96,12 @@ impl Node {
     /// Returns the cluster image as this broker knows it.
     pub fn image(&self) -> Arc<ClusterImage> {
         self.controller.image()
+    }
+
+    /// Waits for the next turn of work that repeats at this interval, together with all other periodic work. Returns false
+    /// as soon as the broker stops.
+    pub async fn tick(&self, interval: Duration) -> bool {
+        timeout_at(self.links.cadence.next(interval), self.stop.requested()).await.is_err()
     }
 
     /// Returns the broker that clients use to administer the cluster: the controller's leader, or this broker while

@@ -95,7 +95,7 @@ impl Node {
             _ => false,
         };
         // Find the cluster, open the journal, and start the controller's replica.
-        let (meta, links) = enter(&config, &env, meta, port, other_brokers, bucket_record.is_drill).await?;
+        let (meta, links) = enter(&config, &env, &workers, meta, port, other_brokers, bucket_record.is_drill).await?;
         let journal_folder = directory::journal_dir::folder(&config);
         let sizes = Sizes::new(&config, total_bytes(&env, &dir)?.min(total_bytes(&env, &journal_folder)?));
         let memory = Memory::new(&config, env.memory_limit);
@@ -110,9 +110,7 @@ impl Node {
             journal::Options { total_cache_bytes: memory.journal_cache_bytes, ..journal_options(&config, sizes) },
             workers.of_journal(config.durability()),
         )?;
-        if workers.shared().is_some() {
-            journal.allow_writes_on(workers.clone());
-        }
+        workers.configure_journal(&journal);
         report(&recovery);
         // This must precede the start of any group, since a running group acknowledges entries.
         power_loss::note_lost_power(&env, &config, &dir, &journal, links.peers().is_some())?;

@@ -48,7 +48,8 @@ pub(crate) enum Goodbye {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Head {
     pub(crate) frame_type: FrameType,
-    /// For a call: the kind of request. For a good-bye: the reason. Otherwise 0.
+    /// For a call: the kind of request. For a heartbeat: whether the sender rests. For a good-bye: the reason.
+    /// Otherwise 0.
     pub(crate) kind: u8,
     pub(crate) lane: Urgency,
     /// The number of the call that the frame belongs to, given by the caller, or 0.

@@ -1,5 +1,5 @@
 //! One authenticated connection between each pair of brokers. It carries calls in both directions, with small urgent
-//! calls ahead of bulk, and heartbeats with gossip, such as the leaders of shards. It also tells which brokers are
+//! calls ahead of bulk, and gossip, such as the leaders of shards. It also tells which brokers are
 //! connected, and which processes are dead. If two brokers can't reach each other, others relay their connection.
 //!
 //! The crate does not know what brokers say to each other: a call is a kind and bytes, and [`Service`] interprets them.
@@ -78,7 +78,7 @@ mod stream;
 mod tls;
 
 pub use call::Call;
-pub use connection::MAX_SILENCE;
+pub use connection::{HEARTBEAT_INTERVAL, MAX_SILENCE};
 pub use error::CallError;
 pub use identity::Identity;
 pub use link::CALL_TIMEOUT;

@@ -58,12 +58,14 @@ pub(crate) struct Orders {
     pub(crate) phase: Phase,
     /// True if no call waits to be sent.
     pub(crate) is_drained: bool,
+    /// True if this end must notice quickly that the connection breaks.
+    pub(crate) is_watched: bool,
     /// True if a heartbeat with gossip is to be sent at once.
     pub(crate) heartbeat_wanted: bool,
     /// This broker's new identity, to be sent to the other end.
     pub(crate) introduction: Option<Arc<Identity>>,
     /// The brokers to which this broker is directly connected, if the list has changed.
-    pub(crate) neighbors: Option<Vec<BrokerId>>,
+    pub(crate) neighbors: Option<Arc<[BrokerId]>>,
 }
 
 /// The phase of a connection. Phases only go forward.
@@ -86,12 +88,12 @@ struct State {
     /// The calls without a reply.
     waiting: BTreeMap<u64, Waiting>,
     lanes: [Lane; 2],
+    /// False if the connection needs no heartbeats while it has no calls.
+    is_watched: bool,
     heartbeat_wanted: bool,
     introduction: Option<Arc<Identity>>,
-    /// The brokers to which this broker is directly connected.
-    own_neighbors: Vec<BrokerId>,
-    /// True if `own_neighbors` has changed since it was last sent to the other end.
-    own_neighbors_changed: bool,
+    /// The brokers to which this broker is directly connected, until the list is sent to the other end.
+    own_neighbors: Option<Arc<[BrokerId]>>,
     /// The brokers with which the other end has a direct connection.
     neighbors: Vec<BrokerId>,
     /// Wakes the connection's task.
@@ -139,10 +141,10 @@ impl Link {
             next_call: 1,
             waiting: BTreeMap::new(),
             lanes: [lane(windows.urgent), lane(windows.bulk)],
+            is_watched: true,
             heartbeat_wanted: false,
             introduction: None,
-            own_neighbors: Vec::new(),
-            own_neighbors_changed: false,
+            own_neighbors: None,
             neighbors: Vec::new(),
             task: None,
             identity: Arc::new(identity),
@@ -226,8 +228,9 @@ impl Link {
         let phase = state.phase.clone();
         let is_drained = state.lanes.iter().all(|lane| lane.queue.is_empty());
         let introduction = state.introduction.take();
-        let neighbors = std::mem::take(&mut state.own_neighbors_changed).then(|| state.own_neighbors.clone());
+        let neighbors = state.own_neighbors.take();
         Orders {
+            is_watched: state.is_watched || !state.waiting.is_empty() || phase != Phase::Open,
             phase,
             is_drained,
             introduction,
@@ -258,7 +261,16 @@ impl Link {
         lane.queue.pop_front().map(Next::Call)
     }
 
-    /// Requests a heartbeat with gossip at once.
+    /// Sets whether the connection needs heartbeats while it has no calls. A relayed one always does, or the relays would
+    /// close it.
+    pub(crate) fn set_watched(&self, is_watched: bool) {
+        let (mut state, is_watched) = (self.state.lock(), is_watched || !self.is_direct());
+        if std::mem::replace(&mut state.is_watched, is_watched) != is_watched {
+            state.wake();
+        }
+    }
+
+    /// Requests a heartbeat with gossip at once. The connection breaks if no sign of life follows.
     pub(crate) fn request_heartbeat(&self) {
         let mut state = self.state.lock();
         state.heartbeat_wanted = true;
@@ -272,23 +284,24 @@ impl Link {
         state.wake();
     }
 
-    /// Sends the other end the list of brokers to which this broker is directly connected, if the list has changed.
-    pub(crate) fn announce_neighbors(&self, neighbors: &[BrokerId]) {
+    /// Sends the other end the list of brokers to which this broker is directly connected: at once, or else with the next
+    /// frame.
+    pub(crate) fn announce_neighbors(&self, neighbors: Arc<[BrokerId]>, at_once: bool) {
         let mut state = self.state.lock();
-        if state.own_neighbors != neighbors {
-            state.own_neighbors = neighbors.to_vec();
-            state.own_neighbors_changed = true;
+        state.own_neighbors = Some(neighbors);
+        if at_once {
             state.wake();
         }
     }
 
-    pub(crate) fn set_neighbors(&self, neighbors: Vec<BrokerId>) {
+    pub(crate) fn set_neighbors(&self, mut neighbors: Vec<BrokerId>) {
+        neighbors.sort_unstable();
         self.state.lock().neighbors = neighbors;
     }
 
     /// Returns true if the other end has a direct connection with `broker`.
     pub(crate) fn has_neighbor(&self, broker: BrokerId) -> bool {
-        self.state.lock().neighbors.contains(&broker)
+        self.state.lock().neighbors.binary_search(&broker).is_ok()
     }
 
     pub(crate) fn is_direct(&self) -> bool {

@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 
-use model::TimerDelay;
+use model::{Cadence, TimerDelay};
 
 /// The limits of connections between brokers.
 #[derive(Clone, Debug)]
 pub struct Options {
+    /// The times of heartbeats.
+    pub cadence: Cadence,
     /// How late this process's timers fire, measured at each heartbeat. The greater the delay, the longer a connection
     /// may stay silent.
     pub lateness: Arc<TimerDelay>,
@@ -30,6 +32,7 @@ pub struct Options {
 impl Default for Options {
     fn default() -> Self {
         Options {
+            cadence: Cadence::default(),
             lateness: Arc::default(),
             window_bytes: 32 << 20,
             queue_bytes: 64 << 20,

@@ -20,10 +20,11 @@ pub trait Service: Send + Sync + 'static {
     /// A message for the caller, who receives it as [`crate::CallError::Failed`].
     fn serve(&self, from: &Identity, kind: u8, body: Bytes) -> BoxFuture<Result<Message, String>>;
 
-    /// Returns the gossip for the next heartbeat to every broker, such as the leaders of shards. The gossip may be empty,
-    /// and has at most [`MAX_GOSSIP_BYTES`].
+    /// Returns the current gossip, such as the leaders of shards. It has at most [`MAX_GOSSIP_BYTES`]. A heartbeat carries it
+    /// if it is new to the connection.
     fn gossip(&self) -> Bytes;
 
-    /// Receives the gossip of another broker's heartbeat. Gossip arrives in the order of sending.
+    /// Receives the gossip of another broker's heartbeat, which is empty if nothing has changed. Gossip arrives in the order of
+    /// sending.
     fn on_gossip(&self, from: &Identity, gossip: Bytes);
 }

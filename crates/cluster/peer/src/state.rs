@@ -16,6 +16,8 @@ pub enum PeerState {
     Up {
         /// The process at the other end.
         identity: Arc<Identity>,
+        /// The time since which that process has been connected without interruption.
+        since: Instant,
     },
     /// There is no connection.
     Down {
@@ -33,7 +35,7 @@ impl PeerState {
     /// Returns the process at the other end, if connected.
     pub fn identity(&self) -> Option<&Arc<Identity>> {
         match self {
-            PeerState::Up { identity } => Some(identity),
+            PeerState::Up { identity, .. } => Some(identity),
             PeerState::Down { .. } => None,
         }
     }

@@ -24,7 +24,7 @@ impl Service for Echo {
     }
 
     fn on_gossip(&self, _: &Identity, gossip: Bytes) {
-        assert_eq!(gossip, "news");
+        assert!(gossip.is_empty() || gossip == "news");
         self.heartbeats.fetch_add(1, Ordering::Relaxed);
     }
 }

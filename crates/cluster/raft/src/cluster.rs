@@ -38,7 +38,12 @@ impl<S: StateMachine> Group<S> {
 
     /// Returns the end of this member's log, and the end of the part that was passed to the state machine.
     pub fn reach(&self) -> LogProgress {
-        core::reach(&self.running().raft)
+        core::reach(&self.running().raft, &self.running().shared)
+    }
+
+    /// Returns true if committed entries wait for the state machine. On a leader, followers may have applied them already.
+    pub fn is_applying(&self) -> bool {
+        self.running().shared.is_applying()
     }
 
     /// Returns a histogram of apply durations, with one sample for each batch of committed entries.
@@ -50,7 +55,7 @@ impl<S: StateMachine> Group<S> {
     /// had committed. Returns `None` if it has not been caught up since it started. Entries that are waiting for free
     /// disk space count as applied. The value is meaningless on a leader.
     pub fn kept_up_ago(&self) -> Option<Duration> {
-        self.running().shared.kept_up_ago(self.reach().applied)
+        self.running().shared.kept_up_ago()
     }
 
     /// Returns true if this member leads, is [ready](crate::Status::ready), and no other leader can exist yet: a

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::{Clock, RaftGroupId, SystemClock, TimerDelay};
+use model::{Cadence, Clock, RaftGroupId, SystemClock, TimerDelay};
+use tokio::runtime::Handle;
 
 use crate::transport::{Alone, Transport};
 use crate::{CatchUp, MemberId};
@@ -87,6 +88,10 @@ pub struct Config {
     pub timings: Timings,
     /// The wall clock. A leader uses it to detect that its machine was suspended.
     pub clock: Arc<dyn Clock>,
+    /// The thread for everything but the state machine, which never blocks. With `None`, all runs on the group's worker.
+    pub replication_thread: Option<Handle>,
+    /// The times of heartbeats.
+    pub cadence: Cadence,
     /// The measured delay of this process's timers. The greater the delay, the longer a follower waits for its leader.
     pub lateness: Arc<TimerDelay>,
     /// The size of the journal's tail, in bytes over all groups, within which entries that another member lacks are
@@ -110,6 +115,8 @@ impl Config {
             incarnation: 0,
             timings: Timings::default(),
             clock: Arc::new(SystemClock),
+            replication_thread: None,
+            cadence: Cadence::default(),
             lateness: Arc::default(),
             max_retained_bytes: MAX_RETAINED_BYTES,
             catch_up: Arc::new(Alone),

@@ -37,7 +37,7 @@ pub trait CatchUp: Send + Sync + Debug + 'static {
 
 /// A deterministic state machine: replicas that applied the same entries have the same state.
 ///
-/// All methods run on the group's own thread, one after another.
+/// All methods run on the group's worker, one after another.
 pub trait StateMachine: Send + 'static {
     /// The response of an apply to its proposer.
     type Response: Send + Debug + 'static;

@@ -29,8 +29,8 @@ pub async fn follow_leadership(service: Arc<Groups>) {
         service.start_coordinators();
         tokio::select! {
             biased;
-            () = service.stop.requested() => return,
-            changed = timeout(CHECK_INTERVAL, images.changed()) => if matches!(changed, Ok(Err(_))) { return },
+            runs = service.tick(CHECK_INTERVAL) => if !runs { return },
+            changed = images.changed() => if changed.is_err() { return },
         }
     }
 }

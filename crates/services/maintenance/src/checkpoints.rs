@@ -43,8 +43,7 @@ async fn take_checkpoints(service: &Maintenance) {
     let started = Instant::now();
     let mut written = Instant::now();
     let mut renewed = Renewal { at: Instant::now(), requests: u64::MAX };
-    loop {
-        tokio::time::sleep(CHECK_INTERVAL).await;
+    while service.tick(CHECK_INTERVAL).await {
         if written.elapsed() >= WRITE_EVERY && service.files.has_buffered() {
             let files = service.files.clone();
             service.env.executor.blocking(Box::new(move || files.write_buffers()));

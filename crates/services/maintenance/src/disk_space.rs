@@ -13,10 +13,7 @@ const MEASURE_INTERVAL: Duration = Duration::from_millis(250);
 /// Measures the free space until the broker stops.
 pub(crate) async fn run(service: Arc<Maintenance>) {
     let mut was_hung = false;
-    loop {
-        if service.stop.requested_within(MEASURE_INTERVAL).await {
-            return;
-        }
+    while service.tick(MEASURE_INTERVAL).await {
         let hung = service.hung_disk();
         match (std::mem::replace(&mut was_hung, hung.is_some()), hung) {
             (false, Some(problem)) => tracing::error!("{}; {}", problem.what, problem.hint),

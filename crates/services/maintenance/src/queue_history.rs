@@ -45,7 +45,7 @@ impl PeerRequest for DeleteHistory {
 
 /// Watches the free space until the broker stops.
 pub(crate) async fn run(service: Arc<Maintenance>) {
-    while !service.stop.requested_within(CHECK_INTERVAL).await {
+    while service.tick(CHECK_INTERVAL).await {
         if !service.partitions.disk_space.is_low() {
             continue;
         }

@@ -129,6 +129,11 @@ impl GroupLogState {
         self.recent.evict(self.written.step, cache_bytes);
     }
 
+    /// Drops the written entries before an index from memory.
+    pub(crate) fn release(&mut self, first: u64) {
+        self.recent.release(self.written.step, first);
+    }
+
     pub(crate) fn truncate(&mut self, from: u64) {
         let from = from.max(self.first());
         if from >= self.next() {

@@ -166,6 +166,12 @@ impl GroupLog {
         self.group.state.lock().is_recent(index)
     }
 
+    /// Frees the memory of the written entries before an index, which will probably not be read again. New entries then
+    /// reuse memory that is still in the CPU's cache.
+    pub fn release(&self, first: u64) {
+        self.group.state.lock().release(first);
+    }
+
     /// Returns the lowest index such that all entries from that index on are in the last `bytes` bytes of the journal.
     /// These bytes include the entries of other groups, and are measured in whole files, including the current file.
     /// Entries that are not written yet do not count.

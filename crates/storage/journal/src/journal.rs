@@ -65,6 +65,12 @@ impl Journal {
         self.handle.shared.callers.get_or_init(|| callers);
     }
 
+    /// Lets the appends that a thread makes in one turn share a sync. Otherwise the first one would start its own. All
+    /// appends must come from that thread, since they wait for it.
+    pub fn gather_appends_of(&self, thread: &tokio::runtime::Handle) {
+        model::spawn_in(thread, self.handle.shared.queue.gather());
+    }
+
     /// Returns the log of a Raft group. The log is empty if nothing was ever written to it.
     pub fn group(&self, id: RaftGroupId) -> GroupLog {
         let new = || Arc::new(Group::new(id, GroupLogState::recovered(WrittenState::new(), Terms::new(), None)));

@@ -6,8 +6,8 @@
 
 use std::collections::VecDeque;
 use std::io;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use model::Mutex;
@@ -63,7 +63,10 @@ struct QueueContent {
 #[derive(Default)]
 pub(crate) struct Queue {
     waiting: Mutex<QueueContent>,
-    notify: Notify,
+    /// Wakes the writer.
+    notify: Arc<Notify>,
+    /// If set, appends wake the task of [`Queue::gather`] instead.
+    gatherer: OnceLock<Arc<Notify>>,
     /// True after the last handle of the journal was dropped.
     abandoned: AtomicBool,
     /// True if the writer needs no more files.
@@ -102,10 +105,23 @@ impl Queue {
             replace_or_push(&mut waiting.requests, request);
             return Ok(());
         }
+        let gatherer = self.gatherer.get().filter(|_| matches!(request.operation, Operation::Append(_)));
         waiting.requests.push_back(request);
         drop(waiting);
-        self.notify.notify_one();
+        gatherer.unwrap_or(&self.notify).notify_one();
         Ok(())
+    }
+
+    /// Returns a task that wakes the writer for appends, once the task's thread has nothing else to do.
+    pub(crate) fn gather(&self) -> impl Future<Output = ()> + use<> {
+        let (appended, writer) = (self.gatherer.get_or_init(Arc::default).clone(), self.notify.clone());
+        async move {
+            loop {
+                appended.notified().await;
+                tokio::task::yield_now().await;
+                writer.notify_one();
+            }
+        }
     }
 
     /// Hands over the next file, or the error of making it.

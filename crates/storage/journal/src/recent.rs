@@ -1,5 +1,5 @@
 //! The newest entries of a Raft group's log, in memory. Entries that are not written yet are always here, and older
-//! ones up to `Options::cache_bytes`.
+//! ones until they are released, up to `Options::cache_bytes`.
 
 use std::collections::VecDeque;
 
@@ -50,6 +50,13 @@ impl RecentEntries {
     /// Drops the oldest entries while the budget is exceeded. Keeps entries that are not written yet.
     pub(crate) fn evict(&mut self, written_step: u64, budget_bytes: usize) {
         while self.bytes > budget_bytes && self.entries.front().is_some_and(|cached| cached.step <= written_step) {
+            self.drop_oldest();
+        }
+    }
+
+    /// Drops the entries before an index, as far as they are written.
+    pub(crate) fn release(&mut self, written_step: u64, first: u64) {
+        while self.entries.front().is_some_and(|cached| cached.entry.id.index < first && cached.step <= written_step) {
             self.drop_oldest();
         }
     }

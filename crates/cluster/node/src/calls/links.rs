@@ -1,27 +1,27 @@
-//! Connects this broker's Raft groups to other brokers. [`Links`] dispatches incoming RPCs by kind, and builds the
-//! *gossip*: the report, sent with the heartbeats, of which groups this broker leads or follows closely.
+//! Connects this broker's Raft groups to other brokers, and dispatches their RPCs by kind.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
 use controller::Controller;
 use futures::future::join_all;
-use model::{BrokerId, HostPort, RaftGroupId, RwLock, TimerDelay};
-use peer::{BoxFuture, Identity, Message, PeerState, Peers, Urgency};
-use raft::transport::{Request, decode_request, encode_reply};
-use raft::{MemberId, Members, Status};
+use model::{BrokerId, Cadence, Clock, HostPort, Mutex, RaftGroupId, RwLock, TimerDelay};
+use peer::{BoxFuture, Identity, Message, Peers, Urgency};
+use raft::{MemberId, Status};
 use shard::Shard;
+use tokio::runtime::Handle;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
+use crate::calls::gossip::{announce, connected, refresh_regularly};
 use crate::calls::kinds;
 use crate::calls::member::Member;
 use crate::copies::throttle::Throttle;
 use crate::joining::broker_addresses;
-use crate::leadership::leaders::{GroupReport, Leaders, gossip};
+use crate::leadership::leaders::Leaders;
 use crate::leadership::report::{self, Report};
 use crate::members::removal_requests::RemovalRequests;
 use crate::members::restored::RestoredReplicas;
@@ -47,22 +47,28 @@ pub type AnswerCall = Box<dyn Fn(u8, Bytes) -> BoxFuture<Result<Message, String>
 /// The local state that RPCs from other brokers can reach. It is created before the [`Node`](crate::Node), because the
 /// node needs other brokers in order to start.
 pub struct Links {
-    me: BrokerId,
+    pub(super) me: BrokerId,
     /// This broker's member id in all Raft groups: its broker id and the id of its data directory.
     voter: MemberId,
     /// Identifies this process. It is different after each start.
     pub(crate) incarnation: u64,
+    /// The thread of the connections and of the Raft groups' replication. A standalone broker has none.
+    pub(crate) replication_thread: Option<Handle>,
+    /// The times of this broker's periodic work.
+    pub(crate) cadence: Cadence,
     /// How late this process's timers fire, measured at its heartbeats. It grows when the CPU is overloaded.
     pub(crate) lateness: Arc<TimerDelay>,
     /// `replica.lag.time.max.ms`
     lag_ms: AtomicU64,
     groups: RwLock<BTreeMap<RaftGroupId, LocalMember>>,
-    controller: OnceLock<Controller>,
+    pub(super) controller: OnceLock<Controller>,
     peers: OnceLock<Peers>,
     /// The shard replicas that are running on this broker.
-    shards: Shards,
+    pub(super) shards: Shards,
     /// True if consumers may read from followers (`replica.selector.class`).
-    has_readable_followers: AtomicBool,
+    pub(super) has_readable_followers: AtomicBool,
+    /// This broker's current report for the others.
+    pub(super) gossip: Mutex<Bytes>,
     /// Answers the calls that need a started node.
     node: OnceLock<AnswerCall>,
     /// The leaders of all groups, as far as this broker has heard.
@@ -85,11 +91,13 @@ struct LocalMember {
 }
 
 impl Links {
-    pub(crate) fn new(me: &Identity) -> Arc<Links> {
+    pub(crate) fn new(me: &Identity, clock: &dyn Clock, replication_thread: Option<Handle>) -> Arc<Links> {
         Arc::new(Links {
             me: me.broker,
             voter: MemberId::new(me.broker, me.directory),
             incarnation: me.incarnation,
+            replication_thread,
+            cadence: Cadence::by(clock),
             lateness: Arc::default(),
             lag_ms: AtomicU64::new(DEFAULT_LAG_MS),
             groups: RwLock::default(),
@@ -97,6 +105,7 @@ impl Links {
             peers: OnceLock::new(),
             shards: Shards::default(),
             has_readable_followers: AtomicBool::new(false),
+            gossip: Mutex::default(),
             node: OnceLock::new(),
             leaders: Leaders::default(),
             leads_anew: Notify::new(),
@@ -113,8 +122,10 @@ impl Links {
     }
 
     /// Connects the links with the other brokers. Call this once, before other brokers can connect.
-    pub(crate) fn set_peers(&self, peers: Peers) {
+    pub(crate) fn set_peers(self: &Arc<Self>, peers: Peers) {
         self.peers.set(peers).ok();
+        let thread = self.replication_thread.clone().unwrap_or_else(Handle::current);
+        model::spawn_in(&thread, refresh_regularly(Arc::downgrade(self)));
     }
 
     /// Connects the started node, so that it can answer other brokers' requests. Call this once.
@@ -160,42 +171,6 @@ impl Links {
     /// Returns a report on each of these groups that this broker leads.
     pub fn reports(&self, groups: &[RaftGroupId]) -> Vec<(RaftGroupId, Report)> {
         groups.iter().filter_map(|group| Some((*group, self.member(*group)?.report()?))).collect()
-    }
-
-    /// Returns this broker's report for the heartbeats: the groups that it leads, and those that it follows closely.
-    /// Also records the report in `leaders`, like a report from another broker.
-    pub(crate) fn gossip(&self) -> Bytes {
-        let image = self.controller.get().map(Controller::image);
-        let is_registered = |voter: &MemberId| {
-            let known = image.as_ref().and_then(|image| image.broker(voter.broker()));
-            known.is_none_or(|broker| broker.directory == voter.directory)
-        };
-        let states = self.peers().map(|peers| peers.states().borrow().clone()).unwrap_or_default();
-        // The in-sync replicas are the members that keep up with this leader. For a limited time, they also include the
-        // connected members that were in sync under the previous leader.
-        let group_report = |(group, term, member): (RaftGroupId, u64, Arc<dyn Member>)| {
-            let members = member.members();
-            let mut keeping_up = self.leaders.inherited_in_sync(group, term, members.all_voters(), self.lag());
-            keeping_up = connected(keeping_up, &states);
-            keeping_up.extend(member.keeping_up(self.lag()));
-            let in_sync = in_sync(self.me, &keeping_up, &members, is_registered);
-            GroupReport { group, term, in_sync, members }
-        };
-        let led: Vec<GroupReport> = self.led().into_iter().map(group_report).collect();
-        let gossip = gossip(&led, &self.readable_shards());
-        self.leaders.note_report(self.me, &gossip);
-        gossip
-    }
-
-    /// Returns the shards that this broker follows closely enough for consumers to read them here. The gossip reports
-    /// them to the leaders.
-    fn readable_shards(&self) -> Vec<RaftGroupId> {
-        if !self.has_readable_followers.load(Ordering::Relaxed) {
-            return Vec::new();
-        }
-        let shards = self.shards.load();
-        let readable = shards.iter().filter(|(_, here)| here.following_term(self.me, CLOSE_BEHIND).is_some());
-        readable.map(|(group, _)| *group).collect()
     }
 
     /// Tells all local groups that a broker's process is dead. The groups that it led hold elections immediately. Never
@@ -263,83 +238,6 @@ impl Links {
         self.controller.get().map_or_else(|| self.connected_brokers(), |it| broker_addresses::of(&it.image()))
     }
 
-    fn raft(&self, body: Bytes) -> Result<(Arc<dyn Member>, MemberId, Request), String> {
-        let (group, to, request) = decode_request(body).ok_or("a message that this version does not know")?;
-        let member = self.member(group).ok_or_else(|| format!("group {group} has no member on broker {}", self.me))?;
-        Ok((member, to, request))
-    }
-}
-
-/// Returns the voters with which this broker is connected.
-fn connected(mut voters: BTreeSet<MemberId>, states: &BTreeMap<BrokerId, PeerState>) -> BTreeSet<MemberId> {
-    voters.retain(|voter| {
-        let identity = states.get(&voter.broker()).and_then(PeerState::identity);
-        identity.is_some_and(|identity| identity.directory == voter.directory)
-    });
-    voters
-}
-
-/// Returns the ids of the in-sync replicas of a group that `me` leads, including `me`. A replica is in sync if it keeps
-/// up and the group could continue with it. This excludes a member that does not vote yet. It also excludes a broker
-/// whose disk was recently wiped, because the replica that kept up was in its previous data directory.
-fn in_sync(
-    me: BrokerId,
-    keeping_up: &BTreeSet<MemberId>,
-    members: &Members,
-    is_registered: impl Fn(&MemberId) -> bool,
-) -> Vec<BrokerId> {
-    let counts = |voter: &&MemberId| is_registered(voter) && members.voters.iter().all(|set| set.contains(voter));
-    let mut in_sync: Vec<BrokerId> = keeping_up.iter().filter(counts).map(|voter| voter.broker()).collect();
-    in_sync.push(me);
-    in_sync.sort_unstable();
-    in_sync
-}
-
-/// Tells all other brokers at once when this broker becomes the leader of a group, so that they can send clients here.
-/// Runs until the group ends.
-async fn announce(links: Weak<Links>, mut status: watch::Receiver<Status>) {
-    let mut announced_term = None;
-    loop {
-        let Some(links) = links.upgrade() else { return };
-        let now = *status.borrow_and_update();
-        // A leader that was cut off may become ready again in the same term.
-        let led_term = (now.ready && now.leader == Some(links.me)).then_some(now.term);
-        if std::mem::replace(&mut announced_term, led_term) != led_term && led_term.is_some() {
-            links.leads_anew.notify_one();
-            links.gossip();
-            links.peers().into_iter().for_each(Peers::spread_gossip);
-        }
-        drop(links);
-        if status.changed().await.is_err() {
-            return;
-        }
-    }
-}
-
-/// The service that the connections call. It holds a weak reference, since the links own the connections and could
-/// otherwise never be dropped.
-pub(crate) struct PeerService(pub(crate) Weak<Links>);
-
-impl peer::Service for PeerService {
-    fn serve(&self, from: &Identity, kind: u8, body: Bytes) -> BoxFuture<Result<Message, String>> {
-        match self.0.upgrade() {
-            Some(links) => links.serve(MemberId::new(from.broker, from.directory), kind, body),
-            None => Box::pin(async { Err("this broker has stopped".to_owned()) }),
-        }
-    }
-
-    fn gossip(&self) -> Bytes {
-        self.0.upgrade().map_or_else(Bytes::new, |links| links.gossip())
-    }
-
-    fn on_gossip(&self, from: &Identity, gossip: Bytes) {
-        if let Some(links) = self.0.upgrade().filter(|_| !gossip.is_empty()) {
-            links.leaders.note_report(from.broker, &gossip);
-        }
-    }
-}
-
-impl Links {
     /// Sends a request to a broker, which may be this one.
     pub async fn ask(self: &Arc<Self>, to: BrokerId, kind: u8, body: Bytes) -> Result<Bytes, String> {
         if to == self.me {
@@ -349,16 +247,9 @@ impl Links {
         peers.call(to, kind, Urgency::Bulk, Message::from(body)).await.map_err(|err| err.to_string())
     }
 
-    fn serve(self: Arc<Self>, from: MemberId, kind: u8, body: Bytes) -> BoxFuture<Result<Message, String>> {
+    pub(super) fn serve(self: Arc<Self>, from: MemberId, kind: u8, body: Bytes) -> BoxFuture<Result<Message, String>> {
         let links = self;
         match kind {
-            kinds::RAFT => {
-                let received = links.raft(body).map(|(member, to, request)| member.receive(to, request));
-                Box::pin(async move {
-                    let reply = received?.await.map_err(|err| err.to_string())?;
-                    Ok(Message::from(encode_reply(&reply)))
-                })
-            }
             kinds::COMMAND => Box::pin(async move {
                 let controller = links.controller.get().ok_or(NOT_STARTED)?;
                 Ok(Message::from(controller.receive(body).await))
@@ -386,47 +277,5 @@ impl Links {
                 None => Box::pin(async move { Err(format!("broker {} is starting", links.me)) }),
             },
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use uuid::Uuid;
-
-    use super::*;
-
-    fn voters(ids: &[(i32, u128)]) -> BTreeSet<MemberId> {
-        ids.iter().map(|(id, directory)| MemberId::new(BrokerId(*id), Uuid::from_u128(*directory))).collect()
-    }
-
-    #[test]
-    fn leadership_goes_to_none_that_there_is_no_connection_with() {
-        let place = HostPort { host: "localhost".to_owned(), port: 9093 };
-        let up = |id: i32, directory: u128| {
-            let random = &model::SystemRandom;
-            let directory = Uuid::from_u128(directory);
-            let identity = Arc::new(Identity::new(BrokerId(id), directory, place.clone(), None, random));
-            (BrokerId(id), PeerState::Up { identity })
-        };
-        let gone = PeerState::Down { reason: "stopped".to_owned(), gone: true, since: Instant::now() };
-        let states = BTreeMap::from([up(2, 2), (BrokerId(3), gone), up(4, 9)]);
-        let all = voters(&[(1, 1), (2, 2), (3, 3), (4, 4), (5, 5)]);
-        assert_eq!(connected(all, &states), voters(&[(2, 2)]));
-    }
-
-    #[test]
-    fn in_sync_is_who_keeps_up_and_votes_and_has_the_disk_that_kept_up() {
-        let looked = |sets: &[&[(i32, u128)]], keeping_up: &[(i32, u128)]| -> Vec<i32> {
-            let sets = sets.iter().map(|set| voters(set)).collect();
-            let members = Members { voters: sets, learners: BTreeSet::new(), committed: true };
-            let keeping_up = voters(keeping_up);
-            let wiped = MemberId::new(BrokerId(3), Uuid::from_u128(3));
-            in_sync(BrokerId(1), &keeping_up, &members, |voter| *voter != wiped).into_iter().map(|id| id.0).collect()
-        };
-        let (before, after) = ([(1, 1), (2, 2), (3, 3)], [(1, 1), (2, 2), (3, 9)]);
-        assert_eq!(looked(&[&before], &[(2, 2), (3, 3)]), [1, 2], "another directory has registered");
-        assert_eq!(looked(&[&before], &[(2, 2), (3, 9)]), [1, 2], "it learns");
-        assert_eq!(looked(&[&before, &after], &[(2, 2), (3, 9)]), [1, 2], "it votes in one set of two");
-        assert_eq!(looked(&[&after], &[(3, 9)]), [1, 3]);
     }
 }

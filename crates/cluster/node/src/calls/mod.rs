@@ -4,15 +4,19 @@
 //! | module | job |
 //! |---|---|
 //! | `links`, `kinds` | the connections with other brokers, and the kinds of calls |
+//! | `service` | takes calls and gossip from the connections, and runs each on the right thread |
+//! | `gossip` | this broker's report of the groups that it leads |
 //! | `request` | the requests that services send to each other |
 //! | `member` | this broker's members of Raft groups |
 //! | `transport`, `forward` | Raft's messages, and commands for the controller |
 
 pub(crate) mod forward;
+mod gossip;
 pub mod kinds;
 pub(crate) mod links;
 pub(crate) mod member;
 pub(crate) mod request;
+pub(crate) mod service;
 pub(crate) mod transport;
 
 use std::sync::Arc;

@@ -63,6 +63,8 @@ pub(crate) fn raft_config(
         max_retained_bytes: sizes.retained_bytes,
         transport: PeerTransport::over(links),
         incarnation: links.incarnation,
+        replication_thread: links.replication_thread.clone(),
+        cadence: links.cadence,
         lateness: links.lateness.clone(),
         ..raft::Config::single(group, me)
     }

@@ -59,7 +59,7 @@ pub(crate) async fn run(node: Arc<Node>, disk: Arc<GuardedDisk>) {
             return node.record_failed_journal();
         }
         exposure.check(&node.image());
-        if node.stop.requested_within(INTERVAL).await {
+        if !node.tick(INTERVAL).await {
             return;
         }
     }

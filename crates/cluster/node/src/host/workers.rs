@@ -1,14 +1,17 @@
 //! The threads of the Raft groups and of the journal.
 //!
-//! A broker in a cluster gives each group its own thread, so that a group that waits for a disk does not delay the
-//! heartbeats of another. A standalone broker sends no heartbeats. On a machine with few cores it runs all groups and the
-//! clients' first thread on one thread, and at times the journal too: a record then passes from the socket to the disk and
-//! back without waking another thread.
+//! In a cluster, one thread replicates all groups, and runs the connections with other brokers. It never blocks, so no disk
+//! delays a heartbeat. Each group's state machine has its own thread.
+//!
+//! A standalone broker sends no heartbeats. On a machine with few cores it runs all groups and the clients' first thread on
+//! one thread, and at times the journal too: a record then passes from the socket to the disk and back without waking
+//! another thread.
 
 use std::sync::Arc;
 use std::thread::available_parallelism;
 
 use config::Durability;
+use journal::Journal;
 use model::{BoxFuture, Executor};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
@@ -21,6 +24,7 @@ const FEW_CORES: usize = 3;
 pub struct Workers {
     threads: Arc<dyn Executor>,
     shared: Option<SharedThread>,
+    replication: Option<SharedThread>,
 }
 
 /// A thread that runs several workers. It ends when this handle is dropped and all its workers have ended.
@@ -30,19 +34,19 @@ struct SharedThread {
 }
 
 impl SharedThread {
-    async fn start(threads: &dyn Executor) -> Self {
+    async fn start(threads: &dyn Executor, name: &str) -> Self {
         let (alive, mut all_ended) = mpsc::channel(1);
         let until_all_ended = async move {
             all_ended.recv().await;
         };
-        SharedThread { runtime: thread(threads, "broker", until_all_ended).await, alive }
+        SharedThread { runtime: thread(threads, name, until_all_ended).await, alive }
     }
 }
 
 impl Workers {
     /// Gives each worker its own thread.
     pub fn apart(threads: Arc<dyn Executor>) -> Arc<Self> {
-        Arc::new(Workers { threads, shared: None })
+        Arc::new(Workers { threads, shared: None, replication: None })
     }
 
     /// Runs all workers on one thread, if the machine has few cores.
@@ -50,16 +54,36 @@ impl Workers {
         if available_parallelism().map_or(1, usize::from) > FEW_CORES {
             return Workers::apart(threads);
         }
-        let shared = Some(SharedThread::start(&*threads).await);
-        Arc::new(Workers { threads, shared })
+        let shared = Some(SharedThread::start(&*threads, "broker").await);
+        Arc::new(Workers { threads, shared, replication: None })
+    }
+
+    /// Gives each worker its own thread, and starts the replication thread.
+    pub async fn in_cluster(threads: Arc<dyn Executor>) -> Arc<Self> {
+        let replication = Some(SharedThread::start(&*threads, "replication").await);
+        Arc::new(Workers { threads, shared: None, replication })
+    }
+
+    /// Returns the runtime of the replication thread.
+    pub(crate) fn replication(&self) -> Option<Handle> {
+        self.replication.as_ref().map(|thread| Handle::clone(&thread.runtime))
     }
 
     /// Returns the executor of the journal. A journal that syncs each write gets a dedicated thread, so that the groups
-    /// can prepare the next write meanwhile. It visits the shared thread while there is only one client.
+    /// can prepare the next write meanwhile.
     pub(crate) fn of_journal(self: &Arc<Self>, durability: Durability) -> Arc<dyn Executor> {
         match durability {
             Durability::Fsync => self.threads.clone(),
             Durability::Relaxed => self.clone(),
+        }
+    }
+
+    /// Tells the journal which thread its appends come from. It visits a shared thread while there is only one client.
+    pub(crate) fn configure_journal(self: &Arc<Self>, journal: &Journal) {
+        match (&self.replication, &self.shared) {
+            (Some(replication), _) => journal.gather_appends_of(&replication.runtime),
+            (None, Some(_)) => journal.allow_writes_on(self.clone()),
+            (None, None) => {}
         }
     }
 
@@ -111,7 +135,8 @@ mod tests {
     #[tokio::test]
     async fn workers_that_share_a_thread_keep_it_alive() {
         let seen = Arc::new(Mutex::new(Vec::new()));
-        let workers = Workers { threads: Arc::new(Threads), shared: Some(SharedThread::start(&Threads).await) };
+        let shared = Some(SharedThread::start(&Threads, "shared").await);
+        let workers = Workers { threads: Arc::new(Threads), shared, replication: None };
         let (go_on, mut may_end) = mpsc::channel::<()>(1);
         let (ended, end) = oneshot::channel();
         let noted = seen.clone();

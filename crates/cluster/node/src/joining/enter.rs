@@ -8,14 +8,17 @@ use std::time::Duration;
 use config::{BrokerConfig, ClusterConfig, HostPort};
 use model::BrokerId;
 use peer::{CallError, Dialer, Identity, Message, Options, Peers, Secret};
+use tokio::runtime::Handle;
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
 use crate::calls::kinds;
-use crate::calls::links::{Links, PeerService};
+use crate::calls::links::Links;
+use crate::calls::service::PeerService;
 use crate::directory::meta::Meta;
 use crate::error::StartError;
 use crate::host::env::Env;
+use crate::host::workers::Workers;
 use crate::joining::certificates;
 use crate::joining::founding::{OtherBrokers, discover_or_bootstrap, founders};
 use crate::joining::port::Port;
@@ -33,6 +36,7 @@ const JOINING_ID: BrokerId = BrokerId(i32::MAX);
 pub(crate) async fn enter(
     config: &BrokerConfig,
     env: &Env,
+    workers: &Workers,
     meta: Option<Meta>,
     port: Option<Port>,
     other_brokers: Option<OtherBrokers>,
@@ -59,7 +63,7 @@ pub(crate) async fn enter(
     // A restore rehearsal (`--drill`) runs copies of real brokers. A different cluster id makes the real ones reject them.
     let cluster_id = meta.cluster().map(|id| if is_drill { format!("{id}-drill") } else { id.to_owned() });
     let identity = Identity::new(me, meta.directory_id, port.address.clone(), cluster_id, random);
-    let links = Links::new(&identity);
+    let links = Links::new(&identity, &*env.clock, workers.replication());
     let peers = connections(&identity, (secret, dialer), env, &links);
     links.set_peers(peers.clone());
     port.open(&peers); // before the search for the cluster, since the other initial members poll this broker
@@ -97,12 +101,13 @@ fn start_standalone(
     };
     let nowhere = HostPort { host: "localhost".to_owned(), port: 0 };
     let me = Identity::new(BrokerId(meta.node_id), meta.directory_id, nowhere, None, &*env.random);
-    Ok((meta, Links::new(&me)))
+    Ok((meta, Links::new(&me, &*env.clock, None)))
 }
 
 fn connections(me: &Identity, (secret, dialer): (Secret, Arc<dyn Dialer>), env: &Env, links: &Arc<Links>) -> Peers {
-    let service = Arc::new(PeerService(Arc::downgrade(links)));
-    let options = Options { lateness: links.lateness.clone(), ..Options::default() };
+    let service = Arc::new(PeerService::new(links));
+    let options = Options { cadence: links.cadence, lateness: links.lateness.clone(), ..Options::default() };
+    let _connections_run_there = links.replication_thread.as_ref().map(Handle::enter);
     Peers::new(me.clone(), secret, options, dialer, service, env.random.clone())
 }
 
@@ -114,7 +119,8 @@ async fn ask_for_id(
     port: &Port,
 ) -> Result<BrokerId, StartError> {
     let temporary = Identity::new(JOINING_ID, Uuid::nil(), port.address.clone(), None, &*env.random);
-    let peers = connections(&temporary, (secret.clone(), dialer.clone()), env, &Links::new(&temporary));
+    let peers =
+        connections(&temporary, (secret.clone(), dialer.clone()), env, &Links::new(&temporary, &*env.clock, None));
     let begun = Instant::now();
     let result = loop {
         match ask_each(&peers, &cluster.join).await {

@@ -32,12 +32,21 @@ pub struct Lead {
 #[derive(Debug, Default)]
 pub struct Leaders {
     latest: RwLock<BTreeMap<RaftGroupId, Lead>>,
-    /// The shards that consumers may read on each broker that follows them, as the broker last reported.
-    readable: RwLock<BTreeMap<BrokerId, BTreeSet<RaftGroupId>>>,
+    /// The last report of each broker.
+    reports: RwLock<BTreeMap<BrokerId, LastReport>>,
     /// The in-sync replicas that this broker took over when it became a group's leader.
     inherited: Mutex<BTreeMap<RaftGroupId, InheritedInSync>>,
     /// Counts the reports that changed something.
     changes: watch::Sender<u64>,
+}
+
+/// A broker's last report.
+#[derive(Debug)]
+struct LastReport {
+    /// The groups that the broker leads.
+    led: BTreeSet<RaftGroupId>,
+    /// The shards that consumers may read on the broker, although it only follows.
+    readable: BTreeSet<RaftGroupId>,
 }
 
 /// The in-sync replicas that a new leader inherited from the previous leader, and when it did so.
@@ -100,15 +109,19 @@ impl Leaders {
     pub(crate) fn note_report(&self, from: BrokerId, gossip: &[u8]) {
         let Ok(gossip) = rmp_serde::from_slice::<Gossip>(gossip) else { return };
         let readable = gossip.readable.iter().copied().map(RaftGroupId).collect();
-        self.readable.write().insert(from, readable);
-        let mut changed = false;
         let led: BTreeSet<RaftGroupId> = gossip.groups.iter().map(|row| RaftGroupId(row.group)).collect();
+        let mut changed = false;
         let mut latest = self.latest.write();
-        let no_longer_led = latest.iter_mut().filter(|(group, lead)| lead.leader == from && !led.contains(group));
-        no_longer_led.for_each(|(_, lead)| lead.members = None);
+        let report = LastReport { led: led.clone(), readable };
+        let led_before = self.reports.write().insert(from, report).map(|before| before.led).unwrap_or_default();
+        for group in led_before.difference(&led) {
+            if let Some(lead) = latest.get_mut(group).filter(|lead| lead.leader == from) {
+                lead.members = None;
+            }
+        }
         for (group, lead) in gossip.leads(from) {
             let before = latest.get(&group);
-            // A leader repeats its report with every heartbeat. Wake the watchers only if the report has changed.
+            // Older versions repeat their report with every heartbeat. Wake the watchers only if the report has changed.
             if before.is_none_or(|before| before.term < lead.term || (before.term == lead.term && *before != lead)) {
                 latest.insert(group, lead);
                 changed = true;
@@ -122,13 +135,12 @@ impl Leaders {
 
     /// Returns true if a broker has reported which groups it leads.
     pub(crate) fn has_reported(&self, broker: BrokerId) -> bool {
-        self.readable.read().contains_key(&broker)
+        self.reports.read().contains_key(&broker)
     }
 
     /// Returns true if a broker has reported that consumers may read its replica of a group, although it only follows.
     pub fn is_readable(&self, group: RaftGroupId, at: BrokerId) -> bool {
-        let readable = self.readable.read();
-        readable.get(&at).is_some_and(|groups| groups.contains(&group))
+        self.reports.read().get(&at).is_some_and(|report| report.readable.contains(&group))
     }
 
     /// Watches for changes.

@@ -10,7 +10,6 @@ use model::{BrokerId, RaftGroupId};
 use peer::PeerState;
 use raft::MemberId;
 use shard::Shard;
-use tokio::time::sleep;
 
 use crate::calls::transport::raft_config;
 use crate::copies::catch_up::PeerCatchUp;
@@ -29,10 +28,13 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 pub(crate) async fn run(node: Arc<Node>) {
     let mut image = node.controller.watch();
     let (mut must_host, mut restarts) = (true, Restarts::default());
-    let mut last_error = String::new();
+    let (mut last_error, mut last_version) = (String::new(), None);
     loop {
         let current = image.borrow_and_update().clone();
-        node.update_peer_addresses(&current);
+        if last_version.replace(current.version()) != Some(current.version()) {
+            node.update_peers(&current);
+            node.links.leaders.forget(|group| current.is_removed(group));
+        }
         node.forget_removed_shards(&current).await;
         // All three run each time. Each returns true if there is a replica to be started.
         must_host |=
@@ -42,9 +44,8 @@ pub(crate) async fn run(node: Arc<Node>) {
         }
         tokio::select! {
             biased;
-            () = node.stop.requested() => return,
+            runs = node.tick(CHECK_INTERVAL) => if !runs { return },
             changed = image.changed() => if changed.is_err() { return } else { must_host = true },
-            () = sleep(CHECK_INTERVAL) => {}
         }
     }
 }
@@ -71,7 +72,7 @@ fn report(node: &Node, states: &BTreeMap<BrokerId, PeerState>, processes: &mut B
     for (id, state) in states {
         let dead = match state {
             // A broker has only one process at a time, so a new one means that the previous one is dead.
-            PeerState::Up { identity } => {
+            PeerState::Up { identity, .. } => {
                 processes.insert(*id, identity.incarnation).filter(|known| *known != identity.incarnation)
             }
             PeerState::Down { gone: true, .. } => processes.remove(id),
@@ -84,13 +85,16 @@ fn report(node: &Node, states: &BTreeMap<BrokerId, PeerState>, processes: &mut B
 }
 
 impl Node {
-    /// Keeps connections with all brokers of the cluster.
-    fn update_peer_addresses(&self, image: &ClusterImage) {
+    /// Keeps connections with all brokers of the cluster. Watches the controller's voters, so that this broker knows when it
+    /// is cut off and they know when it is silent. Also watches fenced brokers, whose connections have probably broken.
+    fn update_peers(&self, image: &ClusterImage) {
         let Some(peers) = self.links.peers() else { return };
         let mut others = founders(&self.config());
         others.extend(broker_addresses::of(image));
         others.remove(&self.id());
         peers.set_addresses(others);
+        let fenced = image.brokers().filter(|broker| broker.fenced).map(|broker| broker.id);
+        peers.set_watched(image.controllers().iter().copied().chain(fenced).collect());
     }
 
     /// Starts the shards that should run here, as [`host_shards`](Self::host_shards) does. Returns false if a shard

@@ -59,11 +59,15 @@ impl Node {
         }
     }
 
-    /// Removes the replicas of shards that no longer exist.
+    /// Removes the replicas of shards that no longer exist, and finishes the removal of those that this broker has left.
     pub(crate) async fn forget_removed_shards(self: &Arc<Self>, image: &ClusterImage) {
-        self.links.leaders.forget(|group| image.is_removed(group));
-        let mut removed = self.groups_here();
-        removed.retain(|group| image.is_removed(*group));
+        let (removed, others): (Vec<_>, Vec<_>) =
+            self.groups_here().into_iter().partition(|group| image.is_removed(*group));
+        let running = self.shards.load_full();
+        let is_of_others = |group: &RaftGroupId| image.shard(*group).is_some_and(|shard| !self.is_member(shard));
+        for group in others.into_iter().filter(|group| !running.contains_key(group) && is_of_others(group)) {
+            self.finish_removal(group).await;
+        }
         // Checkpoint the controller first: its manifest tells a restore that the tiered segments of these shards are no
         // longer needed.
         if !removed.is_empty()
@@ -92,9 +96,6 @@ impl Node {
     /// stopped but not removed, and so must be started again.
     pub(crate) async fn leave_shards(self: &Arc<Self>, image: &ClusterImage) -> bool {
         let running = self.shards.load_full();
-        for shard in image.shards().filter(|shard| !running.contains_key(&shard.id) && !self.is_member(shard)) {
-            self.finish_removal(shard.id).await;
-        }
         let mut needs_restart = false;
         for group in running.keys() {
             let is_member = image.shard(*group).is_none_or(|shard| self.is_member(shard));

@@ -28,14 +28,12 @@ const STEADY_IN_STATEFUL_SET: Duration = Duration::from_secs(35);
 /// Periodically observes the cluster and executes the planned changes, until the broker stops.
 pub(crate) async fn run(node: Arc<Node>) {
     let mut observer = Observer::new();
-    loop {
-        if node.stop.requested_within(CHECK_INTERVAL).await {
-            return;
-        }
+    while node.tick(CHECK_INTERVAL).await {
         let image = node.image();
-        // Called for its side effect: it records which groups this broker leads. Heartbeats do that too, but a broker
-        // without connections sends none.
-        node.links.gossip();
+        if !has_to_plan(&node, &image) {
+            observer.forget();
+            continue;
+        }
         let (brokers, empty) = (observer.look(&node, &image), observer.look_for_empty(&image));
         let groups = groups(&node, &image);
         let leaderless = observer.look_for_leaderless(&image, &groups);
@@ -46,6 +44,15 @@ pub(crate) async fn run(node: Arc<Node>) {
             transfer_leadership(&node, leadership_transfers(&image, &known, &policy)).await;
         }
     }
+}
+
+/// Returns true if this broker leads the controller, or a shard whose leadership it should pass on. All others are spared
+/// the look at every shard and broker of the cluster.
+fn has_to_plan(node: &Node, image: &ClusterImage) -> bool {
+    let is_available = image.broker(node.id()).is_some_and(|me| me.is_available());
+    let stays_here =
+        |group| is_available && image.shard(group).and_then(|shard| shard.preferred_leader()) == Some(node.id());
+    node.links.led().iter().any(|(group, ..)| !stays_here(*group))
 }
 
 fn policy(node: &Node) -> Policy {
@@ -129,30 +136,22 @@ fn groups(node: &Node, image: &ClusterImage) -> BTreeMap<RaftGroupId, GroupSeen>
     image.shards().map(|shard| shard.id).chain([RaftGroupId::CONTROLLER]).filter_map(seen).collect()
 }
 
-/// Tracks how long each broker has been connected or unreachable, and how long each shard has been empty or leaderless.
+/// Tracks how long each shard has been empty or leaderless.
 struct Observer {
     begun: Instant,
-    brokers: BTreeMap<BrokerId, Track>,
     empty: BTreeMap<RaftGroupId, Instant>,
     leaderless: BTreeMap<RaftGroupId, Instant>,
 }
 
-/// The connection history of a broker. `last` is the last time at which it was connected.
-#[derive(Clone, Copy)]
-struct Track {
-    last: Instant,
-    /// The time since which the broker has been connected without interruption. `None` while it is offline.
-    up_since: Option<Instant>,
-}
-
 impl Observer {
     fn new() -> Self {
-        Observer {
-            begun: Instant::now(),
-            brokers: BTreeMap::new(),
-            empty: BTreeMap::new(),
-            leaderless: BTreeMap::new(),
-        }
+        Observer { begun: Instant::now(), empty: BTreeMap::new(), leaderless: BTreeMap::new() }
+    }
+
+    /// Forgets the times, since the shards may change while nobody looks.
+    fn forget(&mut self) {
+        self.empty.clear();
+        self.leaderless.clear();
     }
 
     /// Returns the empty shards, and the time for which each has been empty.
@@ -172,34 +171,24 @@ impl Observer {
         times_of(&mut self.leaderless, &leaderless)
     }
 
-    /// Updates the connection history, and returns for each broker in the image how long it has been up or unreachable.
-    fn look(&mut self, node: &Node, image: &ClusterImage) -> BTreeMap<BrokerId, Seen> {
-        let (now, begun) = (Instant::now(), self.begun);
+    /// Returns for each broker in the image how long it has been up or unreachable, at most since this observer began.
+    fn look(&self, node: &Node, image: &ClusterImage) -> BTreeMap<BrokerId, Seen> {
         let states = node.links.peers().map(|peers| peers.states().borrow().clone()).unwrap_or_default();
-        self.brokers.retain(|id, _| image.broker(*id).is_some());
-        let seen = image.brokers().map(|known| {
-            let state = states.get(&known.id);
-            let identity = state.and_then(PeerState::identity);
-            let track = self.brokers.entry(known.id).or_insert(Track { last: begun, up_since: None });
-            if known.id == node.id() || identity.is_some() {
-                track.last = now;
-                track.up_since.get_or_insert(now);
-            } else {
-                track.up_since = None;
-            }
-            let seen = Seen {
-                silent: now.duration_since(track.last),
-                steady: track.up_since.map_or(Duration::ZERO, |since| now.duration_since(since)),
-                gone: state.is_some_and(PeerState::is_gone),
-                directory: if known.id == node.id() {
-                    Some(node.meta.directory_id)
-                } else {
-                    identity.map(|identity| identity.directory)
-                },
-            };
-            (known.id, seen)
-        });
-        seen.collect()
+        let time = |since: Instant| since.max(self.begun).elapsed();
+        let up = |since, directory| Seen {
+            silent: Duration::ZERO,
+            steady: time(since),
+            gone: false,
+            directory: Some(directory),
+        };
+        let down = |since, gone| Seen { silent: time(since), steady: Duration::ZERO, gone, directory: None };
+        let seen = |id: BrokerId| match states.get(&id) {
+            _ if id == node.id() => up(self.begun, node.meta.directory_id),
+            Some(PeerState::Up { identity, since }) => up(*since, identity.directory),
+            Some(PeerState::Down { since, gone, .. }) => down(*since, *gone),
+            None => down(self.begun, false),
+        };
+        image.brokers().map(|known| (known.id, seen(known.id))).collect()
     }
 }
 

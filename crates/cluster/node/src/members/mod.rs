@@ -34,7 +34,7 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use model::RaftGroupId;
 use raft::{MemberId, Members};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 
 use crate::calls::member::Member;
 use crate::node::Node;
@@ -62,9 +62,9 @@ pub(crate) async fn run(node: Arc<Node>) {
         }
         tokio::select! {
             biased;
-            () = node.stop.requested() => return,
+            runs = node.tick(CHECK_INTERVAL) => if !runs { return },
             Some(group) = changes.next() => drop(changing.remove(&group)),
-            changed = timeout(CHECK_INTERVAL, images.changed()) => if matches!(changed, Ok(Err(_))) { return },
+            changed = images.changed() => if changed.is_err() { return },
         }
     }
 }

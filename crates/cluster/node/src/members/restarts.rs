@@ -41,10 +41,7 @@ struct Failure {
 /// `follow` restarts them.
 pub(crate) async fn run(node: Arc<Node>) {
     let (mut restarts, mut must_host, mut last_error) = (Restarts::default(), false, String::new());
-    loop {
-        if node.stop.requested_within(CHECK_INTERVAL).await {
-            return;
-        }
+    while node.tick(CHECK_INTERVAL).await {
         must_host |= restarts.stop_failed(&node).await;
         if must_host {
             must_host = !node.try_to_host_shards(&node.image(), &mut last_error).await;

@@ -19,7 +19,7 @@ use controller::Move;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use model::PartitionId;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use crate::copies::throttle::Meter;
 use crate::node::Node;
@@ -54,9 +54,9 @@ pub(crate) async fn run(node: Arc<Node>) {
         }
         tokio::select! {
             biased;
-            () = node.stop.requested() => return,
+            runs = node.tick(CHECK_INTERVAL) => if !runs { return },
             Some(partition) = running.next() => drop(under_way.remove(&partition)),
-            changed = timeout(CHECK_INTERVAL, images.changed()) => if matches!(changed, Ok(Err(_))) { return },
+            changed = images.changed() => if changed.is_err() { return },
         }
     }
 }

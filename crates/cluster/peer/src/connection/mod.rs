@@ -8,18 +8,23 @@
 //! | `frame_reader` | splits received bytes into frames |
 //! | `frame_writer` | cuts messages into frames and writes them |
 //! | `call_server` | runs the other broker's calls |
+//! | `heartbeats` | the times of heartbeats, and the limit of silence |
 
 mod call_server;
 mod frame_reader;
 mod frame_writer;
+mod heartbeats;
 
 use std::future::poll_fn;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use bytes::Bytes;
-use model::BrokerId;
-use tokio::time::{Duration, Instant, Interval, MissedTickBehavior, interval};
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use model::{BoxFuture, BrokerId};
+use tokio::task::yield_now;
+use tokio::time::{Duration, Instant};
 
 use crate::frame::{FrameType, Goodbye, Head, Violation};
 use crate::handshake::greeting::{Purpose, put_identity, take_identity};
@@ -28,13 +33,8 @@ use crate::{CallError, Identity, MAX_GOSSIP_BYTES, Options, Service, Stream, Urg
 use call_server::CallServer;
 use frame_reader::FrameReader;
 use frame_writer::FrameWriter;
-
-/// The interval at which each end sends a heartbeat with gossip.
-const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(100);
-
-/// How long a connection may receive nothing before it counts as broken. The limit is extended while this process's
-/// timers run late.
-pub const MAX_SILENCE: Duration = Duration::from_millis(500);
+use heartbeats::Heartbeats;
+pub use heartbeats::{HEARTBEAT_INTERVAL, MAX_SILENCE};
 
 /// Turns after which the task yields to others.
 const MAX_TURNS: usize = 64;
@@ -75,7 +75,6 @@ pub(crate) struct Connection {
     stream: Box<dyn Stream>,
     link: Arc<Link>,
     service: Arc<dyn Service>,
-    options: Arc<Options>,
     /// True if the other end may call this broker.
     serves: bool,
     /// The identity of the other end.
@@ -84,15 +83,18 @@ pub(crate) struct Connection {
     reader: FrameReader,
     writer: FrameWriter,
     server: CallServer,
-    ticks: Interval,
-    /// The time at which bytes were last received.
-    heard_at: Instant,
-    /// True if a heartbeat must be sent, at each tick or because a caller wants one.
-    heartbeat_due: bool,
+    heartbeats: Heartbeats,
+    /// The gossip at the time of the last heartbeat.
+    gossip: Bytes,
+    /// The pause before a write, in which the other tasks of this thread add their messages. It is in a set, because a set
+    /// polls it only when it has ended, and not whenever a message wakes this task.
+    gathering: FuturesUnordered<BoxFuture>,
+    /// True from the end of that pause until all is written.
+    has_gathered: bool,
     /// This broker's new identity, to be sent to the other end.
     introduction: Option<Arc<Identity>>,
     /// This broker's direct connections, to be sent to the other end.
-    neighbors: Option<Vec<BrokerId>>,
+    neighbors: Option<Arc<[BrokerId]>>,
     /// The time at which this end began to close the connection.
     leaving: Option<Instant>,
     /// True once this end has announced that it sends no more calls. `they_retired` is the same for the other end.
@@ -108,22 +110,20 @@ impl Connection {
         (service, options): (Arc<dyn Service>, Arc<Options>),
         reintroduced: Reintroduced,
     ) -> Self {
-        let mut ticks = interval(HEARTBEAT_INTERVAL);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         Connection {
             stream,
             from: link.identity(),
             link,
             server: CallServer::new(service.clone(), [options.window_bytes / URGENT_SHARE, options.window_bytes]),
             service,
-            options,
             serves,
             reintroduced,
             reader: FrameReader::default(),
             writer: FrameWriter::default(),
-            ticks,
-            heard_at: Instant::now(),
-            heartbeat_due: false,
+            heartbeats: Heartbeats::new(options),
+            gossip: Bytes::new(),
+            gathering: FuturesUnordered::new(),
+            has_gathered: false,
             introduction: None,
             neighbors: None,
             leaving: None,
@@ -151,6 +151,7 @@ impl Connection {
     /// Does one turn. Returns true if there may be more to do. Otherwise the task is woken when there is.
     fn turn(&mut self, cx: &mut Context<'_>) -> Result<bool, End> {
         let has_read = self.read(cx)?;
+        self.follow_orders(cx)?;
         let has_ticked = self.tick(cx, has_read)?;
         let has_answered = self.server.poll(&self.from, cx);
         let has_written = self.write(cx)?;
@@ -167,7 +168,7 @@ impl Connection {
             Poll::Pending => return Ok(false),
             Poll::Ready(Ok(0)) => return Err(End::Broken("the other broker closed the connection".to_owned())),
             Poll::Ready(Err(err)) => return Err(End::Broken(err.to_string())),
-            Poll::Ready(Ok(_)) => self.heard_at = Instant::now(),
+            Poll::Ready(Ok(_)) => self.heartbeats.heard(),
         }
         while let Some((head, body)) = self.reader.next().map_err(|violation| End::Broken(violation.to_string()))? {
             self.handle(head, body)?;
@@ -188,10 +189,14 @@ impl Connection {
                 self.link.answer(head.call, Err(CallError::Failed(words)));
             }
             FrameType::Cancel => self.server.cancel(head.call),
-            // If another connection has replaced this one, it may have brought later heartbeats already.
-            FrameType::Heartbeat if !self.link.is_current() => {}
-            FrameType::Heartbeat if self.link.purpose == Purpose::Pair => self.service.on_gossip(&self.from, body),
-            FrameType::Heartbeat | FrameType::Unknown => {}
+            FrameType::Heartbeat => {
+                self.heartbeats.received(head.kind);
+                // If another connection has replaced this one, it may have brought later gossip already.
+                if self.link.is_current() && self.link.purpose == Purpose::Pair {
+                    self.service.on_gossip(&self.from, body);
+                }
+            }
+            FrameType::Unknown => {}
             FrameType::Identity => {
                 let identity = take_identity(&mut &body[..]).filter(|identity| identity.is_process(&self.from));
                 let identity = identity.ok_or_else(|| broken(Violation::OutOfPlace))?;
@@ -214,20 +219,38 @@ impl Connection {
     /// Handles the heartbeat timer: expires calls, schedules a heartbeat, and checks for silence. A connection that has
     /// just delivered bytes is never considered silent, however late this task runs.
     fn tick(&mut self, cx: &mut Context<'_>, has_read: bool) -> Result<bool, End> {
-        let Poll::Ready(due) = self.ticks.poll_tick(cx) else { return Ok(false) };
-        let now = Instant::now();
-        self.options.lateness.note(now - due);
-        self.link.expire(now, self.writer.request());
-        self.heartbeat_due = true;
-        let silence = now - self.heard_at;
-        if !has_read && silence >= MAX_SILENCE + self.options.lateness.time_limit() {
-            return Err(End::Silent(format!("nothing was received for {} ms", silence.as_millis())));
+        if !self.heartbeats.poll_tick(cx) {
+            return Ok(false);
         }
-        Ok(true)
+        self.link.expire(Instant::now(), self.writer.request());
+        match self.heartbeats.excessive_silence().filter(|_| !has_read) {
+            Some(silence) => Err(End::Silent(format!("nothing was received for {} ms", silence.as_millis()))),
+            None => Ok(true),
+        }
+    }
+
+    /// Returns true if the prepared frames should be written now. A write costs more than most messages, so the first
+    /// frame waits until the thread has nothing else to do.
+    fn poll_gathered(&mut self, cx: &mut Context<'_>) -> bool {
+        if self.writer.is_flushed() {
+            self.has_gathered = false;
+        } else if !self.has_gathered {
+            if self.gathering.is_empty() {
+                self.gathering.push(Box::pin(yield_now()));
+            }
+            self.has_gathered = self.gathering.poll_next_unpin(cx).is_ready();
+        }
+        self.has_gathered
     }
 
     fn write(&mut self, cx: &mut Context<'_>) -> Result<bool, End> {
-        self.fill(cx)?;
+        while self.leaving.is_none()
+            && self.writer.has_space()
+            && (self.put_own() || self.put_urgent() || self.put_bulk())
+        {}
+        if !self.poll_gathered(cx) && self.leaving.is_none() {
+            return Ok(false);
+        }
         let written = match self.writer.poll_write(&mut *self.stream, cx) {
             Poll::Ready(Ok(written)) => written > 0,
             Poll::Ready(Err(err)) => return Err(End::Broken(err.to_string())),
@@ -241,25 +264,26 @@ impl Connection {
         }
     }
 
-    /// Prepares the next frames, the most urgent first.
-    fn fill(&mut self, cx: &mut Context<'_>) -> Result<(), End> {
-        let Orders { phase, is_drained, introduction, neighbors, heartbeat_wanted } = self.link.take_orders(cx.waker());
-        self.heartbeat_due |= heartbeat_wanted;
+    /// Takes the orders from the link.
+    fn follow_orders(&mut self, cx: &mut Context<'_>) -> Result<(), End> {
+        let Orders { phase, is_drained, is_watched, introduction, neighbors, heartbeat_wanted } =
+            self.link.take_orders(cx.waker());
+        if heartbeat_wanted {
+            self.heartbeats.send_now();
+        } else if is_watched {
+            self.heartbeats.watch();
+        }
         self.introduction = introduction.or(self.introduction.take());
         self.neighbors = neighbors.or(self.neighbors.take());
         match phase {
             Phase::Ended(reason) => return Err(End::Broken(reason)),
-            Phase::Leaving(reason, words) => {
-                self.say_goodbye(reason, words);
-                return Ok(());
-            }
+            Phase::Leaving(reason, words) => self.say_goodbye(reason, words),
             Phase::Retiring if is_drained && self.writer.is_between_messages() && !self.we_retired => {
                 self.put_control(FrameType::Retire, 0, Bytes::new());
                 self.we_retired = true;
             }
             Phase::Open | Phase::Retiring => {}
         }
-        while self.writer.has_space() && (self.put_own() || self.put_urgent() || self.put_bulk()) {}
         Ok(())
     }
 
@@ -276,19 +300,25 @@ impl Connection {
             self.put_control(FrameType::Neighbors, 0, neighbors.iter().flat_map(|id| id.0.to_le_bytes()).collect());
             return true;
         }
-        if std::mem::take(&mut self.heartbeat_due) {
-            let gossip = if self.link.purpose == Purpose::Pair { self.service.gossip() } else { Bytes::new() };
-            let gossip = match gossip.len() {
-                ..=MAX_GOSSIP_BYTES => gossip,
-                bytes => {
-                    tracing::warn!(bytes, "the status for other brokers is too long, and is not sent");
-                    Bytes::new()
-                }
-            };
-            self.put_control(FrameType::Heartbeat, 0, gossip);
+        if let Some(kind) = self.heartbeats.take_due() {
+            let gossip = self.new_gossip().unwrap_or_default();
+            self.put_control(FrameType::Heartbeat, kind, gossip);
             return true;
         }
         false
+    }
+
+    /// Returns the gossip, unless the other end has it already.
+    fn new_gossip(&mut self) -> Option<Bytes> {
+        let gossip = (self.link.purpose == Purpose::Pair).then(|| self.service.gossip())?;
+        if std::mem::replace(&mut self.gossip, gossip.clone()) == gossip {
+            return None;
+        }
+        if gossip.len() > MAX_GOSSIP_BYTES {
+            tracing::warn!(bytes = gossip.len(), "the status for other brokers is too long, and is not sent");
+            return None;
+        }
+        Some(gossip)
     }
 
     fn put_urgent(&mut self) -> bool {

@@ -18,7 +18,7 @@ mod logged_faults;
 mod relay;
 mod table;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -29,10 +29,10 @@ use model::{BrokerId, HostPort, Mutex, Random};
 use tokio::net::TcpListener;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
-use tokio::time::timeout;
+use tokio::time::{sleep_until, timeout};
 
 use crate::call::Call;
-use crate::connection::{Connection, End};
+use crate::connection::{Connection, End, HEARTBEAT_INTERVAL};
 use crate::frame::Goodbye;
 use crate::handshake::greeting::{Introduction, Purpose, Rejection, Windows, is_legal};
 use crate::link::{CALL_TIMEOUT, Link, URGENT_SHARE};
@@ -41,6 +41,10 @@ use acceptor::Acceptor;
 use connector::{connect, keep};
 use relay::RelayLimit;
 use table::Table;
+
+/// The interval at which one connection is tested, each in its turn. So a connection that rests is found broken sooner or
+/// later, and firewalls do not forget it, at a cost that does not grow with the cluster.
+const PROBE_INTERVAL: Duration = HEARTBEAT_INTERVAL.saturating_mul(4);
 
 /// A handle to the connections of this broker with all others. Clones are cheap. See the [crate].
 ///
@@ -81,7 +85,7 @@ impl Peers {
     ) -> Self {
         assert!(is_legal(&me), "this broker's identity can't be told to others: {me:?}");
         let options = Arc::new(options);
-        Peers(Arc::new(Inner {
+        let inner = Arc::new(Inner {
             secret,
             table: Mutex::new(Table::new(me, options.clone())),
             options,
@@ -94,7 +98,9 @@ impl Peers {
             states: watch::Sender::default(),
             is_stopping: watch::Sender::new(false),
             tasks: watch::Sender::new(0),
-        }))
+        });
+        inner.spawn(inner.clone().probe());
+        Peers(inner)
     }
 
     /// Sets the brokers to keep connections with. Connections with brokers that are no longer listed are closed. The
@@ -110,6 +116,12 @@ impl Peers {
         for id in without_keeper {
             self.0.spawn(keep(self.0.clone(), id));
         }
+    }
+
+    /// Sets the brokers whose silence must be noticed within [`MAX_SILENCE`](crate::MAX_SILENCE). At first that holds for
+    /// all brokers. Other connections have heartbeats only while they carry calls or gossip, or the other end watches.
+    pub fn set_watched(&self, brokers: BTreeSet<BrokerId>) {
+        self.0.table.lock().set_watched(brokers);
     }
 
     /// Tells all other brokers this broker's cluster id, once it is known. Connections with brokers of another cluster
@@ -191,7 +203,7 @@ impl Peers {
         self.0.table.lock().link_faults()
     }
 
-    /// Sends a heartbeat with gossip to all brokers at once.
+    /// Sends a heartbeat with gossip to all brokers at once. Call this when the gossip has changed.
     pub fn spread_gossip(&self) {
         self.0.table.lock().pairs().for_each(|link| link.request_heartbeat());
     }
@@ -228,6 +240,18 @@ impl Inner {
         });
     }
 
+    /// Tests the connections in turn, until this broker stops.
+    async fn probe(self: Arc<Self>) {
+        let mut last = self.table.lock().me.broker;
+        loop {
+            tokio::select! {
+                biased;
+                () = self.stopped() => return,
+                () = sleep_until(self.options.cadence.next(PROBE_INTERVAL)) => last = self.table.lock().probe_after(last),
+            }
+        }
+    }
+
     /// Resolves when this broker stops.
     async fn stopped(&self) {
         let mut is_stopping = self.is_stopping.subscribe();
@@ -244,7 +268,6 @@ impl Inner {
 
     /// Publishes the states of all connections, if they have changed.
     fn publish(&self, table: &Table) {
-        table.announce_neighbors();
         let now = table.states();
         self.states.send_if_modified(|before| {
             let is_new = **before != now;

@@ -2,6 +2,7 @@
 //! does no I/O.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::Bound;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -32,6 +33,8 @@ pub(crate) struct Table {
     next_serial: u64,
     /// The serials of the incoming connections that were opened for a single call (`Peers::ask`).
     asking: BTreeSet<u64>,
+    /// The brokers whose connections always have heartbeats. `None` means all.
+    watched: Option<BTreeSet<BrokerId>>,
     pub(crate) is_stopping: bool,
 }
 
@@ -49,7 +52,6 @@ struct Entry {
     /// the process is dead. The death of a process breaks its connections immediately, so a refusal after silence comes
     /// from a firewall or a restarted machine. The end of a relayed connection says nothing about the process.
     fell_silent: bool,
-    up_since: Option<Instant>,
     /// The incarnations of the broker's earlier processes that were replaced while they still counted as connected. If
     /// one of them reconnects, two processes are running on copies of the same data directory.
     replaced: VecDeque<u64>,
@@ -75,7 +77,16 @@ pub(crate) enum Step {
 impl Table {
     pub(crate) fn new(me: Identity, options: Arc<Options>) -> Self {
         let (entries, links) = (BTreeMap::new(), BTreeMap::new());
-        Table { me: Arc::new(me), options, entries, links, next_serial: 1, asking: BTreeSet::new(), is_stopping: false }
+        Table {
+            me: Arc::new(me),
+            options,
+            entries,
+            links,
+            next_serial: 1,
+            asking: BTreeSet::new(),
+            watched: None,
+            is_stopping: false,
+        }
     }
 
     /// Returns the state of the connection with each broker.
@@ -110,6 +121,19 @@ impl Table {
         without_keeper
     }
 
+    /// See [`Peers::set_watched`](super::Peers::set_watched).
+    pub(crate) fn set_watched(&mut self, brokers: BTreeSet<BrokerId>) {
+        self.pairs().for_each(|link| link.set_watched(brokers.contains(&link.broker)));
+        self.watched = Some(brokers);
+    }
+
+    /// Tests the connection with the broker that follows `last` in the order of ids. Returns that broker.
+    pub(crate) fn probe_after(&self, last: BrokerId) -> BrokerId {
+        let later = self.entries.range((Bound::Excluded(last), Bound::Unbounded));
+        let next = later.chain(&self.entries).find_map(|(_, entry)| entry.link.as_ref());
+        next.inspect(|link| link.request_heartbeat()).map_or(last, |link| link.broker)
+    }
+
     /// Returns the next step of the task that keeps a broker's connection, and the signal that wakes it.
     pub(crate) fn next_step(&mut self, id: BrokerId) -> (Step, Arc<Notify>) {
         let Some(entry) = self.entries.get_mut(&id) else { return (Step::Leave, Arc::default()) };
@@ -130,7 +154,10 @@ impl Table {
 
     /// Returns the time since which a broker has been connected, if it is.
     pub(crate) fn up_since(&self, id: BrokerId) -> Option<Instant> {
-        self.entries.get(&id)?.up_since
+        match self.entries.get(&id)?.state {
+            PeerState::Up { since, .. } => Some(since),
+            PeerState::Down { .. } => None,
+        }
     }
 
     /// Returns the connection for calls to a broker.
@@ -160,10 +187,12 @@ impl Table {
         self.entries.values().filter_map(|entry| entry.link.as_ref())
     }
 
-    /// Sends all connected brokers the list of brokers to which this broker is directly connected.
-    pub(crate) fn announce_neighbors(&self) {
-        let neighbors: Vec<BrokerId> = self.pairs().filter(|link| link.is_direct()).map(|link| link.broker).collect();
-        self.pairs().for_each(|link| link.announce_neighbors(&neighbors));
+    /// Sends all connected brokers the list of brokers to which this broker is directly connected. A shorter list goes out at
+    /// once, or they would keep asking for a relay that is gone. A longer one can wait for the next frame, which spares a
+    /// starting cluster a message to each broker for each new connection.
+    fn announce_neighbors(&self, is_shorter: bool) {
+        let neighbors: Arc<[BrokerId]> = self.pairs().filter(|link| link.is_direct()).map(|link| link.broker).collect();
+        self.pairs().for_each(|link| link.announce_neighbors(neighbors.clone(), is_shorter));
     }
 
     /// Returns the address of a broker with which this one has a direct connection.
@@ -181,10 +210,10 @@ impl Table {
         }
         let route = |last: &Arc<Link>| {
             let relays = [&last.route[..], &[last.broker]].concat();
-            let is_usable = last.has_neighbor(id) && relays.len() <= MAX_RELAYS && !relays.contains(&id);
+            let is_usable = relays.len() <= MAX_RELAYS && !relays.contains(&id);
             Some(Route { first: self.neighbor_address(relays[0]).filter(|_| is_usable)?, relays })
         };
-        let mut routes: Vec<Route> = self.pairs().filter_map(route).collect();
+        let mut routes: Vec<Route> = self.pairs().filter(|link| link.has_neighbor(id)).filter_map(route).collect();
         routes.sort_by_key(|route| route.relays.len());
         routes
     }
@@ -213,6 +242,11 @@ impl Table {
             }
             Purpose::Ask | Purpose::Relay => self.check_id(identity),
         };
+        if accepted.is_err()
+            && let Ok(current) = self.link(identity.broker)
+        {
+            current.request_heartbeat(); // it may have broken unnoticed while it rested
+        }
         let is_better = match accepted {
             Err(rejection) if rejection.reason == Reason::Duplicate && dialled_by_me => false,
             accepted => accepted.map(|()| true)?,
@@ -225,7 +259,9 @@ impl Table {
             Purpose::Ask if dialled_by_me => {}
             Purpose::Ask | Purpose::Relay => drop(self.asking.insert(link.serial)),
             Purpose::Pair if is_better => {
+                link.set_watched(self.watched.as_ref().is_none_or(|watched| watched.contains(&id)));
                 self.entries.entry(id).or_insert_with(Entry::new).connect(link.clone(), dialled_by_me);
+                self.announce_neighbors(false);
             }
             Purpose::Pair => link.retire(),
         }
@@ -273,7 +309,6 @@ impl Table {
             _ => tracing::info!(broker = %link.broker, reason = end.words(), "the connection with a broker ended"),
         }
         entry.link = None;
-        entry.up_since = None;
         entry.fell_silent = matches!(end, End::Silent(_)) || !link.is_direct();
         if link.is_direct() {
             entry.history.failed(end.words());
@@ -282,6 +317,9 @@ impl Table {
         entry.changed.notify_one();
         if entry.address.is_none() && !entry.has_keeper {
             self.entries.remove(&link.broker);
+        }
+        if link.is_direct() {
+            self.announce_neighbors(true);
         }
     }
 
@@ -316,8 +354,9 @@ impl Table {
         link.set_identity(identity.clone());
         if let Some(entry) = self.entries.get_mut(&link.broker)
             && entry.link.as_ref().is_some_and(|current| current.serial == link.serial)
+            && let PeerState::Up { identity: known, .. } = &mut entry.state
         {
-            entry.state = PeerState::Up { identity };
+            *known = identity;
         }
     }
 
@@ -348,7 +387,6 @@ impl Entry {
             },
             has_met: false,
             fell_silent: false,
-            up_since: None,
             replaced: VecDeque::new(),
             changed: Arc::default(),
             has_keeper: false,
@@ -373,15 +411,18 @@ impl Entry {
                 current.end("its process was restarted")
             }
         }
-        if before.as_ref().is_none_or(|before| !before.is_process(&identity)) {
-            tracing::info!(broker = %identity.broker, address = %identity.address, "connected with a broker");
-            self.up_since = Some(Instant::now());
-        }
+        let since = match &self.state {
+            PeerState::Up { identity: before, since } if before.is_process(&identity) => *since,
+            _ => {
+                tracing::info!(broker = %identity.broker, address = %identity.address, "connected with a broker");
+                Instant::now()
+            }
+        };
         if let Some(before) = before.filter(|before| !before.is_process(&identity)) {
             self.replaced.truncate(MAX_REPLACED - 1);
             self.replaced.push_front(before.incarnation);
         }
-        self.state = PeerState::Up { identity };
+        self.state = PeerState::Up { identity, since };
         self.last_fault.clear();
         self.changed.notify_one();
     }

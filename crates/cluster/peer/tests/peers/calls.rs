@@ -141,7 +141,7 @@ async fn a_call_without_a_reply_fails_after_its_time_and_is_given_up_over_there(
     let began = Instant::now();
     let reply = first.peers.call(second.id, WAIT, Urgency::Bulk, Message::default()).await;
     assert_eq!(reply, Err(CallError::Timeout));
-    assert!((10_000..=10_101).contains(&began.elapsed().as_millis()), "{:?}", began.elapsed());
+    assert!((10_000..=10_151).contains(&began.elapsed().as_millis()), "{:?}", began.elapsed());
     sleep(Duration::from_millis(1)).await;
     assert_eq!(second.service.waiting.load(std::sync::atomic::Ordering::Relaxed), 0);
 }

@@ -15,5 +15,6 @@ mod membership;
 mod presence;
 mod random_faults;
 mod relays;
+mod resting;
 mod secrecy;
 mod support;

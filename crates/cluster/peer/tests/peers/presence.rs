@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use peer::{CallError, Message, PeerState, Urgency};
+use peer::{CallError, HEARTBEAT_INTERVAL, Message, PeerState, Urgency};
 use tokio::time::{Instant, sleep};
 
 use crate::peers::support::network::Network;
@@ -141,7 +141,7 @@ async fn silence_breaks_a_connection_and_does_not_mean_that_the_process_is_gone(
     let began = Instant::now();
     network.part(&first.address, &second.address);
     let (reason, gone) = first.down(&second).await;
-    assert!(reason.contains("nothing was received for 5") && !gone, "{reason}");
+    assert!(reason.contains("nothing was received for 6") && !gone, "{reason}");
     assert!((400..=700).contains(&began.elapsed().as_millis()), "{:?}", began.elapsed());
     sleep(Duration::from_secs(30)).await;
     let (reason, gone) = first.down(&second).await;
@@ -273,21 +273,27 @@ async fn a_broker_that_moves_is_dialled_where_it_is() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn news_ride_on_each_heartbeat_and_go_ahead_of_it_when_told_to() {
+async fn news_ride_on_one_heartbeat_and_go_ahead_of_it_when_told_to() {
     let network = Network::new();
     let (first, second) = pair(&network).await;
     *first.service.gossip.lock() = Bytes::from_static(b"first leads");
-    sleep(Duration::from_millis(101)).await;
+    sleep(HEARTBEAT_INTERVAL + Duration::from_millis(1)).await;
     assert_eq!(second.service.heard().last(), Some(&(first.id, Bytes::from_static(b"first leads"))));
     *first.service.gossip.lock() = Bytes::from_static(b"second leads");
     first.peers.spread_gossip();
     sleep(Duration::from_millis(1)).await;
     assert_eq!(second.service.heard().last(), Some(&(first.id, Bytes::from_static(b"second leads"))));
     let before = second.service.heard().len();
-    sleep(Duration::from_secs(10)).await;
-    assert!((99..=101).contains(&(second.service.heard().len() - before)));
+    sleep(HEARTBEAT_INTERVAL * 100).await;
+    let later = second.service.heard().split_off(before);
+    assert!((99..=101).contains(&later.len()) && later.iter().all(|(_, gossip)| gossip.is_empty()));
+
+    network.cut();
+    sleep(Duration::from_millis(50)).await;
+    let repeated = second.service.heard().split_off(before);
+    assert!(repeated.contains(&(first.id, Bytes::from_static(b"second leads"))), "on a new connection");
 
     *first.service.gossip.lock() = Bytes::from(vec![0; peer::MAX_GOSSIP_BYTES + 1]);
     sleep(Duration::from_secs(1)).await;
-    assert_eq!(second.service.heard().last(), Some(&(first.id, Bytes::new())), "too long: they stay at home");
+    assert!(second.service.heard().iter().all(|(_, gossip)| gossip.len() < 100), "too long: they stay at home");
 }

@@ -136,6 +136,7 @@ impl Running {
 
 /// Answers a request of another member.
 async fn answer(raft: &Raft, shared: &Arc<SharedMember>, request: Request) -> Result<Reply, Failure> {
+    shared.check_not_hung()?;
     Ok(match request {
         Request::PreVote(candidacy) => lease::pre_vote(raft, shared, candidacy).await?,
         Request::Vote(candidacy) => lease::vote(raft, shared, candidacy).await?,

@@ -8,6 +8,7 @@ use openraft::async_runtime::watch::WatchReceiver;
 use openraft::raft::TransferLeaderRequest;
 use tokio::time::{Instant, sleep, timeout};
 
+use super::applier::index_after;
 use super::progress::Moment;
 use super::types::{Vote, entry_id};
 use super::{Raft, SharedMember, messages};
@@ -168,11 +169,10 @@ pub(crate) fn followers(raft: &Raft, shared: &SharedMember) -> (Vec<Follower>, u
 }
 
 /// Returns the index after this member's last entry, and the index after the last entry passed to the state machine.
-pub(crate) fn reach(raft: &Raft) -> LogProgress {
-    let data = raft.data_metrics();
-    let data = data.borrow_watched();
-    let after = |id: Option<super::types::LogId>| id.map_or(0, |id| id.index + 1);
-    LogProgress { end: after(data.last_log), applied: after(data.last_applied) }
+pub(crate) fn reach(raft: &Raft, shared: &SharedMember) -> LogProgress {
+    let applied = shared.backlog.reached();
+    // openraft publishes its state a moment after it has passed entries on.
+    LogProgress { end: index_after(raft.data_metrics().borrow_watched().last_log).max(applied), applied }
 }
 
 /// Returns the members according to the last membership in the log.

@@ -43,9 +43,16 @@ impl LogStore {
         &self.log
     }
 
-    /// Reads the first entries of a range, which must not be empty.
-    fn read(&self, range: Range<u64>) -> io::Result<Vec<LogEntry>> {
-        let entries = self.log.read(range, READ_BYTES)?;
+    /// Reads the first entries of a range, which must not be empty. Old entries are read on another thread, since waiting
+    /// for the disk must not delay other followers or heartbeats.
+    pub(super) async fn read(&self, range: Range<u64>) -> io::Result<Vec<LogEntry>> {
+        let entries = if self.log.is_recent(range.start) {
+            self.log.read(range, READ_BYTES)?
+        } else {
+            let log = self.log.clone();
+            let read = self.executor.run_blocking(move || log.read(range, READ_BYTES)).await;
+            read.unwrap_or_else(|| Err(io::Error::other("the read was cancelled")))?
+        };
         entries.into_iter().map(from_journal).collect()
     }
 
@@ -54,7 +61,8 @@ impl LogStore {
         decode_vote(&bytes).map(Some).ok_or_else(|| unreadable("vote"))
     }
 
-    fn bounds(&self, range: impl RangeBounds<u64>) -> Range<u64> {
+    /// Returns the part of a range that is in the log.
+    pub(super) fn bounds(&self, range: impl RangeBounds<u64>) -> Range<u64> {
         let start = match range.start_bound() {
             Bound::Included(start) => *start,
             Bound::Excluded(before) => before + 1,
@@ -79,7 +87,7 @@ impl RaftLogReader<Types> for LogStore {
         let mut range = self.bounds(range);
         let mut entries = Vec::new();
         while range.start < range.end {
-            entries.extend(self.read(range.clone())?);
+            entries.extend(self.read(range.clone()).await?);
             range.start = next_index(&entries);
         }
         Ok(entries)
@@ -94,7 +102,7 @@ impl RaftLogReader<Types> for LogStore {
             return Ok(Vec::new());
         }
         let is_committed = || self.log.state().committed.is_some_and(|id| id.index >= start);
-        match self.read_off_thread(start..end).await {
+        match self.read(start..end).await {
             Err(error) if is_committed() => {
                 self.shared.give_up_unreadable(start, &error);
                 let id = self.log.entry_id(start).unwrap_or(EntryId { index: start, ..EntryId::default() });
@@ -219,19 +227,6 @@ impl RaftLogStorage<Types> for LogStore {
     }
 }
 
-impl LogStore {
-    /// Reads old entries on another thread, since waiting for the disk must not delay other followers or heartbeats.
-    async fn read_off_thread(&self, range: Range<u64>) -> io::Result<Vec<LogEntry>> {
-        if self.log.is_recent(range.start) {
-            return self.read(range);
-        }
-        let log = self.log.clone();
-        let read = self.executor.run_blocking(move || log.read(range, READ_BYTES)).await;
-        let entries = read.unwrap_or_else(|| Err(io::Error::other("the read was cancelled")))?;
-        entries.into_iter().map(from_journal).collect()
-    }
-}
-
 /// Makes a request to the journal, and waits until it is durable.
 pub(super) async fn durable(request: impl FnOnce(journal::Done)) -> io::Result<()> {
     let (done, outcome) = oneshot::channel();
@@ -255,13 +250,10 @@ impl Pieces {
         if self.rest.is_empty() {
             return None;
         }
-        match self.store.read(self.rest.clone()) {
+        match self.store.read(self.rest.clone()).await {
             Ok(entries) => {
                 self.rest.start = next_index(&entries);
                 self.piece = entries.into_iter();
-                if !self.rest.is_empty() {
-                    tokio::task::yield_now().await;
-                }
                 self.piece.next().map(Ok)
             }
             Err(error) => {

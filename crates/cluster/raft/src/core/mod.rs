@@ -1,7 +1,7 @@
 //! Connects openraft to the journal and to a state machine. Only `stopped` has public functions.
 //!
-//! All tasks of a Raft group (openraft's core, its log reader, apply) run on the group's own worker, which
-//! [`worker::start`] starts. Other threads only send to the channels of these tasks.
+//! A group's state machine runs on the group's worker, and may block. openraft's tasks never block, and run on the
+//! [replication thread](crate::Config::replication_thread) if there is one. Other threads only send to their channels.
 //!
 //! | module | job |
 //! |---|---|
@@ -10,6 +10,7 @@
 //! | `shared` | the state that the handle, the transport and the worker share |
 //! | `log_store` | openraft's log storage, in the journal |
 //! | `fsm` | openraft's state machine: apply and checkpoints |
+//! | `applier`, `backlog`, `erased` | the group's own state machine on its worker; the work that waits for it; its type erased |
 //! | `network`, `peer`, `pipeline` | requests to other members; the connection to one; several appends in flight to it |
 //! | `messages`, `encoding` | openraft's messages as ours; the bytes of votes and memberships |
 //! | `types` | the types that openraft is configured with |
@@ -20,10 +21,13 @@
 //! | `progress`, `follower_lag` | followers' progress as the leader sees it; a follower's own lag |
 //! | `catch_up`, `install_snapshot` | purging the journal, and installing a snapshot: the leader's side; the follower's side |
 
+mod applier;
+mod backlog;
 mod calls;
 mod catch_up;
 mod change;
 mod encoding;
+mod erased;
 mod follower_lag;
 mod fsm;
 mod install_snapshot;
@@ -45,7 +49,7 @@ use journal::EntryId;
 
 use crate::ProposeError;
 pub(crate) use encoding::{encode_followed, encode_later};
-pub(crate) use fsm::erase;
+pub(crate) use erased::erase;
 pub(crate) use leadership_transfer::{followers, is_in_lease, majority, members, reach};
 pub(crate) use shared::SharedMember;
 pub use stopped::{force_voters, stored_members};

@@ -27,10 +27,11 @@ impl Peer {
         read: impl FnOnce(Reply) -> Option<T>,
     ) -> impl Future<Output = Result<T, RPCError<Types>>> {
         let target = self.target;
-        let call = self.shared.transport.call(self.shared.group, target, request);
+        let call =
+            self.shared.check_not_hung().map(|()| self.shared.transport.call(self.shared.group, target, request));
         async move {
             let unreachable = |reason: String| RPCError::Unreachable(Unreachable::new(&AnyError::error(reason)));
-            let reply = call.await.map_err(|error| unreachable(error.to_string()))?;
+            let reply = call.map_err(unreachable)?.await.map_err(|error| unreachable(error.to_string()))?;
             read(reply).ok_or_else(|| unreachable(format!("voter {target} sent an unexpected response")))
         }
     }
@@ -40,9 +41,11 @@ impl Peer {
     /// record is unsuitable: it also credits a response to later appends that end with the same entry.
     pub(super) async fn append(&self, append: Append) -> Result<Appended, RPCError<Types>> {
         let (term, sent) = (append.term_vote.term, Moment::now(&*self.shared.clock));
+        let last = append.entries.last().map(|entry| entry.id).or(append.previous);
         let appended = self.call(Request::Append(append), messages::appended).await?;
         if !matches!(appended, Appended::Superseded(_)) {
-            self.shared.progress.lock().answered(term, self.target, sent);
+            let confirmed = last.filter(|_| appended == Appended::All).map_or(0, |id| id.index + 1);
+            self.shared.progress.lock().answered(term, self.target, sent, confirmed);
         }
         Ok(appended)
     }

@@ -1,7 +1,7 @@
 //! The leader's record of its followers: when each last had all entries, and when it last answered. The in-sync
 //! replicas and the leader's lease depend on it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use model::Clock;
@@ -41,6 +41,8 @@ pub(crate) struct Progress {
 struct FollowerProgress {
     /// The time at which the latest answered append was sent.
     heard: Option<Moment>,
+    /// The index after the last entry that the follower has confirmed.
+    confirmed: u64,
     /// See [`Follower::caught_up`].
     caught_up: Option<Instant>,
     /// The follower's catch-up target: a time, and the index after the log's last entry at that time. Once the follower
@@ -52,7 +54,8 @@ impl Progress {
     /// Notes the progress of all followers. `end` is the index after the leader's last entry.
     pub(super) fn note(&mut self, term: u64, now: Instant, end: u64, followers: &[Follower]) {
         self.begin(term);
-        self.followers.retain(|member, _| followers.iter().any(|follower| follower.member == *member));
+        let members: BTreeSet<MemberId> = followers.iter().map(|follower| follower.member).collect();
+        self.followers.retain(|member, _| members.contains(member));
         for follower in followers {
             let has = follower.matched.map_or(0, |id| id.index + 1);
             let reached = self.followers.entry(follower.member).or_default();
@@ -70,14 +73,21 @@ impl Progress {
         }
     }
 
-    /// Notes that a follower has answered a message that the leader of this term sent at this time. A late answer to a
-    /// message of an earlier term is ignored.
-    pub(super) fn answered(&mut self, term: u64, member: MemberId, sent: Moment) {
+    /// Notes that a follower has answered a message that the leader of this term sent at this time, and has confirmed the
+    /// entries below an index. A late answer to a message of an earlier term is ignored.
+    pub(super) fn answered(&mut self, term: u64, member: MemberId, sent: Moment, confirmed: u64) {
         if term >= self.term {
             self.begin(term);
             let reached = self.followers.entry(member).or_default();
             reached.heard = reached.heard.max(Some(sent));
+            reached.confirmed = reached.confirmed.max(confirmed);
         }
+    }
+
+    /// Returns the index below which all followers have confirmed the entries, or `None` if this member has no followers in
+    /// this term.
+    pub(super) fn confirmed_by_all(&self, term: u64) -> Option<u64> {
+        self.followers.values().map(|follower| follower.confirmed).min().filter(|_| self.term == term)
     }
 
     pub(super) fn caught_up(&self, term: u64, member: MemberId) -> Option<Instant> {

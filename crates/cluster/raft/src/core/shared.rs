@@ -7,9 +7,10 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use journal::{EntryId, GroupLog};
-use model::{Clock, Histogram, Mutex, RaftGroupId, TimerDelay};
+use model::{Cadence, Clock, Histogram, Mutex, RaftGroupId, TimerDelay};
 use tokio::time::Instant;
 
+use super::backlog::Backlog;
 use super::encoding::decode_vote;
 use super::follower_lag::FollowerLag;
 use super::install_snapshot::Installation;
@@ -17,6 +18,9 @@ use super::lease::Lease;
 use super::progress::Progress;
 use crate::transport::{Append, ElectionRequest, TermVote, Transport};
 use crate::{CatchUp, Config, Follower, MemberId, Timings};
+
+/// The time without progress after which a state machine counts as hung.
+const HUNG_AFTER: Duration = Duration::from_secs(2);
 
 /// The shared state of one member of a group.
 #[derive(Debug)]
@@ -26,6 +30,7 @@ pub(crate) struct SharedMember {
     pub(crate) incarnation: u64,
     pub(crate) timings: Timings,
     pub(super) clock: Arc<dyn Clock>,
+    pub(super) cadence: Cadence,
     pub(super) lateness: Arc<TimerDelay>,
     pub(crate) transport: Arc<dyn Transport>,
     /// Held during a membership change, so that only one runs at a time.
@@ -62,6 +67,7 @@ pub(crate) struct SharedMember {
     contradicted: AtomicBool,
     /// True once the error about a missed repair (see `has_missed_repair`) has been logged.
     has_logged_missed_repair: AtomicBool,
+    pub(super) backlog: Arc<Backlog>,
     /// Apply durations, with one sample for each batch of committed entries.
     pub(crate) applies: Histogram,
 }
@@ -74,6 +80,7 @@ impl SharedMember {
             incarnation: config.incarnation,
             timings: config.timings,
             clock: config.clock.clone(),
+            cadence: config.cadence,
             lateness: config.lateness.clone(),
             transport: config.transport.clone(),
             changing: tokio::sync::Mutex::default(),
@@ -94,8 +101,30 @@ impl SharedMember {
             log,
             contradicted: AtomicBool::new(false),
             has_logged_missed_repair: AtomicBool::new(false),
+            backlog: Arc::default(),
             applies: Histogram::default(),
         }
+    }
+
+    /// Fails while the state machine hangs, for example on a disk. The member then neither sends nor answers requests, as if
+    /// it were frozen. Otherwise it could keep or win a leadership in which it answers no client.
+    pub(super) fn check_not_hung(&self) -> Result<(), String> {
+        let stall = self.backlog.stall();
+        if stall < HUNG_AFTER + self.lateness.time_limit() {
+            return Ok(());
+        }
+        Err(format!("broker {} has applied nothing for {} s", self.me.broker, stall.as_secs()))
+    }
+
+    /// See [`Group::is_applying`](crate::Group::is_applying).
+    pub(crate) fn is_applying(&self) -> bool {
+        self.log.state().committed.is_some_and(|id| id.index >= self.backlog.reached())
+    }
+
+    /// Frees the memory of the entries up to one that is being applied, except for those that a follower still lacks.
+    pub(super) fn release_entries(&self, applied: EntryId) {
+        let lacked_from = self.progress.lock().confirmed_by_all(applied.term).unwrap_or(u64::MAX);
+        self.log.release(lacked_from.min(applied.index + 1));
     }
 
     /// Returns true if the candidate was repaired after the loss of a majority (its log has a membership from
@@ -152,10 +181,9 @@ impl SharedMember {
         }
     }
 
-    /// Returns the time since this follower had applied all entries that the leader reported as committed. `applied` is
-    /// the index after its last applied entry.
-    pub(crate) fn kept_up_ago(&self, applied: u64) -> Option<Duration> {
-        self.lag.lock().kept_up(applied).map(|at| at.elapsed())
+    /// Returns the time since this follower had applied all entries that the leader reported as committed.
+    pub(crate) fn kept_up_ago(&self) -> Option<Duration> {
+        self.lag.lock().kept_up(self.backlog.reached()).map(|at| at.elapsed())
     }
 
     /// Returns the vote of the last leader heard from, if that leader's process is `incarnation`. Call this only for a

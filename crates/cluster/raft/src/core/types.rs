@@ -148,6 +148,13 @@ pub(crate) struct LogEntry {
     pub(super) payload: Payload,
 }
 
+impl LogEntry {
+    /// Returns the memory that the entry takes.
+    pub(super) fn memory_bytes(&self) -> usize {
+        size_of::<Self>() + if let Payload::Proposed(bytes) = &self.payload { bytes.len() } else { 0 }
+    }
+}
+
 impl RaftEntry for LogEntry {
     type CommittedLeaderId = Term;
     type Payload = Payload;

@@ -1,5 +1,4 @@
-//! The life of a Raft group on its worker (a dedicated thread or task): replay, start, elect, watch, stop. openraft is
-//! configured here.
+//! The life of a Raft group: replay, start, elect, watch, stop. openraft is configured here.
 
 use std::future;
 use std::io;
@@ -7,18 +6,20 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use futures::StreamExt;
 use journal::Journal;
-use model::{Executor, RaftGroupId};
+use model::{Executor, Mutex, RaftGroupId};
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::Fatal;
-use openraft::storage::{RaftLogReader, RaftLogStorage};
+use openraft::storage::RaftLogStorage;
 use openraft::{SnapshotPolicy, StepDownPolicy};
+use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::unconstrained;
-use tokio::time::{Instant, MissedTickBehavior, sleep_until, timeout};
+use tokio::time::{Instant, sleep_until, timeout};
 
-use super::fsm::{CheckpointWaiter, ErasedMachine, Machine};
+use super::applier::{Applier, State};
+use super::erased::ErasedMachine;
+use super::fsm::{CheckpointWaiter, Machine};
 use super::log_store::LogStore;
 use super::network::Network;
 use super::types::{LogId, Types, log_id};
@@ -34,6 +35,10 @@ const MAX_QUEUED_CALLS: u64 = 1 << 20;
 /// The maximum number of entries in one append. The payloads are already bounded by the size of one log read. This
 /// limit bounds the rest of the append.
 const MAX_ENTRIES_PER_APPEND: u64 = 4096;
+
+/// The maximum number of commits that wait for the state machine. A follower that applies slowly then confirms slowly too,
+/// so that it has little left to apply if it is elected.
+const MAX_UNAPPLIED_COMMITS: u64 = 128;
 
 /// The maximum time for the journal to write what an earlier run of the group has queued.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -72,34 +77,51 @@ pub(crate) fn start(
 ) -> impl Future<Output = Result<Running, RaftError>> {
     let group = config.group;
     let (started, outcome) = oneshot::channel();
-    let name = format!("raft-{group}");
-    let seed = seed(&config);
-    let work = run(config, journal, machine, executor.clone(), started);
-    executor.worker(&name, Box::pin(runtime::seeded(seed, work)));
+    let worker = executor.clone();
+    let work = async move {
+        let (term_started, terms) = watch::channel(0);
+        let Some(state) = State::new(machine, term_started) else {
+            return drop(started.send(Err(RaftError::Unreadable { group, what: "membership" })));
+        };
+        let (checkpoints, waiters) = mpsc::channel(CHECKPOINT_WAITERS);
+        let (alive, all_gone) = mpsc::channel(1);
+        let shared = Arc::new(SharedMember::new(&config, journal.group(group)));
+        let log = LogStore::new(journal.group(group), executor.clone(), shared.clone());
+        let checkpointed = Arc::new(Mutex::new(state.position()));
+        let (applier, applying) = Applier::new(state, shared.backlog.clone());
+        let runs = Arc::default();
+        let machine = Machine { applier, executor, log, checkpointed, waiters, runs, alive: alive.clone(), shared };
+        let (thread, seed) = (config.replication_thread.clone().unwrap_or_else(Handle::current), seed(&config));
+        let replicating = run(config, journal, machine, Channels { started, terms, checkpoints, all_gone });
+        let replicating = model::spawn_in(&thread, runtime::seeded(seed, replicating));
+        applying.await;
+        drop(alive);
+        replicating.await.ok(); // a panic was already logged
+    };
+    worker.worker(&format!("raft-{group}"), Box::pin(work));
     async move { outcome.await.map_err(|_| RaftError::Stopped { group })? }
 }
 
-async fn run(
-    config: Config,
-    journal: Journal,
-    machine: ErasedMachine,
-    executor: Arc<dyn Executor>,
+/// The channels that connect a group's replication with its caller and its state machine.
+struct Channels {
     started: oneshot::Sender<Result<Running, RaftError>>,
-) {
-    let (checkpoints, waiters) = mpsc::channel(CHECKPOINT_WAITERS);
-    let (term_started, terms) = watch::channel(0);
-    let (alive, mut all_gone) = mpsc::channel(1);
-    let shared = Arc::new(SharedMember::new(&config, journal.group(config.group)));
-    let store = LogStore::new(journal.group(config.group), executor.clone(), shared.clone());
-    let machine = Machine::new(machine, store.clone(), executor, waiters, term_started, alive, shared.clone())
-        .ok_or(RaftError::Unreadable { group: config.group, what: "membership" });
-    let raft = match machine {
-        Ok(machine) => open(&config, &shared, store, machine).await,
-        Err(error) => Err(error),
-    };
-    let (raft, is_new) = match raft {
+    /// The latest term whose first entry has gone to the state machine.
+    terms: watch::Receiver<u64>,
+    checkpoints: mpsc::Sender<CheckpointWaiter>,
+    /// Closed when the last apply and the last checkpoint have released the state machine's files.
+    all_gone: mpsc::Receiver<()>,
+}
+
+/// Runs openraft until the group ends.
+async fn run(config: Config, journal: Journal, machine: Machine, channels: Channels) {
+    let Channels { started, terms, checkpoints, mut all_gone } = channels;
+    let shared = machine.shared.clone();
+    let (raft, is_new) = match open(&config, machine).await {
         Ok(opened) => opened,
-        Err(error) => return drop(started.send(Err(error))),
+        Err(error) => {
+            all_gone.recv().await;
+            return drop(started.send(Err(error)));
+        }
     };
     let (status, for_handles) = watch::channel(Status::default());
     let (stop, stopping) = watch::channel(false);
@@ -116,31 +138,25 @@ async fn run(
         tracing::error!("raft group {} does not take part in elections: {reason}", config.group);
     }
     Watcher { shared, raft, journal, terms, status: &status, lease_lost: None }.run(stopping).await;
-    // Waits until the last apply and the last checkpoint have released the state machine's files. Handles wait in turn
-    // until `status` is dropped.
     all_gone.recv().await;
-    drop(status);
+    drop(status); // handles wait for this
 }
 
 /// Applies all entries that are known to be committed, then starts openraft. Returns openraft's handle, and true if the
 /// group has no history at all.
-async fn open(
-    config: &Config,
-    shared: &Arc<SharedMember>,
-    mut store: LogStore,
-    mut machine: Machine,
-) -> Result<(Raft, bool), RaftError> {
+async fn open(config: &Config, machine: Machine) -> Result<(Raft, bool), RaftError> {
+    let mut store = machine.log.clone();
     let group = config.group;
     let failed = |error: &dyn std::fmt::Display| RaftError::Storage { group, reason: error.to_string().into() };
     let fatal = |error: Fatal<Types>| failed(&error);
-    check_history(group, store.log(), machine.applied_id())?;
+    check_history(group, store.log(), machine.checkpointed_id())?;
     settle(&mut store).await.map_err(|error| failed(&error))?;
-    replay(&mut store, &mut machine).await.map_err(|error| failed(&error))?;
+    machine.replay().await.map_err(|error| failed(&error))?;
 
-    let is_new = store.log().state() == journal::GroupState::default() && machine.applied_id().is_none();
-    let network = Network { shared: shared.clone() };
+    let is_new = store.log().state() == journal::GroupState::default() && machine.checkpointed_id().is_none();
+    let network = Network { shared: machine.shared.clone() };
     let settings = openraft_config(group, config.timings).map_err(|reason| RaftError::Config { group, reason })?;
-    let runs = machine.runs();
+    let runs = machine.runs.clone();
     let raft = Raft::new(config.me, settings, network, store, machine).await.map_err(fatal)?;
     runs.store(true, Ordering::Release);
     Ok((raft, is_new))
@@ -193,24 +209,6 @@ async fn settle(store: &mut LogStore) -> io::Result<()> {
     written.unwrap_or_else(|_| Err(io::Error::other("the journal has no space for earlier entries of this group")))
 }
 
-/// Applies the entries that are known to be committed, in pieces bounded in bytes. openraft would do that too, but its
-/// pieces are bounded only by the number of entries.
-async fn replay(store: &mut LogStore, machine: &mut Machine) -> io::Result<()> {
-    let next = |index: Option<u64>| index.map_or(0, |index| index + 1);
-    let committed = next(store.log().state().committed.map(|id| id.index));
-    let entries = store.entries_stream(next(machine.applied_id().map(|id| id.index))..committed).await;
-    let mut entries = Box::pin(entries);
-    while let Some(entry) = entries.next().await {
-        let entry = entry?;
-        // The proposer is gone.
-        drop(machine.apply_entry(&entry));
-        if machine.applied_id() != Some(entry.id) {
-            break; // this entry and all later ones wait for the disk
-        }
-    }
-    Ok(())
-}
-
 fn openraft_config(group: RaftGroupId, timings: Timings) -> Result<Arc<openraft::Config>, Arc<str>> {
     let config = openraft::Config {
         cluster_name: group.to_string(),
@@ -243,6 +241,7 @@ fn openraft_config(group: RaftGroupId, timings: Timings) -> Result<Arc<openraft:
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: u64::MAX,
         api_channel_size: Some(MAX_QUEUED_CALLS),
+        state_machine_channel_size: Some(MAX_UNAPPLIED_COMMITS),
         max_payload_entries: MAX_ENTRIES_PER_APPEND,
         ..openraft::Config::default()
     };
@@ -283,14 +282,13 @@ struct Watcher<'a> {
 impl Watcher<'_> {
     async fn run(mut self, mut stopping: watch::Receiver<bool>) {
         let mut server = self.raft.server_metrics();
-        let mut beats = tokio::time::interval(Duration::from_millis(self.shared.timings.heartbeat_ms));
-        beats.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut next_heartbeat = Instant::now();
         while !*stopping.borrow() {
             let duty = self.publish();
             let due = async {
                 match duty {
                     PeriodicWork::Nothing => future::pending().await,
-                    PeriodicWork::Lead => drop(beats.tick().await),
+                    PeriodicWork::Lead => sleep_until(next_heartbeat).await,
                     PeriodicWork::Follow { until } => sleep_until(until).await,
                 }
             };
@@ -300,6 +298,7 @@ impl Watcher<'_> {
                 changed = self.terms.changed() => changed.is_err(),
                 changed = stopping.changed() => changed.is_err(),
                 () = due => duty == PeriodicWork::Lead && {
+                    next_heartbeat = self.shared.cadence.next(Duration::from_millis(self.shared.timings.heartbeat_ms));
                     self.note_progress();
                     self.raft.trigger().heartbeat().await.is_err()
                         || catch_up::purge_given_up(&self.raft, &self.shared).await.is_err()

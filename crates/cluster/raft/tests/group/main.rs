@@ -12,4 +12,5 @@ mod members;
 mod replication;
 mod restart;
 mod single_voter;
+mod slow_apply;
 mod support;

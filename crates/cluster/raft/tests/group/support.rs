@@ -9,8 +9,9 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use disk::{Disk, Open, SimDisk};
 use journal::{Journal, Options};
 use manifest::Manifest;
-use model::{BrokerId, Inline, Mutex, RaftGroupId};
+use model::{BoxFuture, BrokerId, Executor, Inline, Mutex, RaftGroupId};
 use raft::{Applied, Config, EntryId, Group, MemberId, Proposal, RaftError, StateMachine};
+use tokio::sync::watch;
 use uuid::Uuid;
 
 pub(crate) const GROUP: RaftGroupId = RaftGroupId(1);
@@ -142,12 +143,37 @@ pub(crate) fn staged(offer: &[u8]) -> PathBuf {
     PathBuf::from(format!("staged-{}", offer[7]))
 }
 
+/// The thread of a state machine. It stands still while the value is true, as it would on a disk that hangs.
+pub(crate) struct Worker(pub(crate) watch::Sender<bool>);
+
+impl Executor for Worker {
+    fn worker(&self, _: &str, mut work: BoxFuture) {
+        let hangs = self.0.clone();
+        tokio::spawn(async move {
+            let mut hangs = hangs.subscribe();
+            loop {
+                let runs = !*hangs.borrow_and_update();
+                tokio::select! {
+                    biased;
+                    Ok(()) = hangs.changed() => {}
+                    () = &mut work, if runs => return,
+                }
+            }
+        });
+    }
+
+    fn blocking(&self, job: Box<dyn FnOnce() + Send>) {
+        Inline.blocking(job);
+    }
+}
+
 /// A broker with one group, on a simulated disk.
 pub(crate) struct Broker {
     pub(crate) disk: SimDisk,
     pub(crate) journal: Journal,
     pub(crate) group: Group<Recorder>,
     pub(crate) history: Arc<Mutex<History>>,
+    pub(crate) worker: Arc<Worker>,
 }
 
 impl Broker {
@@ -165,8 +191,9 @@ impl Broker {
     pub(crate) async fn start_with(disk: &SimDisk, config: Config) -> Result<Broker, RaftError> {
         let journal = open_journal(disk)?;
         let (machine, history) = Recorder::open(disk).map_err(failed)?;
-        let group = Group::start(config, journal.clone(), machine, Arc::new(Inline)).await?;
-        Ok(Broker { disk: disk.clone(), journal, group, history })
+        let worker = Arc::new(Worker(watch::Sender::new(false)));
+        let group = Group::start(config, journal.clone(), machine, worker.clone()).await?;
+        Ok(Broker { disk: disk.clone(), journal, group, history, worker })
     }
 
     /// Stops cleanly, without a checkpoint.

@@ -116,10 +116,7 @@ impl ClientThreads {
         let mut busy_before = busy();
         let mut then = Instant::now();
         let mut idle_cores = IdleCores::default();
-        loop {
-            if broker.stop.requested_within(MEASURE_INTERVAL).await {
-                return;
-            }
+        while broker.tick(MEASURE_INTERVAL).await {
             let busy = busy();
             let now = Instant::now();
             let load = |(busy, before): (&Duration, &Duration)| (*busy - *before).div_duration_f64(now - then);

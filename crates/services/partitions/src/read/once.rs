@@ -99,6 +99,13 @@ pub(crate) fn read_all(
     read.collect()
 }
 
+/// Returns true if an offset beyond the end of this replica's log may be valid. A consumer can come from a replica that has
+/// applied more, and even the leader may be behind a follower.
+fn may_exist(service: &Partitions, replica: &Replica<'_>, offset: i64) -> bool {
+    let is_behind = || replica.shard.group().is_applying() || offset <= replica.partition.log.log_end();
+    !replica.leads || (service.config().reads_from_followers() && is_behind())
+}
+
 fn read_one(
     service: &Partitions,
     image: &ClusterImage,
@@ -125,7 +132,7 @@ fn read_one(
     {
         read.preferred = service.preferred_replica(image, &replica, requested.offset, (rack, listener));
     }
-    read.is_ahead = !replica.leads && requested.offset > read.high_watermark;
+    read.is_ahead = requested.offset > read.high_watermark && may_exist(service, &replica, requested.offset);
     if read.preferred.is_some() {
         return read;
     }

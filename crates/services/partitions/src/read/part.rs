@@ -50,7 +50,7 @@ pub struct Read {
     pub diverging: Option<(i32, i64)>,
     /// The replica that the client should read instead (KIP-392).
     pub preferred: Option<BrokerId>,
-    /// True if the client has more records than this replica, which is a follower.
+    /// True if the client has more records than this replica has applied, and may have got them from another one.
     pub is_ahead: bool,
     /// Whole batches.
     pub records: Vec<Chunk>,

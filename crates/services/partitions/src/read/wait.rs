@@ -89,7 +89,7 @@ pub async fn read_once(service: &Arc<Partitions>, requested: &Arc<[PartitionRead
     service.env.blocking(move || read_all(&at, &cold, &reader, true)).await
 }
 
-/// Redirects a consumer to the leader for the partitions where it is ahead of this follower, unless the read as a whole
+/// Redirects a consumer to the leader for the partitions where it is ahead of this replica, unless the read as a whole
 /// has enough bytes. The leader has the records, or knows that the offset does not exist.
 fn send_back_to_leader(read: Vec<Read>, min_bytes: usize) -> Vec<Read> {
     let bytes: usize = read.iter().map(Read::bytes).sum();

@@ -1,0 +1,108 @@
+//! Takes the calls and the gossip that arrive on the connections with other brokers.
+//!
+//! The connections run on the replication thread, which must never block. Raft's messages are handled there. All other
+//! calls may touch the disk, compute for long or start tasks, so they run on the async runtime.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+
+use bytes::Bytes;
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use model::{BrokerId, Mutex};
+use peer::{BoxFuture, Identity, Message};
+use raft::MemberId;
+use raft::transport::{Request, decode_request, encode_reply};
+use tokio::runtime::Handle;
+use tokio::sync::{mpsc, oneshot};
+
+use crate::calls::kinds;
+use crate::calls::links::Links;
+
+type Answer = BoxFuture<Result<Message, String>>;
+
+const STOPPED: &str = "this broker has stopped";
+
+/// The service that the connections call.
+pub(crate) struct PeerService {
+    /// A weak reference, since the links own the connections and could otherwise never be dropped.
+    links: Weak<Links>,
+    runtime: Handle,
+    /// For each calling broker, the queue of the task that runs its calls. The windows of its connection bound it.
+    callers: Mutex<BTreeMap<BrokerId, mpsc::UnboundedSender<BoxFuture>>>,
+}
+
+impl PeerService {
+    /// Call this on the async runtime.
+    pub(crate) fn new(links: &Arc<Links>) -> Self {
+        PeerService { links: Arc::downgrade(links), runtime: Handle::current(), callers: Mutex::default() }
+    }
+
+    /// Runs a call on the async runtime. It begins after the earlier calls of the same broker, and ends when the returned
+    /// future is dropped.
+    fn on_runtime(&self, from: BrokerId, call: impl FnOnce() -> Answer + Send + 'static) -> Answer {
+        let (mut sender, answer) = oneshot::channel();
+        let call = async move {
+            tokio::select! {
+                biased;
+                () = sender.closed() => {}
+                answer = async { call().await } => drop(sender.send(answer)),
+            }
+        };
+        let start = || {
+            let (queue, calls) = mpsc::unbounded_channel();
+            model::spawn_in(&self.runtime, run_calls(calls));
+            queue
+        };
+        self.callers.lock().entry(from).or_insert_with(start).send(Box::pin(call)).ok(); // otherwise `sender` is dropped
+        Box::pin(async { answer.await.unwrap_or_else(|_| Err(STOPPED.to_owned())) })
+    }
+
+    fn serve_raft(&self, links: &Links, from: BrokerId, body: Bytes) -> Result<Answer, String> {
+        let (group, to, request) = decode_request(body).ok_or("a message that this version does not know")?;
+        let member =
+            links.member(group).ok_or_else(|| format!("group {group} has no member on broker {}", to.broker))?;
+        let copies_files = matches!(request, Request::Install(_));
+        let receive = move || -> Answer {
+            let reply = member.receive(to, request);
+            Box::pin(async { Ok(Message::from(encode_reply(&reply.await.map_err(|err| err.to_string())?))) })
+        };
+        Ok(if copies_files { self.on_runtime(from, receive) } else { receive() })
+    }
+}
+
+/// Begins calls in their order, and runs them concurrently.
+async fn run_calls(mut calls: mpsc::UnboundedReceiver<BoxFuture>) {
+    let mut running = FuturesUnordered::new();
+    loop {
+        tokio::select! {
+            biased;
+            Some(()) = running.next() => {}
+            call = calls.recv() => match call {
+                Some(call) => running.push(call),
+                None => return,
+            },
+        }
+    }
+}
+
+impl peer::Service for PeerService {
+    fn serve(&self, from: &Identity, kind: u8, body: Bytes) -> Answer {
+        let caller = MemberId::new(from.broker, from.directory);
+        let answer = self.links.upgrade().ok_or_else(|| STOPPED.to_owned()).and_then(|links| match kind {
+            kinds::RAFT => self.serve_raft(&links, from.broker, body),
+            _ => Ok(self.on_runtime(from.broker, move || links.serve(caller, kind, body))),
+        });
+        answer.unwrap_or_else(|reason| Box::pin(async { Err(reason) }))
+    }
+
+    fn gossip(&self) -> Bytes {
+        self.links.upgrade().map_or_else(Bytes::new, |links| links.gossip.lock().clone())
+    }
+
+    fn on_gossip(&self, from: &Identity, gossip: Bytes) {
+        if let Some(links) = self.links.upgrade().filter(|_| !gossip.is_empty()) {
+            links.leaders.note_report(from.broker, &gossip);
+        }
+    }
+}
