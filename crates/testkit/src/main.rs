@@ -5,9 +5,12 @@ use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::thread;
 use std::time::Duration;
 
-use clap::{Parser, Subcommand};
+use clap::{Args, Parser, Subcommand};
 use rustix::time::{ClockId, clock_gettime};
-use testkit::sim::{Summary, run_cluster, run_with_all_clients, run_with_amqp, run_with_bucket, run_with_mirror};
+use testkit::sim::{
+    Step, Summary, run_cluster, run_large_cluster, run_with_all_clients, run_with_amqp, run_with_bucket,
+    run_with_mirror,
+};
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::FormatTime;
@@ -24,36 +27,48 @@ struct Arguments {
 #[derive(Subcommand)]
 enum Command {
     /// Simulate brokers, clients and faults, with another seed in each run.
-    Simulate {
-        /// The number of runs.
-        #[arg(long, default_value_t = 100)]
-        seeds: u64,
-        /// The first seed.
-        #[arg(long, default_value_t = 0)]
-        from: u64,
-        /// Run only this seed.
-        #[arg(long, conflicts_with_all = ["seeds", "from"])]
-        seed: Option<u64>,
-        /// The number of brokers in each run.
-        #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=9))]
-        brokers: u8,
-        /// Add transactional producers, groups of the new protocol, share groups, and permissions to some runs. They
-        /// take longer.
-        #[arg(long)]
-        all_clients: bool,
-        /// Give the brokers a bucket, and restore them from it at the end.
-        #[arg(long, conflicts_with = "all_clients")]
-        bucket: bool,
-        /// Add AMQP publishers and consumers.
-        #[arg(long, conflicts_with_all = ["all_clients", "bucket"])]
-        amqp: bool,
-        /// Add a second cluster that mirrors the first.
-        #[arg(long, conflicts_with_all = ["all_clients", "bucket", "amqp"])]
-        mirror: bool,
-        /// Print the log of each run too.
-        #[arg(long)]
-        verbose: bool,
+    Simulate(Simulate),
+    /// Simulate a large cluster in three racks, and count the messages of its brokers.
+    LargeCluster {
+        /// The number of brokers.
+        #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u16).range(3..))]
+        brokers: u16,
+        /// The number of partitions, each with three replicas.
+        #[arg(long, default_value_t = 1_000_000)]
+        partitions: u32,
     },
+}
+
+#[derive(Args)]
+struct Simulate {
+    /// The number of runs.
+    #[arg(long, default_value_t = 100)]
+    seeds: u64,
+    /// The first seed.
+    #[arg(long, default_value_t = 0)]
+    from: u64,
+    /// Run only this seed.
+    #[arg(long, conflicts_with_all = ["seeds", "from"])]
+    seed: Option<u64>,
+    /// The number of brokers in each run.
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=9))]
+    brokers: u8,
+    /// Add transactional producers, groups of the new protocol, share groups, and permissions to some runs. They
+    /// take longer.
+    #[arg(long)]
+    all_clients: bool,
+    /// Give the brokers a bucket, and restore them from it at the end.
+    #[arg(long, conflicts_with = "all_clients")]
+    bucket: bool,
+    /// Add AMQP publishers and consumers.
+    #[arg(long, conflicts_with_all = ["all_clients", "bucket"])]
+    amqp: bool,
+    /// Add a second cluster that mirrors the first.
+    #[arg(long, conflicts_with_all = ["all_clients", "bucket", "amqp"])]
+    mirror: bool,
+    /// Print the log of each run too.
+    #[arg(long)]
+    verbose: bool,
 }
 
 /// Prints the simulated time since the run began, in seconds.
@@ -90,8 +105,30 @@ fn watch() -> Sender<u64> {
 }
 
 fn main() -> ExitCode {
-    let Command::Simulate { seeds, from, seed, brokers, all_clients, bucket, amqp, mirror, verbose } =
-        Arguments::parse().command;
+    match Arguments::parse().command {
+        Command::Simulate(arguments) => simulate(arguments),
+        Command::LargeCluster { brokers, partitions } => large_cluster(brokers, partitions),
+    }
+}
+
+fn large_cluster(brokers: u16, partitions: u32) -> ExitCode {
+    println!("Sent by the median and by the busiest broker:");
+    let mut print = |Step { name, duration, real_time, messages, bytes }| {
+        println!("{name}: {duration:.1?} ({real_time:.1?} of real time), {messages:?} messages, {bytes:?} bytes");
+    };
+    match run_large_cluster(brokers, partitions, &mut print) {
+        Ok(metadata) => {
+            println!("{} shards; the cluster image takes {} bytes on each disk", metadata.shards, metadata.image_bytes);
+            ExitCode::SUCCESS
+        }
+        Err(reason) => {
+            eprintln!("{reason}");
+            ExitCode::FAILURE
+        }
+    }
+}
+
+fn simulate(Simulate { seeds, from, seed, brokers, all_clients, bucket, amqp, mirror, verbose }: Simulate) -> ExitCode {
     if verbose {
         let usual = || Targets::new().with_default(LevelFilter::INFO).with_target("openraft", LevelFilter::WARN);
         let from_env = std::env::var("RUST_LOG").ok().and_then(|filter| filter.parse().ok());

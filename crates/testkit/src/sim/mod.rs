@@ -35,6 +35,7 @@
 //! | `fault`, `nemesis` | the kinds of faults, and who causes them |
 //! | `heal`, `handled`, `replicas` | the checks after the faults |
 //! | `promises` | checks in addition to the [history](crate::history) |
+//! | `large_cluster` | hundreds of brokers without clients, and their traffic |
 //! | `tampering` | deliberate errors, for tests of the checks |
 
 #[cfg(not(tokio_unstable))]
@@ -49,6 +50,7 @@ mod fault;
 mod fleet;
 mod handled;
 mod heal;
+mod large_cluster;
 mod mirror;
 mod nemesis;
 mod network;
@@ -66,6 +68,7 @@ mod topics;
 mod trace;
 mod world;
 
+pub use large_cluster::{Metadata, Step, run_large_cluster};
 pub use promises::{Finding, Rule};
 pub use report::{Report, Summary};
 pub use run::{elapsed, run, run_cluster, run_with_all_clients, run_with_amqp, run_with_bucket, run_with_mirror};

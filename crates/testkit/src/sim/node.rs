@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::{Env, RestoreEvent, RestoreOptions, Restored, Running, StableClock, StartError};
+use broker::{Broker, Env, RestoreEvent, RestoreOptions, Restored, Running, StableClock, StartError};
 use config::{BrokerConfig, Durability};
 use disk::SimDisk;
 use model::{Mutex, Process};
@@ -304,10 +304,15 @@ impl Node {
         self.state.lock().process.resume();
     }
 
+    /// Returns the broker, if it runs.
+    pub(crate) fn broker(&self) -> Option<Arc<Broker>> {
+        self.state.lock().running.as_ref().map(|running| running.broker.clone())
+    }
+
     /// Returns the number of objects of each kind in the broker's memory.
     #[cfg(test)]
     pub(crate) fn object_counts(&self) -> std::collections::BTreeMap<&'static str, usize> {
-        self.state.lock().running.as_ref().map(|running| running.broker.object_counts()).unwrap_or_default()
+        self.broker().map(|broker| broker.object_counts()).unwrap_or_default()
     }
 
     /// Opens a client's connection, if the broker runs. Also returns a number that changes with each start.

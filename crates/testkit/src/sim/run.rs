@@ -236,7 +236,7 @@ async fn simulate(world: &Arc<World>, fleet: &Arc<Fleet>, scenario: &Scenario, t
         heal::expect_left_shards_removed(&context).await;
     }
     // With `durability=relaxed`, records may be lost if all brokers lose power.
-    all_down(fleet, if scenario.fsync { Down::PowerCut } else { Down::Kill }).await;
+    all_down(fleet.nodes(), if scenario.fsync { Down::PowerCut } else { Down::Kill }).await;
     if start_all(&context, fleet.nodes(), "after the run").await {
         heal::read_all_records(&context, "auditor-2", false).await;
         if scenario.transactors > 0 {
@@ -250,7 +250,7 @@ async fn simulate(world: &Arc<World>, fleet: &Arc<Fleet>, scenario: &Scenario, t
             replicas::expect_equal(&context).await;
             replicas::expect_no_fork(&context);
         }
-        all_down(fleet, Down::Stop).await;
+        all_down(fleet.nodes(), Down::Stop).await;
     }
 }
 
@@ -299,10 +299,10 @@ pub(super) async fn start_all(context: &Context, nodes: &[Arc<Node>], when: &str
     all
 }
 
-/// Takes all brokers down at the same time.
-async fn all_down(fleet: &Fleet, how: Down) {
+/// Takes brokers down at the same time.
+pub(super) async fn all_down(nodes: &[Arc<Node>], how: Down) {
     let mut ends = JoinSet::new();
-    for node in fleet.nodes() {
+    for node in nodes {
         let node = node.clone();
         ends.spawn(async move { node.down(how).await });
     }

@@ -199,24 +199,23 @@ impl Scenario {
 
     /// Returns the configurations of all brokers.
     pub(crate) fn configs(&self) -> Vec<BrokerConfig> {
-        (1..=self.brokers).map(|id| self.config(id)).collect()
+        (1..=self.brokers).map(|id| config(id, (self.brokers, self.founders()), self.settings.clone())).collect()
     }
+}
 
-    fn config(&self, id: i32) -> BrokerConfig {
-        let mut set = self.settings.clone();
-        set.push(format!("node.id={id}"));
-        set.push(format!("listeners=PLAINTEXT://{}", fleet::address(id)));
-        if self.brokers > 1 {
-            let founders = self.founders() as i32;
-            let key = if id > founders { "cluster.join" } else { "cluster.nodes" };
-            let nodes: Vec<String> = (1..=founders).map(cluster_address).collect();
-            set.push(format!("{key}={}", nodes.join(",")));
-            set.push(format!("cluster.listen={}", cluster_address(id)));
-            set.push("cluster.secret=known to all simulated brokers".to_owned());
-        }
-        let sources = Sources { set, host_name: format!("broker-{id}.sim"), ..Sources::default() };
-        BrokerConfig::load(&sources).expect("a scenario's settings are good ones")
+/// Returns the configuration of one of `brokers`, of which the first ones found the cluster. `set` has further settings.
+pub(super) fn config(id: i32, (brokers, founders): (i32, usize), mut set: Vec<String>) -> BrokerConfig {
+    set.push(format!("node.id={id}"));
+    set.push(format!("listeners=PLAINTEXT://{}", fleet::address(id)));
+    if brokers > 1 {
+        let key = if id as usize > founders { "cluster.join" } else { "cluster.nodes" };
+        let nodes: Vec<String> = (1..=founders as i32).map(cluster_address).collect();
+        set.push(format!("{key}={}", nodes.join(",")));
+        set.push(format!("cluster.listen={}", cluster_address(id)));
+        set.push("cluster.secret=known to all simulated brokers".to_owned());
     }
+    let sources = Sources { set, host_name: format!("broker-{id}.sim"), ..Sources::default() };
+    BrokerConfig::load(&sources).expect("a scenario's settings are good ones")
 }
 
 fn settings(rng: &mut Rng, brokers: i32, fsync: bool) -> Vec<String> {

@@ -88,6 +88,7 @@ impl Direction {
                 return std::future::pending().await;
             }
             self.links.trace.bytes(self.number, self.outbound, &buffer[..read]);
+            self.links.count(self.from.id, read, burst == 0);
             let slowness = self.links.slowness(self.from.id, self.to);
             if self.rng.one_in(4) || !slowness.is_zero() {
                 sleep(self.rng.millis(0..slowest_ms) + slowness).await;

@@ -65,8 +65,18 @@ struct State {
     slow: BTreeMap<(i32, i32), Duration>,
     /// The current or last process on each machine, and its channel if it accepts connections.
     listeners: BTreeMap<i32, (BrokerProcess, Option<Listener>)>,
+    /// The traffic that each machine has sent.
+    sent: BTreeMap<i32, Traffic>,
     /// Open connections, each with its two machines.
     connections: Vec<(i32, i32, AbortHandle)>,
+}
+
+/// The traffic of one broker to the others.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Traffic {
+    /// Writes to connections. One may hold several frames.
+    pub(crate) messages: u64,
+    pub(crate) bytes: u64,
 }
 
 /// The result of an attempt to connect.
@@ -136,6 +146,19 @@ impl Links {
         }
     }
 
+    /// Counts bytes that a machine sends. They may continue an earlier message.
+    pub(super) fn count(&self, from: i32, bytes: usize, is_new_message: bool) {
+        let mut state = self.state.lock();
+        let sent = state.sent.entry(from).or_default();
+        sent.messages += u64::from(is_new_message);
+        sent.bytes += bytes as u64;
+    }
+
+    /// Returns the traffic of each machine that has sent something since the last call.
+    pub(crate) fn take_traffic(&self) -> Vec<Traffic> {
+        std::mem::take(&mut self.state.lock().sent).into_values().collect()
+    }
+
     pub(super) fn is_cut(&self, from: i32, to: i32) -> bool {
         self.state.lock().cut.contains(&(from, to))
     }
@@ -174,7 +197,9 @@ impl Links {
     /// Registers an open connection, so that a fault can break it.
     pub(super) fn register(&self, one: i32, other: i32, task: AbortHandle) {
         let mut state = self.state.lock();
-        state.connections.retain(|(_, _, task)| !task.is_finished());
+        if state.connections.len() == state.connections.capacity() {
+            state.connections.retain(|(_, _, task)| !task.is_finished());
+        }
         state.connections.push((one, other, task));
     }
 
@@ -182,7 +207,8 @@ impl Links {
     /// are lost.
     pub(crate) fn break_connections(&self, of: i32, rng: &mut Rng, one_in: u64) {
         let state = self.state.lock();
-        let mine = state.connections.iter().filter(|(one, other, _)| *one == of || *other == of);
+        let mine =
+            state.connections.iter().filter(|(one, other, task)| (*one == of || *other == of) && !task.is_finished());
         mine.filter(|_| rng.one_in(one_in)).for_each(|(_, _, task)| task.abort());
     }
 

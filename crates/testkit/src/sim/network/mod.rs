@@ -19,7 +19,7 @@ mod tests;
 
 pub(crate) use clients::{connect, intercepted};
 pub(crate) use dialer::{SimDialer, cluster_address};
-pub(crate) use links::{Links, Listener, ProcessState};
+pub(crate) use links::{Links, Listener, ProcessState, Traffic};
 
 /// The limit for bytes in flight in one direction.
 const WINDOW_BYTES: usize = 64 * 1024;
