@@ -134,7 +134,7 @@ pub(crate) fn fetch(topic: &str, from: &[(i32, i64)], max_bytes: i32) -> Result<
 /// The records fetched from one partition.
 pub(crate) struct Fetched {
     pub(crate) partition: i32,
-    /// The next offset, or `None` at the end of the partition.
+    /// The next offset, or `None` at the end of the partition or without records.
     pub(crate) next: Option<i64>,
     pub(crate) records: u64,
     pub(crate) bytes: u64,

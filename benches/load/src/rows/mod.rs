@@ -45,6 +45,8 @@ pub(crate) enum Row {
     Paced2000,
     /// Closed loop: 4 connections that read 8 partitions again and again, 1 MiB of each at a time, all in the page cache
     Replay,
+    /// Closed loop: 2 connections that read 12 partitions again and again, 1 MiB at a time
+    Replay1m,
     /// Closed loop: 1 connection that reads 12 partitions again and again, 64 KiB at a time
     Replay64k,
     /// From process start to the first acknowledged record, on an empty directory; the best of many
@@ -111,6 +113,7 @@ impl Row {
             Row::Paced => "paced",
             Row::Paced2000 => "paced-2000",
             Row::Replay => "replay",
+            Row::Replay1m => "replay-1m",
             Row::Replay64k => "replay-64k",
             Row::Start => "start",
             Row::Restart => "restart",
@@ -143,7 +146,7 @@ impl Row {
         let mut is_new = Vec::new();
         for broker in brokers.iter_mut() {
             is_new.push(runtime.block_on(make_topic(&broker.address(), self.name(), self.partitions()))?);
-            if matches!(self, Row::Replay | Row::Replay64k) {
+            if matches!(self, Row::Replay | Row::Replay1m | Row::Replay64k) {
                 let load = ClosedLoop { partitions: self.partitions(), ..Row::Batches256k.load() };
                 runtime.block_on(load.write(self.name(), &broker.address(), lengths.replay_bytes))?;
             }
@@ -199,11 +202,15 @@ impl Row {
         lead_in: Duration,
     ) -> Result<Figures, Failure> {
         let (topic, partitions) = (self.name(), self.partitions());
+        let replay = |broker, connections, max_bytes| {
+            runtime.block_on(replay::run(broker, (topic, partitions), connections, max_bytes, lengths.measured))
+        };
         match self {
             Row::Paced => paced::run(broker, topic, lead_in, lengths.measured, 10_000),
             Row::Paced2000 => paced::run(broker, topic, lead_in, lengths.measured, 2_000),
-            Row::Replay => runtime.block_on(replay::run(broker, topic, partitions, FETCH_BYTES, lengths.measured)),
-            Row::Replay64k => runtime.block_on(replay::run(broker, topic, partitions, 64 << 10, lengths.measured)),
+            Row::Replay => replay(broker, 4, FETCH_BYTES),
+            Row::Replay1m => replay(broker, 2, 1 << 20),
+            Row::Replay64k => replay(broker, 1, 64 << 10),
             _ => runtime.block_on(self.load().run(broker, topic, lead_in, lengths.measured)),
         }
     }
@@ -215,7 +222,7 @@ impl Row {
     fn partitions(self) -> i32 {
         match self {
             Row::Partitions1000 => 1000,
-            Row::Replay64k => 12,
+            Row::Replay1m | Row::Replay64k => 12,
             _ => PARTITIONS,
         }
     }

@@ -1,6 +1,5 @@
 //! Reading a whole topic, again and again. A single pass would end before Java has compiled the code that it runs.
 
-use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use tokio::task::{JoinSet, LocalSet};
@@ -12,20 +11,14 @@ use crate::exchange::Exchange;
 use crate::figures::Figures;
 use crate::requests::{fetch, fetched};
 
-const CONNECTIONS: usize = 4;
-
-/// Responses smaller than this go to one connection that reads all partitions, as a consumer does.
-const SMALL_BYTES: i32 = 1 << 20;
-
 /// Reads all partitions of the topic, at most `max_bytes` in a response, for at least `time`.
 pub(super) async fn run(
     broker: &mut Started,
-    topic: &'static str,
-    partitions: i32,
+    (topic, partitions): (&'static str, i32),
+    connections: usize,
     max_bytes: i32,
     time: Duration,
 ) -> Result<Figures, Failure> {
-    let connections = if max_bytes < SMALL_BYTES { 1 } else { CONNECTIONS };
     let mut total = Total::default();
     let (begun, before) = (Instant::now(), broker.usage());
     let address = broker.address();
@@ -70,23 +63,21 @@ async fn read_all(
     max_bytes: i32,
     until: Instant,
 ) -> Result<Total, Failure> {
-    let mut offsets: BTreeMap<i32, i64> = BTreeMap::new();
+    let mut offsets: Vec<(i32, i64)> = Vec::new();
     let mut total = Total::default();
     while !offsets.is_empty() || Instant::now() < until {
         if offsets.is_empty() {
             offsets.extend(partitions.iter().map(|partition| (*partition, 0)));
         }
-        let from: Vec<(i32, i64)> = offsets.iter().map(|(partition, offset)| (*partition, *offset)).collect();
-        exchange.send(&fetch(topic, &from, max_bytes)?).await?;
+        exchange.send(&fetch(topic, &offsets, max_bytes)?).await?;
         let (answer, sent) = exchange.receive().await?;
         total.latencies.push(sent.elapsed());
-        for part in fetched(answer)? {
+        // Like a consumer, it asks last for the partitions that have just had their turn.
+        for part in fetched(answer)?.into_iter().filter(|part| part.records > 0) {
             total.records += part.records;
             total.bytes += part.bytes;
-            match part.next {
-                Some(next) => offsets.insert(part.partition, next),
-                None => offsets.remove(&part.partition),
-            };
+            offsets.retain(|(partition, _)| *partition != part.partition);
+            offsets.extend(part.next.map(|next| (part.partition, next)));
         }
     }
     Ok(total)
