@@ -61,7 +61,7 @@ fn brokers_are_replaced_under_load_and_the_cluster_then_gets_the_new_features() 
 
     let create = ["queue", "create", &unique("jobs"), "--topic", &topic];
     let status = tidelog(&addresses, &["cluster", "status"]).finish().stdout;
-    if env::var_os("OLD_BROKER_BINARY").is_none() || status.contains("tidelog cluster upgrade") {
+    if env::var_os("OLD_BROKER_BINARY").is_none() || status.contains("share.version 2") {
         assert!(
             status.contains("`tidelog cluster upgrade` enables these") && status.contains("share.version 2"),
             "{status}"
@@ -72,8 +72,8 @@ fn brokers_are_replaced_under_load_and_the_cluster_then_gets_the_new_features() 
             "{}",
             rejected.stderr
         );
-        tidelog(&addresses, &["cluster", "upgrade"]).run();
     }
+    tidelog(&addresses, &["cluster", "upgrade"]).run();
     tidelog(&addresses, &["queue", "create", &unique("jobs"), "--topic", &topic]).run();
     wait_for_progress(&cluster, "with the new features");
     assert_sound(load.finish());
