@@ -131,10 +131,12 @@ fn read(address: &str, topic: &str) -> BTreeMap<String, Vec<i64>> {
     for account in 0..i32::try_from(ACCOUNTS).unwrap() {
         let settings = [("isolation.level", "read_committed"), ("enable.partition.eof", "true")];
         let consumer = reader(address, topic, account, Offset::Beginning, &settings);
-        let (_, end) = consumer.fetch_watermarks(topic, account, LIMIT).unwrap();
+        // The last transaction's marker may still be on its way, and then comes after this end.
+        let uncommitted = reader(address, topic, account, Offset::End, &[("isolation.level", "read_uncommitted")]);
+        let (_, end) = uncommitted.fetch_watermarks(topic, account, LIMIT).unwrap();
         let deadline = Instant::now() + LIMIT;
         loop {
-            assert!(Instant::now() < deadline, "account {account} was not read to its end");
+            assert!(Instant::now() < deadline, "account {account} was not read to {end}: {:?}", consumer.position());
             match consumer.poll(Duration::from_millis(100)) {
                 Some(Ok(message)) => {
                     let transfer = message.key_view::<str>().unwrap().unwrap().to_owned();
@@ -144,7 +146,7 @@ fn read(address: &str, topic: &str) -> BTreeMap<String, Vec<i64>> {
                 // An open transaction ends the partition for this consumer, too. None may stay open.
                 Some(Err(KafkaError::PartitionEOF(_))) => {
                     let position = consumer.position().unwrap();
-                    if position.elements()[0].offset() == Offset::Offset(end) {
+                    if position.elements()[0].offset().to_raw() >= Some(end) {
                         break;
                     }
                 }

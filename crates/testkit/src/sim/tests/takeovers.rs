@@ -135,13 +135,21 @@ fn a_replica_that_cannot_store_the_leaders_state_is_started_again() {
     });
 }
 
+/// Returns the group's coordinator, once it has opened its partition of the new `__consumer_offsets`. For some round trips before
+/// that, it returns errors that clients retry.
 pub(super) async fn coordinator(context: &Context) -> String {
-    loop {
+    let address = loop {
         match Contacts::new(context, "client").coordinator("group").await {
-            Some(address) => return address,
+            Some(address) => break address,
             None => sleep(Duration::from_millis(100)).await,
         }
+    };
+    let (broker, begun) = (context.fleet.at(&address).unwrap().broker().unwrap(), Instant::now());
+    while broker.lead_in("__consumer_offsets", "group").is_err() {
+        assert!(begun.elapsed() < Duration::from_millis(100), "the coordinator does not open its partition");
+        sleep(Duration::from_millis(1)).await;
     }
+    address
 }
 
 /// A new leader takes over the list of in-sync replicas, as in Kafka. So with all brokers up, no client gets an error
