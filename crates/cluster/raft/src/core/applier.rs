@@ -4,6 +4,7 @@
 //! machine has applied the entry. The two differ while the disk is full: the state machine then rejects entries. These
 //! entries wait in the journal, and each checkpoint first tries to apply them.
 
+use std::io;
 use std::ops::Range;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -60,6 +61,8 @@ impl State {
     pub(super) fn apply(&mut self, entry: &LogEntry) -> Option<Response> {
         let id = entry_id(entry.id);
         self.committed_end = self.committed_end.max(id.index + 1);
+        let response = self.apply_if_next(entry);
+        // Only now, because another thread then reports at once that the leader is ready.
         if let Payload::Blank = entry.payload {
             self.term_started.send_if_modified(|term| {
                 let is_later = id.term > *term;
@@ -67,6 +70,11 @@ impl State {
                 is_later
             });
         }
+        response
+    }
+
+    fn apply_if_next(&mut self, entry: &LogEntry) -> Option<Response> {
+        let id = entry_id(entry.id);
         if id.index != index_after(self.applied) {
             return None;
         }
@@ -117,12 +125,12 @@ impl Applier {
         (applier, AssertUnwindSafe(work).catch_unwind().map(drop))
     }
 
-    /// Queues a job for the group's worker. After a panic of the state machine, the job is dropped.
-    pub(super) async fn queue(&self, job: impl FnOnce(&mut State) + Send + 'static) {
-        if let Ok(slot) = self.jobs.reserve().await {
-            self.backlog.add();
-            slot.send(Box::new(job));
-        }
+    /// Queues a job for the group's worker. Fails if the state machine has panicked.
+    pub(super) async fn queue(&self, job: impl FnOnce(&mut State) + Send + 'static) -> io::Result<()> {
+        let slot = self.jobs.reserve().await.map_err(|_| io::Error::other("the state machine has panicked"))?;
+        self.backlog.add();
+        slot.send(Box::new(job));
+        Ok(())
     }
 
     /// Runs a job on the group's worker, after those that are queued.
@@ -131,7 +139,64 @@ impl Applier {
     /// If the state machine has panicked, which ends the group anyway.
     pub(super) async fn run<T: Send + 'static>(&self, job: impl FnOnce(&mut State) -> T + Send + 'static) -> T {
         let (done, result) = oneshot::channel();
-        self.queue(move |state| drop(done.send(job(state)))).await;
+        self.queue(move |state| drop(done.send(job(state)))).await.ok(); // a failure drops `done`
         result.await.expect("the state machine has not panicked")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use journal::EntryId;
+
+    use super::*;
+    use crate::StateMachine;
+    use crate::core::erase;
+
+    /// Panics at each proposal, and if its term is announced before it has started the term.
+    struct Strict(watch::Receiver<u64>);
+
+    impl StateMachine for Strict {
+        type Response = ();
+
+        fn applied(&self) -> Option<Applied> {
+            None
+        }
+
+        fn apply(&mut self, _: EntryId, _: &Bytes) -> Option<()> {
+            panic!("asked to")
+        }
+
+        fn term_started(&mut self, id: EntryId) {
+            assert!(*self.0.borrow() < id.term);
+        }
+
+        fn checkpoint(&mut self, _: Applied) -> Box<dyn FnOnce() -> io::Result<()> + Send> {
+            Box::new(|| Ok(()))
+        }
+    }
+
+    fn state() -> (State, watch::Receiver<u64>) {
+        let (term_started, terms) = watch::channel(0);
+        (State::new(erase(Strict(terms.clone())), term_started).unwrap(), terms)
+    }
+
+    fn first_entry(payload: Payload) -> LogEntry {
+        LogEntry { id: log_id(EntryId { term: 7, node: 1, index: 0 }), payload }
+    }
+
+    #[test]
+    fn a_term_is_announced_after_the_state_machine_has_started_it() {
+        let (mut state, terms) = state();
+        state.apply(&first_entry(Payload::Blank));
+        assert_eq!(*terms.borrow(), 7);
+    }
+
+    #[tokio::test]
+    async fn jobs_are_rejected_after_a_panic() {
+        let (applier, work) = Applier::new(state().0, Arc::default());
+        applier.queue(|state| drop(state.apply(&first_entry(Payload::Proposed(Bytes::new()))))).await.unwrap();
+        work.await;
+        assert!(applier.queue(|_| ()).await.is_err());
     }
 }

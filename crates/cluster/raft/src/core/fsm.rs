@@ -117,7 +117,7 @@ impl RaftStateMachine<Types> for Machine {
                 shared.applies.count(begun.elapsed());
             };
             // Only small pieces wait in the queue, so that it is bounded in bytes.
-            if bytes < READ_BYTES { self.applier.queue(apply).await } else { self.applier.run(apply).await }
+            if bytes < READ_BYTES { self.applier.queue(apply).await? } else { self.applier.run(apply).await }
         }
         Ok(())
     }
