@@ -4,11 +4,12 @@
 //! calls may touch the disk, compute for long or start tasks, so they run on the async runtime.
 
 use std::collections::BTreeMap;
+use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
-use futures::StreamExt;
 use futures::stream::FuturesUnordered;
+use futures::{FutureExt, StreamExt};
 use model::{BrokerId, Mutex};
 use peer::{BoxFuture, Identity, Message};
 use raft::MemberId;
@@ -22,6 +23,7 @@ use crate::calls::links::Links;
 type Answer = BoxFuture<Result<Message, String>>;
 
 const STOPPED: &str = "this broker has stopped";
+const PANICKED: &str = "the call has failed because of a bug; see the log of the broker that was called";
 
 /// The service that the connections call.
 pub(crate) struct PeerService {
@@ -43,10 +45,12 @@ impl PeerService {
     fn on_runtime(&self, from: BrokerId, call: impl FnOnce() -> Answer + Send + 'static) -> Answer {
         let (mut sender, answer) = oneshot::channel();
         let call = async move {
+            // A panic must not end the task, which runs all calls of that broker.
+            let call = AssertUnwindSafe(async { call().await }).catch_unwind();
             tokio::select! {
                 biased;
                 () = sender.closed() => {}
-                answer = async { call().await } => drop(sender.send(answer)),
+                answer = call => drop(sender.send(answer.unwrap_or_else(|_| Err(PANICKED.to_owned())))),
             }
         };
         let start = || {
@@ -104,5 +108,45 @@ impl peer::Service for PeerService {
         if let Some(links) = self.links.upgrade().filter(|_| !gossip.is_empty()) {
             links.leaders.note_report(from.broker, &gossip);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::pending;
+
+    use super::*;
+
+    const CALLER: BrokerId = BrokerId(2);
+
+    fn service() -> PeerService {
+        PeerService { links: Weak::new(), runtime: Handle::current(), callers: Mutex::default() }
+    }
+
+    #[tokio::test]
+    async fn a_call_that_panics_fails_alone() {
+        let service = service();
+        assert_eq!(service.on_runtime(CALLER, || panic!("asked to")).await, Err(PANICKED.to_owned()));
+        assert!(service.on_runtime(CALLER, || Box::pin(async { Ok(Message::default()) })).await.is_ok());
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn calls_begin_in_their_order_do_not_wait_for_each_other_and_end_when_given_up() {
+        let (service, (begun, mut order)) = (service(), mpsc::unbounded_channel());
+        let call = |number: u32| {
+            let begun = begun.clone();
+            service.on_runtime(CALLER, move || {
+                Box::pin(async move {
+                    begun.send(number).unwrap();
+                    pending().await
+                })
+            })
+        };
+        let calls: Vec<Answer> = (0..1000).map(call).collect();
+        for number in 0..1000 {
+            assert_eq!(order.recv().await, Some(number));
+        }
+        drop((calls, begun));
+        assert_eq!(order.recv().await, None);
     }
 }
