@@ -1,7 +1,7 @@
 //! The threads of the Raft groups and of the journal.
 //!
-//! In a cluster, one thread replicates all groups, and runs the connections with other brokers. It never blocks, so no disk
-//! delays a heartbeat. Each group's state machine has its own thread.
+//! In a cluster, one thread replicates all groups, and runs the connections with other brokers. It never waits for a
+//! disk. Each group's state machine has its own thread.
 //!
 //! A standalone broker sends no heartbeats. On a machine with few cores it runs all groups and the clients' first thread on
 //! one thread, and at times the journal too: a record then passes from the socket to the disk and back without waking

@@ -76,10 +76,13 @@ impl Heartbeats {
         (self.has_heard, self.silent_since) = (true, Instant::now());
     }
 
-    /// Notes a heartbeat of the other end.
+    /// Notes a heartbeat of the other end. One that ends a rest is answered at once, since its sender's limit of silence must
+    /// cover a round trip already.
     pub(super) fn received(&mut self, kind: u8) {
+        let watches = kind != RESTING;
+        self.is_due |= watches && self.rests();
         self.wake_up();
-        self.they_watch = kind != RESTING;
+        self.they_watch = watches;
     }
 
     /// Returns true at each tick of the timer, which does not run while the connection rests.

@@ -58,9 +58,9 @@ async fn a_call_on_a_connection_that_broke_while_it_rested_fails_quickly_and_the
         assert!(begun.elapsed() < 3 * DETECTION, "{:?}", begun.elapsed());
         assert_eq!(call().await, Ok(Bytes::new()));
 
-        let states = from.peers.states();
-        sleep(Duration::from_secs(100)).await;
-        assert!(!states.has_changed().unwrap(), "a relayed connection never rests, or its relay would close it");
+        let before = heartbeats(from, to);
+        sleep(Duration::from_secs(15)).await;
+        assert!(heartbeats(from, to) - before >= 100, "a relayed connection never rests, or its relay would close it");
     }
 }
 
