@@ -18,7 +18,7 @@ use crate::calls::member::Member;
 use crate::leadership::leaders::{GroupReport, gossip};
 
 impl Links {
-    /// Builds the report anew. If it has changed, records it like that of another broker, and sends it to all others.
+    /// Rebuilds the report. If it has changed, records it like that of another broker, and sends it to all others.
     pub(super) fn refresh_gossip(&self) {
         // Locked first, so that an older report never replaces a newer one.
         let mut current = self.gossip.lock();
