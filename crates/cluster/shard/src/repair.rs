@@ -82,8 +82,8 @@ pub fn examine(options: Options, journal: &Journal) -> Result<Option<Loss>, Shar
     let Some(corruption) = log.corruption() else { return Ok(None) };
     let bad = log.corrupt_entries().ok_or_else(|| beyond(&corruption.to_string()))?;
     let checkpointed = machine.applied().map(|applied| applied.id);
-    let first = checkpointed.map_or(0, |id| id.index + 1);
-    let end = log.state().last.map_or(0, |id| id.index + 1);
+    let first = EntryId::index_after(checkpointed);
+    let end = EntryId::index_after(log.state().last);
     let from = bad.into_iter().find(|index| *index >= first);
     if from == Some(0) {
         return Err(beyond(&format!("{corruption}, and with it the group's members")));
@@ -122,7 +122,7 @@ pub fn newest_state(options: Options, journal: &Journal) -> Result<(i64, Vec<Los
     let (mut machine, log) =
         (Machine::restore(group, ShardStorage { disk, files, dir, topics })?, journal.group(group));
     let first = machine.applied().map_or(0, |applied| applied.id.index + 1);
-    replay(&mut machine, &log, first..log.state().last.map_or(0, |id| id.index + 1))?;
+    replay(&mut machine, &log, first..EntryId::index_after(log.state().last))?;
     Ok((machine.clock_ms, partitions(&machine, &BTreeMap::new())))
 }
 
@@ -158,7 +158,7 @@ fn partitions(machine: &Machine, records: &BTreeMap<PartitionId, u64>) -> Vec<Lo
 /// Errors of the journal.
 pub async fn accept(loss: &Loss, journal: &Journal) -> io::Result<()> {
     let log = journal.group(loss.group);
-    let end = log.state().last.map_or(0, |id| id.index + 1);
+    let end = EntryId::index_after(log.state().last);
     let mut results = Vec::new();
     let mut callback = || {
         let (sender, receiver) = oneshot::channel();

@@ -60,7 +60,7 @@ pub(crate) async fn run(service: Arc<Maintenance>) {
                 }
             }
             // This broker has become the leader of a shard. The image may have changed while the shard had no leader.
-            () = service.links.leads_anew.notified() => {}
+            () = service.links.became_leader.notified() => {}
         }
     }
 }

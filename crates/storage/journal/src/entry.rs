@@ -13,6 +13,13 @@ pub struct EntryId {
     pub index: u64,
 }
 
+impl EntryId {
+    /// Returns the index that follows an entry, or the first index of a log if there is no entry.
+    pub fn index_after(id: Option<EntryId>) -> u64 {
+        id.map_or(0, |id| id.index + 1)
+    }
+}
+
 /// An entry of a group's log.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Entry {

@@ -192,10 +192,10 @@ impl GroupLogState {
     }
 
     fn first(&self) -> u64 {
-        self.latest.purged.map_or(0, |id| id.index + 1)
+        EntryId::index_after(self.latest.purged)
     }
 
     fn next(&self) -> u64 {
-        self.latest.last.map_or(0, |id| id.index + 1)
+        EntryId::index_after(self.latest.last)
     }
 }

@@ -55,7 +55,7 @@ impl WrittenState {
 
     /// Returns the index after the last purged entry.
     pub(crate) fn first(&self) -> u64 {
-        self.purged.map_or(0, |id| id.index + 1)
+        EntryId::index_after(self.purged)
     }
 
     /// Returns the lowest index such that all entries from that index on are in files of `generation` or later.

@@ -65,19 +65,19 @@ struct Balance<'a> {
     /// A tenth of the average load of a broker. A step copies partitions, so a smaller improvement is not worth it.
     min_gain: i64,
     /// The lowest loads of the available brokers.
-    least_carried: i64,
+    least_stored: i64,
     least_led: i64,
 }
 
 impl<'a> Balance<'a> {
     fn new(image: &'a ClusterImage, available: &'a [&'a BrokerImage], loads: &'a Loads) -> Self {
-        let carried = || available.iter().map(|broker| loads.carried(broker.id));
+        let stored = || available.iter().map(|broker| loads.stored(broker.id));
         Balance {
             image,
             available,
             loads,
-            min_gain: carried().sum::<i64>() / (10 * available.len().max(1) as i64),
-            least_carried: carried().min().unwrap_or(0),
+            min_gain: stored().sum::<i64>() / (10 * available.len().max(1) as i64),
+            least_stored: stored().min().unwrap_or(0),
             least_led: available.iter().map(|broker| loads.led(broker.id)).min().unwrap_or(0),
         }
     }
@@ -93,11 +93,9 @@ impl<'a> Balance<'a> {
             members.swap(0, place);
             members
         });
-        // Improvements are negative numbers, and so is the threshold.
-        let threshold = -self.min_gain * weight(shard);
         let all = self.exchanges(shard).into_iter().chain(orders);
         all.map(|to| (imbalance_change(self.loads, shard, &to), shard, to))
-            .filter(|(change, ..)| *change < threshold)
+            .filter(|(change, ..)| self.is_enough(shard, *change))
             .collect()
     }
 
@@ -122,10 +120,16 @@ impl<'a> Balance<'a> {
     /// Returns false if even the least loaded broker would not improve the balance enough in place of a member. So in a
     /// balanced cluster, no shard is compared with every broker.
     fn may_gain(&self, shard: &ShardImage, leaving: BrokerId) -> bool {
-        let gain = |load: i64, least: i64| 2 * (load - least - weight(shard));
-        let led =
-            if shard.preferred_leader() == Some(leaving) { gain(self.loads.led(leaving), self.least_led) } else { 0 };
-        gain(self.loads.carried(leaving), self.least_carried) + led > self.min_gain
+        let weight = weight(shard);
+        let change = |load: i64, least: i64| square_change(load, -weight) + square_change(least, weight);
+        let leads = shard.preferred_leader() == Some(leaving);
+        let led = if leads { change(self.loads.led(leaving), self.least_led) } else { 0 };
+        self.is_enough(shard, change(self.loads.stored(leaving), self.least_stored) + led)
+    }
+
+    /// Returns true if a step for a shard with this [`imbalance_change`] is worth its cost.
+    fn is_enough(&self, shard: &ShardImage, change: i64) -> bool {
+        change < -self.min_gain * weight(shard)
     }
 }
 
@@ -133,16 +137,19 @@ impl<'a> Balance<'a> {
 /// negative if the balance improves.
 fn imbalance_change(loads: &Loads, shard: &ShardImage, to: &[BrokerId]) -> i64 {
     let from = &shard.members;
-    // (load + more)² - load²
-    let square_change = |load: i64, is_on: bool, was_on: bool| {
-        let more = weight(shard) * (i64::from(is_on) - i64::from(was_on));
-        more * (2 * load + more)
+    let change = |load: i64, is_on: bool, was_on: bool| {
+        square_change(load, weight(shard) * (i64::from(is_on) - i64::from(was_on)))
     };
     let affected = from.iter().chain(to.iter().filter(|id| !from.contains(id)));
     affected
         .map(|id| {
-            square_change(loads.carried(*id), to.contains(id), from.contains(id))
-                + square_change(loads.led(*id), to.first() == Some(id), from.first() == Some(id))
+            change(loads.stored(*id), to.contains(id), from.contains(id))
+                + change(loads.led(*id), to.first() == Some(id), from.first() == Some(id))
         })
         .sum()
+}
+
+/// Returns (load + more)² - load².
+fn square_change(load: i64, more: i64) -> i64 {
+    more * (2 * load + more)
 }

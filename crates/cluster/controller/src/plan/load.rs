@@ -9,7 +9,7 @@ use crate::image::{ClusterImage, ShardImage};
 /// The load of each broker: its partitions, plus one for each shard, since an idle shard costs heartbeats too.
 #[derive(Debug, Default)]
 pub(super) struct Loads {
-    carried: BTreeMap<BrokerId, i64>,
+    stored: BTreeMap<BrokerId, i64>,
     led: BTreeMap<BrokerId, i64>,
 }
 
@@ -34,8 +34,8 @@ impl Loads {
     }
 
     /// Returns the load of the shards that a broker is a member of.
-    pub(super) fn carried(&self, id: BrokerId) -> i64 {
-        self.carried.get(&id).copied().unwrap_or(0)
+    pub(super) fn stored(&self, id: BrokerId) -> i64 {
+        self.stored.get(&id).copied().unwrap_or(0)
     }
 
     /// Returns the load of the shards that a broker leads, if every shard has its preferred leader.
@@ -45,7 +45,7 @@ impl Loads {
 
     fn add(&mut self, members: &[BrokerId], weight: i64) {
         for id in members {
-            *self.carried.entry(*id).or_default() += weight;
+            *self.stored.entry(*id).or_default() += weight;
         }
         if let Some(leader) = members.first() {
             *self.led.entry(*leader).or_default() += weight;

@@ -50,7 +50,7 @@ fn with_successors(
         }
         let free = image.brokers().filter(|broker| broker.is_available() && !members.contains(&broker.id));
         let staying: Vec<BrokerId> = members.iter().copied().filter(|id| *id != members[place]).collect();
-        let best = free.min_by_key(|broker| (in_rack_of(image, broker, &staying), loads.carried(broker.id), broker.id));
+        let best = free.min_by_key(|broker| (in_rack_of(image, broker, &staying), loads.stored(broker.id), broker.id));
         if let Some(best) = best {
             members[place] = best.id;
         }

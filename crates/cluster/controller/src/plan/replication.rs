@@ -54,7 +54,7 @@ pub fn add_members<'a>(
         let mut to: Vec<BrokerId> = shard.members.clone();
         while to.len() < factor {
             let free = image.brokers().filter(|broker| broker.is_available() && !to.contains(&broker.id));
-            let best = free.min_by_key(|broker| (in_rack_of(image, broker, &to), loads.carried(broker.id), broker.id));
+            let best = free.min_by_key(|broker| (in_rack_of(image, broker, &to), loads.stored(broker.id), broker.id));
             let Some(best) = best else { break };
             to.push(best.id);
         }

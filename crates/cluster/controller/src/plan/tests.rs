@@ -137,7 +137,7 @@ impl World {
     }
 
     /// Returns the number of partitions on each broker.
-    fn carried(&self) -> BTreeMap<i32, u32> {
+    fn stored(&self) -> BTreeMap<i32, u32> {
         self.count(|members| members.to_vec())
     }
 

@@ -108,7 +108,7 @@ pub(super) async fn announce(links: Weak<Links>, mut status: watch::Receiver<Sta
         // A leader that was cut off may become ready again in the same term.
         let led_term = (now.ready && now.leader == Some(links.me)).then_some(now.term);
         if std::mem::replace(&mut announced_term, led_term) != led_term && led_term.is_some() {
-            links.leads_anew.notify_one();
+            links.became_leader.notify_one();
             links.refresh_gossip();
         }
         drop(links);

@@ -74,7 +74,7 @@ pub struct Links {
     /// The leaders of all groups, as far as this broker has heard.
     pub leaders: Leaders,
     /// Notifies one listener that this broker has become the leader of a group.
-    pub leads_anew: Notify,
+    pub became_leader: Notify,
     /// The replicas that have asked to be removed from groups that this broker leads.
     pub(crate) removal_requests: RemovalRequests,
     /// The restored replicas here that have not started yet.
@@ -108,7 +108,7 @@ impl Links {
             gossip: Mutex::default(),
             node: OnceLock::new(),
             leaders: Leaders::default(),
-            leads_anew: Notify::new(),
+            became_leader: Notify::new(),
             removal_requests: RemovalRequests::default(),
             restored: RestoredReplicas::default(),
             copy_in: Throttle::new(DEFAULT_COPY_RATE),

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use journal::EntryId;
 use model::RaftGroupId;
 use tokio::time::Instant;
 
@@ -89,9 +90,8 @@ impl Node {
     /// failed replica still serves the data that it has, while a replica that can't start serves nothing.
     async fn can_replay(&self, group: RaftGroupId) -> bool {
         let log = self.journal.group(group);
-        let after = |id: Option<journal::EntryId>| id.map_or(0, |id| id.index + 1);
         let state = log.state();
-        let (mut next, end) = (after(state.purged), after(state.last));
+        let (mut next, end) = (EntryId::index_after(state.purged), EntryId::index_after(state.last));
         let read_all = move || {
             while next < end {
                 match log.read(next..end, READ_BYTES) {

@@ -10,6 +10,7 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
 use futures::FutureExt;
+use openraft::LogIdOptionExt;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::backlog::Backlog;
@@ -37,7 +38,7 @@ impl State {
             Some(Applied { id, membership }) => (Some(log_id(id)), decode_stored_membership(&membership)?),
             None => (None, StoredMembership::default()),
         };
-        Some(State { machine, applied, committed_end: index_after(applied), membership, term_started })
+        Some(State { machine, applied, committed_end: applied.next_index(), membership, term_started })
     }
 
     /// Returns the last applied entry, and the members as of that entry.
@@ -48,12 +49,12 @@ impl State {
     /// Continues after the last entry of an installed snapshot.
     pub(super) fn set_position(&mut self, SnapshotMeta { last_log_id, last_membership }: SnapshotMeta) {
         (self.applied, self.membership) = (last_log_id, last_membership);
-        self.committed_end = self.committed_end.max(index_after(last_log_id));
+        self.committed_end = self.committed_end.max(last_log_id.next_index());
     }
 
     /// Returns the indexes of the committed entries that wait in the journal.
     pub(super) fn waiting(&self) -> Range<u64> {
-        index_after(self.applied)..self.committed_end
+        self.applied.next_index()..self.committed_end
     }
 
     /// Applies a committed entry. The entry waits in the journal instead if an earlier one does, or if the state machine
@@ -75,7 +76,7 @@ impl State {
 
     fn apply_if_next(&mut self, entry: &LogEntry) -> Option<Response> {
         let id = entry_id(entry.id);
-        if id.index != index_after(self.applied) {
+        if id.index != self.applied.next_index() {
             return None;
         }
         let response = match &entry.payload {
@@ -93,10 +94,6 @@ impl State {
         self.applied = Some(entry.id);
         response
     }
-}
-
-pub(super) fn index_after(id: Option<LogId>) -> u64 {
-    id.map_or(0, |id| id.index + 1)
 }
 
 type Job = Box<dyn FnOnce(&mut State) + Send>;

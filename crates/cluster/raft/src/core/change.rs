@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use journal::EntryId;
 use openraft::ChangeMembers;
 use openraft::error::{ClientWriteError, RaftError};
 use tokio::time::{Instant, sleep, timeout};
@@ -118,7 +119,7 @@ async fn wait_for_catch_up(raft: &Raft, shared: &SharedMember, new: &BTreeSet<Me
         let has: BTreeMap<MemberId, u64> = followers
             .iter()
             .filter(|follower| new.contains(&follower.member))
-            .map(|follower| (follower.member, follower.matched.map_or(0, |id| id.index + 1)))
+            .map(|follower| (follower.member, EntryId::index_after(follower.matched)))
             .collect();
         let lacking = new.iter().find(|voter| has.get(voter).copied().unwrap_or(0) + MAX_NEW_VOTER_LAG < end);
         // Each new voter must have at least one entry. This proves that the voter responds, even if the whole log is

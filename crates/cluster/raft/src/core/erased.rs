@@ -5,7 +5,7 @@ use std::io;
 use bytes::Bytes;
 use journal::EntryId;
 
-use super::fsm::Job;
+use super::fsm::CheckpointJob;
 use super::types::Response;
 use crate::{Applied, StateMachine};
 
@@ -34,7 +34,7 @@ impl<S: StateMachine> StateMachine for Erased<S> {
         self.0.term_started(id);
     }
 
-    fn checkpoint(&mut self, applied: Applied) -> Job {
+    fn checkpoint(&mut self, applied: Applied) -> CheckpointJob {
         self.0.checkpoint(applied)
     }
 

@@ -7,12 +7,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures::{Stream, StreamExt};
+use journal::EntryId;
 use model::{Executor, Mutex};
+use openraft::LogIdOptionExt;
 use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
-use super::applier::{Applier, State, index_after};
+use super::applier::{Applier, State};
 use super::encoding::encode_stored_membership;
 use super::log_store::{LogStore, READ_BYTES, next_index};
 use super::shared::SharedMember;
@@ -53,8 +55,8 @@ impl Machine {
     /// Applies the entries that are known to be committed, in pieces bounded in bytes. openraft would do that too, but
     /// its pieces are bounded only by the number of entries.
     pub(super) async fn replay(&self) -> io::Result<()> {
-        let committed_end = self.log.log().state().committed.map_or(0, |id| id.index + 1);
-        self.apply_stored(index_after(self.checkpointed_id())..committed_end).await
+        let committed_end = EntryId::index_after(self.log.log().state().committed);
+        self.apply_stored(self.checkpointed_id().next_index()..committed_end).await
     }
 
     /// Applies committed entries from the journal, until the state machine rejects one. Their proposers are gone, or were
@@ -130,7 +132,7 @@ impl RaftStateMachine<Types> for Machine {
         let begin = move |state: &mut State| {
             let meta = state.position();
             let is_unsaved = meta.last_log_id != checkpointed_id || state.machine.needs_checkpoint();
-            let job = stored_position(&meta).filter(|_| is_unsaved).map(|applied| -> Job {
+            let job = stored_position(&meta).filter(|_| is_unsaved).map(|applied| -> CheckpointJob {
                 let job = match read_error {
                     None => state.machine.checkpoint(applied),
                     Some(error) => Box::new(|| Err(error)),
@@ -172,12 +174,12 @@ impl RaftStateMachine<Types> for Machine {
 }
 
 /// The blocking part of a checkpoint.
-pub(super) type Job = Box<dyn FnOnce() -> io::Result<()> + Send>;
+pub(super) type CheckpointJob = Box<dyn FnOnce() -> io::Result<()> + Send>;
 
 /// A checkpoint in progress: the state is captured, but the files are not synced yet.
 pub(crate) struct Checkpoint {
     // openraft requires `Sync`. All its calls are exclusive, so nobody waits for this mutex.
-    job: Mutex<Option<Job>>,
+    job: Mutex<Option<CheckpointJob>>,
     meta: SnapshotMeta,
     executor: Arc<dyn Executor>,
     checkpointed: Arc<Mutex<SnapshotMeta>>,

@@ -4,11 +4,12 @@
 use std::time::Duration;
 
 use futures::future::join_all;
+use journal::EntryId;
+use openraft::LogIdOptionExt;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::raft::TransferLeaderRequest;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::applier::index_after;
 use super::progress::Moment;
 use super::types::{Vote, entry_id};
 use super::{Raft, SharedMember, messages};
@@ -85,7 +86,7 @@ async fn successor(
         let best = followers.iter().filter(|follower| voters.contains(&follower.member) && may(follower.member));
         let best = best.filter(answers).max_by_key(|follower| follower.matched.map(|id| id.index));
         match best {
-            Some(best) if best.matched.map_or(0, |id| id.index + 1) + MAX_SUCCESSOR_LAG >= end => {
+            Some(best) if EntryId::index_after(best.matched) + MAX_SUCCESSOR_LAG >= end => {
                 return Ok((best.member, term));
             }
             _ if Instant::now() >= deadline => return Err(ChangeError::NoSuccessor { group }),
@@ -165,14 +166,14 @@ pub(crate) fn followers(raft: &Raft, shared: &SharedMember) -> (Vec<Follower>, u
         caught_up: progress.caught_up(term, *member),
         heard: progress.heard(term, *member),
     });
-    (followers.collect(), data.last_log.map_or(0, |id| id.index + 1))
+    (followers.collect(), data.last_log.next_index())
 }
 
 /// Returns the index after this member's last entry, and the index after the last entry passed to the state machine.
 pub(crate) fn reach(raft: &Raft, shared: &SharedMember) -> LogProgress {
     let applied = shared.backlog.reached();
     // openraft publishes its state a moment after it has passed entries on.
-    LogProgress { end: index_after(raft.data_metrics().borrow_watched().last_log).max(applied), applied }
+    LogProgress { end: raft.data_metrics().borrow_watched().last_log.next_index().max(applied), applied }
 }
 
 /// Returns the members according to the last membership in the log.

@@ -74,8 +74,7 @@ impl LogStore {
             Bound::Unbounded => u64::MAX,
         };
         let state = self.log.state();
-        let next = |id: Option<journal::EntryId>| id.map_or(0, |id| id.index + 1);
-        start.max(next(state.purged))..end.min(next(state.last))
+        start.max(EntryId::index_after(state.purged))..end.min(EntryId::index_after(state.last))
     }
 }
 

@@ -3,6 +3,7 @@
 use std::future::Future;
 use std::sync::Arc;
 
+use journal::EntryId;
 use openraft::AnyError;
 use openraft::errors::{RPCError, Unreachable};
 
@@ -44,7 +45,7 @@ impl Peer {
         let last = append.entries.last().map(|entry| entry.id).or(append.previous);
         let appended = self.call(Request::Append(append), messages::appended).await?;
         if !matches!(appended, Appended::Superseded(_)) {
-            let confirmed = last.filter(|_| appended == Appended::All).map_or(0, |id| id.index + 1);
+            let confirmed = EntryId::index_after(last.filter(|_| appended == Appended::All));
             self.shared.progress.lock().answered(term, self.target, sent, confirmed);
         }
         Ok(appended)

@@ -8,6 +8,7 @@ use futures::future::BoxFuture;
 use futures::stream::FuturesOrdered;
 use futures::{FutureExt, Stream, StreamExt};
 use openraft::AnyError;
+use openraft::LogIdOptionExt;
 use openraft::errors::{RPCError, Unreachable};
 use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult};
 use tokio::time::{Instant, Sleep, sleep_until};
@@ -103,7 +104,7 @@ where
     /// or has retained them too long for a slow member. An unreadable entry is replaced by a blank placeholder
     /// (`LogStore::limited_get_log_entries`), which no member may store.
     fn is_given_up(&self, request: &Appending) -> bool {
-        let first = request.prev_log_id.map_or(0, |id| id.index + 1);
+        let first = request.prev_log_id.next_index();
         !request.entries.is_empty() && first < self.peer.shared.given_up()
     }
 

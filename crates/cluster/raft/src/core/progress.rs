@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use journal::EntryId;
 use model::Clock;
 use tokio::time::Instant;
 
@@ -57,7 +58,7 @@ impl Progress {
         let members: BTreeSet<MemberId> = followers.iter().map(|follower| follower.member).collect();
         self.followers.retain(|member, _| members.contains(member));
         for follower in followers {
-            let has = follower.matched.map_or(0, |id| id.index + 1);
+            let has = EntryId::index_after(follower.matched);
             let reached = self.followers.entry(follower.member).or_default();
             if has >= end {
                 // Use the time of the last response, not the current time. Otherwise a dead follower would stay in sync

@@ -242,7 +242,7 @@ impl SharedMember {
 
     /// Returns the index after the last purged entry.
     pub(super) fn purged(&self) -> u64 {
-        self.log.state().purged.map_or(0, |id| id.index + 1)
+        EntryId::index_after(self.log.state().purged)
     }
 
     /// On the leader: records the lowest index that any follower still needs. `end` is the index after the log's last
@@ -250,7 +250,7 @@ impl SharedMember {
     pub(super) fn note_needed(&self, followers: &[Follower], end: u64) {
         let offered = self.offered.lock();
         let needs = |follower: &Follower| {
-            let has = follower.matched.map_or(0, |id| id.index + 1);
+            let has = EntryId::index_after(follower.matched);
             has.max(offered.get(&follower.member).copied().unwrap_or(0))
         };
         let needed_from = followers.iter().map(needs).min().unwrap_or(end).min(end);

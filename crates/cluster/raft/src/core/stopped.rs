@@ -30,8 +30,8 @@ pub(super) fn lacks_forced_voters(own_last: Option<EntryId>, candidates_last: Op
 pub fn stored_members(log: &GroupLog, checkpoint: Option<&Applied>) -> io::Result<Members> {
     let stored = checkpoint.map(|it| decode_stored_membership(&it.membership).ok_or_else(|| unreadable("membership")));
     let mut newest = stored.transpose()?.map(|it| Arc::new(it.membership().clone())).unwrap_or_default();
-    let next = |id: Option<EntryId>| id.map_or(0, |id| id.index + 1);
-    let mut rest = next(checkpoint.map(|it| it.id)).max(next(log.state().purged))..next(log.state().last);
+    let first = EntryId::index_after(checkpoint.map(|it| it.id)).max(EntryId::index_after(log.state().purged));
+    let mut rest = first..EntryId::index_after(log.state().last);
     while !rest.is_empty() {
         let entries: Vec<LogEntry> =
             log.read(rest.clone(), READ_BYTES)?.into_iter().map(from_journal).collect::<io::Result<_>>()?;

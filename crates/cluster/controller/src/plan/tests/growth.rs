@@ -18,10 +18,10 @@ fn a_single_broker_that_becomes_three_shares_its_partitions_and_its_vote() {
     assert_eq!(world.run(), []);
     join(&mut world, 2);
     assert_eq!(world.image().controllers(), brokers(&[1]));
-    assert_eq!(world.carried(), [(1, 20), (2, 20)].into());
+    assert_eq!(world.stored(), [(1, 20), (2, 20)].into());
     join(&mut world, 3);
     assert_eq!(world.image().controllers(), brokers(&[1, 2, 3]));
-    assert_eq!(world.carried(), [(1, 40), (2, 40), (3, 40)].into());
+    assert_eq!(world.stored(), [(1, 40), (2, 40), (3, 40)].into());
     assert_eq!(world.image().shards().filter(|shard| shard.members[0] == BrokerId(3)).count(), 2);
 }
 
@@ -107,15 +107,15 @@ fn a_group_whose_members_change_counts_as_moving_though_its_voters_are_right() {
 }
 
 #[test]
-fn a_fourth_broker_gets_its_part_of_what_three_carried_and_led() {
+fn a_fourth_broker_gets_its_part_of_what_three_stored_and_led() {
     let mut world = World::new(3);
     world.create_topic("orders", 120, 3);
     world.run();
     join(&mut world, 4);
     assert_eq!(world.image().controllers().len(), 3);
-    let carried = world.carried();
+    let stored = world.stored();
     // An even share is 90: 120 partitions with 3 replicas on 4 brokers.
-    assert!(carried.values().all(|count| (60..=120).contains(count)), "{carried:?}");
+    assert!(stored.values().all(|count| (60..=120).contains(count)), "{stored:?}");
     assert!(world.led()[&4] > 0, "{:?}", world.led());
 }
 
@@ -141,7 +141,7 @@ fn things_are_not_evened_at_the_cost_of_racks() {
     world.run();
     world.join(Registration { rack: Some("a".into()), ..Registration::new(BrokerId(4), directory(4)) });
     world.run();
-    assert!(world.carried()[&4] > 20, "{:?}", world.carried());
+    assert!(world.stored()[&4] > 20, "{:?}", world.stored());
     for shard in world.image().shards().filter(|shard| shard.members.len() == 3) {
         let racks: BTreeSet<_> = shard.members.iter().map(|id| &world.image().broker(*id).unwrap().rack).collect();
         assert_eq!(racks.len(), 3, "{:?}", shard.members);
@@ -157,7 +157,7 @@ fn nothing_moves_while_a_broker_is_offline_for_a_moment() {
     assert_eq!(world.run(), []);
     world.join(Registration::new(BrokerId(4), directory(4)));
     world.run();
-    assert_eq!(world.carried()[&4], 0);
+    assert_eq!(world.stored()[&4], 0);
 }
 
 #[test]
@@ -198,14 +198,14 @@ proptest! {
         if let Some(id) = drained.filter(|id| *id <= brokers && brokers > 3) {
             world.drain(id, true);
             world.run();
-            prop_assert_eq!(world.carried()[&id], 0);
+            prop_assert_eq!(world.stored()[&id], 0);
         }
         let available: Vec<i32> = world.image().brokers().filter(|it| it.is_available()).map(|it| it.id.0).collect();
         let largest = world.image().shards().map(|shard| shard.partitions).max().unwrap_or(0);
         // Racks of unequal size can't be filled evenly.
         if racks == 1 {
             let counts: BTreeMap<i32, u32> =
-                world.carried().into_iter().filter(|(id, _)| available.contains(id)).collect();
+                world.stored().into_iter().filter(|(id, _)| available.contains(id)).collect();
             let mean = counts.values().sum::<u32>() / counts.len() as u32;
             prop_assert!(spread(&counts) <= 2 * largest + mean / 5 + 4, "{:?}, largest {}", counts, largest);
         }

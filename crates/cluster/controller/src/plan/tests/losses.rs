@@ -79,7 +79,7 @@ fn a_broker_that_stays_offline_is_replaced_after_a_while_and_no_sooner() {
     assert_eq!(world.run(), []);
     world.wait(Duration::from_secs(1));
     world.run();
-    assert_eq!(world.carried(), [(1, 24), (2, 24), (3, 24), (4, 0)].into());
+    assert_eq!(world.stored(), [(1, 24), (2, 24), (3, 24), (4, 0)].into());
     assert_eq!(world.led()[&4], 0);
 }
 
@@ -201,7 +201,7 @@ fn a_drained_broker_ends_with_nothing_and_may_go() {
     world.run();
     let of_two = world.image().shards().filter(|shard| shard.members.contains(&BrokerId(2))).count();
     assert_eq!((of_two, world.image().controllers()), (0, &brokers(&[1, 3, 4])[..]));
-    assert_eq!(world.carried()[&2], 0);
+    assert_eq!(world.stored()[&2], 0);
     world.apply(Command::UnregisterBroker(UnregisterBroker { id: BrokerId(2) }));
 }
 
@@ -212,10 +212,10 @@ fn brokers_that_are_no_longer_drained_get_partitions_again() {
     world.run();
     world.drain(2, true);
     world.run();
-    assert_eq!(world.carried()[&2], 0);
+    assert_eq!(world.stored()[&2], 0);
     world.drain(2, false);
     world.run();
-    assert!(world.carried()[&2] >= 20, "{:?}", world.carried());
+    assert!(world.stored()[&2] >= 20, "{:?}", world.stored());
 }
 
 #[test]
