@@ -1,6 +1,7 @@
 //! The lines that a broker prints when it has started: its addresses, and commands to try. `tests/cli/greeting.rs` runs
 //! these as they are printed.
 
+use std::fmt::{self, Write};
 use std::path::Path;
 
 use admin::print_size;
@@ -11,53 +12,56 @@ use httpd::HttpPort;
 use crate::commands::count;
 use crate::secure::Administrator;
 
-/// Prints the startup banner. `is_new` is true if there was no data directory before.
+/// Writes the startup banner. `is_new` is true if there was no data directory before.
 pub(crate) fn greet(
+    out: &mut String,
     config: &BrokerConfig,
     config_file: Option<&Path>,
     running: &Running,
     port: Option<&HttpPort>,
     administrator: Option<Administrator>,
     is_new: bool,
-) {
+) -> fmt::Result {
     let durability = match config.durability() {
         Durability::Fsync => "fsync (an acknowledged record is on disk)",
         Durability::Relaxed => "relaxed (an acknowledged record may be lost in a power cut)",
     };
-    println!("tidelog {}", env!("CARGO_PKG_VERSION"));
+    writeln!(out, "tidelog {}", env!("CARGO_PKG_VERSION"))?;
     if let Some(file) = config_file {
-        println!("  config      {}", std::path::absolute(file).unwrap_or(file.to_owned()).display());
+        writeln!(out, "  config      {}", std::path::absolute(file).unwrap_or(file.to_owned()).display())?;
     }
     let dir = std::path::absolute(config.data_dir()).unwrap_or(config.data_dir());
-    println!("  data        {} ({})", dir.display(), found(config, running, is_new));
-    println!("  durability  {durability}");
+    writeln!(out, "  data        {} ({})", dir.display(), found(config, running, is_new))?;
+    writeln!(out, "  durability  {durability}")?;
     for listener in running.broker.listeners() {
-        println!("  kafka       {}", listener.address());
+        writeln!(out, "  kafka       {}", listener.address())?;
     }
     if let Some(url) = running.amqp_url() {
-        println!("  amqp        {url}");
+        writeln!(out, "  amqp        {url}")?;
     }
     if let Some(port) = port {
         let what = if config.console_enable() { "open it in a browser" } else { "metrics, health" };
         let scheme = if port.has_tls() { "https" } else { "http" };
-        println!("  console     {scheme}://{} ({what})", port.address());
+        writeln!(out, "  console     {scheme}://{} ({what})", port.address())?;
     }
     let none = ListenerSecurity::NONE;
     let security = |name: &str| config.listener(name).map_or(&none, |listener| &listener.security);
     let listeners = running.broker.listeners();
     let is_open = |name: &str| config.authorizer().is_none() && security(name).protocol == Protocol::Plaintext;
     let Some(listener) = listeners.iter().find(|listener| is_open(&listener.name)).or(listeners.first()) else {
-        return;
+        return Ok(());
     };
     let address = listener.address();
     let elsewhere = if address == "localhost:9092" { String::new() } else { format!(" --bootstrap {address}") };
     match administrator {
-        Some(administrator) if config.is_secure() => greet_administrator(&administrator, &elsewhere),
-        administrator if !is_open(&listener.name) => greet_others(security(&listener.name), administrator, &elsewhere),
+        Some(administrator) if config.is_secure() => greet_administrator(out, &administrator, &elsewhere),
+        administrator if !is_open(&listener.name) => {
+            greet_others(out, security(&listener.name), administrator, &elsewhere)
+        }
         _ => {
-            println!("\nTry, in another terminal:");
-            println!("  echo hello | tidelog produce greetings{elsewhere}");
-            println!("  tidelog consume greetings --from-beginning{elsewhere}");
+            writeln!(out, "\nTry, in another terminal:")?;
+            writeln!(out, "  echo hello | tidelog produce greetings{elsewhere}")?;
+            writeln!(out, "  tidelog consume greetings --from-beginning{elsewhere}")
         }
     }
 }
@@ -75,20 +79,25 @@ fn found(config: &BrokerConfig, running: &Running, is_new: bool) -> String {
     }
 }
 
-/// Prints first steps for the administrator of a broker with `--secure`, whose CA the CLI finds automatically.
-fn greet_administrator(administrator: &Administrator, elsewhere: &str) {
+/// Writes first steps for the administrator of a broker with `--secure`, whose CA the CLI finds automatically.
+fn greet_administrator(out: &mut String, administrator: &Administrator, elsewhere: &str) -> fmt::Result {
     let Administrator { name, new_password } = administrator;
-    println!("\nClients connect over TLS and authenticate. The administrator is {name}.");
-    show_once(new_password.as_deref());
-    println!("\nTry, in another terminal:");
-    println!("  export TIDELOG_USER={name} TIDELOG_PASSWORD={}", new_password.as_deref().unwrap_or("..."));
-    println!("  tidelog topic create orders{elsewhere}");
-    println!("  tidelog user add shop --produce orders --consume orders --group shop{elsewhere}");
+    writeln!(out, "\nClients connect over TLS and authenticate. The administrator is {name}.")?;
+    show_once(out, new_password.as_deref())?;
+    writeln!(out, "\nTry, in another terminal:")?;
+    writeln!(out, "  export TIDELOG_USER={name} TIDELOG_PASSWORD={}", new_password.as_deref().unwrap_or("..."))?;
+    writeln!(out, "  tidelog topic create orders{elsewhere}")?;
+    writeln!(out, "  tidelog user add shop --produce orders --consume orders --group shop{elsewhere}")
 }
 
-/// Prints first steps for manually configured listener security. Only the operator knows the CA and the users, so the
+/// Writes first steps for manually configured listener security. Only the operator knows the CA and the users, so the
 /// suggested command reads them from a properties file, which works with every protocol.
-fn greet_others(security: &ListenerSecurity, administrator: Option<Administrator>, elsewhere: &str) {
+fn greet_others(
+    out: &mut String,
+    security: &ListenerSecurity,
+    administrator: Option<Administrator>,
+    elsewhere: &str,
+) -> fmt::Result {
     let protocol = match security.protocol {
         Protocol::Plaintext => "PLAINTEXT",
         Protocol::Ssl => "SSL",
@@ -96,29 +105,31 @@ fn greet_others(security: &ListenerSecurity, administrator: Option<Administrator
         Protocol::SaslSsl => "SASL_SSL",
     };
     if let Some(Administrator { name, new_password }) = &administrator {
-        println!("\nThe administrator is {name}.");
-        show_once(new_password.as_deref());
+        writeln!(out, "\nThe administrator is {name}.")?;
+        show_once(out, new_password.as_deref())?;
     }
-    println!("\nTry, in another terminal, with these lines in the file client.properties:");
-    println!("  security.protocol={protocol}");
+    writeln!(out, "\nTry, in another terminal, with these lines in the file client.properties:")?;
+    writeln!(out, "  security.protocol={protocol}")?;
     if let Some(mechanism) = security.mechanisms.iter().find(|mechanism| **mechanism != "OAUTHBEARER") {
         let module = if *mechanism == "PLAIN" { "plain.PlainLoginModule" } else { "scram.ScramLoginModule" };
         let (name, password) = administrator.map(|it| (it.name, it.new_password)).unwrap_or_default();
         let (name, password) = (if name.is_empty() { "..." } else { &name }, password.as_deref().unwrap_or("..."));
-        println!("  sasl.mechanism={mechanism}");
-        println!(
+        writeln!(out, "  sasl.mechanism={mechanism}")?;
+        writeln!(
+            out,
             "  sasl.jaas.config=org.apache.kafka.common.security.{module} required username=\"{name}\" \
              password=\"{password}\";"
-        );
+        )?;
     }
     if security.protocol.has_tls() {
-        println!("  ssl.truststore.location=...");
+        writeln!(out, "  ssl.truststore.location=...")?;
     }
-    println!("\n  tidelog topic list --command-config client.properties{elsewhere}");
+    writeln!(out, "\n  tidelog topic list --command-config client.properties{elsewhere}")
 }
 
-fn show_once(new_password: Option<&str>) {
+fn show_once(out: &mut String, new_password: Option<&str>) -> fmt::Result {
     if let Some(password) = new_password {
-        println!("Keep the administrator's password, which is shown only now:\n\n  {password}");
+        writeln!(out, "Keep the administrator's password, which is shown only now:\n\n  {password}")?;
     }
+    Ok(())
 }

@@ -12,6 +12,8 @@ use tracing_subscriber::prelude::*;
 use tracing_subscriber::reload::{self, Handle};
 use tracing_subscriber::{Registry, fmt};
 
+use crate::log_writer::LogWriter;
+
 /// The log levels without `TIDELOG_LOG`. If that only has levels of single loggers, the others keep these. The audit
 /// log is silent without logins and ACLs. openraft is off because it logs the end of a Raft group as an error, even in
 /// an orderly stop. The crate `raft` logs the errors that an operator must act on.
@@ -74,9 +76,9 @@ pub(crate) struct LogLevels {
 
 impl LogLevels {
     /// Starts logging to standard error: warnings and errors, or more with `TIDELOG_LOG=info`.
-    pub(crate) fn log_to_stderr() -> Arc<Self> {
+    pub(crate) fn log_to_stderr(writer: Arc<LogWriter>) -> Arc<Self> {
         let (levels, filter) = LogLevels::new(parse_levels(&std::env::var("TIDELOG_LOG").unwrap_or_default()));
-        let lines = fmt::layer().with_writer(io::stderr).with_ansi(io::stderr().is_terminal());
+        let lines = fmt::layer().with_writer(writer).with_ansi(io::stderr().is_terminal());
         tracing_subscriber::registry().with(lines.with_filter(filter)).init();
         Arc::new(levels)
     }

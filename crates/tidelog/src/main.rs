@@ -3,7 +3,7 @@
 //! | module | job |
 //! |---|---|
 //! | `arguments` | the command line in the order in which users type it |
-//! | `serve`, `cluster_secret`, `log_levels`, `watchdog` | the broker as a process |
+//! | `serve`, `cluster_secret`, `log_levels`, `log_writer`, `watchdog` | the broker as a process |
 //! | `container` | `--container`: the image's defaults, and the variables of Kafka's images |
 //! | `restore`, `transfer_progress` | `--restore`; the progress of a long download |
 //! | `console` | the console of a broker in this process |
@@ -22,6 +22,7 @@ mod console;
 mod container;
 mod greeting;
 mod log_levels;
+mod log_writer;
 mod password;
 #[cfg(test)]
 mod reference;

@@ -17,6 +17,7 @@ use crate::console;
 use crate::container::Container;
 use crate::greeting::greet;
 use crate::log_levels::LogLevels;
+use crate::log_writer::{self, LogWriter};
 use crate::restore::Restore;
 use crate::secure;
 use crate::text;
@@ -185,7 +186,8 @@ impl Serve {
         if let Some(url) = self.restore.url() {
             self.settings.set.push(format!("remote.storage.url={url}"));
         }
-        let levels = LogLevels::log_to_stderr();
+        let log = Arc::new(LogWriter::start(std::io::stderr())?);
+        let levels = LogLevels::log_to_stderr(log.clone());
         let (config, container) = self.settings.load_with_container()?;
         let config = Arc::new(config);
         broker::raise_descriptor_limit();
@@ -198,6 +200,7 @@ impl Serve {
         // A thread may still block on the disk. It must not delay the exit: its data is already durable, or no client
         // waits for it.
         runtime.shutdown_background();
+        log.finish();
         done
     }
 
@@ -229,7 +232,9 @@ impl Serve {
         }
         let administrator =
             secure::administrator(&config, &running.broker, self.admin_password_file.as_deref()).await?;
-        greet(&config, self.settings.config_file(), &running, port.as_ref(), administrator, is_new);
+        let mut banner = String::new();
+        greet(&mut banner, &config, self.settings.config_file(), &running, port.as_ref(), administrator, is_new)?;
+        log_writer::print(&banner)?;
         if let Some(container) = container {
             container.finish_start(&running.broker).await?;
         }

@@ -99,7 +99,9 @@ impl Container {
         }
         // Each of Testcontainers' Kafka modules waits for one of these three phrases.
         let id = broker.config().node_id();
-        println!("\n[KafkaServer id={id}] started. Kafka Server started. Transitioning from RECOVERY to RUNNING.");
+        crate::log_writer::print(&format!(
+            "\n[KafkaServer id={id}] started. Kafka Server started. Transitioning from RECOVERY to RUNNING.\n"
+        ))?;
         Ok(())
     }
 }
