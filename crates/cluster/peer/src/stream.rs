@@ -5,7 +5,12 @@ use std::io;
 use model::{BoxFuture, Dialer, HostPort, Stream};
 use tokio::net::{TcpStream, lookup_host};
 
-/// Connects over TCP, without Nagle's delay.
+/// The most that the kernel may hold for a connection without having sent it. An urgent frame can't overtake these bytes. By
+/// default the kernel takes megabytes, and on a slow link the leaders would lose their leases behind them.
+#[cfg(target_os = "linux")]
+const MAX_UNSENT_BYTES: u32 = 128 << 10;
+
+/// Connects over TCP.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct TcpDialer;
 
@@ -17,7 +22,7 @@ impl Dialer for TcpDialer {
             for address in lookup_host((host.as_str(), port)).await? {
                 match TcpStream::connect(address).await {
                     Ok(stream) => {
-                        stream.set_nodelay(true)?;
+                        limit_delay(&stream)?;
                         return Ok(Box::new(stream) as Box<dyn Stream>);
                     }
                     // Report "connection refused" only if every address has refused, since another address may be the
@@ -31,7 +36,40 @@ impl Dialer for TcpDialer {
     }
 }
 
+/// Makes the kernel send small frames soon: without Nagle's delay, and behind few other bytes.
+pub(crate) fn limit_delay(stream: &TcpStream) -> io::Result<()> {
+    // Sandboxes such as gVisor lack this option, which only matters on slow links.
+    #[cfg(target_os = "linux")]
+    socket2::SockRef::from(stream).set_tcp_notsent_lowat(MAX_UNSENT_BYTES).ok();
+    stream.set_nodelay(true)
+}
+
 /// Returns true if the machine is up and no process listens there.
 pub(crate) fn is_rejection(reason: &io::Error) -> bool {
     reason.kind() == io::ErrorKind::ConnectionRefused
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use tokio::io::AsyncWriteExt;
+    use tokio::net::TcpSocket;
+    use tokio::task::unconstrained;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn the_kernel_takes_few_bytes_that_it_cannot_send() {
+        let socket = TcpSocket::new_v4().unwrap();
+        socket.set_recv_buffer_size(16 << 10).unwrap();
+        socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let address = socket.local_addr().unwrap().to_string().parse().unwrap();
+        let _never_read = socket.listen(1).unwrap();
+
+        let mut stream = TcpDialer.dial(&address).await.unwrap();
+        let mut taken = 0;
+        while let Some(written) = futures::FutureExt::now_or_never(unconstrained(stream.write(&[0; 4096]))) {
+            taken += written.unwrap();
+        }
+        assert!((MAX_UNSENT_BYTES..2 * MAX_UNSENT_BYTES).contains(&(taken as u32)), "{taken}");
+    }
 }

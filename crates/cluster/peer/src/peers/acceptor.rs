@@ -18,6 +18,7 @@ use super::relay::NextHop;
 use super::{Inner, Registration};
 use crate::handshake::greeting::{HandshakeResponse, Purpose, Reason};
 use crate::handshake::{HandshakeError, receive};
+use crate::stream::limit_delay;
 use crate::{Identity, Stream};
 
 /// The pause after a failed accept, for example when the process has no file descriptors left.
@@ -52,7 +53,7 @@ pub(crate) async fn accept(inner: Arc<Inner>, socket: TcpListener) {
             accepted = socket.accept() => accepted,
         };
         match accepted {
-            Ok((stream, from)) if stream.set_nodelay(true).is_ok() => attach(&inner, Box::new(stream), from),
+            Ok((stream, from)) if limit_delay(&stream).is_ok() => attach(&inner, Box::new(stream), from),
             Ok(_) => {} // the connection is gone already
             Err(err) => {
                 tracing::warn!(%err, "a broker's connection could not be accepted");
