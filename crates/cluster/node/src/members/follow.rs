@@ -87,16 +87,14 @@ fn report(node: &Node, states: &BTreeMap<BrokerId, PeerState>, processes: &mut B
 impl Node {
     /// Keeps connections with all brokers of the cluster. Watches the controller's voters, so that this broker knows when it
     /// is cut off and they know when it is silent. Also watches fenced brokers, whose connections have probably broken.
-    /// With push queues it watches all, since any broker may hold messages that must be released when it falls silent.
     fn update_peers(&self, image: &ClusterImage) {
         let Some(peers) = self.links.peers() else { return };
         let mut others = founders(&self.config());
         others.extend(broker_addresses::of(image));
         others.remove(&self.id());
         peers.set_addresses(others);
-        let has_push_queues = image.topology().queues().next().is_some();
-        let others = image.brokers().filter(|broker| broker.fenced || has_push_queues).map(|broker| broker.id);
-        peers.set_watched(image.controllers().iter().copied().chain(others).collect());
+        let fenced = image.brokers().filter(|broker| broker.fenced).map(|broker| broker.id);
+        peers.set_watched(image.controllers().iter().copied().chain(fenced).collect());
     }
 
     /// Starts the shards that should run here, as [`host_shards`](Self::host_shards) does. Returns false if a shard

@@ -124,6 +124,11 @@ impl Peers {
         self.0.table.lock().set_watched(brokers);
     }
 
+    /// Watches a broker from now on, whatever [`Peers::set_watched`] says.
+    pub fn keep_watching(&self, id: BrokerId) {
+        self.0.table.lock().keep_watching(id);
+    }
+
     /// Tells all other brokers this broker's cluster id, once it is known. Connections with brokers of another cluster
     /// are closed.
     ///

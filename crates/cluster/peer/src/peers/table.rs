@@ -33,8 +33,9 @@ pub(crate) struct Table {
     next_serial: u64,
     /// The serials of the incoming connections that were opened for a single call (`Peers::ask`).
     asking: BTreeSet<u64>,
-    /// The brokers whose connections always have heartbeats. `None` means all.
+    /// The brokers whose connections have heartbeats even without calls. `None` means all.
     watched: Option<BTreeSet<BrokerId>>,
+    always_watched: BTreeSet<BrokerId>,
     pub(crate) is_stopping: bool,
 }
 
@@ -85,6 +86,7 @@ impl Table {
             next_serial: 1,
             asking: BTreeSet::new(),
             watched: None,
+            always_watched: BTreeSet::new(),
             is_stopping: false,
         }
     }
@@ -123,8 +125,18 @@ impl Table {
 
     /// See [`Peers::set_watched`](super::Peers::set_watched).
     pub(crate) fn set_watched(&mut self, brokers: BTreeSet<BrokerId>) {
-        self.pairs().for_each(|link| link.set_watched(brokers.contains(&link.broker)));
         self.watched = Some(brokers);
+        self.pairs().for_each(|link| link.set_watched(self.watches(link.broker)));
+    }
+
+    /// See [`Peers::keep_watching`](super::Peers::keep_watching).
+    pub(crate) fn keep_watching(&mut self, id: BrokerId) {
+        self.always_watched.insert(id);
+        self.link(id).iter().for_each(|link| link.set_watched(true));
+    }
+
+    fn watches(&self, id: BrokerId) -> bool {
+        self.always_watched.contains(&id) || self.watched.as_ref().is_none_or(|watched| watched.contains(&id))
     }
 
     /// Tests the connection with the broker that follows `last` in the order of ids. Returns that broker.
@@ -259,7 +271,7 @@ impl Table {
             Purpose::Ask if dialled_by_me => {}
             Purpose::Ask | Purpose::Relay => drop(self.asking.insert(link.serial)),
             Purpose::Pair if is_better => {
-                link.set_watched(self.watched.as_ref().is_none_or(|watched| watched.contains(&id)));
+                link.set_watched(self.watches(id));
                 self.entries.entry(id).or_insert_with(Entry::new).connect(link.clone(), dialled_by_me);
                 self.announce_neighbors(false);
             }

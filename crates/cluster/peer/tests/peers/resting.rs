@@ -95,6 +95,22 @@ async fn both_ends_notice_a_silence_quickly_if_one_watches() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_broker_that_is_watched_for_good_stays_watched_after_a_new_list_and_a_new_connection() {
+    let network = Network::new();
+    let nodes = resting(&network, 20).await;
+    nodes[1].peers.keep_watching(nodes[2].id);
+    nodes[1].peers.set_watched(BTreeSet::new());
+    for _ in 0..3 {
+        sleep(Duration::from_secs(40)).await;
+        let begun = Instant::now();
+        network.break_link(&nodes[1].address, &nodes[2].address);
+        tokio::join!(nodes[1].down(&nodes[2]), nodes[2].down(&nodes[1]));
+        assert!(begun.elapsed() < DETECTION, "{:?}", begun.elapsed());
+        network.heal();
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_broker_with_a_new_disk_replaces_one_that_vanished_while_its_connection_rested() {
     let network = Network::new();
     let nodes = resting(&network, 20).await;

@@ -9,7 +9,7 @@ use amqp_routing::{Name, Storage};
 use model::BrokerId;
 use node::{PeerRequest, encode, kinds};
 use peer::BoxFuture;
-use push_queue::{Envelope, Event, QueueError, QueueId, Transport};
+use push_queue::{Command, Envelope, Event, QueueError, QueueId, Transport};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
@@ -36,6 +36,10 @@ impl Queues {
         {
             self.push.drops.count_direct();
             return true;
+        }
+        // A session may hold messages without any traffic. Each end must notice in time when the other falls silent.
+        if let (Envelope::Command(_, _, Command::Attach { .. }), Some(peers)) = (&envelope, self.links.peers()) {
+            peers.keep_watching(to);
         }
         if self.push.streams.push(to, envelope) {
             model::spawn(self.clone().send_batches(to));

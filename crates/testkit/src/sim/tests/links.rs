@@ -14,11 +14,13 @@ use wire::messages::{
     TopicName, TransactionalId,
 };
 
-use super::takeovers::{BALANCING_TIME, cluster_of, coordinator, leader, make_topic};
+use super::takeovers::{BALANCING_TIME, cluster_of, cluster_with, coordinator, leader, make_topic};
+use crate::amqp::AmqpClient;
 use crate::sim::client::{Admin, Connection, Contacts, Context, Transactor};
 use crate::sim::fault::Shape;
 use crate::sim::heal;
 use crate::sim::run::in_simulated_time;
+use crate::sim::tampering::Tampering;
 
 /// The time within which a cluster with broken links must serve its clients.
 const SERVED_WITHIN: Duration = Duration::from_secs(5);
@@ -67,7 +69,7 @@ fn partitions_and_transactions_are_served_in_a_chain_a_ring_and_a_star_of_five()
 /// Cuts off the broker at an address, in both directions or only from it. Returns a client's connection to it.
 fn cut_off(context: &Context, address: &str, is_one_way: bool) -> Connection {
     let id = context.fleet.at(address).unwrap().id();
-    let others = (1..=3).filter(|other| *other != id);
+    let others = (1..=context.fleet.nodes().len() as i32).filter(|other| *other != id);
     context
         .fleet
         .links()
@@ -202,5 +204,33 @@ fn a_transaction_coordinator_that_is_cut_off_sends_waiting_producers_away() {
         assert_eq!(connection.call(4, &request).await.unwrap().error_code, 0);
         let response = timeout(ANSWERED_WITHIN, cut_off(&context, &address, false).call(4, &request)).await;
         assert_eq!(response.unwrap().unwrap().error_code, ErrorCode::NotCoordinator.code());
+    });
+}
+
+/// The holder shares no shard with most owners of the queues, so their connections would rest.
+#[test]
+fn the_messages_that_a_silent_broker_holds_are_released_after_five_seconds() {
+    in_simulated_time(1, async {
+        let context = cluster_with(16, Tampering { has_amqp: true, ..Tampering::default() }).await;
+        let connect = async |at: usize| AmqpClient::open(context.fleet.nodes()[at].connect_amqp().unwrap()).await;
+        let (mut other, mut holder) = (connect(0).await.unwrap(), connect(15).await.unwrap());
+        let queues: Vec<String> = (0..16).map(|number| format!("jobs-{number}")).collect();
+        for queue in &queues {
+            other.declare(queue, &[]).await.unwrap();
+            other.publish("", queue, 0, b"job").await.unwrap();
+        }
+        sleep(2 * BALANCING_TIME).await;
+        for queue in &queues {
+            holder.get(queue).await.unwrap().unwrap();
+            other.consume(queue, 0, false).await.unwrap();
+        }
+        sleep(Duration::from_secs(2)).await;
+
+        cut_off(&context, &context.fleet.addresses()[15], false);
+        let begun = Instant::now();
+        for _ in &queues {
+            other.delivery().await.unwrap();
+            assert!((5_000..6_500).contains(&begun.elapsed().as_millis()), "{:?}", begun.elapsed());
+        }
     });
 }

@@ -215,7 +215,11 @@ async fn three_brokers() -> Context {
 }
 
 pub(super) async fn cluster_of(brokers: i32) -> Context {
-    let (world, tampering) = (World::new(SEED), Tampering::default());
+    cluster_with(brokers, Tampering::default()).await
+}
+
+pub(super) async fn cluster_with(brokers: i32, tampering: Tampering) -> Context {
+    let world = World::new(SEED);
     let mut scenario = Scenario { joins: false, ..Scenario::draw(&mut world.rng(), brokers, &tampering) };
     scenario.settings.push(format!("transaction.max.timeout.ms={LONG_TIMEOUT_MS}"));
     let fleet = Arc::new(Fleet::new(&world, scenario.configs(), scenario.founders(), &tampering));
