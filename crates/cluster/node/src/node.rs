@@ -1,5 +1,6 @@
 //! The state of a running broker without its clients: its files, its replicas, and its connections with other brokers.
 
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -64,6 +65,8 @@ pub struct Node {
     pub repair_requests: RepairRequests,
     /// Answers the calls of other brokers about records, groups and transactions.
     pub(crate) clients: OnceLock<AnswerCall>,
+    /// True if the cluster has removed this broker while it runs.
+    pub(crate) is_removed: AtomicBool,
     /// The signal that stops the background work.
     pub stop: Stop,
 }

@@ -131,6 +131,7 @@ impl Node {
             files,
             bucket,
             bucket_access: BucketAccess::new(bucket_record),
+            is_removed: false.into(),
             stop: Stop::default(),
             untrusted: UntrustedReplicas::default(),
             repair_requests: RepairRequests::default(),
@@ -180,7 +181,7 @@ impl Node {
     /// [stops](Node::stop).
     pub fn start_background(self: &Arc<Self>) {
         if self.links.peers().is_some() {
-            model::spawn(register::rejoin_if_removed(self.clone()));
+            model::spawn(register::watch_registration(self.clone()));
             model::spawn(follow::run(self.clone()));
             model::spawn(follow::report_dead_processes(self.clone()));
             model::spawn(members::run(self.clone()));

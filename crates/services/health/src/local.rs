@@ -61,7 +61,9 @@ impl Health {
         if self.stop.is_requested() {
             found.push(Problem::down("the broker is stopping", "start it again"));
         }
-        if self.is_cut_off(&image) {
+        if let Some((what, fix)) = self.removal() {
+            found.push(Problem::down(what, fix));
+        } else if self.is_cut_off(&image) {
             let what = "this broker reaches fewer than half of the other voters";
             found.push(Problem::down(what, format!("check the network and their logs; {LOST_DISKS}")));
             found.extend(self.link_problems().into_values());

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use rustix::process::Signal;
 use serde_json::Value;
 use testkit::process::{Broker, Cluster};
 
@@ -169,6 +170,23 @@ fn a_removed_broker_gets_the_current_acls_before_it_serves_again() {
     cluster.broker(4).restart().unwrap();
     assert!(!cluster.broker(4).printed().contains("can't reach the controller"), "{}", cluster.broker(4).printed());
     wait_for(at, "joined by broker 4", |status| of_broker(status, 4)["state"] == "serves");
+}
+
+#[test]
+fn a_broker_that_was_removed_while_it_was_frozen_says_so_and_lists_no_stale_topics() {
+    let launch = Broker::launch().binary(Path::new(TIDELOG));
+    let mut cluster = Cluster::start_as(&vec![launch.clone(); 3]).unwrap();
+    cluster.join(&launch).unwrap();
+    let (at, removed) = (&cluster.brokers()[0].address(), &cluster.brokers()[3].address());
+    cluster.broker(4).process().signal(Signal::STOP).unwrap();
+    run(at, &["cluster", "drain", "4", "--wait"]);
+    run(at, &["cluster", "remove", "4", "--yes"]);
+    run(at, &["topic", "create", "later"]);
+    cluster.broker(4).process().signal(Signal::CONT).unwrap();
+
+    cluster.broker(4).process().wait_for_lines("this broker was removed from the cluster; stop it", 1, LIMIT).unwrap();
+    let listed = finish(removed, &["topic", "list", "--timeout", "3s"]);
+    assert!(!listed.status.success() || listed.stdout.contains("later"), "{}", listed.stdout);
 }
 
 #[test]

@@ -5,6 +5,7 @@
 
 use std::convert::Infallible;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -21,6 +22,7 @@ use crate::calls::links::Links;
 use crate::error::StartError;
 use crate::joining::broker_addresses;
 use crate::joining::founding::{Backoff, founders};
+use crate::leadership::cut_off::REMOVAL;
 use crate::node::Node;
 
 /// The interval at which this broker checks if the controller has a leader.
@@ -31,6 +33,9 @@ const REFUSED_BACKOFF: Duration = Duration::from_millis(250);
 
 /// The delay before a pending registration is logged. A short wait is normal when brokers start together.
 const FIRST_WARNING_AFTER: Duration = Duration::from_secs(3);
+
+/// A broker that has had nothing from the controller's leader for this long asks whether it was removed.
+const REMOVAL_CHECK_INTERVAL: Duration = Duration::from_millis(1500);
 
 /// The fix if the controller will never have a leader again.
 const LOST_DISKS: &str = "; if most brokers have lost their disks, see `tidelog repair --help` for --lost-brokers";
@@ -106,22 +111,37 @@ async fn register_among_others(
     }
 }
 
-/// Registers this broker again if the cluster removed it before its start. The log is not replicated to a removed
-/// broker, so its own image may still list it, and [`register`] then had nothing to do.
-pub(crate) async fn rejoin_if_removed(node: Arc<Node>) {
+/// Registers this broker again if the cluster removed it before its start, and notices a later removal. The log is not
+/// replicated to a removed broker, so its own image may still list it, and [`register`] then had nothing to do.
+pub(crate) async fn watch_registration(node: Arc<Node>) {
     let Some(registration) = node.image().broker(node.id()).map(|own| Registration::of(own)) else { return };
     tokio::select! {
         biased;
-        () = node.stop.requested() => {}
+        () = node.stop.requested() => return,
         () = confirm(&node.links, &node.controller, &registration) => {}
+    }
+    while node.tick(REMOVAL_CHECK_INTERVAL).await {
+        let follows = node.controller.group().kept_up_ago().is_some_and(|ago| ago < REMOVAL_CHECK_INTERVAL);
+        let has_log = follows || node.controller.leader() == Some(node.id());
+        let Some(is_listed) = (if has_log { Some(true) } else { is_listed(&node.links, node.id()).await }) else {
+            continue;
+        };
+        if !node.is_removed.swap(!is_listed, Ordering::Relaxed) && !is_listed {
+            tracing::warn!("{}; {}", REMOVAL.0, REMOVAL.1);
+        }
     }
 }
 
-/// Asks the controller's leader if it lists this broker, and registers if not. Retries until both have succeeded.
+/// Asks the controller's leader if it lists a broker. Returns `None` without an answer.
+async fn is_listed(links: &Arc<Links>, id: BrokerId) -> Option<bool> {
+    let listed = links.ask(controller_leader(links)?, kinds::BROKER_ADDRESSES, Bytes::new()).await.ok()?;
+    Some(broker_addresses::decode(&listed)?.contains_key(&id))
+}
+
+/// Registers this broker unless the controller's leader lists it. Retries until that has succeeded.
 async fn confirm(links: &Arc<Links>, controller: &Controller, registration: &Registration) {
     let attempt = async || {
-        let listed = links.ask(controller_leader(links)?, kinds::BROKER_ADDRESSES, Bytes::new()).await.ok()?;
-        if !broker_addresses::decode(&listed)?.contains_key(&registration.id) {
+        if !is_listed(links, registration.id).await? {
             controller.submit(Command::RegisterBroker(registration.clone())).await.ok()?;
             tracing::info!("this broker was removed from the cluster, and has joined it again");
         }

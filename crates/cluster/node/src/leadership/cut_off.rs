@@ -1,6 +1,7 @@
 //! Detects that this broker has been unable to reach a majority of the controller's voters for a while. The other
 //! brokers may then have elected new leaders that this broker does not know of.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use controller::ClusterImage;
@@ -13,7 +14,16 @@ use crate::node::Node;
 /// leaders by then: an election starts about a second after the old leader's last heartbeat ([`raft::Timings`]).
 const LOST_AFTER: Duration = Duration::from_secs(1);
 
+/// The problem of a broker that runs after its removal, and the fix.
+pub(crate) const REMOVAL: (&str, &str) =
+    ("this broker was removed from the cluster", "stop it and delete its data directory, or restart it to join again");
+
 impl Node {
+    /// Returns the problem and its fix if the cluster has removed this broker. It then counts as cut off.
+    pub fn removal(&self) -> Option<(&'static str, &'static str)> {
+        self.is_removed.load(Ordering::Relaxed).then_some(REMOVAL)
+    }
+
     /// Returns true if this broker has not reached a majority of the controller's voters for a while.
     ///
     /// Its knowledge of leaders is then stale, except for groups that it leads under a valid lease. The only brokers
@@ -42,9 +52,10 @@ impl Node {
         !self.reached_within(LOST_AFTER, id)
     }
 
-    /// Returns true if this broker is connected to broker `id`, or was within the last `time`.
+    /// Returns true if this broker is connected to broker `id`, or was within the last `time`. A removed broker reaches
+    /// no other, since they no longer tell it of changes.
     pub fn reached_within(&self, time: Duration, id: BrokerId) -> bool {
         let state = |peers: &Peers| peers.states().borrow().get(&id).is_some_and(|state| state.was_up_within(time));
-        id == self.id() || self.links.peers().is_some_and(state)
+        id == self.id() || (self.removal().is_none() && self.links.peers().is_some_and(state))
     }
 }
