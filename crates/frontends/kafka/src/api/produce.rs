@@ -80,7 +80,12 @@ pub(crate) async fn begin(context: Context, header: &RequestHeader, body: Bytes)
     let awaits_backup = context.broker.backups.are_awaited();
     let response = async move {
         let partitions = &context.broker.partitions;
-        let report = |position: usize, result| parts[position].result = Some(result);
+        let report = |position: usize, outcome: Result<_, Rejected>| {
+            let Part { topic, data, result } = &mut parts[position];
+            let rejected_batches = &context.peer.rejected_batches;
+            let failed = |it: Rejected| Rejected { code: rejected_batches.failed(topic, data, it.code), ..it };
+            *result = Some(outcome.map_err(failed));
+        };
         let confirmed = if acks == 0 {
             partitions.finish_without_acknowledgement(appends, deadline, report).await;
             Ok(())

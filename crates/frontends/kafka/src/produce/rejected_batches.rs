@@ -5,6 +5,10 @@
 //! second arrives once the broker leads. The shard would append the second batch, and could then never append the
 //! first.
 //!
+//! A batch may also fail after it was proposed, for example when its leader is replaced and elected again. The shard then
+//! rejects the next batch as out of order. librdkafka answers that error with a new epoch, under which it sends all batches
+//! again, even those that may be stored. So the next batch gets the error of the failed one instead.
+//!
 //! A client sends nothing after a rejected batch once it knows of the rejection. The batches that it had already sent
 //! arrive on the same connection, so the rejections are remembered for each connection.
 
@@ -86,6 +90,15 @@ impl RejectedBatches {
         }
     }
 
+    /// Remembers a batch that has failed after it was proposed, and returns the error for the client.
+    pub(crate) fn failed(&self, topic: &TopicProduceData, data: &PartitionProduceData, code: ErrorCode) -> ErrorCode {
+        if code == ErrorCode::OutOfOrderSequenceNumber {
+            return self.before(topic, data).unwrap_or(code);
+        }
+        self.rejected(topic, data, code);
+        code
+    }
+
     fn lock(&self) -> MutexGuard<'_, Rejections> {
         self.0.lock()
     }
@@ -130,6 +143,14 @@ mod tests {
         }
         assert_eq!(gaps.before(&topic(), &batch(7, 0)), None);
         assert_eq!(gaps.before(&topic(), &batch(7, 1)), None);
+    }
+
+    #[test]
+    fn a_batch_is_out_of_order_only_if_no_failure_before_it_explains_that() {
+        let (gaps, out_of_order) = (RejectedBatches::default(), ErrorCode::OutOfOrderSequenceNumber);
+        assert_eq!(gaps.failed(&topic(), &batch(7, 5), CODE), CODE);
+        assert_eq!(gaps.failed(&topic(), &batch(7, 6), out_of_order), CODE);
+        assert_eq!(gaps.failed(&topic(), &batch(7, 5), out_of_order), out_of_order);
     }
 
     #[test]

@@ -122,6 +122,32 @@ fn a_leader_that_is_cut_off_ends_a_waiting_write_with_a_timeout_and_rejects_the_
 }
 
 #[test]
+fn a_batch_that_follows_a_lost_one_gets_a_retriable_error_from_the_reelected_leader() {
+    in_simulated_time(1, async {
+        let context = cluster_of(3).await;
+        let topic = make_topic(&context, Admin::new(&context, "admin"), "orders").await;
+        sleep(BALANCING_TIME).await;
+        let address = leader(&context, &topic, None).await;
+        let mut connection = Connection::open(&context, &address, "client").unwrap();
+        let mut produce = async |sequence: i32| {
+            let mut request = produce_to_orders();
+            let batch = BatchBuilder::new().producer(7, 0, sequence).record(-1, None, Some(b"value")).build();
+            request.topic_data[0].partition_data[0].records = batch.ok();
+            connection.call(9, &request).await.unwrap().responses[0].partition_responses[0].error_code
+        };
+        assert_eq!(produce(0).await, 0);
+        cut_off(&context, &address, false);
+        assert_eq!(produce(1).await, ErrorCode::RequestTimedOut.code());
+        sleep(SERVED_WITHIN).await;
+        context.fleet.links().repair((1..=3).flat_map(|from| (1..=3).map(move |to| (from, to))));
+        sleep(3 * BALANCING_TIME).await;
+
+        assert_eq!(produce(2).await, ErrorCode::RequestTimedOut.code());
+        assert_eq!([produce(1).await, produce(2).await], [0, 0]);
+    });
+}
+
+#[test]
 fn a_broker_that_is_cut_off_tells_of_the_others_and_disconnects_a_client_that_keeps_asking() {
     in_simulated_time(1, async {
         let context = cluster_of(3).await;
