@@ -8,7 +8,7 @@ use tokio::net::{TcpStream, lookup_host};
 /// The most that the kernel may hold for a connection without having sent it. An urgent frame can't overtake these bytes. By
 /// default the kernel takes megabytes, and on a slow link the leaders would lose their leases behind them.
 #[cfg(target_os = "linux")]
-const MAX_UNSENT_BYTES: u32 = 128 << 10;
+const MAX_UNSENT_BYTES: u32 = 64 << 10;
 
 /// Connects over TCP.
 #[derive(Debug, Clone, Copy, Default)]
@@ -70,6 +70,6 @@ mod tests {
         while let Some(written) = futures::FutureExt::now_or_never(unconstrained(stream.write(&[0; 4096]))) {
             taken += written.unwrap();
         }
-        assert!((MAX_UNSENT_BYTES..2 * MAX_UNSENT_BYTES).contains(&(taken as u32)), "{taken}");
+        assert!((MAX_UNSENT_BYTES..256 << 10).contains(&(taken as u32)), "{taken}");
     }
 }

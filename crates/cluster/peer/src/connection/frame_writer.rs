@@ -11,13 +11,16 @@ use bytes::{Buf, Bytes, BytesMut};
 use crate::frame::{FrameType, HEAD_BYTES, Head};
 use crate::{Message, Stream, Urgency};
 
-/// The number of bytes that are prepared for writing at a time. An urgent frame waits behind at most these bytes plus
-/// one piece of a bulk message.
-const READY_BYTES: usize = 256 << 10;
-
 /// The length of the pieces into which a bulk message is cut. Urgent frames go between them. At 1 Gbit/s one piece
 /// delays an urgent frame by a millisecond.
 const PIECE_BYTES: usize = 128 << 10;
+
+/// Each time that the stream is full, pieces get half as long, down to an eighth. So they take little time on a slow
+/// link too. Their length doubles again when the stream takes a whole piece at once.
+const MAX_HALVINGS: u32 = 3;
+
+/// The number of pieces that are prepared for writing at a time. An urgent frame waits behind at most one more.
+const READY_PIECES: usize = 2;
 
 /// Payload parts up to this length are copied, which is cheaper than giving each its own slice in the vectored write.
 const COPIED_BYTES: usize = 512;
@@ -33,6 +36,8 @@ pub(crate) struct FrameWriter {
     heads: BytesMut,
     ready_bytes: usize,
     needs_flush: bool,
+    /// See [`MAX_HALVINGS`].
+    halvings: u32,
     /// The bulk message that is being cut into pieces.
     bulk: Option<Sending>,
 }
@@ -49,7 +54,11 @@ struct Sending {
 impl FrameWriter {
     /// Returns true if more frames may be prepared.
     pub(crate) fn has_space(&self) -> bool {
-        self.ready_bytes < READY_BYTES
+        self.ready_bytes < READY_PIECES * self.piece_bytes()
+    }
+
+    fn piece_bytes(&self) -> usize {
+        PIECE_BYTES >> self.halvings
     }
 
     /// Returns true if a bulk message may begin.
@@ -95,8 +104,9 @@ impl FrameWriter {
 
     /// Prepares the next piece of the current bulk message. Returns false if there is none.
     pub(crate) fn put_piece(&mut self) -> bool {
+        let piece_bytes = self.piece_bytes();
         let Some(sending) = &mut self.bulk else { return false };
-        let length = sending.remaining.min(PIECE_BYTES);
+        let length = sending.remaining.min(piece_bytes);
         sending.remaining -= length;
         let (mut room, mut piece) = (length, Vec::with_capacity(sending.parts.len().min(MAX_SLICES)));
         while room > 0 {
@@ -151,11 +161,17 @@ impl FrameWriter {
         let mut slices = [IoSlice::new(&[]); MAX_SLICES];
         slices.iter_mut().zip(&self.slices).for_each(|(slice, part)| *slice = IoSlice::new(part));
         let listed = self.slices.len().min(MAX_SLICES);
-        let written = ready!(stream.as_mut().poll_write_vectored(cx, &slices[..listed]))?;
+        let Poll::Ready(written) = stream.as_mut().poll_write_vectored(cx, &slices[..listed])? else {
+            self.halvings = MAX_HALVINGS.min(self.halvings + 1);
+            return Poll::Pending;
+        };
         if written == 0 {
             return Poll::Ready(Err(io::ErrorKind::WriteZero.into()));
         }
         self.advance(written);
+        if self.ready_bytes == 0 && written >= self.piece_bytes() {
+            self.halvings = self.halvings.saturating_sub(1);
+        }
         self.needs_flush = true;
         Poll::Ready(Ok(written))
     }

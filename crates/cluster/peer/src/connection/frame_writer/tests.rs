@@ -100,10 +100,28 @@ fn a_long_message_is_prepared_a_few_pieces_at_a_time() {
         writer.put_piece();
         pieces += 1;
     }
-    assert_eq!(pieces, 2, "nothing is prepared beyond {READY_BYTES} bytes");
+    assert_eq!(pieces, 2, "nothing is prepared beyond {READY_PIECES} pieces");
     write_all(&mut writer, &mut socket);
     // 3 MiB and the length before them make 25 pieces.
     assert_eq!(socket.bytes.len(), (3 << 20) + 4 + 25 * HEAD_BYTES);
+}
+
+#[test]
+fn little_is_prepared_while_the_stream_is_full_and_more_again_afterwards() {
+    let mut writer = FrameWriter::default();
+    writer.put_message(FrameType::Request, Urgency::Bulk, (1, 1), message(1 << 20, 8));
+    let mut prepared_for = |stream: &mut dyn Stream, writes: usize| {
+        for _ in 0..writes {
+            while writer.has_space() && writer.put_piece() {}
+            drop(writer.poll_write(stream, &mut Context::from_waker(Waker::noop())));
+        }
+        writer.advance(writer.ready_bytes);
+        while writer.has_space() && writer.put_piece() {}
+        writer.ready_bytes >> 10
+    };
+    let (mut full, _never_read) = tokio::io::duplex(1);
+    assert_eq!(prepared_for(&mut full, 10), 32);
+    assert_eq!(prepared_for(&mut socket(usize::MAX), 3), 256);
 }
 
 #[test]
