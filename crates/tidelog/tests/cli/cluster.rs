@@ -185,8 +185,8 @@ fn a_broker_that_was_removed_while_it_was_frozen_says_so_and_lists_no_stale_topi
     cluster.broker(4).process().signal(Signal::CONT).unwrap();
 
     cluster.broker(4).process().wait_for_lines("this broker was removed from the cluster; stop it", 1, LIMIT).unwrap();
-    let listed = finish(removed, &["topic", "list", "--timeout", "3s"]);
-    assert!(!listed.status.success() || listed.stdout.contains("later"), "{}", listed.stdout);
+    assert!(run(&format!("{removed},{at}"), &["topic", "list"]).contains("later"));
+    assert!(!finish(removed, &["topic", "list", "--timeout", "1s"]).status.success());
 }
 
 #[test]

@@ -121,8 +121,8 @@ pub(crate) async fn watch_registration(node: Arc<Node>) {
         () = confirm(&node.links, &node.controller, &registration) => {}
     }
     while node.tick(REMOVAL_CHECK_INTERVAL).await {
-        let follows = node.controller.group().kept_up_ago().is_some_and(|ago| ago < REMOVAL_CHECK_INTERVAL);
-        let has_log = follows || node.controller.leader() == Some(node.id());
+        let group = node.controller.group();
+        let has_log = group.holds_lease() || group.kept_up_ago().is_some_and(|ago| ago < REMOVAL_CHECK_INTERVAL);
         let Some(is_listed) = (if has_log { Some(true) } else { is_listed(&node.links, node.id()).await }) else {
             continue;
         };

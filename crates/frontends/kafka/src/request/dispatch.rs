@@ -14,6 +14,9 @@ use crate::request::response::StartedRequest;
 
 /// Decodes a frame and starts the handler of its request.
 pub(crate) async fn begin(peer: &Arc<KafkaPeer>, frame: Bytes) -> Result<StartedRequest, Close> {
+    if peer.kafka.broker.removal().is_some() {
+        return Err(Close::Removed);
+    }
     let (header, body) = match wire::parse_request(frame)? {
         Incoming::Request(header, body) => (header, body),
         Incoming::UnsupportedApiVersions { correlation_id } => {

@@ -49,6 +49,9 @@ pub(crate) enum Close {
     /// closes, the client asks another broker.
     #[error("this broker is cut off from the others, or its disk has failed; the client must use another broker")]
     CutOff,
+    /// This broker no longer learns of changes, so any response could be wrong.
+    #[error("this broker was removed from the cluster; the client must use another broker")]
+    Removed,
     /// The client keeps asking for another broker's partition or group. It resolves the address again when it reconnects.
     #[error("the client keeps sending requests for another broker; check DNS, proxies and the advertised addresses")]
     Misrouted,
