@@ -33,7 +33,7 @@ use crate::produce::response::respond;
 use crate::request::context::Context;
 use crate::request::distinct::{grouped, last_of_each};
 use crate::request::error::Close;
-use crate::request::response::{EncodedResponse, StartedRequest};
+use crate::request::response::{EncodedResponse, PendingResponse, StartedRequest};
 use crate::request::traffic::count_produced;
 
 /// The most rejected records that one response names. A small compressed batch can contain millions.
@@ -57,7 +57,27 @@ pub(crate) async fn begin(context: Context, header: &RequestHeader, body: Bytes)
     context.peer.stats.mark_active(arrived, context.client_id.as_deref());
     let body_bytes = body.len();
     let mut request: ProduceRequest = wire::decode(header.version, body)?;
-    let mut parts = parts(std::mem::take(&mut request.topic_data));
+    let parts = parts(std::mem::take(&mut request.topic_data));
+    let must_wait = context.peer.first_batches.begin(&parts, arrived);
+    let correlation_id = header.correlation_id;
+    let start = move |now| start(context, correlation_id, (request, body_bytes), parts, now);
+    if must_wait {
+        return Ok(StartedRequest {
+            response: Box::pin(async { start(Instant::now()).await.await }),
+            may_overlap: false,
+        });
+    }
+    Ok(StartedRequest { response: start(arrived).await, may_overlap: true })
+}
+
+/// Proposes the batches that pass their checks, and returns the future of the response.
+async fn start(
+    context: Context,
+    correlation_id: i32,
+    (request, body_bytes): (ProduceRequest, usize),
+    mut parts: Vec<Part>,
+    arrived: Instant,
+) -> PendingResponse {
     let partitions = &context.broker.partitions;
     let turn = partitions.begin_write(context.client(), body_bytes).await;
     // As in Kafka, the request's timeout limits only the wait for other replicas, so it does not count with `acks=1`.
@@ -76,7 +96,7 @@ pub(crate) async fn begin(context: Context, header: &RequestHeader, body: Bytes)
     let appends = partitions.propose(prepared).await;
     let proposed = Instant::now();
 
-    let (version, correlation_id, acks) = (header.version, header.correlation_id, request.acks);
+    let (version, acks) = (context.version, request.acks);
     let awaits_backup = context.broker.backups.are_awaited();
     let response = async move {
         let partitions = &context.broker.partitions;
@@ -92,6 +112,7 @@ pub(crate) async fn begin(context: Context, header: &RequestHeader, body: Bytes)
         } else {
             partitions.finish(appends, deadline, report).await
         };
+        context.peer.first_batches.finish(&parts, arrived);
         count_produced(&context.broker, &parts, arrived, proposed);
         let throttle_time_ms = spent.map_or(0, |spent| context.client().charge_time(spent)).max(turn.throttle_time_ms);
         confirmed?;
@@ -106,11 +127,11 @@ pub(crate) async fn begin(context: Context, header: &RequestHeader, body: Bytes)
         }
     };
     if !awaits_backup {
-        return Ok(StartedRequest { response: Box::pin(response), may_overlap: true });
+        return Box::pin(response);
     }
     // A connection polls only its oldest request. With a task for each request, all of them can share one upload.
     let task = model::spawn(response);
-    Ok(StartedRequest { response: Box::pin(async { task.await.unwrap_or(Err(Close::Gone)) }), may_overlap: true })
+    Box::pin(async { task.await.unwrap_or(Err(Close::Gone)) })
 }
 
 /// Lists the partitions of a request, those of a topic one after the other. If a partition is named twice, the last batch

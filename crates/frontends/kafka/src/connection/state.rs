@@ -10,6 +10,7 @@ use queues::QueueSession;
 
 use crate::connection::redirects::Redirects;
 use crate::front_end::Kafka;
+use crate::produce::first_batches::FirstBatches;
 use crate::produce::rejected_batches::RejectedBatches;
 
 /// A [`Peer`] that speaks Kafka's protocol. A login changes a copy, which shares all other fields.
@@ -26,6 +27,8 @@ pub(crate) struct KafkaPeer {
     /// The idempotent batches that were rejected on this connection. Later batches of the same producer are rejected
     /// too.
     pub(crate) rejected_batches: Arc<RejectedBatches>,
+    /// The producers whose first batch has no result yet.
+    pub(crate) first_batches: Arc<FirstBatches>,
     /// Tracks the requests on this connection that should have gone to another broker.
     pub(crate) redirects: Arc<Redirects>,
     /// The state of `tidelog queue receive` and `work`.
@@ -39,6 +42,7 @@ impl KafkaPeer {
             has_committed: Arc::default(),
             has_committed_early: Arc::default(),
             rejected_batches: Arc::default(),
+            first_batches: Arc::default(),
             redirects: Arc::default(),
             queue_session: Arc::default(),
             kafka,

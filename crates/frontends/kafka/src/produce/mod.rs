@@ -2,9 +2,11 @@
 //!
 //! | module | job |
 //! |---|---|
+//! | `first_batches` | holds back the batches that follow the first one of a producer |
 //! | `rejected_batches` | rejects the batches that follow a rejected one of the same producer |
 //! | `response` | builds the response |
 
+pub(crate) mod first_batches;
 pub(crate) mod rejected_batches;
 pub(crate) mod response;
 

@@ -85,6 +85,31 @@ fn produce_to_orders() -> ProduceRequest {
     ProduceRequest::default().with_acks(-1).with_timeout_ms(30_000).with_topic_data(vec![data])
 }
 
+fn produce_idempotently(sequence: i32) -> ProduceRequest {
+    let mut request = produce_to_orders();
+    let batch = BatchBuilder::new().producer(7, 0, sequence).record(-1, None, Some(b"value")).build();
+    request.topic_data[0].partition_data[0].records = batch.ok();
+    request
+}
+
+#[test]
+fn the_second_batch_of_a_new_producer_is_not_acknowledged_after_the_first_has_failed() {
+    in_simulated_time(1, async {
+        let context = cluster_of(3).await;
+        let topic = make_topic(&context, Admin::new(&context, "admin"), "orders").await;
+        sleep(BALANCING_TIME).await;
+        let mut connection = Connection::open(&context, &leader(&context, &topic, None).await, "client").unwrap();
+        let all = (1..=3).flat_map(|from| (1..=3).map(move |to| (from, to)));
+        context.fleet.links().slow_down(all, Duration::from_millis(60));
+        connection.send(9, &produce_idempotently(0).with_timeout_ms(100)).await.unwrap();
+        connection.send(9, &produce_idempotently(1)).await.unwrap();
+        for _ in 0..2 {
+            let response = connection.receive::<ProduceRequest>().await.unwrap();
+            assert_eq!(response.responses[0].partition_responses[0].error_code, ErrorCode::RequestTimedOut.code());
+        }
+    });
+}
+
 #[test]
 fn a_client_that_keeps_writing_to_the_wrong_broker_is_disconnected() {
     in_simulated_time(1, async {
@@ -130,10 +155,8 @@ fn a_batch_that_follows_a_lost_one_gets_a_retriable_error_from_the_reelected_lea
         let address = leader(&context, &topic, None).await;
         let mut connection = Connection::open(&context, &address, "client").unwrap();
         let mut produce = async |sequence: i32| {
-            let mut request = produce_to_orders();
-            let batch = BatchBuilder::new().producer(7, 0, sequence).record(-1, None, Some(b"value")).build();
-            request.topic_data[0].partition_data[0].records = batch.ok();
-            connection.call(9, &request).await.unwrap().responses[0].partition_responses[0].error_code
+            connection.call(9, &produce_idempotently(sequence)).await.unwrap().responses[0].partition_responses[0]
+                .error_code
         };
         assert_eq!(produce(0).await, 0);
         cut_off(&context, &address, false);
