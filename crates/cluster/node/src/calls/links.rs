@@ -244,7 +244,9 @@ impl Links {
             return self.clone().serve(self.voter, kind, body).await.map(Bytes::from);
         }
         let peers = self.peers().ok_or("this broker is not in a cluster")?;
-        peers.call(to, kind, Urgency::Bulk, Message::from(body)).await.map_err(|err| err.to_string())
+        // Behind the records of a full connection, a healthy broker would seem to give no report.
+        let urgency = if matches!(kind, kinds::REPORT | kinds::DESCRIBE) { Urgency::Urgent } else { Urgency::Bulk };
+        peers.call(to, kind, urgency, Message::from(body)).await.map_err(|err| err.to_string())
     }
 
     pub(super) fn serve(self: Arc<Self>, from: MemberId, kind: u8, body: Bytes) -> BoxFuture<Result<Message, String>> {

@@ -100,7 +100,7 @@ pub struct PushQueues {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unavailable {
     /// The broker does not reach a majority, or the others may have given up on it.
-    #[error("this broker can't reach a majority of its cluster; connect to another broker")]
+    #[error("this broker can't reach a majority of its cluster, or was removed from it; connect to another broker")]
     Isolated,
     /// The broker stops.
     #[error("broker forced connection closure with reason 'shutdown'")]
