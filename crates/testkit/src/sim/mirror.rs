@@ -8,7 +8,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Client, ClientError, OffsetAt, Options};
+use client::{Client, ClientError, OffsetAt, Options, TopicPartition};
 use mirror_api::{MirrorOptions, Request, Response, Source};
 use model::{BoxFuture, Dialer, HostPort, Stream};
 use record::{BatchBuilder, BatchView, Marker};
@@ -95,6 +95,7 @@ impl MirrorWorkload {
                 other => Err(ClientError::Invalid(format!("{other:?}"))),
             }
         };
+        let mut ends = BTreeMap::new();
         for name in self.insist("promote the topics", promote).await? {
             let is_forced = self.forced.as_ref() == Some(&name);
             let topic = self.insist("describe a topic", async || self.target.topic(&name).await).await?;
@@ -106,6 +107,7 @@ impl MirrorWorkload {
                 if let Some(difference) = copy.difference(&source, is_forced) {
                     self.context.world.report(Rule::MirrorDiffers, format!("{name}-{index}: {difference}"));
                 }
+                ends.insert((name.clone(), index), copy.end);
                 // The source's first producer had this id. Its sequence must not be known here.
                 let batch = BatchBuilder::new().producer(0, 0, 0).record(-1, None, Some(b"new")).build().ok()?;
                 let append = async || self.target.append(&topic, index, batch.clone()).await;
@@ -115,19 +117,21 @@ impl MirrorWorkload {
                 }
             }
         }
-        self.check_commits().await?;
+        self.check_commits(&ends).await?;
         heal::read_all_records(&self.context, "mirror-auditor", false).await;
         Some(())
     }
 
-    async fn check_commits(&self) -> Option<()> {
+    /// Compares the offsets of all groups. Transactional producers commit offsets beyond `ends`, which a mirror lowers.
+    async fn check_commits(&self, ends: &BTreeMap<TopicPartition, i64>) -> Option<()> {
         for group in self.insist("list the groups", async || self.source.groups().await).await? {
             let read = async |client: &Client| {
                 let mut offsets = self.insist("read offsets", async || client.committed(&group.id).await).await?;
                 offsets.retain(|(topic, _), _| topic.starts_with("topic-") && Some(topic) != self.forced.as_ref());
                 Some(offsets)
             };
-            let (source, copy) = (read(&self.source).await?, read(&self.target).await?);
+            let (mut source, copy) = (read(&self.source).await?, read(&self.target).await?);
+            source.iter_mut().for_each(|(at, offset)| *offset = ends.get(at).map_or(*offset, |end| *end.min(offset)));
             self.context.world.count_many("mirrored commits", copy.len() as u64);
             if source != copy {
                 self.context.world.report(Rule::MirrorDiffers, format!("{} has {copy:?}, not {source:?}", group.id));
