@@ -169,7 +169,8 @@ impl Child {
     /// # Errors
     /// [`ProcessError::Control`].
     pub fn signal(&mut self, signal: Signal) -> Result<(), ProcessError> {
-        if self.status.is_some() {
+        // Another process may have got the id of one that has ended.
+        if !self.is_running() {
             return Ok(());
         }
         match rustix::process::kill_process(Pid::from_child(&self.inner), signal) {
