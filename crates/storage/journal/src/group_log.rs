@@ -53,14 +53,17 @@ impl GroupLog {
     /// If unreadable entries remain below `from`, the caller must purge them next. Otherwise the next start finds the
     /// same corruption.
     pub fn discard_corrupt_from(&self, from: u64, done: Done) {
-        let GroupState { vote, committed, .. } = self.state();
+        let GroupState { vote, committed, purged, .. } = self.state();
         let last = from.checked_sub(1);
         self.group.state.lock().corruption = None;
-        // Each journal file begins with the vote and the last index of every group, except corrupt ones. Files that
-        // were started while this group was corrupt lack both, so both are written again here.
+        // Each journal file begins with the state of every group, except corrupt ones. Files that were started while
+        // this group was corrupt lack its state, so it is written again here.
         if let Some(vote) = vote {
             // If this write fails, all later requests fail, so `done` still gets the error.
             self.save_vote(vote, Box::new(|_| {}));
+        }
+        if let Some(purged) = purged {
+            self.purge(purged, Box::new(|_| {}));
         }
         // The committed id must not be greater than the last one.
         let last_id = last.and_then(|last| self.entry_id(last));

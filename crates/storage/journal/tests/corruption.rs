@@ -44,6 +44,15 @@ fn ten_entries() -> SimDisk {
     disk.restart(1)
 }
 
+/// Opens the journal, uses it, and stops it cleanly.
+fn run_and_stop(disk: &SimDisk, options: &Options, work: impl AsyncFnOnce(&Journal)) {
+    in_one_thread(async {
+        let (journal, _) = open(disk, options.clone()).unwrap();
+        work(&journal).await;
+        journal.shutdown().await;
+    });
+}
+
 /// The position of the payload in the page of a write with one record: after the head and the record.
 const PAYLOAD: u64 = 64 + 40;
 
@@ -193,6 +202,46 @@ fn files_of_a_corrupt_group_are_kept_while_other_groups_write() {
         let (journal, recovery) = open(&disk, small.clone()).unwrap();
         assert_eq!((recovery.corruption.len(), vote_of(&journal)), (0, Some(Bytes::from("the second"))));
     });
+}
+
+#[test]
+fn a_group_that_is_whole_again_keeps_its_state_when_the_older_files_are_recycled() {
+    let small = Options { file_bytes: 64 << 10, first_file_bytes: 64 << 10, spare_files: 0, ..Options::default() };
+    // The bad bytes are those of the vote in the third write, or of entry 1 in the second.
+    for (is_restored, bad_write, appended) in [(true, 2, 2..2), (true, 2, 2..4), (false, 1, 1..1), (false, 1, 1..3)] {
+        let disk = new_disk(1);
+        let purged = entry(appended.start - 1).id;
+        run_and_stop(&disk, &small, async |journal| {
+            append_each(journal, A, 0..2).await;
+            and_wait(|done| journal.group(A).save_vote(Bytes::from("vote"), done)).await.unwrap();
+            and_wait(|done| journal.group(A).purge(purged, done)).await.unwrap();
+        });
+        let flip = || disk.flip_bit(&path(1), FIRST_WRITE + bad_write * 4096 + PAYLOAD, 0).unwrap();
+        flip();
+        run_and_stop(&disk, &small, async |journal| {
+            assert!(journal.group(A).corruption().is_some());
+            append_each(journal, B, 0..40).await;
+            and_wait(|done| journal.group(B).purge(entry(39).id, done)).await.unwrap();
+        });
+        if is_restored {
+            flip();
+            run_and_stop(&disk, &small, async |_| {});
+        }
+        run_and_stop(&disk, &small, async |journal| {
+            if !is_restored {
+                and_wait(|done| journal.group(A).discard_corrupt_from(1, done)).await.unwrap();
+            }
+            append_each(journal, A, appended.clone()).await;
+            append_each(journal, B, 40..41).await;
+        });
+        assert!(disk.open(&path(1), Open::Read).is_err(), "the first file is recycled");
+        run_and_stop(&disk, &small, async |journal| {
+            let (group, last) = (journal.group(A), entry(appended.end - 1).id);
+            let state = group.state();
+            assert_eq!((group.corruption(), state.vote), (None, Some(Bytes::from("vote"))));
+            assert_eq!((state.purged, state.last), (Some(purged), Some(last)));
+        });
+    }
 }
 
 #[test]

@@ -43,6 +43,8 @@ pub(crate) struct Tail {
     pub(crate) older: BTreeMap<u32, (OpenFile, u64)>,
     /// Files without needed entries.
     pub(crate) free: Vec<OpenFile>,
+    /// The groups whose state is only in the older files, because they were corrupt until this opening.
+    pub(crate) restored: Vec<Arc<Group>>,
 }
 
 /// The result of a recovery.
@@ -251,7 +253,9 @@ impl<'a> Reading<'a> {
         let current = self.files[self.current].clone();
         let unused = self.end.is_none_or(|end| end.generation() != current.generation);
         self.recovery.entries = self.replay.entries();
+        let omitted = self.replay.omitted_from(self.end.unwrap_or_default().generation());
         let (groups, corruption) = self.replay.finish(&self.files[0], start);
+        let restored = omitted.iter().map(|id| groups[id].clone()).filter(|it| it.state.lock().corruption.is_none());
         if corruption.is_empty() {
             free.extend(before_gap);
         } else {
@@ -268,6 +272,7 @@ impl<'a> Reading<'a> {
             next: self.files.get(self.current + 1).cloned(),
             older: self.older,
             free,
+            restored: restored.collect(),
         };
         RecoveredJournal { groups, files, tail, recovery: self.recovery }
     }

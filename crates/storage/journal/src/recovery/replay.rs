@@ -25,6 +25,8 @@ struct ReplayedGroup {
     bad_vote: Option<Corruption>,
     /// A gap in the log's indexes.
     gap: Option<Corruption>,
+    /// The generation of the file with the group's latest record.
+    generation: u32,
 }
 
 /// The state of all groups.
@@ -53,6 +55,7 @@ impl<'a> Replay<'a> {
             Corruption { file, position: write.offset(), group: Some(record.group), what }
         };
         let group = self.groups.entry(record.group).or_insert_with(ReplayedGroup::new);
+        group.generation = write.generation();
         let index = record.id.index;
         match record.tag {
             Tag::Entry if index < group.written.first() => {} // already purged
@@ -93,6 +96,14 @@ impl<'a> Replay<'a> {
         entries.fold(0, u64::saturating_add) // a record with a valid checksum can still have an absurd index
     }
 
+    /// Returns the groups that have a state, but no record in a file. They were corrupt when that file was started.
+    pub(super) fn omitted_from(&self, generation: u32) -> Vec<RaftGroupId> {
+        let has_state = |written: &WrittenState| written.vote.is_some() || written.next > 0;
+        let omitted =
+            self.groups.iter().filter(|(_, group)| group.generation < generation && has_state(&group.written));
+        omitted.map(|(id, _)| *id).collect()
+    }
+
     /// Returns the groups and all corruption. `first_read` is the file at which reading began. For a corrupt group,
     /// all writes from `start` on must be kept.
     pub(super) fn finish(
@@ -129,6 +140,7 @@ impl ReplayedGroup {
             bad_entries: BTreeMap::new(),
             bad_vote: None,
             gap: None,
+            generation: 0,
         }
     }
 

@@ -21,6 +21,7 @@ use tokio::time::Instant;
 use crate::format::file_header::FileHeader;
 use crate::format::write::{WriteHeader, encode};
 use crate::format::{PAGE_BYTES, Position};
+use crate::group::Group;
 use crate::queue::{Operation, Request};
 use crate::recovery::Tail;
 use crate::shared::SharedJournal;
@@ -57,6 +58,8 @@ pub(crate) struct Writer {
     opening: u32,
     /// True if there was a write since the journal was opened.
     wrote: bool,
+    /// The groups whose state the first write must repeat ([`Tail::restored`]). No file is recycled before that.
+    restored: Vec<Arc<Group>>,
     /// A reusable buffer for the parts of a write that are not payloads.
     control: Vec<u8>,
     shutdown: Option<oneshot::Sender<()>>,
@@ -73,7 +76,7 @@ enum Progress {
 }
 
 impl Writer {
-    pub(crate) fn new(shared: Arc<SharedJournal>, tail: Tail) -> Self {
+    pub(crate) fn new(shared: Arc<SharedJournal>, mut tail: Tail) -> Self {
         let mut writer = Writer {
             waiting: VecDeque::new(),
             unwritten: None,
@@ -86,6 +89,7 @@ impl Writer {
             is_roll_requested: false,
             opening: tail.opening,
             wrote: false,
+            restored: std::mem::take(&mut tail.restored),
             control: Vec::new(),
             shutdown: None,
             space: Space::new(shared.clone(), tail),
@@ -217,6 +221,8 @@ impl Writer {
         let mut batch = Batch::default();
         if self.space.at_start() {
             batch.add_group_states(self.shared.groups.lock().values());
+        } else {
+            batch.add_group_states(self.restored.iter());
         }
         batch
     }
@@ -234,6 +240,7 @@ impl Writer {
             Err(error) => return self.fail(batch, &error),
         }
         self.wrote = true;
+        self.restored.clear();
         self.previous = self.space.advance(position, batch.padded_bytes());
         let synced = match (self.shared.options.sync, batch.must_sync) {
             (true, _) => self.sync(&batch),
@@ -305,7 +312,7 @@ impl Writer {
     /// Releases the files without needed entries, so that they are recycled. If the purges that freed them are not synced
     /// yet, starts a sync, which releases them when it ends.
     fn release_files(&mut self) {
-        match self.space.count_live() {
+        match self.space.count_live().filter(|_| self.restored.is_empty()) {
             Some(needed_from) if self.synced == self.previous && !self.is_syncing => {
                 self.space.release(needed_from, None);
             }
