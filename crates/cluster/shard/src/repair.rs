@@ -121,7 +121,7 @@ pub fn newest_state(options: Options, journal: &Journal) -> Result<(i64, Vec<Los
     let (group, Options { disk, files, dir, topics, .. }) = (options.raft.group, options);
     let (mut machine, log) =
         (Machine::restore(group, ShardStorage { disk, files, dir, topics })?, journal.group(group));
-    let first = machine.applied().map_or(0, |applied| applied.id.index + 1);
+    let first = EntryId::index_after(machine.applied().map(|applied| applied.id));
     replay(&mut machine, &log, first..EntryId::index_after(log.state().last))?;
     Ok((machine.clock_ms, partitions(&machine, &BTreeMap::new())))
 }

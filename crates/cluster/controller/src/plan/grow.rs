@@ -65,8 +65,8 @@ struct Balance<'a> {
     /// A tenth of the average load of a broker. A step copies partitions, so a smaller improvement is not worth it.
     min_gain: i64,
     /// The lowest loads of the available brokers.
-    least_stored: i64,
-    least_led: i64,
+    min_stored: i64,
+    min_led: i64,
 }
 
 impl<'a> Balance<'a> {
@@ -77,8 +77,8 @@ impl<'a> Balance<'a> {
             available,
             loads,
             min_gain: stored().sum::<i64>() / (10 * available.len().max(1) as i64),
-            least_stored: stored().min().unwrap_or(0),
-            least_led: available.iter().map(|broker| loads.led(broker.id)).min().unwrap_or(0),
+            min_stored: stored().min().unwrap_or(0),
+            min_led: available.iter().map(|broker| loads.led(broker.id)).min().unwrap_or(0),
         }
     }
 
@@ -121,10 +121,10 @@ impl<'a> Balance<'a> {
     /// balanced cluster, no shard is compared with every broker.
     fn may_gain(&self, shard: &ShardImage, leaving: BrokerId) -> bool {
         let weight = weight(shard);
-        let change = |load: i64, least: i64| square_change(load, -weight) + square_change(least, weight);
+        let change = |load: i64, min: i64| square_change(load, -weight) + square_change(min, weight);
         let leads = shard.preferred_leader() == Some(leaving);
-        let led = if leads { change(self.loads.led(leaving), self.least_led) } else { 0 };
-        self.is_enough(shard, change(self.loads.stored(leaving), self.least_stored) + led)
+        let led = if leads { change(self.loads.led(leaving), self.min_led) } else { 0 };
+        self.is_enough(shard, change(self.loads.stored(leaving), self.min_stored) + led)
     }
 
     /// Returns true if a step for a shard with this [`imbalance_change`] is worth its cost.
