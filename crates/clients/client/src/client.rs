@@ -224,7 +224,7 @@ fn lost_if(was_reached: bool, address: &HostPort, reason: NotOpened) -> NotOpene
     let lost = |reason| NotOpened::Wrong(ClientError::Lost { address: address.clone(), reason });
     match reason {
         NotOpened::Unreachable(reason) if was_reached => lost(reason.to_string()),
-        NotOpened::Wrong(ClientError::NotKafka { reason, .. }) if was_reached => lost(reason),
+        NotOpened::Wrong(error) if was_reached => NotOpened::Wrong(error.of_known_broker()),
         other => other,
     }
 }
@@ -238,9 +238,7 @@ fn advertised(state: &State, broker: BrokerId, advertised: HostPort, reason: Not
         }
         (NotOpened::Unreachable(reason), None) => ClientError::Unreachable { addresses: vec![advertised], reason },
         // One of several brokers may be stopping just now.
-        (NotOpened::Wrong(ClientError::NotKafka { reason, .. }), _) if state.brokers.len() > 1 => {
-            ClientError::Lost { address: advertised, reason }
-        }
+        (NotOpened::Wrong(error), _) if state.brokers.len() > 1 => error.of_known_broker(),
         (NotOpened::Wrong(error), _) => error,
     }
 }

@@ -295,10 +295,7 @@ impl Connection {
             match ask(API_VERSIONS).await {
                 Ok(response) if response.error_code == 0 => Ok(Served::of(&response)),
                 Err(ClientError::Lost { .. }) => {
-                    // A Tidelog listener with TLS closes a plaintext connection without a response.
-                    let tls_hint = "; if it uses TLS, the client must use it, too: --tls, or --user";
-                    let tls_hint = if self.options.tls.is_none() { tls_hint } else { "" };
-                    Err(self.not_kafka(format!("it closed the connection without a response{tls_hint}")))
+                    Err(ClientError::Unanswered { address: self.address.clone(), has_tls: self.options.tls.is_some() })
                 }
                 Err(error) if !self.is_open() => Err(error),
                 // A broker that does not support this version responds in version 0, which may fail to decode as this

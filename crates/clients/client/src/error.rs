@@ -51,6 +51,18 @@ pub enum ClientError {
         /// The fault in the response.
         reason: String,
     },
+    /// The address closes the connection at the first request.
+    #[error(
+        "{address} closed the connection without a response; check the port, and that the broker is not stopping or \
+         removed from its cluster{}",
+        if *.has_tls { "" } else { "; if it uses TLS, the client must use it, too: --tls, or --user" }
+    )]
+    Unanswered {
+        /// The address that was asked.
+        address: HostPort,
+        /// True if the client uses TLS. A listener with TLS closes a plaintext connection without a response.
+        has_tls: bool,
+    },
     /// The TLS handshake failed, because one side rejected the other.
     #[error("TLS with {address} failed: {reason}")]
     NoTls {
@@ -211,6 +223,18 @@ impl ClientError {
             ClientError::GaveUp { last, .. } => last.code(),
             ClientError::Unsure { reason } => reason.code(),
             _ => None,
+        }
+    }
+
+    /// Turns an error that suggests a wrong address into that of a lost connection, which is retried. This is for an
+    /// address that is known to be a broker's.
+    pub(crate) fn of_known_broker(self) -> Self {
+        match self {
+            ClientError::NotKafka { address, reason } => ClientError::Lost { address, reason },
+            ClientError::Unanswered { address, .. } => {
+                ClientError::Lost { address, reason: "it closed the connection without a response".to_owned() }
+            }
+            other => other,
         }
     }
 

@@ -36,7 +36,7 @@ fn describe(me: BrokerId, other: BrokerId, fault: LinkFault) -> Problem {
         }
         LinkFault::LargePacketsLost => Problem::limited(
             format!("{pair} can't reach each other: small packets arrive, but large ones don't"),
-            "check the MTU of both machines and of the network between them",
+            "check the MTU of both machines and of the network between them, and whether that network is overloaded",
         ),
         LinkFault::Unstable(breaks) => Problem::limited(
             format!("{pair} have lost their connection {breaks} times in the last minute"),

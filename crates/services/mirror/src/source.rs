@@ -92,6 +92,10 @@ pub(crate) fn explain(error: ClientError) -> String {
         ClientError::NotKafka { address, reason } => {
             format!("cannot talk to {address}: {}; check the port, and security.protocol in {CONFIG}", cause(&reason))
         }
+        ClientError::Unanswered { address, .. } => format!(
+            "cannot talk to {address}: it closed the connection without a response; check the port, and \
+             security.protocol in {CONFIG}"
+        ),
         ClientError::NoTls { address, reason } => {
             format!("TLS with {address} failed: {}; check the ssl settings in {CONFIG}", cause(&reason))
         }

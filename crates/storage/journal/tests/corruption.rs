@@ -1,4 +1,4 @@
-//! Tests of corruption to synced bytes. The journal must always report it. a corrupt Raft group is fenced: it rejects
+//! Tests of corruption to synced bytes. The journal must always report it. A corrupt Raft group is fenced: it rejects
 //! requests, while the other groups continue.
 
 use std::io::{ErrorKind, IoSlice};
@@ -91,32 +91,26 @@ fn a_group_that_gives_up_what_is_corrupt_continues_with_the_rest() {
     let small = Options { file_bytes: 64 << 10, first_file_bytes: 64 << 10, ..Options::default() };
     let on = |journal: &Journal| journal.group(A);
     let disk = new_disk(1);
-    in_one_thread(async {
-        let (journal, _) = open(&disk, small.clone()).unwrap();
-        on(&journal).save_vote(Bytes::from("vote"), Box::new(|result| result.unwrap()));
-        append_each(&journal, A, 0..5).await;
-        on(&journal).save_committed(entry(4).id);
-        append_each(&journal, B, 0..1).await;
-        journal.shutdown().await;
+    run_and_stop(&disk, &small, async |journal| {
+        on(journal).save_vote(Bytes::from("vote"), Box::new(|result| result.unwrap()));
+        append_each(journal, A, 0..5).await;
+        on(journal).save_committed(entry(4).id);
+        append_each(journal, B, 0..1).await;
     });
     // The test's checkpoint covers entry 1, but not entry 3.
     for bad in [1, 3] {
         disk.flip_bit(&path(1), FIRST_WRITE + bad * 4096 + PAYLOAD, 0).unwrap();
     }
-    in_one_thread(async {
+    run_and_stop(&disk, &small, async |journal| {
         // Other groups continue meanwhile, and fill more files.
-        let (journal, _) = open(&disk, small.clone()).unwrap();
-        append_each(&journal, B, 1..40).await;
-        assert_eq!(on(&journal).corrupt_entries(), Some(vec![1, 3]));
-        journal.shutdown().await;
+        append_each(journal, B, 1..40).await;
+        assert_eq!(on(journal).corrupt_entries(), Some(vec![1, 3]));
     });
-    in_one_thread(async {
-        let (journal, _) = open(&disk, small.clone()).unwrap();
+    run_and_stop(&disk, &small, async |journal| {
         let (done, durable) = oneshot::channel();
-        on(&journal).discard_corrupt_from(3, Box::new(|result| result.unwrap()));
-        on(&journal).purge(entry(2).id, Box::new(|result| done.send(result).unwrap()));
+        on(journal).discard_corrupt_from(3, Box::new(|result| result.unwrap()));
+        on(journal).purge(entry(2).id, Box::new(|result| done.send(result).unwrap()));
         durable.await.unwrap().unwrap();
-        journal.shutdown().await;
     });
     in_one_thread(async {
         let (journal, recovery) = open(&disk.restart(3), small.clone()).unwrap();
@@ -177,12 +171,10 @@ fn files_of_a_corrupt_group_are_kept_while_other_groups_write() {
     };
     let small = Options { file_bytes: 64 << 10, first_file_bytes: 64 << 10, ..Options::default() };
     let disk = new_disk(1);
-    in_one_thread(async {
-        let (journal, _) = open(&disk, small.clone()).unwrap();
-        save_vote(&journal, "the first").await;
-        save_vote(&journal, "the second").await;
-        append_each(&journal, B, 0..2).await;
-        journal.shutdown().await;
+    run_and_stop(&disk, &small, async |journal| {
+        save_vote(journal, "the first").await;
+        save_vote(journal, "the second").await;
+        append_each(journal, B, 0..2).await;
     });
     let flip = || disk.flip_bit(&path(1), FIRST_WRITE + 4096 + PAYLOAD, 0).unwrap();
     flip();
@@ -249,11 +241,9 @@ fn a_missing_file_that_is_put_back_brings_its_groups_back() {
     const C: RaftGroupId = RaftGroupId(3);
     let small = Options { file_bytes: 64 << 10, first_file_bytes: 64 << 10, ..Options::default() };
     let disk = new_disk(1);
-    in_one_thread(async {
-        let (journal, _) = open(&disk, small.clone()).unwrap();
-        append_each(&journal, A, 0..5).await;
-        append_each(&journal, B, 0..60).await;
-        journal.shutdown().await;
+    run_and_stop(&disk, &small, async |journal| {
+        append_each(journal, A, 0..5).await;
+        append_each(journal, B, 0..60).await;
     });
     let aside = Path::new(DIR).join("aside");
     disk.rename(&path(2), &aside).unwrap();

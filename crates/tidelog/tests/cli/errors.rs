@@ -53,18 +53,31 @@ fn the_settings_of_a_kafka_client_say_where_the_broker_is() {
     assert_eq!(rejected, format!("{path}:2: security.protocol = TLS: {allowed}"));
 }
 
-#[test]
-fn another_protocol_is_recognized() {
+/// Returns the address of a server that gives one response and closes the connection, and the client's error message.
+fn fail_with_response(response: &'static [u8]) -> (String, String) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let at = listener.local_addr().unwrap().to_string();
     let server = std::thread::spawn(move || {
         let (mut stream, _) = listener.accept().unwrap();
         stream.read_exact(&mut [0; 8]).unwrap();
-        stream.write_all(b"HTTP/1.1 400 Bad Request\r\n\r\n").unwrap();
+        stream.write_all(response).unwrap();
     });
     let said = fail(&at, &["topic", "list"]);
-    assert!(said.starts_with(&format!("{at} does not speak Kafka's protocol")), "{said}");
     server.join().unwrap();
+    (at, said)
+}
+
+#[test]
+fn another_protocol_is_recognized() {
+    let (at, said) = fail_with_response(b"HTTP/1.1 400 Bad Request\r\n\r\n");
+    assert!(said.starts_with(&format!("{at} does not speak Kafka's protocol")), "{said}");
+}
+
+#[test]
+fn a_closed_connection_is_not_taken_for_another_protocol() {
+    let (at, said) = fail_with_response(b"");
+    assert!(said.starts_with(&format!("{at} closed the connection without a response")), "{said}");
+    assert!(said.contains("removed from its cluster"), "{said}");
 }
 
 #[test]

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use model::BrokerId;
 
+use super::in_rack_of;
 use crate::image::{ClusterImage, ShardImage};
 
 /// The load of each broker: its partitions, plus one for each shard, since an idle shard costs heartbeats too.
@@ -41,6 +42,19 @@ impl Loads {
     /// Returns the load of the shards that a broker leads, if every shard has its preferred leader.
     pub(super) fn led(&self, id: BrokerId) -> i64 {
         self.led.get(&id).copied().unwrap_or(0)
+    }
+
+    /// Returns the best available broker to add to a shard that has these `members`, of which those in `staying` remain.
+    /// It shares a rack with the fewest of them, with ties broken by lowest load.
+    pub(super) fn best_new_member(
+        &self,
+        image: &ClusterImage,
+        members: &[BrokerId],
+        staying: &[BrokerId],
+    ) -> Option<BrokerId> {
+        let free = image.brokers().filter(|broker| broker.is_available() && !members.contains(&broker.id));
+        let best = free.min_by_key(|broker| (in_rack_of(image, broker, staying), self.stored(broker.id), broker.id));
+        best.map(|broker| broker.id)
     }
 
     fn add(&mut self, members: &[BrokerId], weight: i64) {

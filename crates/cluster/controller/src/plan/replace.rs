@@ -4,7 +4,7 @@
 use model::BrokerId;
 
 use super::load::{Loads, weight};
-use super::{Known, Policy, in_rack_of};
+use super::{Known, Policy};
 use crate::command::{ChangeShardMembers, MembersChange};
 use crate::image::{ClusterImage, ShardImage};
 
@@ -48,11 +48,9 @@ fn with_successors(
         if !needs_replacement(&members[place]) {
             continue;
         }
-        let free = image.brokers().filter(|broker| broker.is_available() && !members.contains(&broker.id));
         let staying: Vec<BrokerId> = members.iter().copied().filter(|id| *id != members[place]).collect();
-        let best = free.min_by_key(|broker| (in_rack_of(image, broker, &staying), loads.stored(broker.id), broker.id));
-        if let Some(best) = best {
-            members[place] = best.id;
+        if let Some(best) = loads.best_new_member(image, &members, &staying) {
+            members[place] = best;
         }
     }
     (members != shard.members).then_some(members)

@@ -7,7 +7,7 @@ use model::{BrokerId, RaftGroupId};
 
 use super::controllers::{VOTERS, is_becoming_three};
 use super::load::{Loads, weight};
-use super::{Known, Policy, in_rack_of};
+use super::{Known, Policy};
 use crate::command::{ChangeShardMembers, MembersChange};
 use crate::image::{ClusterImage, ShardImage};
 
@@ -52,11 +52,10 @@ pub fn add_members<'a>(
     let mut changes = Vec::new();
     for shard in shards {
         let mut to: Vec<BrokerId> = shard.members.clone();
-        while to.len() < factor {
-            let free = image.brokers().filter(|broker| broker.is_available() && !to.contains(&broker.id));
-            let best = free.min_by_key(|broker| (in_rack_of(image, broker, &to), loads.stored(broker.id), broker.id));
-            let Some(best) = best else { break };
-            to.push(best.id);
+        while to.len() < factor
+            && let Some(best) = loads.best_new_member(image, &to, &to)
+        {
+            to.push(best);
         }
         if to.len() == factor {
             loads.change(&shard.members, &to, weight(shard));

@@ -67,8 +67,16 @@ impl End {
     }
 }
 
-/// Called when the other end sends a new identity. It may close the connection.
-pub(crate) type Reintroduced = Box<dyn Fn(&Link, Identity) + Send>;
+/// A change that the other end has announced.
+pub(crate) enum Announcement {
+    /// It has a new identity.
+    Identity(Identity),
+    /// Its [neighbors](Link::has_neighbor) have changed.
+    Neighbors,
+}
+
+/// Called for each announcement. It may close the connection.
+pub(crate) type OnAnnouncement = Box<dyn Fn(&Link, Announcement) + Send>;
 
 /// The state of one connection's task.
 pub(crate) struct Connection {
@@ -79,7 +87,7 @@ pub(crate) struct Connection {
     serves: bool,
     /// The identity of the other end.
     from: Arc<Identity>,
-    reintroduced: Reintroduced,
+    on_announcement: OnAnnouncement,
     reader: FrameReader,
     writer: FrameWriter,
     server: CallServer,
@@ -108,7 +116,7 @@ impl Connection {
         link: Arc<Link>,
         serves: bool,
         (service, options): (Arc<dyn Service>, Arc<Options>),
-        reintroduced: Reintroduced,
+        on_announcement: OnAnnouncement,
     ) -> Self {
         Connection {
             stream,
@@ -117,7 +125,7 @@ impl Connection {
             server: CallServer::new(service.clone(), [options.window_bytes / URGENT_SHARE, options.window_bytes]),
             service,
             serves,
-            reintroduced,
+            on_announcement,
             reader: FrameReader::default(),
             writer: FrameWriter::default(),
             heartbeats: Heartbeats::new(options),
@@ -201,11 +209,12 @@ impl Connection {
                 let identity = take_identity(&mut &body[..]).filter(|identity| identity.is_process(&self.from));
                 let identity = identity.ok_or_else(|| broken(Violation::OutOfPlace))?;
                 self.from = Arc::new(identity.clone());
-                (self.reintroduced)(&self.link, identity);
+                (self.on_announcement)(&self.link, Announcement::Identity(identity));
             }
             FrameType::Neighbors => {
                 self.link
                     .set_neighbors(body.as_chunks().0.iter().map(|id| BrokerId(i32::from_le_bytes(*id))).collect());
+                (self.on_announcement)(&self.link, Announcement::Neighbors);
             }
             FrameType::Retire => self.they_retired = true,
             FrameType::Goodbye => {

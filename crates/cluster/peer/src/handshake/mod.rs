@@ -29,6 +29,10 @@ const PROBE_BYTES: usize = 9000;
 /// The maximum time from a message to the end of the probe after it.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// The start of the message for a lost probe. Brokers of all versions recognize that fault in a rejection by this text.
+pub(crate) const PROBE_LOST: &str =
+    "small packets arrive, but large ones don't; check the MTU of both machines and of the network between them";
+
 /// The reason why a handshake failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum HandshakeError {
@@ -39,9 +43,7 @@ pub(crate) enum HandshakeError {
     Tls(String),
     #[error("the handshake timed out; check the other broker and the network")]
     TooSlow,
-    #[error(
-        "small packets arrive, but large ones don't; check the MTU of both machines and of the network between them"
-    )]
+    #[error("{PROBE_LOST}, and whether that network is overloaded")]
     ProbeLost,
     /// The dialled broker closed the connection without a response. Brokers do so if the secrets differ.
     #[error(

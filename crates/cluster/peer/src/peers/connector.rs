@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use model::{BrokerId, HostPort};
+use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 use super::table::Step;
@@ -23,6 +24,10 @@ pub(crate) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
 /// random jitter of up to a quarter.
 const FIRST_WAIT: Duration = Duration::from_millis(10);
 const MAX_WAIT: Duration = Duration::from_millis(500);
+
+/// The backoff grows by another [`MAX_WAIT`] for each group of this many unreachable brokers. So a broker makes at most 16
+/// attempts a second, however many brokers are down.
+const UNREACHABLE_PER_WAIT: usize = 8;
 
 /// The reason why an attempt to connect failed.
 #[derive(Debug, thiserror::Error)]
@@ -68,7 +73,7 @@ pub(crate) async fn keep(inner: Arc<Inner>, id: BrokerId) {
 }
 
 async fn keep_direct(inner: &Arc<Inner>, id: BrokerId) {
-    let mut pause = Duration::ZERO;
+    let (mut pause, mut topology) = (Duration::ZERO, inner.topology.subscribe());
     loop {
         let (step, changed) = inner.table.lock().next_step(id);
         let (address, hold_down) = match step {
@@ -93,14 +98,27 @@ async fn keep_direct(inner: &Arc<Inner>, id: BrokerId) {
             biased;
             () = inner.stopped() => return,
             () = changed.notified() => continue,
-            () = sleep(inner.with_chance(pause).max(hold_down)) => {}
+            () = back_off(inner, pause, hold_down, &mut topology) => {}
         }
+        topology.mark_unchanged();
         pause = (pause * 2).clamp(FIRST_WAIT, MAX_WAIT);
         tokio::select! {
             biased;
             () = inner.stopped() => return,
             attempted = attempt(inner, id, &address) => if let Err(err) = attempted { failed(inner, id, &err) },
         }
+    }
+}
+
+/// Waits before an attempt to connect. Repeated attempts wait longer while many brokers are unreachable, until any of
+/// them is back. So after a network partition, the first new connection brings all others.
+async fn back_off(inner: &Inner, pause: Duration, hold_down: Duration, topology: &mut watch::Receiver<()>) {
+    sleep(inner.with_chance(pause).max(hold_down)).await;
+    let unreachable = || inner.states.borrow().values().filter(|state| !state.is_up()).count();
+    if pause == MAX_WAIT
+        && let groups @ 1.. = unreachable() / UNREACHABLE_PER_WAIT
+    {
+        drop(timeout(inner.with_chance(MAX_WAIT * groups as u32), topology.changed()).await);
     }
 }
 

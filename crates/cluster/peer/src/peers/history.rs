@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::LinkFault;
-use crate::handshake::HandshakeError;
+use crate::handshake::PROBE_LOST;
 use crate::link::Link;
 
 /// The time for which a lost connection is remembered.
@@ -69,7 +69,7 @@ impl History {
             Some(LinkFault::Relayed { route: link.route.clone(), duration: since.elapsed(), reason: reason.clone() })
         };
         // The other broker notices the lost probe, and reports it only in the text of its rejection.
-        let is_mtu = |(_, reason): &(Instant, String)| reason.contains(&HandshakeError::ProbeLost.to_string());
+        let is_mtu = |(_, reason): &(Instant, String)| reason.contains(PROBE_LOST);
         if link.is_none() && self.not_direct.as_ref().is_some_and(is_mtu) {
             return Some(LinkFault::LargePacketsLost);
         }

@@ -32,7 +32,7 @@ use tokio::sync::watch;
 use tokio::time::{sleep_until, timeout};
 
 use crate::call::Call;
-use crate::connection::{Connection, End, HEARTBEAT_INTERVAL};
+use crate::connection::{Announcement, Connection, End, HEARTBEAT_INTERVAL};
 use crate::frame::Goodbye;
 use crate::handshake::greeting::{Introduction, Purpose, Rejection, Windows, is_legal};
 use crate::link::{CALL_TIMEOUT, Link, URGENT_SHARE};
@@ -65,6 +65,9 @@ struct Inner {
     acceptor: Acceptor,
     relay_limit: RelayLimit,
     states: watch::Sender<States>,
+    /// Changes when a broker announces its neighbors, which it also does on each new connection. Brokers that could not
+    /// be reached may be reachable then.
+    topology: watch::Sender<()>,
     is_stopping: watch::Sender<bool>,
     tasks: watch::Sender<usize>,
 }
@@ -96,6 +99,7 @@ impl Peers {
             acceptor: Acceptor::default(),
             relay_limit: RelayLimit::default(),
             states: watch::Sender::default(),
+            topology: watch::Sender::default(),
             is_stopping: watch::Sender::new(false),
             tasks: watch::Sender::new(0),
         });
@@ -307,13 +311,16 @@ impl Registration {
     async fn run(mut self, stream: Box<dyn Stream>, serves: bool) {
         self.end = End::Broken("its task was aborted".to_owned());
         let inner = self.inner.clone();
-        let reintroduced = move |link: &Link, identity| {
-            let mut table = inner.table.lock();
-            table.reintroduced(link, identity);
-            inner.publish(&table);
+        let on_announcement = move |link: &Link, announcement| match announcement {
+            Announcement::Identity(identity) => {
+                let mut table = inner.table.lock();
+                table.reintroduced(link, identity);
+                inner.publish(&table);
+            }
+            Announcement::Neighbors => inner.topology.send_replace(()),
         };
         let dependencies = (self.inner.service.clone(), self.inner.options.clone());
-        let connection = Connection::new(stream, self.link.clone(), serves, dependencies, Box::new(reintroduced));
+        let connection = Connection::new(stream, self.link.clone(), serves, dependencies, Box::new(on_announcement));
         self.end = connection.run().await;
     }
 }

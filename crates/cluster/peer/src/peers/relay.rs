@@ -14,10 +14,10 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, split};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{sleep, timeout};
 
-use super::Inner;
 use super::connector::{DialError, dial, introduce, register};
-use crate::Stream;
+use super::{Inner, States};
 use crate::handshake::greeting::{Purpose, Reason, Rejection};
+use crate::{PeerState, Stream};
 
 /// The pause before each attempt to connect through relays. A direct connection has this much time to come back.
 const BACKOFF: Duration = Duration::from_millis(200);
@@ -42,12 +42,20 @@ pub(super) struct Route {
 
 /// Connects to broker `id` through relays whenever this broker has no connection to it, but another broker does.
 pub(super) async fn keep(inner: &Arc<Inner>, id: BrokerId) -> Infallible {
-    let (mut states, mut failures) = (inner.states.subscribe(), 0);
+    let (mut states, mut topology, mut failures) = (inner.states.subscribe(), inner.topology.subscribe(), 0);
+    let is_up = |states: &States| states.get(&id).is_some_and(PeerState::is_up);
     loop {
-        drop(states.wait_for(|states| states.get(&id).is_none_or(|state| !state.is_up())).await);
+        drop(states.wait_for(|states| !is_up(states)).await);
         sleep(BACKOFF).await;
+        topology.mark_unchanged();
         let routes = inner.table.lock().routes_to(id);
-        let Some(route) = routes.iter().cycle().nth(failures) else { continue };
+        let Some(route) = routes.iter().cycle().nth(failures) else {
+            tokio::select! {
+                biased;
+                _ = states.wait_for(is_up) => continue,
+                _ = topology.changed() => continue,
+            }
+        };
         match connect(inner, route, id).await {
             Ok(()) => failures = 0,
             Err(err) => {

@@ -74,6 +74,23 @@ async fn attempts_to_connect_grow_rarer() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn many_unreachable_brokers_are_dialled_rarely_and_all_once_the_first_is_back() {
+    let network = Network::new();
+    let node = Plan::of(1).start(&network);
+    let absent: Vec<_> = (2..=81).map(|id| Plan::of(id).start(&network)).collect();
+    absent.iter().for_each(|other| network.close(&other.address));
+    node.set_addresses(&absent.iter().collect::<Vec<_>>());
+    sleep(Duration::from_secs(10)).await;
+    let before = network.dials();
+    sleep(Duration::from_secs(60)).await;
+    assert!(network.dials() - before <= 16 * 60, "{} attempts in a minute", network.dials() - before);
+
+    absent.iter().for_each(|other| network.open(&other.address, other.peers.clone()));
+    sleep(Duration::from_millis(1500)).await;
+    assert!(node.peers.states().borrow().values().all(PeerState::is_up));
+}
+
+#[tokio::test(start_paused = true)]
 async fn of_two_connections_the_one_that_the_lower_id_dialled_stays() {
     let network = Network::slow(Duration::from_millis(5));
     let nodes = start(&network, [1, 2, 3]);

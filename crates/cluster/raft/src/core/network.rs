@@ -2,6 +2,7 @@
 
 use std::future::Future;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
@@ -33,7 +34,7 @@ impl RaftNetworkFactory<Types> for Network {
     type Network = Peer;
 
     async fn new_client(&mut self, target: MemberId, (): &()) -> Peer {
-        Peer { target, shared: self.shared.clone() }
+        Peer { target, shared: self.shared.clone(), is_behind: AtomicBool::new(false) }
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::future::Future;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use journal::EntryId;
 use openraft::AnyError;
@@ -13,10 +14,15 @@ use super::{SharedMember, messages};
 use crate::MemberId;
 use crate::transport::{Append, Appended, Reply, Request};
 
+/// The payload bytes from which it pays to ask a member if it has the entries already.
+const MIN_BYTES_TO_ASK: usize = 64 << 10;
+
 /// The connection to one member.
 pub(crate) struct Peer {
     pub(super) target: MemberId,
     pub(super) shared: Arc<SharedMember>,
+    /// True once the member is known to lack entries of earlier terms.
+    pub(super) is_behind: AtomicBool,
 }
 
 impl Peer {
@@ -49,5 +55,28 @@ impl Peer {
             self.shared.progress.lock().answered(term, self.target, sent, confirmed);
         }
         Ok(appended)
+    }
+
+    /// Returns how many of an append's first entries the member probably has, if they are large. A new leader does not
+    /// know the members' logs, and openraft finds their ends by sending the entries of earlier terms again.
+    pub(super) fn probably_stored(&self, append: &Append) -> Option<usize> {
+        let count = append.entries.partition_point(|entry| entry.id.term < append.term_vote.term);
+        let bytes: usize = append.entries[..count].iter().map(|entry| entry.payload.len()).sum();
+        (bytes >= MIN_BYTES_TO_ASK && !self.is_behind.load(Ordering::Relaxed)).then_some(count)
+    }
+
+    /// Like [`Self::append`], but leaves out the first `count` entries if the member has them. It asks with an append
+    /// that has no entries, and follows the last of them.
+    pub(super) async fn append_missing(&self, mut append: Append, count: usize) -> Result<Appended, RPCError<Types>> {
+        let previous = Some(append.entries[count - 1].id);
+        match self.append(Append { previous, entries: Vec::new(), ..append }).await? {
+            Appended::All if count == append.entries.len() => Ok(Appended::All),
+            Appended::All => self.append(Append { previous, entries: append.entries.split_off(count), ..append }).await,
+            Appended::Conflict | Appended::UpTo(_) => {
+                self.is_behind.store(true, Ordering::Relaxed);
+                self.append(append).await
+            }
+            superseded @ Appended::Superseded(_) => Ok(superseded),
+        }
     }
 }

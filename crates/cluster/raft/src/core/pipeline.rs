@@ -148,8 +148,14 @@ where
         let previous = request.prev_log_id;
         let last = request.entries.last().map_or(previous, |entry| Some(entry.id));
         let append = messages::append(request, &self.peer.shared);
-        let bytes = append.entries.iter().map(|entry| entry.payload.len()).sum();
-        let call = self.peer.append(append);
+        let (bytes, call) = match self.peer.probably_stored(&append) {
+            // This takes two calls. It counts as a full window, so that no later append overtakes the second one.
+            Some(count) => (MAX_BYTES_IN_FLIGHT, self.peer.append_missing(append, count).left_future()),
+            None => {
+                let bytes = append.entries.iter().map(|entry| entry.payload.len()).sum();
+                (bytes, self.peer.append(append).right_future())
+            }
+        };
         self.bytes += bytes;
         self.calls.push_back(Box::pin(async move {
             let sent = match call.await {

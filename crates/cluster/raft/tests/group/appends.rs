@@ -41,6 +41,37 @@ async fn several_appends_are_in_flight_together() {
     cluster.stop().await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_new_leader_sends_only_the_entries_that_a_member_lacks() {
+    for missed in [0, 3] {
+        let cluster = Cluster::start().await;
+        let (old, _) = cluster.leader().await;
+        let (new, other) = (old % 3 + 1, (old + 1) % 3 + 1);
+        write(&cluster.brokers[&old], 100, 200_000).await;
+        cluster.applied_everywhere(100).await;
+        cluster.board.cut_off(other);
+        write(&cluster.brokers[&old], missed, 200_000).await;
+        cluster.board.heal();
+        cluster.board.cut_off(old);
+        cluster.board.load();
+        let has_all = || [new, other].iter().all(|broker| cluster.brokers[broker].entries().len() == 100 + missed);
+        let is_led = || {
+            [new, other].iter().any(|id| {
+                let status = *cluster.group(*id).status().borrow();
+                status.ready && status.leader == Some(model::BrokerId(*id))
+            })
+        };
+        while !(is_led() && has_all()) {
+            sleep(Duration::from_millis(50)).await;
+        }
+        assert_eq!(cluster.brokers[&other].entries(), cluster.brokers[&new].entries());
+        // The first append that the member needs is sent whole, and so are those after it.
+        let (sent, limit) = (cluster.board.load().total_bytes, if missed == 0 { 0 } else { 2 * MIB });
+        assert!(sent <= limit, "{sent} bytes for {missed} missed entries");
+        cluster.stop().await;
+    }
+}
+
 /// The leader's cache is small, so most entries are only in its files.
 #[tokio::test(start_paused = true)]
 async fn a_follower_that_was_offline_is_fed_from_the_files_piece_by_piece() {

@@ -58,6 +58,8 @@ pub(crate) struct Load {
     pub(crate) max_bytes: usize,
     /// The payload bytes of the largest append with more than one entry.
     pub(crate) largest: usize,
+    /// The payload bytes of all appends.
+    pub(crate) total_bytes: usize,
 }
 
 /// Counts an append as in flight from sending until it is answered or given up.
@@ -72,6 +74,7 @@ impl InFlight {
         }
         let mut load = board.load.lock();
         load.now = (load.now.0 + 1, load.now.1 + bytes);
+        load.total_bytes += bytes;
         load.max_appends = load.max_appends.max(load.now.0);
         load.max_bytes = load.max_bytes.max(load.now.1);
         if append.entries.len() > 1 {

@@ -53,7 +53,10 @@ pub(crate) enum Close {
     #[error("this broker was removed from the cluster; the client must use another broker")]
     Removed,
     /// The client keeps asking for another broker's partition or group. It resolves the address again when it reconnects.
-    #[error("the client keeps sending requests for another broker; check DNS, proxies and the advertised addresses")]
+    #[error(
+        "the client keeps sending requests for another broker; unless leaders keep changing, check DNS, proxies and the \
+         advertised addresses"
+    )]
     Misrouted,
     /// The backup allows no confirmation of a change.
     #[error(transparent)]
