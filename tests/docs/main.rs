@@ -85,7 +85,6 @@ fn the_programs_for_those_who_come_from_other_brokers_do_what_they_say() {
 
 #[test]
 fn the_migration_from_kafka_does_what_its_guide_says() {
-    let kafka =
-        Kafka::start(|_| vec!["group.initial.rebalance.delay.ms=0".into(), "offsets.topic.num.partitions=1".into()]);
-    run_beside("docs/coming-from/kafka.md", 10, Some(&kafka));
+    let kafka = Kafka::start_cluster(&["group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1"]);
+    run_beside("docs/coming-from/kafka.md", 10, Some(&kafka[0]));
 }

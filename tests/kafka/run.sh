@@ -5,6 +5,7 @@
 #
 # PORT is the clients' port on 127.0.0.1 (default 19092; the controller takes the next one), DATA_DIR a
 # directory that is kept (default: a temporary one, removed at the end), key=value broker settings.
+# KAFKA_PLUGINS names a directory with further classes.
 # It serves once it prints "Kafka Server started". Needs JDK 17 and Maven; the jars are fetched once.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
@@ -43,7 +44,7 @@ mkdir -p "$data"
   for setting in "$@"; do echo "$setting"; done
 } >"$work/server.properties"
 
-export CLASSPATH="$jars/lib/*"
+export CLASSPATH="$jars/lib/*${KAFKA_PLUGINS:+:$KAFKA_PLUGINS}"
 java=(java "-Xms${KAFKA_HEAP:-1g}" "-Xmx${KAFKA_HEAP:-1g}" -XX:+UseG1GC "-Dlog4j2.configurationFile=$here/log4j2.properties")
 [ -e "$data/meta.properties" ] ||
   "${java[@]}" kafka.tools.StorageTool format --ignore-formatted -t tidelogPeerKafka000000 -c "$work/server.properties"

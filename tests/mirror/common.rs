@@ -10,11 +10,47 @@ use rdkafka::{Message, Offset};
 use serde_json::Value;
 use support::librdkafka::{Deliveries, acknowledged, producer, reader};
 use support::{LIMIT, Program};
+use tempfile::TempDir;
 use testkit::process::{Broker, Launch, binary};
 
 pub(crate) fn launch() -> Launch {
     let launch = Broker::launch().set("group.initial.rebalance.delay.ms", 0);
     launch.set("offsets.topic.num.partitions", 2).set("transaction.state.log.num.partitions", 1)
+}
+
+/// A broker with `--secure`.
+pub(crate) struct Secure {
+    pub(crate) broker: Broker,
+    home: TempDir,
+    password: String,
+}
+
+impl Secure {
+    pub(crate) fn start() -> Self {
+        Secure::start_as(launch())
+    }
+
+    pub(crate) fn start_as(launch: Launch) -> Self {
+        let home = tempfile::tempdir().unwrap();
+        let mut broker =
+            launch.argument("--secure").env("XDG_CONFIG_HOME", home.path().to_str().unwrap()).start().unwrap();
+        let password =
+            |line: &str| Some(line.trim().to_owned()).filter(|it| it.split('-').count() == 5 && !it.contains(' '));
+        let password = broker.process().wait_for_line("show the password", LIMIT, password).unwrap();
+        Secure { broker, home, password }
+    }
+
+    pub(crate) fn admin(&self, arguments: &str) -> Program {
+        let program =
+            command(&self.broker.address(), arguments).env("XDG_CONFIG_HOME", self.home.path().to_str().unwrap());
+        program.env("TIDELOG_USER", "admin").env("TIDELOG_PASSWORD", &self.password)
+    }
+
+    pub(crate) fn file(&self, name: &str, text: &str) -> String {
+        let path = self.home.path().join(name);
+        std::fs::write(&path, text).unwrap();
+        path.display().to_string()
+    }
 }
 
 /// Returns a command for a cluster. `arguments` are split at spaces.
@@ -53,6 +89,30 @@ pub(crate) fn wait_for_copy(target: &str, name: &str) {
             .map(drop)
             .map_err(|err| err.to_string())
     });
+}
+
+/// Promotes topics of the mirror `old` without a quiet period, and returns its warnings.
+#[track_caller]
+pub(crate) fn promote(target: &str, topics: &str) -> String {
+    command(target, &format!("mirror promote old --topic {topics} --quiet-period 0s"))
+        .finish()
+        .success()
+        .unwrap()
+        .stderr
+}
+
+/// Copies a broker's data directory. Returns a function that takes the broker back to that copy.
+pub(crate) fn back_up(broker: &mut Broker) -> impl FnOnce(&mut Broker) + use<> {
+    let backup = tempfile::tempdir().unwrap();
+    broker.stop().unwrap();
+    Program::new("cp").arg("-aT").arg(broker.data_dir()).arg(backup.path()).run();
+    broker.restart().unwrap();
+    move |broker| {
+        broker.stop().unwrap();
+        std::fs::remove_dir_all(broker.data_dir()).unwrap();
+        Program::new("cp").arg("-aT").arg(backup.path()).arg(broker.data_dir()).run();
+        broker.restart().unwrap();
+    }
 }
 
 /// Returns the status of the mirror `old`, whatever the exit code is.
@@ -119,8 +179,8 @@ pub(crate) struct Record {
     pub(crate) offset: i64,
     pub(crate) key: String,
     pub(crate) value: String,
-    timestamp: Option<i64>,
-    headers: Vec<(String, Option<Vec<u8>>)>,
+    pub(crate) timestamp: Option<i64>,
+    pub(crate) headers: Vec<(String, Option<Vec<u8>>)>,
 }
 
 /// Reads a partition up to its end. For `read_committed`, that is the last stable offset.

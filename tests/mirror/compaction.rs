@@ -83,3 +83,36 @@ fn a_copy_that_may_have_missed_a_tombstone_stops() {
     wait_for_copy(target, "old");
     assert_eq!(values(target, "table").last().unwrap(), "third");
 }
+
+#[test]
+fn a_source_that_goes_back_is_noticed_even_if_it_has_compacted_the_reused_offsets() {
+    let (mut old, mut new) = start("86400000");
+    let (source, target) = (&old.address(), &new.address());
+    write(source, "table", &["kept"]);
+    let restore = back_up(&mut old);
+    write(source, "table", &["lost"]);
+    mirror(target, source, "table");
+    new.stop().unwrap();
+    restore(&mut old);
+    compact(source);
+    new.restart().unwrap();
+    wait_for_problem(target, "only one side has the record at offset 1");
+    assert_fails(command(target, "mirror promote old --all"), "tidelog mirror resync old --topic table");
+    assert_fails(command(target, "mirror verify old"), "only one side has the record at offset 1");
+    tidelog(target, "mirror resync old --topic table");
+    wait_for_copy(target, "old");
+    assert_eq!(without_fillers(target), ["kept"]);
+}
+
+#[test]
+fn a_copy_continues_if_the_source_has_only_replaced_its_last_record() {
+    let (source, mut broker) = start("86400000");
+    let (source, target) = (&source.address(), &broker.address());
+    write(source, "table", &["kept", "filler"]);
+    mirror(target, source, "table");
+    broker.stop().unwrap();
+    compact(source);
+    broker.restart().unwrap();
+    wait_for_copy(target, "old");
+    assert!(tidelog(target, "mirror verify old").starts_with("table\tequal\t"));
+}

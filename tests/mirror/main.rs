@@ -1,10 +1,15 @@
 //! Mirrors of Apache Kafka and of other Tidelog clusters, with real clients and killed processes.
 #![expect(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
 
+mod acls;
 mod common;
 mod compaction;
 mod from_kafka;
+mod logins;
 mod metadata;
+mod names;
 mod recovery;
+mod rollback;
+mod schemas;
 mod security;
 mod stops;

@@ -1,6 +1,9 @@
 //! The metadata that a mirror copies, and the requests that a read-only copy rejects.
 
-use support::librdkafka::create_topic;
+use std::time::Duration;
+
+use rdkafka::Offset;
+use support::librdkafka::{create_topic, read_messages, reader, text};
 use support::{Program, TestBroker, Tools};
 
 use crate::common::*;
@@ -145,4 +148,64 @@ fn wrong_arguments_are_rejected_with_their_fix_before_anything_is_created() {
         assert_fails(command(target, &format!("mirror create old {arguments}")), error);
     }
     assert_eq!(tidelog(target, "mirror status --output json"), "[]\n");
+}
+
+#[test]
+fn a_rehearsal_with_the_name_of_a_real_group_is_named_and_undone_by_its_next_commit() {
+    let (source, target) = (launch().start().unwrap(), launch().start().unwrap());
+    let (source, target) = (&source.address(), &target.address());
+    create_topic(source, "orders", 1, &[]);
+    write(source, "orders", &["0", "1", "2", "3", "4"]);
+    let consume = |address: &str, count: u32| tidelog(address, &format!("consume orders --group g -b --count {count}"));
+    consume(source, 1);
+    mirror(target, source, "orders");
+    consume(target, 3);
+    let warning = "the group g has committed offset 4 of orders-0 here, and 1 at the source";
+    eventually(|| Some(status(target).to_string()).filter(|it| !it.contains(warning)).map_or(Ok(()), Err));
+    assert_eq!(consume(source, 1), "1\n");
+    assert_eq!(consume(target, 1), "2\n");
+    assert!(promote(target, "ord.*").contains("offset 3 of orders-0 here, and 2 at the source"));
+}
+
+#[test]
+fn a_reader_whose_stored_offset_is_beyond_the_copy_waits_for_it() {
+    let (source, target) = (launch().start().unwrap(), launch().start().unwrap());
+    let (source, target) = (&source.address(), &target.address());
+    create_topic(source, "orders", 1, &[]);
+    write(source, "orders", &["0"]);
+    mirror(target, source, "orders");
+    tidelog(target, "mirror pause old");
+    write(source, "orders", &["1", "2", "3"]);
+    let settings = [("auto.offset.reset", "earliest"), ("fetch.wait.max.ms", "10")];
+    let consumer = reader(target, "orders", 0, Offset::Offset(3), &settings);
+    assert!(consumer.poll(Duration::from_secs(1)).is_none());
+    tidelog(target, "mirror resume old");
+    assert_eq!(text(&read_messages(&consumer, 1)[0]), "3");
+}
+
+#[test]
+fn status_and_verify_look_for_new_topics_and_partitions_at_the_source() {
+    let (source, target) = (launch().start().unwrap(), launch().start().unwrap());
+    let (source, target) = (&source.address(), &target.address());
+    create_topic(source, "t-one", 1, &[("min.insync.replicas", "1")]);
+    write(source, "t-one", &["0"]);
+    let create =
+        format!("mirror create old --source {source} --topics t-.* --set index.interval.bytes=77 --output json");
+    let plan: serde_json::Value = serde_json::from_str(&tidelog(target, &create)).unwrap();
+    assert!(plan["bytes"].as_i64() > Some(60) && plan["disk_needed"] == plan["bytes"], "{plan}");
+    assert!(plan["warnings"].to_string().contains("min.insync.replicas of t-one is not copied"), "{plan}");
+
+    create_topic(source, "t-two", 200, &[]);
+    write(source, "t-two", &["new"]);
+    assert!(tidelog(target, "mirror status old --wait").contains("t-two\tcopying\t200\t100\t"));
+    assert!(tidelog(target, "config get topic t-two index.interval.bytes").contains("77"));
+    assert_eq!(tidelog(target, "mirror verify old"), "t-one\tequal\t1\t0\t0\nt-two\tequal\t1\t0\t0\n");
+
+    promote(target, "t-.*");
+    tidelog(source, "topic alter t-one --partitions 2");
+    command(source, "produce t-one --partition 1").input("late\n").run();
+    create_topic(source, "t-three", 1, &[]);
+    let verified = command(target, "mirror verify old").finish();
+    assert!(verified.stdout.starts_with("t-one\tdifferent\t1\t0\t0\nt-three\tmissing\t"), "{verified:?}");
+    assert!(!verified.status.success() && verified.stderr.contains("t-one-1 was added at the source"), "{verified:?}");
 }

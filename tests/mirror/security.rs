@@ -1,44 +1,10 @@
 //! Sources with TLS, SASL and ACLs, and the protection of their credentials.
 
-use std::fs;
-
 use support::librdkafka::create_topic;
-use support::{Kafka, LIMIT, Program};
-use tempfile::TempDir;
-use testkit::process::{Broker, binary};
+use support::{Kafka, Program};
+use testkit::process::binary;
 
 use crate::common::*;
-
-/// A broker with `--secure`.
-struct Secure {
-    broker: Broker,
-    home: TempDir,
-    password: String,
-}
-
-impl Secure {
-    fn start() -> Self {
-        let home = tempfile::tempdir().unwrap();
-        let mut broker =
-            launch().argument("--secure").env("XDG_CONFIG_HOME", home.path().to_str().unwrap()).start().unwrap();
-        let password =
-            |line: &str| Some(line.trim().to_owned()).filter(|it| it.split('-').count() == 5 && !it.contains(' '));
-        let password = broker.process().wait_for_line("show the password", LIMIT, password).unwrap();
-        Secure { broker, home, password }
-    }
-
-    fn admin(&self, arguments: &str) -> Program {
-        let program =
-            command(&self.broker.address(), arguments).env("XDG_CONFIG_HOME", self.home.path().to_str().unwrap());
-        program.env("TIDELOG_USER", "admin").env("TIDELOG_PASSWORD", &self.password)
-    }
-
-    fn file(&self, name: &str, text: &str) -> String {
-        let path = self.home.path().join(name);
-        fs::write(&path, text).unwrap();
-        path.display().to_string()
-    }
-}
 
 #[test]
 fn the_missing_permissions_in_kafka_are_named_and_its_acls_follow() {
@@ -64,7 +30,7 @@ fn the_missing_permissions_in_kafka_are_named_and_its_acls_follow() {
     write(source, "orders", &["0", "1"]);
     tidelog(source, "consume orders --group billing --from-beginning --count 1");
     let create = |password: &str| {
-        let jaas = format!("sasl.jaas.config=x required username=\"reader\" password=\"{password}\";");
+        let jaas = format!("sasl.jaas.config=x required username='reader' password='{password}';");
         let file =
             target.file("kafka.properties", &format!("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n{jaas}"));
         target.admin(&format!("mirror create old --source {sasl} --source-config {file} --topics orders --acls"))
@@ -138,4 +104,34 @@ fn a_source_with_tls_and_scram_is_copied_and_only_administrators_change_mirrors(
     for change in ["pause old", "promote old --all --force", "delete old --delete-topics", "verify old"] {
         assert_fails(as_viewer(&format!("mirror {change}")), "cluster authorization failed");
     }
+}
+
+#[test]
+fn credentials_in_a_file_on_the_brokers_are_not_stored_and_can_be_rotated() {
+    let (source, mut broker) = (Secure::start(), launch().start().unwrap());
+    let target = &broker.address();
+    source.admin("topic create orders").run();
+    let add_user = |name: &str| {
+        let settings = source.admin(&format!("user add {name} --consume orders --group g --for java")).run();
+        source.admin(&format!("acl add {name} --allow describe-configs --topic orders")).run();
+        source.file("source.properties", &settings)
+    };
+    let file = add_user("first-reader");
+    let create =
+        |file: &str| command(target, &format!("mirror create old --source-config-on-brokers {file} --topics orders"));
+    assert_fails(create("/no/such.properties"), "/no/such.properties");
+    create(&file).run();
+    assert_eq!(status(target)["source"], source.broker.address());
+
+    std::fs::remove_file(&file).unwrap();
+    broker.stop().unwrap();
+    broker.restart().unwrap();
+    wait_for_problem(target, &file);
+    source.admin("user remove first-reader --yes").run();
+    add_user("second-reader");
+    source.admin("produce orders").input("one\n").run();
+    wait_for_copy(target, "old");
+    assert_eq!(values(target, "orders"), ["one"]);
+    let found = Program::new("grep").args(["-rl", "--", "-reader"]).arg(broker.data_dir()).finish();
+    assert_eq!((found.status.code(), &*found.stdout), (Some(1), ""));
 }

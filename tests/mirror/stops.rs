@@ -1,6 +1,5 @@
 //! Sources that no longer continue the copy. Nothing may be skipped or mixed silently.
 
-use support::Program;
 use support::librdkafka::create_topic;
 
 use crate::common::*;
@@ -35,23 +34,17 @@ fn records_that_were_deleted_before_they_were_copied_stop_only_their_partition()
 
 #[test]
 fn a_source_that_has_lost_its_end_is_noticed_even_if_it_has_grown_past_the_copy() {
-    let (mut old, mut new, backup) =
-        (launch().start().unwrap(), launch().start().unwrap(), tempfile::tempdir().unwrap());
+    let (mut old, mut new) = (launch().start().unwrap(), launch().start().unwrap());
     let (source, target) = (&old.address(), &new.address());
     let topics = ["shorter", "regrown"];
     topics.iter().for_each(|topic| create_topic(source, topic, 1, &[]));
     topics.iter().for_each(|topic| write(source, topic, &["0"]));
-    old.stop().unwrap();
-    Program::new("cp").arg("-aT").arg(old.data_dir()).arg(backup.path()).run();
-    old.restart().unwrap();
+    let restore = back_up(&mut old);
     topics.iter().for_each(|topic| write(source, topic, &["lost", "lost too"]));
     mirror(target, source, ".*");
 
     new.stop().unwrap();
-    old.stop().unwrap();
-    std::fs::remove_dir_all(old.data_dir()).unwrap();
-    Program::new("cp").arg("-aT").arg(backup.path()).arg(old.data_dir()).run();
-    old.restart().unwrap();
+    restore(&mut old);
     write(source, "regrown", &["1", "2", "3"]);
     new.restart().unwrap();
     wait_for_problem(target, "shorter-0 has stopped: the source was truncated to offset 1");
@@ -62,7 +55,7 @@ fn a_source_that_has_lost_its_end_is_noticed_even_if_it_has_grown_past_the_copy(
         "regrown-0: the batch at offset 1 has other records",
     );
 
-    tidelog(target, "topic delete regrown --yes");
+    tidelog(target, "mirror resync old --topic regrown");
     wait_for_output(target, "mirror status old", "regrown\tcopying\t1\t100\t0\t");
     assert_eq!(values(target, "regrown"), ["0", "1", "2", "3"]);
 }
@@ -82,4 +75,23 @@ fn a_deleted_or_recreated_topic_keeps_its_copy() {
     assert_fails(command(target, "mirror promote old --all"), "created again");
     tidelog(target, "mirror promote old --all --force");
     assert_eq!(values(target, "orders"), ["old"]);
+}
+
+#[test]
+fn a_repartition_topic_may_always_skip_what_the_source_has_deleted() {
+    let (source, target) = (launch().start().unwrap(), launch().start().unwrap());
+    let (source, target, topic) = (&source.address(), &target.address(), "app-words-repartition");
+    create_topic(source, topic, 1, &[]);
+    let created = command(target, &format!("mirror create old --source {source} --topics app-.*")).finish();
+    assert!(created.stderr.contains("add --accept-loss '.*-repartition'"), "{created:?}");
+    tidelog(target, "mirror alter old --accept-loss .*-repartition");
+    for before in [1, 3] {
+        wait_for_copy(target, "old");
+        tidelog(target, "mirror pause old");
+        write(source, topic, &["consumed", "left"]);
+        tidelog(source, &format!("topic delete-records {topic} --partition 0 --before {before}"));
+        tidelog(target, "mirror resume old");
+        wait_for_copy(target, "old");
+        assert_eq!(values(target, topic), ["left"]);
+    }
 }

@@ -11,6 +11,7 @@
 //! | `queue` | queues of every kind: their status, workers and dead letters, and the operations on them |
 //! | `registry` | the schemas of a cluster, and values that were written with them |
 //! | `reset` | moving the committed offsets of a group |
+//! | `rollback` | writing the new records of a promoted topic back to the source of its mirror |
 //! | `user` | creating a user with its ACLs, and the settings for its clients |
 //! | `target`, `time`, `size` | parsers for offsets, times, durations and sizes |
 
@@ -22,6 +23,7 @@ mod progress;
 mod queue;
 mod registry;
 mod reset;
+mod rollback;
 mod size;
 mod target;
 mod time;
@@ -40,6 +42,7 @@ pub use queue::{
 };
 pub use registry::{Decoder, Encoded, SchemaError, SchemaUse, Schemas};
 pub use reset::{Reset, ResetOffset, move_group, reset_offsets};
+pub use rollback::{Rollback, RollbackError, RolledBack};
 pub use size::print_size;
 pub use target::{Target, TypedTime, check_offset, parse_target, parse_target_in};
 pub use time::{parse_moment, print_moment};

@@ -64,7 +64,7 @@ impl Client {
 
     /// Creates a client of the same cluster for another user.
     pub fn with_login(&self, login: Login) -> Self {
-        let options = Options { login: Some(login), ..self.options().clone() };
+        let options = Options { login: Some(login), tokens: None, ..self.options().clone() };
         Client::new(self.shared.bootstrap.clone(), options)
     }
 

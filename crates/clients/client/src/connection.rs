@@ -98,7 +98,10 @@ impl Connection {
     pub(crate) async fn renew_login(&mut self) -> Result<(), ClientError> {
         if let Some(login) = &self.options.login {
             let begun = Instant::now();
-            self.replace_at = self.log_in(login).await?.and_then(|lifetime| begun.checked_add(lifetime * 3 / 4));
+            self.replace_at = self
+                .log_in(login, self.options.tokens.as_deref())
+                .await?
+                .and_then(|lifetime| begun.checked_add(lifetime * 3 / 4));
         }
         Ok(())
     }
@@ -433,7 +436,7 @@ async fn receive(
                 break frame;
             }
             if stream.read_buf(frames.buffer()).await.map_err(|error| read_error(&error, is_first))? == 0 {
-                return Err(Broken::Lost("the broker closed it".to_owned()));
+                return Err(Broken::Lost("the other end closed the connection".to_owned()));
             }
         };
         is_first = false;
@@ -469,7 +472,7 @@ fn not_kafka(reason: Malformed) -> Broken {
 /// Describes an error of a connection.
 fn in_words(error: &io::Error) -> String {
     match error.kind() {
-        io::ErrorKind::ConnectionReset | io::ErrorKind::BrokenPipe => "the broker closed it".to_owned(),
+        io::ErrorKind::ConnectionReset | io::ErrorKind::BrokenPipe => "the other end closed the connection".to_owned(),
         _ => crate::os_error_message(error),
     }
 }

@@ -77,6 +77,9 @@ pub enum ClientError {
         /// The address that was asked.
         address: HostPort,
     },
+    /// The client has no token that the broker accepts.
+    #[error("{0}")]
+    NoToken(String),
     /// A request timed out.
     #[error("{address} did not respond to {api} within {waited_ms} ms")]
     Silent {

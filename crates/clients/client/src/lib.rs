@@ -99,7 +99,7 @@ pub use error::{ClientError, NoConnection, os_error_message};
 pub use features::FeatureUpgrade;
 pub use groups::{Committed, Group, GroupListing, GroupMember, TopicPartition};
 pub use log_dirs::LogDir;
-pub use login::Login;
+pub use login::{Login, TokenSource};
 pub use management::{ManagementRequest, ManagementResponse, NO_AMQP};
 pub use member::{Member, MemberOptions};
 pub use offsets::OffsetAt;

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use model::{ErrorCode, Random, SystemRandom};
 use security::{Scram, ScramClient, plain_message};
 use wire::StrBytes;
@@ -18,10 +19,16 @@ pub struct Login {
     pub user: String,
     /// The password, or the token's HMAC.
     pub password: String,
-    /// The SASL mechanism: `SCRAM-SHA-512`, `SCRAM-SHA-256` or `PLAIN`.
+    /// The SASL mechanism: `SCRAM-SHA-512`, `SCRAM-SHA-256` or `PLAIN`. `OAUTHBEARER` needs a [`TokenSource`].
     pub mechanism: String,
     /// True for a delegation token (KIP-48). Only SCRAM has them.
     pub by_token: bool,
+}
+
+/// An origin of the tokens for OAUTHBEARER.
+pub trait TokenSource: fmt::Debug + Send + Sync {
+    /// Returns the first SASL message, with a current token. The error has the cause and the fix.
+    fn first_message(&self) -> BoxFuture<'_, Result<Vec<u8>, String>>;
 }
 
 /// Prints no password.
@@ -33,7 +40,11 @@ impl fmt::Debug for Login {
 
 impl Connection {
     /// Logs in. The broker accepts no other request until then. Returns the login's lifetime, if it has one.
-    pub(crate) async fn log_in(&self, login: &Login) -> Result<Option<Duration>, ClientError> {
+    pub(crate) async fn log_in(
+        &self,
+        login: &Login,
+        tokens: Option<&dyn TokenSource>,
+    ) -> Result<Option<Duration>, ClientError> {
         let what = || format!("authenticating as '{}'", login.user);
         let handshake = SaslHandshakeRequest::default().with_mechanism(StrBytes::from_string(login.mechanism.clone()));
         let answer = self.call(&handshake).await?;
@@ -48,6 +59,17 @@ impl Connection {
             _ => None,
         };
         ClientError::check(answer.error_code, what, reason.map(StrBytes::from_string).as_ref())?;
+        if let Some(tokens) = tokens {
+            let message = tokens.first_message().await.map_err(ClientError::NoToken)?;
+            let response = self.authenticate(login, message).await?;
+            // A broker rejects a token with a challenge (RFC 7628).
+            if !response.auth_bytes.is_empty() {
+                return Err(ClientError::NoToken(
+                    "the broker rejects the token; check that it accepts the token's issuer, audience and scope".into(),
+                ));
+            }
+            return Ok(lifetime(response));
+        }
         let Some(mechanism) = Scram::from_name(&login.mechanism) else {
             return self.authenticate(login, plain_message(&login.user, &login.password)).await.map(lifetime);
         };

@@ -25,7 +25,7 @@ impl Client {
     /// # Errors
     /// Fails if the broker rejects the request.
     pub async fn mirrors(&self, name: Option<&str>) -> Result<Vec<Status>, ClientError> {
-        let request = Request::Status { name: name.map(str::to_owned) };
+        let request = Request::Status { name: name.map(str::to_owned), checks_source: false };
         let response =
             if name.is_some() { Some(self.mirror(&request).await?) } else { self.try_mirror(&request).await? };
         Ok(if let Some(Response::Status(mirrors)) = response { mirrors } else { Vec::new() })

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use model::{BrokerId, Dialer, HostPort};
 
-use crate::{Login, Tls};
+use crate::{Login, Tls, TokenSource};
 
 /// The name, the time limits and the login of a client.
 #[derive(Clone, Debug)]
@@ -21,6 +21,8 @@ pub struct Options {
     pub tls: Option<Tls>,
     /// The user to log in as, if the broker wants a login.
     pub login: Option<Login>,
+    /// The origin of tokens, for a login by OAUTHBEARER.
+    pub tokens: Option<Arc<dyn TokenSource>>,
     /// A broker on this machine, and the address to use for it in place of the advertised one. The advertised address
     /// may work only from elsewhere, for example if it is a container's mapped port.
     pub own_broker: Option<(BrokerId, HostPort)>,
@@ -36,6 +38,7 @@ impl Default for Options {
             connect_timeout: Duration::from_secs(5),
             tls: None,
             login: None,
+            tokens: None,
             own_broker: None,
             network: None,
         }

@@ -204,6 +204,17 @@ impl Drop for Producer {
     }
 }
 
+impl Client {
+    /// Returns a new producer id, for batches with the epoch 0 that the caller [appends](Client::append).
+    ///
+    /// # Errors
+    /// Fails if the user may not write, or if the broker has no producer ids.
+    pub async fn new_producer_id(&self) -> Result<i64, ClientError> {
+        let id = Some(producer_id(self).await?.id).filter(|id| *id >= 0);
+        id.ok_or_else(|| ClientError::Invalid("the cluster does not support idempotent producers".to_owned()))
+    }
+}
+
 /// Asks for a producer id. Returns [`ProducerIdAndEpoch::NONE`] if the broker has no producer ids.
 async fn producer_id(client: &Client) -> Result<ProducerIdAndEpoch, ClientError> {
     let request = InitProducerIdRequest::default().with_transactional_id(None).with_transaction_timeout_ms(i32::MAX);

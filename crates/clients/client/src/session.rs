@@ -107,7 +107,7 @@ impl FetchSession {
     /// # Errors
     /// Fails if the connection does, or if the broker rejects the whole request. The next call connects again.
     pub async fn fetch(&mut self, max_wait: Duration, max_bytes: i32) -> Result<Vec<RawFetched>, ClientError> {
-        let connection = match self.connection.take() {
+        let connection = match self.connection.take().filter(Connection::is_open) {
             Some(connection) => connection,
             None => {
                 self.session.1 = 0;

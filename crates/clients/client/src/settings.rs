@@ -195,7 +195,7 @@ impl Client {
         Ok(described.filter_map(|(topic, settings)| Some((topic, values(settings.ok()?)))).collect())
     }
 
-    /// Returns the given settings of each topic, or the topic's error.
+    /// Returns the given settings of each topic, or the topic's error. Without `names`, it returns all settings.
     ///
     /// # Errors
     /// Fails if no broker can be reached.
@@ -209,7 +209,7 @@ impl Client {
             DescribeConfigsResource::default()
                 .with_resource_type(Resource::Topic(String::new()).kind())
                 .with_resource_name(text(topic))
-                .with_configuration_keys(Some(names.clone()))
+                .with_configuration_keys((!names.is_empty()).then(|| names.clone()))
         });
         let request = DescribeConfigsRequest::default().with_resources(described.collect());
         let results = self.call_any(&request).await?.results.into_iter().map(|result| {

@@ -26,7 +26,7 @@ pub const FEATURES: &[Feature] = &[
     Feature { name: "eligible.leader.replicas.version", min: 0, max: 0, kafka: 1 },
     Feature { name: GROUP_VERSION, min: 0, max: 1, kafka: 1 },
     Feature { name: METADATA_VERSION, min: 7, max: 33, kafka: 33 },
-    Feature { name: MIRROR_VERSION, min: 0, max: 1, kafka: 0 },
+    Feature { name: MIRROR_VERSION, min: 0, max: 2, kafka: 0 },
     Feature { name: QUEUE_VERSION, min: 0, max: 2, kafka: 0 },
     Feature { name: SHARE_VERSION, min: 0, max: 2, kafka: 2 },
     Feature { name: STREAMS_VERSION, min: 0, max: 1, kafka: 1 },
@@ -36,7 +36,8 @@ pub const FEATURES: &[Feature] = &[
 /// The feature for AMQP, which level 1 enables. Kafka does not have it.
 pub const AMQP_VERSION: &str = "amqp.version";
 
-/// The feature for mirrors, which level 1 enables. Kafka does not have it.
+/// The feature for mirrors, which level 1 enables. Level 2 has rollbacks and more kinds of credentials, and remembers
+/// what an administrator has deleted. Kafka does not have it.
 pub const MIRROR_VERSION: &str = "mirror.version";
 
 /// The feature for queues. Level 1 stores the delayed records beyond a partition's limit, and lets the settings of a push

@@ -47,6 +47,7 @@ pub use bucket_access::BucketAccess;
 pub use calls::kinds;
 pub use calls::links::{AnswerCall, CLOSE_BEHIND, Links};
 pub use calls::request::{Outcome, PeerRequest, encode};
+pub use changes::reserved_names::ReservedNames;
 pub use copies::repair_requests::RepairRequests;
 pub use dead_letter_topics::{accepts_dead_letters, check_dead_letter_topic, check_keeps_dead_letters};
 pub use directory::Lock;

@@ -111,7 +111,7 @@ impl Node {
             workers.of_journal(config.durability()),
         )?;
         workers.configure_journal(&journal);
-        report(&recovery);
+        report(&recovery, config.durability());
         // This must precede the start of any group, since a running group acknowledges entries.
         power_loss::note_lost_power(&env, &config, &dir, &journal, links.peers().is_some())?;
         let env_of_groups = Env { executor: workers.clone(), ..env.clone() };
@@ -257,10 +257,22 @@ fn total_bytes(env: &Env, dir: &Path) -> Result<u64, StartError> {
     Ok(total.unwrap_or(u64::MAX))
 }
 
-fn report(recovery: &journal::Recovery) {
+fn report(recovery: &journal::Recovery, durability: config::Durability) {
     tracing::debug!(?recovery, "journal opened");
-    if let Some(torn) = &recovery.torn {
-        tracing::info!(?torn, "the journal ended in an unfinished write, which was never acknowledged and is removed");
+    match (&recovery.torn, durability) {
+        (None, _) => {}
+        (Some(torn), config::Durability::Fsync) => {
+            tracing::info!(
+                ?torn,
+                "the journal ended in an unfinished write, which was never acknowledged and is removed"
+            );
+        }
+        (Some(torn), config::Durability::Relaxed) => {
+            tracing::warn!(
+                ?torn,
+                "the unsynced end of the journal is broken, and is removed; it may have had acknowledged records"
+            );
+        }
     }
     for corruption in &recovery.corruption {
         tracing::error!(%corruption, "the journal is corrupt");

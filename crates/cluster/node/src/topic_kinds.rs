@@ -2,6 +2,7 @@
 
 use config::{QUEUE_PREFETCH, QUEUE_SOURCE};
 use controller::TopicImage;
+use mirror_api::{MirroredTopic, TopicState};
 
 /// Returns true if the partitions of a topic deliver the records of another one.
 pub fn is_queue(topic: &TopicImage) -> bool {
@@ -21,7 +22,12 @@ pub fn prefetch_of(queue: &TopicImage) -> usize {
 /// Returns the reason why clients can't change a topic, if it is a mirror's copy.
 pub fn read_only_reason(topic: &TopicImage) -> Option<String> {
     let name = &topic.name;
-    let mirror = &topic.mirrored()?.mirror;
+    let MirroredTopic { mirror, state, .. } = topic.mirrored()?;
+    if *state == TopicState::RollingBack {
+        return Some(format!(
+            "{name} is read-only during a rollback in the mirror '{mirror}'; use the source after it"
+        ));
+    }
     Some(format!(
         "{name} is a read-only copy in the mirror '{mirror}'; use the source cluster, or run `tidelog mirror promote \
          {mirror} --topic {name}`"

@@ -27,7 +27,9 @@ pub enum RaftError {
         what: &'static str,
     },
     /// Entries are missing: the journal and the manifest are corrupt, or do not belong together.
-    #[error("raft group {group} has lost entries: {what}; restore the data directory, or start with an empty one")]
+    #[error(
+        "raft group {group} has lost entries: {what}; put back an intact copy of the file, or see `tidelog repair`"
+    )]
     Lost {
         /// The id of the group.
         group: RaftGroupId,

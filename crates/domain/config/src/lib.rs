@@ -33,6 +33,7 @@
 //! | `listeners`, `amqp`, `cluster`, `http` | the addresses for clients, for other brokers, and for metrics |
 //! | `security`, `tls`, `tokens`, `jaas` | certificates, logins, and who may do what |
 //! | `queue` | names and settings of queues that brokers and tools agree on |
+//! | `client_file` | the properties file of a client |
 //! | `client_metrics` | subscriptions to client metrics |
 //! | `change` | checks a change to the settings of any resource |
 //! | `dynamic` | the broker settings that may change while running (KIP-226) |
@@ -44,6 +45,7 @@
 mod amqp;
 mod broker;
 mod change;
+mod client_file;
 mod client_metrics;
 mod cluster;
 mod cross;
@@ -76,6 +78,7 @@ pub use self::security::{Authorizer, Certificate, ClientCertificates, ListenerSe
 pub use amqp::AmqpListener;
 pub use broker::{BrokerConfig, Durability};
 pub use change::{MAX_SETTINGS_BYTES, Owner};
+pub use client_file::{ClientFile, ClientMechanism, ReadFile};
 pub use client_metrics::ClientMetricsConfig;
 pub use cluster::{ClusterConfig, ClusterTls, ClusterTlsFiles};
 pub use describe::{

@@ -36,6 +36,12 @@ pub struct MirrorOptions {
     pub rate_limit: Option<u64>,
     /// The replication factor of new topics, if the user has chosen one.
     pub replication_factor: Option<u16>,
+    /// Regular expressions for the topics that may always skip what the source has deleted.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub accept_loss: Vec<String>,
+    /// Settings of new topics, in addition to those that follow the source.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub topic_settings: BTreeMap<String, String>,
 }
 
 /// The connection settings for a source.
@@ -47,6 +53,17 @@ pub struct Source {
     pub login: Option<SourceLogin>,
     /// The TLS settings. `None` connects without encryption.
     pub tls: Option<SourceTls>,
+    /// The path of a properties file from which each broker reads the settings. The other fields are then empty.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub file: Option<String>,
+}
+
+impl Source {
+    /// Returns true if the settings include a password or a private key.
+    pub fn has_secret(&self) -> bool {
+        self.login.as_ref().is_some_and(|login| !login.password.0.is_empty())
+            || self.tls.as_ref().is_some_and(|tls| tls.identity.is_some())
+    }
 }
 
 /// The SASL credentials for a source.
@@ -54,12 +71,35 @@ pub struct Source {
 pub struct SourceLogin {
     /// The SASL mechanism.
     pub mechanism: String,
-    /// The user, or the id of a delegation token.
+    /// The user, the id of a delegation token, or the id of an OAuth client.
     pub user: Secret,
-    /// The password, or the token's HMAC.
+    /// The password, the token's HMAC, or the OAuth client's secret.
     pub password: Secret,
     /// True for a delegation token.
     pub is_token: bool,
+    /// The origin of the tokens for OAUTHBEARER.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub token_service: Option<TokenService>,
+}
+
+/// The origin of tokens.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum TokenService {
+    /// An OAuth server, with the grant type `client_credentials`.
+    #[serde(rename = "oauth")]
+    OAuth {
+        /// The URL of the token endpoint.
+        url: String,
+        /// The scope to ask for.
+        scope: Option<String>,
+        /// The CAs of the server's certificate in PEM format. `None` for the public ones.
+        ca: Option<String>,
+        /// The SASL extensions.
+        extensions: Vec<(String, String)>,
+    },
+    /// The AWS identity of the process that connects, for Amazon MSK.
+    AwsIam,
 }
 
 /// The TLS settings for a source.
@@ -102,13 +142,24 @@ pub struct MirroredTopic {
     /// The log end offsets just before the promotion, of the partitions that had a leader.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub promoted_at: BTreeMap<i32, i64>,
+    /// The producer id with which a rollback writes to the source, once one has begun.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rollback_producer: Option<i64>,
 }
 
 impl MirroredTopic {
     /// Creates the metadata of a topic that joins a mirror.
     pub fn new(mirror: &str, source_id: TopicId, state: TopicState) -> Self {
-        let (stopped, accepts_loss, promoted_at) = Default::default();
-        MirroredTopic { mirror: mirror.to_owned(), source_id, state, stopped, accepts_loss, promoted_at }
+        let (stopped, accepts_loss, promoted_at, rollback_producer) = Default::default();
+        MirroredTopic {
+            mirror: mirror.to_owned(),
+            source_id,
+            state,
+            stopped,
+            accepts_loss,
+            promoted_at,
+            rollback_producer,
+        }
     }
 }
 
@@ -124,6 +175,8 @@ pub enum TopicState {
     Paused,
     /// The topic accepts writes, and no longer follows the source.
     Promoted,
+    /// The topic was promoted, and is read-only while its new records are written to the source.
+    RollingBack,
 }
 
 impl TopicState {
@@ -134,7 +187,13 @@ impl TopicState {
             TopicState::Copying => "copying",
             TopicState::Paused => "paused",
             TopicState::Promoted => "promoted",
+            TopicState::RollingBack => "rolling-back",
         }
+    }
+
+    /// Returns true if the topic has only records of the source, and its metadata follows the source.
+    pub fn is_copy(self) -> bool {
+        matches!(self, TopicState::Copying | TopicState::Paused)
     }
 }
 

@@ -6,19 +6,22 @@
 //! |---|---|
 //! | `definition` | a mirror and its topics, as the cluster image stores them |
 //! | `requests` | the requests of tools, and their responses |
+//! | `selection` | the topics and groups that a mirror copies |
 //! | `status` | the progress of a mirror |
 
 mod definition;
 mod requests;
+mod selection;
 mod status;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 pub use definition::{
-    Definition, MirrorOptions, MirroredTopic, Secret, Source, SourceLogin, SourceTls, Stop, TopicState,
+    Definition, MirrorOptions, MirroredTopic, Secret, Source, SourceLogin, SourceTls, Stop, TokenService, TopicState,
 };
-pub use requests::{Comparison, Plan, PlannedTopic, Promotion, Request, Response};
+pub use requests::{Comparison, MAX_COMPARED, Plan, PlannedTopic, Promotion, Request, Response};
+pub use selection::{SCHEMAS, Selection, choose_topics};
 pub use status::{PartitionStatus, Progress, Status, TopicStatus};
 
 /// The client id with which mirrors connect to their sources.

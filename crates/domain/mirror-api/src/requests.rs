@@ -1,11 +1,15 @@
 //! The requests of tools, and their responses. No response contains credentials.
 
+use model::TopicId;
 use serde::{Deserialize, Serialize};
 
 use crate::{MirrorOptions, Source, Status};
 
-/// A request about mirrors. Any broker answers it, and repeating it is safe. An empty list of topics means all topics
-/// of the mirror.
+/// The maximum number of partitions in one [`Request::Verify`].
+pub const MAX_COMPARED: usize = 64;
+
+/// A request about mirrors. Any broker answers it, and repeating it is safe. Lists of topics are arguments of
+/// [`choose_topics`](crate::choose_topics).
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[expect(missing_docs, reason = "the variants describe their fields")]
@@ -15,8 +19,13 @@ pub enum Request {
     Create { name: String, source: Source, options: MirrorOptions, reverse: bool, dry_run: bool },
     /// Replaces the options, and the whole connection if `source` is set. The response is [`Response::Plan`].
     Alter { name: String, source: Option<Source>, options: MirrorOptions },
-    /// Describes one mirror, or all. The response is [`Response::Status`].
-    Status { name: Option<String> },
+    /// Describes one mirror, or all. With `checks_source`, it first looks for new topics and partitions at the source.
+    /// The response is [`Response::Status`].
+    Status {
+        name: Option<String>,
+        #[serde(default)]
+        checks_source: bool,
+    },
     /// Pauses topics, or the whole mirror.
     Pause { name: String, topics: Vec<String> },
     /// Resumes topics or the whole mirror, and retries stopped partitions.
@@ -24,8 +33,23 @@ pub enum Request {
     /// Opens topics for writes if the source has had no writes for `quiet_ms`. The response is
     /// [`Response::Promoted`], or [`Response::Lagging`] if the request must be repeated.
     Promote { name: String, topics: Vec<String>, quiet_ms: u64, force: bool },
-    /// Compares a bounded range of a partition with the source. The response is [`Response::Compared`].
-    Verify { name: String, topic: String, partition: i32, from: i64 },
+    /// Compares a bounded range of a partition with the source. `more` has further partitions, with the same
+    /// three fields. The response is [`Response::Compared`] without those, and [`Response::AllCompared`] with them.
+    Verify {
+        name: String,
+        topic: String,
+        partition: i32,
+        from: i64,
+        #[serde(default)]
+        more: Vec<(String, i32, i64)>,
+    },
+    /// Drops the copies of topics, and copies them again. That includes promoted topics that were deleted.
+    Resync { name: String, topics: Vec<String> },
+    /// Makes a promoted topic read-only. `producer` is stored, unless an earlier rollback has stored one.
+    BeginRollback { name: String, topic: TopicId, producer: i64 },
+    /// Lets a topic follow the source again, which has its records up to the log end offsets `ends`. Without
+    /// `keeps_records`, the topic is dropped and copied again.
+    FinishRollback { name: String, topic: TopicId, ends: Vec<i64>, keeps_records: bool },
     /// Deletes a mirror. With `delete_topics`, its topics that are not promoted are deleted too.
     Delete { name: String, delete_topics: bool },
 }
@@ -40,6 +64,9 @@ impl Request {
             Request::Pause { name, topics } => ("paused", name, topics),
             Request::Resume { name, topics, .. } => ("resumed", name, topics),
             Request::Promote { name, topics, .. } => ("promoted", name, topics),
+            Request::Resync { name, topics } => ("resynced", name, topics),
+            Request::BeginRollback { name, topic, .. } => ("began a rollback in", name, &[topic.to_string()]),
+            Request::FinishRollback { name, topic, .. } => ("finished a rollback in", name, &[topic.to_string()]),
             Request::Delete { name, .. } => ("deleted", name, &[]),
         };
         Some(format!("{verb} mirror {name} {}", topics.join(",")).trim_end().to_owned())
@@ -64,6 +91,10 @@ pub enum Response {
     Lagging(i64),
     /// The result of a comparison.
     Compared(Comparison),
+    /// The results of several comparisons, in the order of the request.
+    AllCompared(Vec<Comparison>),
+    /// The topics that are copied again.
+    Resynced(Vec<String>),
 }
 
 /// The result of checking a source.
@@ -73,6 +104,9 @@ pub struct Plan {
     pub topics: Vec<PlannedTopic>,
     /// The number of matching groups that the source's user may see.
     pub groups: usize,
+    /// The number of replicas of each new topic.
+    #[serde(default)]
+    pub replication_factor: usize,
     /// Things that will not be copied as the user may expect.
     pub warnings: Vec<String>,
 }
@@ -86,6 +120,9 @@ pub struct PlannedTopic {
     pub partitions: usize,
     /// The number of offsets that the source retains.
     pub records: i64,
+    /// The size of one replica on the source's disks, if the source's user may see it.
+    #[serde(default)]
+    pub size_bytes: Option<i64>,
 }
 
 /// The result of a promotion.

@@ -26,6 +26,13 @@ pub struct Status {
     pub remaining_ms: Option<i64>,
     /// The problems, each with its fix.
     pub problems: Vec<String>,
+    /// Things that are a problem only under conditions that the user must judge.
+    #[serde(default)]
+    pub warnings: Vec<String>,
+    /// The matching topics of which the mirror lacks all or some partitions, each with a message. They are known only
+    /// if the request has `checks_source`.
+    #[serde(default)]
+    pub missing: Vec<(String, String)>,
 }
 
 /// The state of a mirrored topic.
@@ -41,6 +48,9 @@ pub struct TopicStatus {
     pub state: TopicState,
     /// The partitions, by index.
     pub partitions: Vec<PartitionStatus>,
+    /// The producer id with which a rollback writes to the source, once one has begun.
+    #[serde(default)]
+    pub rollback_producer: Option<i64>,
 }
 
 /// The state of a mirrored partition.

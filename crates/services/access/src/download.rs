@@ -3,24 +3,26 @@
 use std::io;
 use std::sync::Arc;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use bucket::ProxyConnection;
-use config::{Pem, TrustStore};
+use config::TrustStore;
 use hyper::body::{Body, Bytes, Incoming};
 use hyper::client::conn::http1;
-use hyper::header::{ACCEPT, AUTHORIZATION, HOST, LOCATION, PROXY_AUTHORIZATION};
-use hyper::{Request, Uri};
+use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, LOCATION, PROXY_AUTHORIZATION};
+use hyper::{Method, Request, Uri};
 use hyper_util::rt::TokioIo;
 use node::{Env, public_authorities, read_certificate};
 use rustls::ClientConfig;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
-use security::{ServerVerifier, StorePasswords, Trusted, read_trust_store, tls_provider, validity_ms};
+use security::{ServerVerifier, Trusted, tls_provider, validity_ms};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use url::{Position, Url};
 
-/// The maximum size of a document.
-const MAX_BYTES: usize = 1 << 20;
+/// The maximum size of a document. The largest ones are schemas, and the list of a registry's subjects.
+const MAX_BYTES: usize = 16 << 20;
 
 /// The maximum number of redirects that are followed.
 const MAX_REDIRECTS: usize = 5;
@@ -52,9 +54,22 @@ pub struct Download<'a> {
     pub checks_host: bool,
     /// The value of the header `Authorization`. After a redirect, it is sent only to the same origin.
     pub authorization: Option<String>,
+    /// A URL-encoded form, which makes the request a POST. Redirects are then not followed.
+    pub form: Option<String>,
 }
 
-impl Download<'_> {
+impl<'a> Download<'a> {
+    /// Returns the settings for a public server.
+    pub fn new(url: &'a str) -> Self {
+        Download { url, route: Route::Proxy, authorities: None, checks_host: true, authorization: None, form: None }
+    }
+
+    /// Adds HTTP's basic authentication. `credentials` are a user and a password, separated by a colon.
+    #[must_use]
+    pub fn with_credentials(self, credentials: Option<&str>) -> Self {
+        Download { authorization: credentials.map(|it| format!("Basic {}", STANDARD.encode(it))), ..self }
+    }
+
     /// Fetches the document. The caller must set a timeout.
     pub async fn fetch(self, env: &Env) -> io::Result<Vec<u8>> {
         let first = Url::parse(self.url).map_err(io::Error::other)?;
@@ -63,6 +78,7 @@ impl Download<'_> {
             let authorization = self.authorization.as_deref().filter(|_| url.origin() == first.origin());
             match self.get(env, &url, authorization).await? {
                 Response::Document(document) => return Ok(document),
+                Response::Redirect(_) if self.form.is_some() => return Err(io::Error::other("the server redirects")),
                 Response::Redirect(location) => url = redirect_target(&url, &location)?,
             }
         }
@@ -89,7 +105,10 @@ impl Download<'_> {
         if let Some(credentials) = credentials {
             request = request.header(PROXY_AUTHORIZATION, credentials);
         }
-        let request = request.body(String::new()).map_err(io::Error::other)?;
+        if self.form.is_some() {
+            request = request.method(Method::POST).header(CONTENT_TYPE, "application/x-www-form-urlencoded");
+        }
+        let request = request.body(self.form.clone().unwrap_or_default()).map_err(io::Error::other)?;
         if url.scheme() != "https" {
             return send(TokioIo::new(stream), request).await;
         }
@@ -154,11 +173,7 @@ async fn read(mut body: Incoming) -> io::Result<Vec<u8>> {
 async fn tls(env: &Env, authorities: Option<TrustStore>, checks_host: bool) -> io::Result<Arc<ClientConfig>> {
     let disk = env.disk.clone();
     let read = move || match authorities {
-        Some(TrustStore { place: Pem::Text(_, text), passwords }) => open(text.as_bytes(), &passwords),
-        Some(TrustStore { place: Pem::File(path), passwords }) => {
-            let file = read_certificate(&*disk, &path).map_err(|err| err.to_string())?;
-            open(&file.text, &passwords).map_err(|err| format!("{}: {err}", file.name))
-        }
+        Some(store) => store.open(&|path| Ok(read_certificate(&*disk, path).map_err(|err| err.to_string())?.text)),
         None => public_authorities(&*disk),
     };
     let authorities = env.blocking(read).await.map_err(io::Error::other)?;
@@ -169,10 +184,6 @@ async fn tls(env: &Env, authorities: Option<TrustStore>, checks_host: bool) -> i
     let client = client.with_safe_default_protocol_versions().map_err(io::Error::other)?;
     let client = client.dangerous().with_custom_certificate_verifier(Arc::new(servers));
     Ok(Arc::new(client.with_no_client_auth()))
-}
-
-fn open(store: &[u8], passwords: &StorePasswords) -> Result<Vec<u8>, String> {
-    read_trust_store(store, passwords).map_err(|err| err.to_string())
 }
 
 #[cfg(test)]

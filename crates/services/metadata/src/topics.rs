@@ -9,7 +9,7 @@ use config::Owner;
 use controller::placement::Planner;
 use controller::{Growth, NewTopic, Rejection, TopicImage, TopicSpec, check_name};
 use model::{ErrorCode, TopicId, TopicName};
-use node::read_only_reason;
+use node::{ReservedNames, read_only_reason};
 use security::{Operation, ResourceType};
 
 use crate::service::{MetadataService, Results, apply_valid};
@@ -118,6 +118,7 @@ impl MetadataService {
     fn plan(&self, spec: &TopicSpec) -> Result<Arc<TopicImage>, Rejection> {
         let image = self.image();
         check_name(&image, &spec.name)?;
+        ReservedNames::of(&image).check(spec)?;
         let id = TopicId::from_random(self.env.random.bytes());
         let NewTopic { id, name, partitions, configs } = Planner::new(&image).plan_topic(spec, id)?;
         Ok(Arc::new(TopicImage { id, name, partitions, configs, mirror: None }))

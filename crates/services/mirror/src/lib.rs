@@ -1,26 +1,27 @@
 //! Mirrors: copies of topics from another Kafka-compatible cluster, batch for batch and with the same offsets.
 //!
 //! The leader of each partition fetches from the source as a consumer, and proposes the batches to its shard. The log end
-//! offset is the only progress, so a failover needs no other state. The controller's leader copies the metadata. Nothing
-//! is ever written to the source. `docs/architecture/decisions/0031-mirrors-keep-offsets.md` has the reasons.
+//! offset is the only progress, so a failover needs no other state. The controller's leader copies the metadata. No broker
+//! ever writes to the source. `docs/architecture/decisions/0031-mirrors-keep-offsets.md` has the reasons.
 //!
 //! | module | job |
 //! |---|---|
 //! | `service`, `local_commits` | the state of all mirrors; the offsets that groups have committed here |
 //! | `supervisor`, `link` | starts the tasks of each mirror; their shared state |
-//! | `source`, `selection` | the client of the source, and the names that a mirror copies |
+//! | `source` | the client of the source |
+//! | `comparison` | compares a partition with the source |
 //! | `copy` | copies records |
 //! | `sync` | copies topics, settings, committed offsets and ACLs |
 //! | `report` | the progress of this broker's partitions |
 //! | `requests`, `calls` | answers the requests of tools; the calls between brokers |
 
 mod calls;
+mod comparison;
 mod copy;
 mod link;
 mod local_commits;
 mod report;
 mod requests;
-mod selection;
 mod service;
 mod source;
 mod supervisor;
@@ -31,6 +32,7 @@ pub use local_commits::COPIED_COMMIT;
 pub use report::{MirrorMetrics, TopicMetrics};
 pub use requests::answer;
 pub use service::MirrorService;
+pub use source::{explain, login_options, source_client, source_login, source_of_file};
 pub use supervisor::run;
 pub use sync::{COPIED_SETTINGS, refresh_group};
 

@@ -4,19 +4,23 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use client::Catalog;
-use mirror_api::Definition;
+use mirror_api::{Definition, Selection, Source};
 use model::{Mutex, PartitionId};
 use node::Node;
 use tokio::sync::Notify;
 
+use crate::comparison::Comparer;
 use crate::copy::{Cursor, Meter};
-use crate::selection::Selection;
-use crate::source::SourceClient;
-use crate::sync::SeenCommits;
+use crate::source::{SourceClient, resolve};
+use crate::sync::{GroupsAhead, SeenCommits};
 
 /// The mirrors on this broker.
 #[derive(Default)]
-pub(crate) struct Mirrors(Mutex<BTreeMap<String, Arc<Link>>>);
+pub(crate) struct Mirrors {
+    links: Mutex<BTreeMap<String, Arc<Link>>>,
+    /// The settings in the files that mirrors name, by path.
+    files: Mutex<BTreeMap<String, Result<Source, String>>>,
+}
 
 /// One mirror on this broker. It is replaced when the mirror's source or options change.
 pub(crate) struct Link {
@@ -33,6 +37,9 @@ pub(crate) struct Link {
     pub(crate) meter: Meter,
     /// Held while offsets are copied, so that an older offset can't overtake a newer one.
     pub(crate) seen_commits: tokio::sync::Mutex<SeenCommits>,
+    pub(crate) groups_ahead: Mutex<GroupsAhead>,
+    /// The comparisons that `verify` has not finished.
+    pub(crate) comparisons: Mutex<BTreeMap<PartitionId, Comparer>>,
     problems: Mutex<BTreeMap<Activity, Vec<String>>>,
 }
 
@@ -55,12 +62,14 @@ impl Mirrors {
 
     /// Returns all mirrors of the newest cluster image.
     pub(crate) fn links(&self, node: &Node) -> Vec<Arc<Link>> {
-        let mut links = self.0.lock();
+        let mut links = self.links.lock();
         let image = node.image(); // read under the lock, so that an older image can't undo a newer one
-        links.retain(|name, link| image.mirror(name).is_some_and(|mirror| link.is_of(&mirror.definition)));
+        let is_current =
+            |link: &Link, mirror: &Definition| link.is_of(mirror) && link.source.settings == self.settings(mirror);
+        links.retain(|name, link| image.mirror(name).is_some_and(|mirror| is_current(link, &mirror.definition)));
         for definition in image.mirrors().map(|mirror| &mirror.definition) {
             if !links.contains_key(&definition.name) {
-                match Link::new(node, definition.clone()) {
+                match Link::new(node, definition.clone(), self.settings(definition)) {
                     Ok(link) => drop(links.insert(definition.name.clone(), Arc::new(link))),
                     Err(err) => tracing::error!(mirror = definition.name, err, "a mirror can't be started"),
                 }
@@ -69,23 +78,44 @@ impl Mirrors {
         links.values().cloned().collect()
     }
 
+    /// Returns the settings of a mirror's connection.
+    fn settings(&self, Definition { source, .. }: &Definition) -> Result<Source, String> {
+        let Some(path) = &source.file else { return Ok(source.clone()) };
+        self.files.lock().get(path).cloned().unwrap_or_else(|| Err(format!("{path} has not been read yet")))
+    }
+
+    /// Reads the files that mirrors name. A mirror starts anew if its settings have changed.
+    pub(crate) async fn read_files(&self, node: &Node) {
+        for mirror in node.image().mirrors() {
+            let source = &mirror.definition.source;
+            if let Some(path) = &source.file {
+                let settings = resolve(&node.env, source).await;
+                self.files.lock().insert(path.clone(), settings);
+            }
+        }
+        let image = node.image();
+        self.files.lock().retain(|path, _| image.mirrors().any(|it| it.definition.source.file.as_ref() == Some(path)));
+    }
+
     pub(crate) fn clear(&self) {
-        self.0.lock().clear();
+        self.links.lock().clear();
     }
 }
 
 impl Link {
     /// Creates a link without connecting.
-    pub(crate) fn new(node: &Node, definition: Definition) -> Result<Self, String> {
+    pub(crate) fn new(node: &Node, definition: Definition, settings: Result<Source, String>) -> Result<Self, String> {
         Ok(Link {
             selection: Selection::new(&definition.options)?,
-            source: SourceClient::new(node, &definition)?,
+            source: SourceClient::new(node, settings, &definition.cluster_id),
             meter: Meter::new(definition.options.rate_limit),
             definition,
             catalog: Mutex::default(),
             stale_catalog: Notify::new(),
             cursors: Mutex::default(),
             seen_commits: tokio::sync::Mutex::default(),
+            groups_ahead: Mutex::default(),
+            comparisons: Mutex::default(),
             problems: Mutex::default(),
         })
     }
@@ -98,6 +128,12 @@ impl Link {
     /// Returns true if the whole mirror is paused, or was deleted.
     pub(crate) fn is_paused(&self, node: &Node) -> bool {
         node.image().mirror(&self.definition.name).is_none_or(|mirror| mirror.definition.is_paused)
+    }
+
+    /// Returns true if all topics are promoted, or if the mirror was deleted.
+    pub(crate) fn is_finished(&self, node: &Node) -> bool {
+        let image = node.image();
+        image.mirror(&self.definition.name).is_none_or(|mirror| image.is_finished(mirror))
     }
 
     /// Replaces the problems of an activity, and logs the new ones.

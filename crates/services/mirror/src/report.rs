@@ -21,11 +21,17 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(3);
 /// The maximum number of partitions whose problems are listed.
 pub(crate) const MAX_LISTED: usize = 10;
 
+/// The maximum number of groups that are named in warnings.
+const MAX_GROUPS_LISTED: usize = 200;
+
 /// The state of a mirror on one broker, or on all. Brokers send it to each other.
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Report {
     pub(crate) partitions: BTreeMap<TopicId, BTreeMap<i32, Progress>>,
     pub(crate) problems: Vec<String>,
+    /// The groups that have committed further in a copy than at the source, each with an example.
+    #[serde(default)]
+    pub(crate) groups_ahead: BTreeMap<String, String>,
     pub(crate) bytes_per_second: u64,
     /// `None` if the lag does not shrink.
     pub(crate) remaining_ms: Option<i64>,
@@ -34,6 +40,17 @@ pub(crate) struct Report {
 impl Report {
     pub(crate) fn of(&self, id: PartitionId) -> Option<Progress> {
         self.partitions.get(&id.topic)?.get(&id.index).copied()
+    }
+
+    /// Returns a warning for each group that is ahead. Only the user knows if it has moved.
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        let warnings = self.groups_ahead.iter().map(|(group, example)| {
+            format!(
+                "the group {group} has committed {example}; that is right if it has moved, but after a rehearsal, reset \
+                 its offsets here, or it will skip records"
+            )
+        });
+        shortened(warnings.collect(), MAX_GROUPS_LISTED)
     }
 }
 
@@ -49,6 +66,8 @@ pub(crate) fn local(node: &Node, link: &Link, topics: Option<&[TopicId]>) -> Rep
         Some(ids) => ids.iter().filter_map(|id| image.topic_by_id(*id)).collect(),
         None => image.mirrored_topics(&link.definition.name).map(|(topic, _)| topic).collect(),
     };
+    let copies = topics.iter().filter(|topic| topic.mirrored().is_some()).map(|topic| topic.id).collect();
+    report.groups_ahead = link.groups_ahead.lock().in_topics(&copies);
     for (topic, id) in topics.into_iter().flat_map(|topic| topic.ids().map(move |id| (topic, id))) {
         let Ok(replica) = node.led(&image, topic, id.index) else { continue };
         let partition = &replica.partition;
@@ -84,6 +103,7 @@ pub(crate) async fn gather(service: &MirrorService, link: &Link, topics: Option<
                 all.problems.push(problem);
             }
         }
+        all.groups_ahead.extend(report.groups_ahead);
         all.bytes_per_second += report.bytes_per_second;
         all.remaining_ms = all.remaining_ms.zip(report.remaining_ms).map(|(one, other)| one.max(other));
     }

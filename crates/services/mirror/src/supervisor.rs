@@ -1,19 +1,25 @@
 //! Starts and ends the tasks of mirrors as the cluster image changes.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::task::{AbortHandle, JoinSet};
+use tokio::time::sleep;
 
 use crate::link::Link;
 use crate::service::MirrorService;
 use crate::{copy, sync};
+
+/// The interval at which the files with the settings of sources are read again, so that credentials can be rotated.
+const FILE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Runs the mirrors of the cluster image until the broker stops.
 pub async fn run(service: Arc<MirrorService>) {
     let (node, mut images) = (service.node(), service.controller.watch());
     let (mut tasks, mut running) = (JoinSet::new(), Vec::<(Arc<Link>, AbortHandle)>::new());
     loop {
-        images.borrow_and_update();
+        let has_files = images.borrow_and_update().mirrors().any(|mirror| mirror.definition.source.file.is_some());
+        service.mirrors.read_files(node).await;
         let links = service.mirrors.links(node);
         for (_, task) in running.extract_if(.., |(link, _)| !links.iter().any(|current| Arc::ptr_eq(current, link))) {
             task.abort();
@@ -28,6 +34,7 @@ pub async fn run(service: Arc<MirrorService>) {
             () = node.stop.requested() => break,
             Some(ended) = tasks.join_next() => propagate_panic(ended),
             changed = images.changed() => if changed.is_err() { break },
+            () = sleep(FILE_INTERVAL), if has_files => {}
         }
     }
     service.mirrors.clear();

@@ -157,11 +157,10 @@ impl Pod {
         let url = format!("https://kubernetes.default.svc/{api}/namespaces/{}{path}", namespace.trim());
         let place = Pem::File(format!("{ACCOUNT}/ca.crt").into());
         let download = Download {
-            url: &url,
             route: Route::Direct,
             authorities: Some(TrustStore { place, passwords: StorePasswords::default() }),
-            checks_host: true,
             authorization: Some(format!("Bearer {}", token.trim())),
+            ..Download::new(&url)
         };
         match timeout(RESPONSE_TIMEOUT, download.fetch(&self.env)).await? {
             // Some kubelets do not renew the token of a terminating pod. That is no sign of an uninstall.

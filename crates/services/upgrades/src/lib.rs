@@ -84,8 +84,9 @@ impl Upgrades {
 
     async fn check_levels(&self, image: &ClusterImage, updates: &[FeatureUpdate]) -> Result<(), String> {
         updates.iter().try_for_each(|update| check(image.features(), update, self.id()))?;
-        let disables_mirrors = updates.iter().any(|update| update.name == MIRROR_VERSION && update.level < 1);
-        if disables_mirrors && image.mirrors().next().is_some() {
+        let level = image.features().level(MIRROR_VERSION);
+        let downgrades_mirrors = updates.iter().any(|update| update.name == MIRROR_VERSION && update.level < level);
+        if downgrades_mirrors && image.mirrors().next().is_some() {
             return Err("The cluster has mirrors: delete them first.".to_owned());
         }
         self.check_others(image, updates).await

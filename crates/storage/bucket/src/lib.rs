@@ -25,7 +25,7 @@ mod store;
 pub use access::Limitations;
 pub use bucket::Bucket;
 #[cfg(feature = "stores")]
-pub use cloud::{Cloud, MAX_BACKOFF, ProxyConnection};
+pub use cloud::{AwsIdentity, Cloud, MAX_BACKOFF, ProxyConnection};
 pub use directory::Directory;
 pub use keys::{KeyId, Keys, MissingKey};
 pub use sim::SimStore;

@@ -145,6 +145,11 @@ impl Node {
         state.disk = empty_disk(&self.world, &self.config);
     }
 
+    /// Replaces the disk with an earlier copy. The broker must be down.
+    pub(crate) fn put_disk_back(&self, disk: SimDisk) {
+        self.state.lock().disk = disk;
+    }
+
     /// Replaces the disk with an empty one, which the next start fills from the bucket. The broker must be down.
     pub(crate) fn lose_disk(&self) {
         self.wipe();

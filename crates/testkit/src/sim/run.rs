@@ -185,7 +185,7 @@ async fn simulate(world: &Arc<World>, fleet: &Arc<Fleet>, scenario: &Scenario, t
     if scenario.drains {
         until_calm.spawn(admin_tasks::drain_brokers(context.clone()));
     }
-    let mirror = if tampering.is_mirrored { MirrorWorkload::start(&context, scenario).await } else { None };
+    let mut mirror = if tampering.is_mirrored { MirrorWorkload::start(&context, scenario).await } else { None };
 
     Nemesis::new(&context, scenario, tampering).run(scenario.fault_time).await;
     world.enter(Phase::Calm);
@@ -229,8 +229,10 @@ async fn simulate(world: &Arc<World>, fleet: &Arc<Fleet>, scenario: &Scenario, t
         heal::read_all_records(&context, "committed-auditor-1", true).await;
     }
     replicas::expect_equal(&context).await;
-    if let Some(mirror) = mirror {
-        mirror.check().await;
+    if let Some(workload) = &mut mirror
+        && workload.check().await.is_none()
+    {
+        mirror = None;
     }
     if !context.fleet.is_alone() {
         heal::expect_left_shards_removed(&context).await;
@@ -249,6 +251,9 @@ async fn simulate(world: &Arc<World>, fleet: &Arc<Fleet>, scenario: &Scenario, t
             heal::read_all_records(&context, "auditor-3", false).await;
             replicas::expect_equal(&context).await;
             replicas::expect_no_fork(&context);
+        }
+        if let Some(mirror) = mirror {
+            mirror.go_back(&context).await;
         }
         all_down(fleet.nodes(), Down::Stop).await;
     }

@@ -8,12 +8,12 @@ use std::time::Duration;
 
 use clap::Args;
 use client::{Client, Options};
-use config::{DEFAULT_PORT, Property, parse_properties};
+use config::{ClientFile, DEFAULT_PORT};
 use mirror_api::Source;
 use model::{HostPort, InvalidAddress};
 
 use crate::commands::Failure;
-use crate::commands::login::{LoginAndTls, LoginArgs, LoginProperties, environment};
+use crate::commands::login::{LoginArgs, environment, known_authorities, read_file};
 use crate::text;
 
 /// The environment variable with the addresses of brokers. clap does not read it, because a file of settings wins over
@@ -92,19 +92,16 @@ impl Connect {
 
     /// Creates a client. The order of precedence is arguments, properties file, environment, defaults.
     fn client(&self) -> Result<(Client, ConnectionSettings), String> {
-        let file = self.command_config.as_deref().map(ClientProperties::read).transpose()?.unwrap_or_default();
-        let addresses = match self.bootstrap.clone().or(file.bootstrap) {
+        let file = read_client_file(self.command_config.as_deref())?;
+        let addresses = match self.bootstrap.clone().or(file.bootstrap.clone().map(Bootstrap)) {
             Some(given) => given,
             None => bootstrap_of_environment()?,
         };
-        let LoginAndTls { login, tls, ca_file } = self.login.login_and_tls(file.login)?;
-        let defaults = Options::default();
+        let (options, ca_file) = self.login.options(&file, &addresses.0)?;
         let options = Options {
-            timeout: self.timeout.or(file.timeout).unwrap_or(defaults.timeout),
-            client_id: file.client_id.unwrap_or(defaults.client_id),
-            login,
-            tls,
-            ..defaults
+            timeout: self.timeout.or(file.timeout).unwrap_or(options.timeout),
+            client_id: file.value("client.id").map_or(options.client_id, str::to_owned),
+            ..options
         };
         let bootstrap = addresses.to_string();
         Ok((
@@ -114,13 +111,18 @@ impl Connect {
     }
 }
 
-/// Returns the connection to a mirror's source. The environment is ignored, because it describes the cluster itself.
-pub(crate) fn read_source(bootstrap: Option<&str>, file: Option<&Path>) -> Result<Source, String> {
-    let file = file.map(ClientProperties::read).transpose()?.unwrap_or_default();
-    let given = bootstrap.map(str::parse).transpose().map_err(|err: InvalidAddress| err.to_string())?;
-    let bootstrap = given.or(file.bootstrap).ok_or("the source has no address; add --source HOST:PORT")?;
-    let (login, tls) = (file.login.source_login()?, file.login.source_tls()?);
-    Ok(Source { bootstrap: bootstrap.to_string(), login, tls })
+/// Returns the connection to a mirror's source. Its address is `given`, or that in the file, or `stored`. The environment
+/// is ignored, because it describes the cluster itself.
+pub(crate) fn read_source(given: Option<&str>, file: Option<&Path>, stored: Option<&str>) -> Result<Source, String> {
+    let file = read_client_file(file)?;
+    let bootstrap = match (given, &file.bootstrap) {
+        (None, Some(in_file)) => in_file.clone(),
+        _ => {
+            let list = given.or(stored).ok_or("the source has no address; add --source HOST:PORT")?;
+            HostPort::parse_list(list).map_err(|err| err.to_string())?
+        }
+    };
+    mirror::source_of_file(&file, &bootstrap, &read_file, &known_authorities)
 }
 
 /// Returns the addresses in the environment, or the default.
@@ -131,46 +133,9 @@ fn bootstrap_of_environment() -> Result<Bootstrap, String> {
     }
 }
 
-/// The settings of a Kafka client that a command uses.
-#[derive(Default)]
-struct ClientProperties {
-    bootstrap: Option<Bootstrap>,
-    client_id: Option<String>,
-    timeout: Option<Duration>,
-    reads_committed: bool,
-    login: LoginProperties,
-}
-
-impl ClientProperties {
-    fn read(path: &Path) -> Result<Self, String> {
-        let text = text::read_properties(path).map_err(|err| format!("cannot read {}: {err}", path.display()))?;
-        let mut found = ClientProperties::default();
-        for Property { line, key, value } in parse_properties(&text) {
-            let bad = |err: String| format!("{}:{line}: {key} = {value}: {err}", path.display());
-            match key.as_str() {
-                "bootstrap.servers" => {
-                    found.bootstrap = Some(value.parse().map_err(|err: InvalidAddress| bad(err.to_string()))?)
-                }
-                "client.id" => found.client_id = Some(value),
-                "default.api.timeout.ms" => {
-                    let ms = value.parse().map_err(|_| bad("must be a number of milliseconds".to_owned()))?;
-                    found.timeout = Some(Duration::from_millis(ms));
-                }
-                "isolation.level" => {
-                    found.reads_committed = match value.as_str() {
-                        "read_committed" => true,
-                        "read_uncommitted" => false,
-                        _ => return Err(bad("must be read_committed or read_uncommitted".to_owned())),
-                    }
-                }
-                // This ignores settings unrelated to authentication, such as those of serializers.
-                _ => found.login.read(&key, &value).map_err(|err| match key.as_str() {
-                    // These values are secret, so no message shows them.
-                    "sasl.jaas.config" | "ssl.keystore.key" => format!("{}:{line}: {key}: {err}", path.display()),
-                    _ => bad(err),
-                })?,
-            }
-        }
-        Ok(found)
-    }
+/// Reads the properties file of a client. Without a file, there are no settings.
+pub(crate) fn read_client_file(path: Option<&Path>) -> Result<ClientFile, String> {
+    let Some(path) = path else { return Ok(ClientFile::default()) };
+    let text = text::read_properties(path).map_err(|err| format!("cannot read {}: {err}", path.display()))?;
+    ClientFile::parse(&text).map_err(|err| format!("{}:{err}", path.display()))
 }

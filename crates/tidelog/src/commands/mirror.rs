@@ -2,6 +2,7 @@
 
 mod create;
 mod promote;
+mod rollback;
 mod status;
 mod verify;
 
@@ -35,6 +36,10 @@ pub(crate) enum Mirror {
     Resume(Resume),
     /// Wait until the source is quiet and copied, and open topics for writes
     Promote(promote::Promote),
+    /// Undo a promotion: write the new records and the groups' offsets to the source, and copy the topics again
+    Rollback(rollback::Rollback),
+    /// Drop the copies of topics, and copy them again from the start
+    Resync(Resync),
     /// Delete a mirror and its credentials; promoted topics stay
     Delete(Delete),
 }
@@ -44,7 +49,7 @@ pub(crate) enum Mirror {
 pub(crate) struct Selected {
     /// Name of the mirror
     name: String,
-    /// Only these topics, separated by commas
+    /// Only these topics: names or regular expressions, separated by commas
     #[arg(long = "topic", value_name = "TOPIC", value_delimiter = ',')]
     topics: Vec<String>,
     #[command(flatten)]
@@ -59,6 +64,16 @@ pub(crate) struct Resume {
     /// Let stopped partitions skip what the source has deleted, until they have caught up
     #[arg(long)]
     accept_loss: bool,
+    #[command(flatten)]
+    selected: Selected,
+}
+
+/// Arguments of `tidelog mirror resync`.
+#[derive(Args)]
+#[command(mut_arg("topics", |topics| topics.required(true)))]
+pub(crate) struct Resync {
+    #[command(flatten)]
+    confirm: Confirm,
     #[command(flatten)]
     selected: Selected,
 }
@@ -87,6 +102,8 @@ impl Mirror {
             Mirror::Status(status) => status.connect.run(|client| status.run(client)),
             Mirror::Verify(verify) => verify.selected.connect.run(|client| verify.run(client)),
             Mirror::Promote(promote) => promote.selected.connect.run(|client| promote.run(client)),
+            Mirror::Rollback(rollback) => rollback.selected.connect.run(|client| rollback.run(client)),
+            Mirror::Resync(resync) => resync.selected.connect.run(|client| resync.run(client)),
             Mirror::Pause(selected) => {
                 let request = Request::Pause { name: selected.name.clone(), topics: selected.topics.clone() };
                 selected.connect.run(|client| selected.change(client, request, "paused"))
@@ -111,6 +128,23 @@ impl Selected {
     }
 }
 
+impl Resync {
+    async fn run(&self, client: Client) -> Result<(), Failure> {
+        let Selected { name, topics, output, .. } = &self.selected;
+        self.confirm.ask(&format!(
+            "This replaces the records and the committed offsets of {} by the source's",
+            topics.join(", ")
+        ))?;
+        let response = client.mirror(&Request::Resync { name: name.clone(), topics: topics.clone() }).await?;
+        let Response::Resynced(topics) = response else { return Err(unexpected(&response)) };
+        let mut report = output.step_report();
+        for topic in topics {
+            report.step(&format!("copying {topic} again"), json!({ "topic": topic, "resynced": true }))?;
+        }
+        report.end(Ok(()))
+    }
+}
+
 impl Delete {
     async fn run(&self, client: Client) -> Result<(), Failure> {
         let name = &self.name;
@@ -127,6 +161,14 @@ impl Delete {
 /// Returns the status of one mirror.
 async fn describe(client: &Client, name: &str) -> Result<mirror_api::Status, Failure> {
     client.mirrors(Some(name)).await?.pop().ok_or_else(|| unexpected(&Response::Done))
+}
+
+/// Like [`describe`], after a search for new topics and partitions at the source.
+async fn describe_with_source(client: &Client, name: &str) -> Result<mirror_api::Status, Failure> {
+    match client.mirror(&Request::Status { name: Some(name.to_owned()), checks_source: true }).await? {
+        Response::Status(mut mirrors) if mirrors.len() == 1 => Ok(mirrors.remove(0)),
+        other => Err(unexpected(&other)),
+    }
 }
 
 fn unexpected(response: &Response) -> Failure {

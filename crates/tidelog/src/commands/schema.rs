@@ -1,6 +1,8 @@
 //! `tidelog schema`: the schemas of a cluster. The command reads and writes the topic `_schemas`, as the schema registry at the
 //! HTTP port of each broker does, and needs no HTTP.
 
+mod import;
+
 use std::error::Error;
 use std::path::{Path, PathBuf};
 
@@ -35,6 +37,8 @@ Serializers look for the schema of a topic's values under TOPIC-value, and for t
     Show(Show),
     /// Check if a schema could be the next version of a subject
     Check(Check),
+    /// Copy all schemas with their ids from another registry's REST API; repeat it to copy newer ones
+    Import(import::Import),
     /// Delete a subject, or one of its versions
     #[command(
         alias = "rm",
@@ -139,6 +143,7 @@ impl Schema {
             Schema::List(list) => list.connect.run(|client| list.print(client)),
             Schema::Show(show) => show.connect.run(|client| show.print(client)),
             Schema::Check(check) => check.connect.run(|client| check.check(client)),
+            Schema::Import(import) => import.connect.run(|client| import.run(client)),
             Schema::Delete(delete) => delete.connect.run(|client| delete.delete(client)),
         }
     }

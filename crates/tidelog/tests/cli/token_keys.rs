@@ -62,7 +62,7 @@ fn log_in(broker: &Broker) -> Option<String> {
     };
     // After SaslHandshake v0, the messages of the mechanism have no header.
     call(b"\0\x11\0\0\0\0\0\x01\xff\xff\0\x0bOAUTHBEARER").unwrap();
-    call(&security::bearer_message("a.b.c"))
+    call(&security::bearer_message("a.b.c", &[]))
 }
 
 #[test]

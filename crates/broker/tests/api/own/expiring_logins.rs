@@ -102,7 +102,7 @@ impl Issuer {
 async fn log_in_with(target: &Target, token: &str) -> (Connection, SaslAuthenticateResponse) {
     let mut connection = target.connect_to_log_in().await;
     handshake(&mut connection, "OAUTHBEARER").await;
-    let answer = say(&mut connection, bearer_message(token)).await;
+    let answer = say(&mut connection, bearer_message(token, &[])).await;
     (connection, answer)
 }
 

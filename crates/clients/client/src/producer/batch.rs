@@ -9,7 +9,7 @@ use crate::ClientError;
 /// The producer id and producer epoch from the broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ProducerIdAndEpoch {
-    id: i64,
+    pub(super) id: i64,
     epoch: i16,
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
-use record::{BatchError, BatchView, MAX_DECOMPRESSED_BATCH_BYTES, RecordView, Records};
+use record::{BatchError, BatchView, MAX_DECOMPRESSED_BATCH_BYTES, RecordView, Records, check_copied};
 use wire::messages::fetch_response::AbortedTransaction;
 
 use super::aborted::AbortedBatches;
@@ -45,7 +45,11 @@ impl Fetched {
             match BatchView::split_first(rest) {
                 Ok((batch, behind)) => (rest, next) = (behind, batch.last_offset().saturating_add(1).max(next)),
                 // A broker may cut off the last batch to keep the response small.
-                Err(BatchError::Truncated { .. }) => break,
+                Err(BatchError::Truncated { .. }) => match check_copied(rest, next).error {
+                    None => break,
+                    // A message of an old format can be shorter than the header of a batch.
+                    Some(err) => return Err(unreadable(topic, partition, next, next + 1, &err)),
+                },
                 Err(err) => return Err(unreadable(topic, partition, next, next + 1, &err)),
             }
         }
@@ -163,7 +167,10 @@ impl Fetched {
     }
 
     /// Verifies one batch, and calls `each` for its records.
-    pub(crate) fn for_each_in<E: From<ClientError>>(
+    ///
+    /// # Errors
+    /// Returns the errors of `each`, and [`ClientError::Unreadable`] for a corrupt batch.
+    pub fn for_each_in<E: From<ClientError>>(
         &self,
         batch: &BatchView<'_>,
         each: &mut impl FnMut(RecordView<'_>) -> Result<(), E>,

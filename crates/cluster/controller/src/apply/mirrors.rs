@@ -27,11 +27,12 @@ pub(super) fn change(draft: &mut Draft, command: ChangeMirror) -> Result<Outcome
     let all = |draft: &Draft| draft.image().mirrored_topics(&name).map(|(topic, _)| topic.id).collect::<Vec<_>>();
     match change {
         MirrorChange::Create { source, options, reversed } => {
-            mirror.definition = Definition { name: name.clone(), source, cluster_id, options, is_paused: false };
+            mirror.definition =
+                Definition { name: name.clone(), source: *source, cluster_id, options, is_paused: false };
             create(draft, &mirror.definition, &reversed)?;
         }
         MirrorChange::Alter { source, options } => {
-            (mirror.definition.source, mirror.definition.options) = (source, options);
+            (mirror.definition.source, mirror.definition.options) = (*source, options);
         }
         MirrorChange::Delete { delete_topics } => return delete(draft, &name, delete_topics),
         MirrorChange::AddTopics(new) => {
@@ -49,11 +50,9 @@ pub(super) fn change(draft: &mut Draft, command: ChangeMirror) -> Result<Outcome
         }
         MirrorChange::Reversed(topics) => set_state(draft, &name, &topics, TopicState::Reversing, TopicState::Copying),
         MirrorChange::Promote(topics) => {
+            mirror.has_deleted_copy &= topics.is_empty();
             for (id, ends) in topics {
-                edit(draft, &name, id, &mut |topic, _| {
-                    *topic = MirroredTopic::new(&name, topic.source_id, TopicState::Promoted);
-                    topic.promoted_at.clone_from(&ends);
-                });
+                edit(draft, &name, id, &mut |topic, _| promote(topic, &ends));
             }
         }
         MirrorChange::Stop(stops) => edit_partitions(draft, &name, stops, |topic, (index, _), stop| {
@@ -71,6 +70,11 @@ pub(super) fn change(draft: &mut Draft, command: ChangeMirror) -> Result<Outcome
             edit_partitions(draft, &name, epochs, |_, (_, it), epoch| it.base_epoch = it.base_epoch.max(*epoch));
         }
         MirrorChange::CopyAcls { add, remove } => copy_acls(draft, &mut mirror, add, remove)?,
+        MirrorChange::Resync { copies, released } => resync(draft, &mut mirror, &copies, &released)?,
+        MirrorChange::BeginRollback { topic, producer } => begin_rollback(draft, &name, topic, producer)?,
+        MirrorChange::FinishRollback { topic, keeps_records } => {
+            finish_rollback(draft, &mut mirror, topic, keeps_records)?
+        }
     }
     if draft.image().mirror(&name).is_none_or(|old| **old != mirror) {
         draft.put_mirror(mirror);
@@ -103,10 +107,11 @@ fn create(draft: &mut Draft, mirror: &Definition, reversed: &[(TopicId, TopicId)
 
 fn delete(draft: &mut Draft, name: &str, delete_topics: bool) -> Result<Outcome, Rejection> {
     let all: Vec<Arc<TopicImage>> = draft.image().mirrored_topics(name).map(|(topic, _)| topic.clone()).collect();
-    if let Some(topic) = all.iter().find(|topic| topic.mirrored().is_some_and(|it| it.state == TopicState::Reversing)) {
+    if let Some(topic) = all.iter().find(|topic| topic.mirrored().is_some_and(|it| !it.state.is_copy())) {
+        let topic = &topic.name;
         return Err(Rejection::invalid_request(format!(
-            "{} is the original, not a copy; cancel the switch with `tidelog mirror promote {name} --all --force` first",
-            topic.name
+            "{topic} is the original, not a copy; first cancel its switch or rollback with `tidelog mirror promote \
+             {name} --topic {topic} --force`"
         )));
     }
     if let Some(topic) = all.iter().find(|topic| !delete_topics && topic.mirrored().is_some()) {
@@ -130,6 +135,90 @@ fn add_topic(
 ) -> Result<Arc<TopicImage>, Rejection> {
     let topic = Arc::unwrap_or_clone(topics::create_one(draft, new)?);
     Ok(draft.put_topic(TopicImage { mirror: Some(MirroredTopic::new(name, source_id, TopicState::Copying)), ..topic }))
+}
+
+fn promote(topic: &mut MirroredTopic, ends: &BTreeMap<i32, i64>) {
+    // A later rollback continues the cancelled one.
+    if topic.state != TopicState::RollingBack {
+        *topic = MirroredTopic::new(&topic.mirror, topic.source_id, TopicState::Promoted);
+        topic.promoted_at.clone_from(ends);
+    }
+    topic.state = TopicState::Promoted;
+}
+
+/// Lets a mirror remember that one of its topics was deleted.
+pub(super) fn note_deletion(draft: &mut Draft, topic: &TopicImage) {
+    let mirror = topic.mirror.as_ref().and_then(|it| draft.image().mirror(&it.mirror));
+    let Some(mut mirror) = mirror.filter(|_| has_level_2(draft)).map(|it| MirrorImage::clone(it)) else { return };
+    if topic.mirrored().is_some() {
+        mirror.has_deleted_copy = true;
+    } else {
+        mirror.released.insert(topic.name.to_string());
+    }
+    draft.put_mirror(mirror);
+}
+
+fn resync(
+    draft: &mut Draft,
+    mirror: &mut MirrorImage,
+    copies: &[TopicId],
+    released: &[String],
+) -> Result<(), Rejection> {
+    for id in copies {
+        topic_in_state(draft, &mirror.definition.name, *id, TopicState::is_copy)?;
+    }
+    copies.iter().for_each(|id| drop(topics::remove(draft, *id)));
+    mirror.released.retain(|name| !released.contains(name));
+    mirror.has_deleted_copy = true;
+    Ok(())
+}
+
+fn begin_rollback(draft: &mut Draft, name: &str, id: TopicId, producer: i64) -> Result<(), Rejection> {
+    let mut topic = topic_in_state(draft, name, id, |it| matches!(it, TopicState::Promoted | TopicState::RollingBack))?;
+    if draft.image().topology().queue_of_topic(id).is_some() {
+        let message = format!("{} stores an AMQP queue, so it can't become a copy", topic.name);
+        return Err(Rejection::invalid_request(message));
+    }
+    if let Some(mirrored) = &mut topic.mirror {
+        mirrored.state = TopicState::RollingBack;
+        mirrored.rollback_producer.get_or_insert(producer);
+    }
+    draft.put_topic(topic);
+    Ok(())
+}
+
+fn finish_rollback(
+    draft: &mut Draft,
+    mirror: &mut MirrorImage,
+    id: TopicId,
+    keeps_records: bool,
+) -> Result<(), Rejection> {
+    let name = &mirror.definition.name;
+    topic_in_state(draft, name, id, |state| state == TopicState::RollingBack)?;
+    if keeps_records {
+        edit(draft, name, id, &mut |topic, _| *topic = MirroredTopic::new(name, topic.source_id, TopicState::Copying));
+    } else {
+        topics::remove(draft, id);
+        mirror.has_deleted_copy = true;
+    }
+    Ok(())
+}
+
+/// Checks the precondition of a change that needs level 2, and returns the topic.
+fn topic_in_state(
+    draft: &Draft,
+    name: &str,
+    id: TopicId,
+    is_expected: fn(TopicState) -> bool,
+) -> Result<TopicImage, Rejection> {
+    let fits = |it: &MirroredTopic| it.mirror == name && is_expected(it.state);
+    let topic = draft.image().topic_by_id(id).filter(|topic| topic.mirror.as_ref().is_some_and(fits));
+    let changed = || Rejection::invalid_request(format!("a topic has changed; see `tidelog mirror status {name}`"));
+    topic.filter(|_| has_level_2(draft)).map(|topic| TopicImage::clone(topic)).ok_or_else(changed)
+}
+
+fn has_level_2(draft: &Draft) -> bool {
+    draft.image().features().level(MIRROR_VERSION) >= 2
 }
 
 fn retry_stopped(topic: &mut MirroredTopic, accept_loss: bool) {
@@ -183,7 +272,13 @@ fn copy_acls(
     mut remove: Vec<Acl>,
 ) -> Result<(), Rejection> {
     let acls = draft.image().acls();
-    add.retain(|acl| !acls.of(acl.resource, acl.pattern, &acl.name).any(|known| known == *acl));
+    let exists = |acl: &mut Acl| acls.of(acl.resource, acl.pattern, &acl.name).any(|known| known == *acl);
+    let existing: Vec<Acl> = add.extract_if(.., exists).collect();
+    if has_level_2(draft) {
+        mirror.local_acls.extend(existing.into_iter().filter(|acl| !mirror.copied_acls.contains(acl)));
+        add.retain(|acl| !mirror.copied_acls.contains(acl) && !mirror.local_acls.contains(acl));
+    }
+    remove.iter().for_each(|acl| _ = mirror.local_acls.remove(acl));
     remove.retain(|acl| mirror.copied_acls.remove(acl));
     mirror.copied_acls.extend(add.iter().cloned());
     super::users::change_acls(draft, &crate::command::ChangeAcls { add, remove }).map(drop)

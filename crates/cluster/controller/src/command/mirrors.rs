@@ -27,9 +27,9 @@ pub struct ChangeMirror {
 #[expect(missing_docs, reason = "the variants describe their fields")]
 pub enum MirrorChange {
     /// Creates the mirror. `reversed` are existing topics that become read-only, with their ids at the source.
-    Create { source: Source, options: MirrorOptions, reversed: Vec<(TopicId, TopicId)> },
+    Create { source: Box<Source>, options: MirrorOptions, reversed: Vec<(TopicId, TopicId)> },
     /// Replaces the connection and the options.
-    Alter { source: Source, options: MirrorOptions },
+    Alter { source: Box<Source>, options: MirrorOptions },
     /// Deletes the mirror. Its topics must be promoted, or are deleted with it.
     Delete { delete_topics: bool },
     /// Creates topics, each with its id at the source. Each succeeds or fails by itself.
@@ -40,7 +40,7 @@ pub enum MirrorChange {
     Resume { topics: Vec<TopicId>, accept_loss: bool },
     /// Starts copying topics that the source has promoted.
     Reversed(Vec<TopicId>),
-    /// Opens topics for writes. Each has the known log end offsets of its partitions.
+    /// Opens topics for writes. Each has the known log end offsets of its partitions. This also cancels a rollback.
     Promote(Vec<(TopicId, BTreeMap<i32, i64>)>),
     /// Stops partitions.
     Stop(Vec<(PartitionId, Stop)>),
@@ -50,6 +50,12 @@ pub enum MirrorChange {
     RaiseEpochs(Vec<(PartitionId, i32)>),
     /// Adds ACLs, and removes ACLs that this mirror has added.
     CopyAcls { add: Vec<Acl>, remove: Vec<Acl> },
+    /// Deletes copies, and forgets the names of deleted promoted topics, so that all are copied again. It needs level 2.
+    Resync { copies: Vec<TopicId>, released: Vec<String> },
+    /// Makes a promoted topic read-only. It needs level 2.
+    BeginRollback { topic: TopicId, producer: i64 },
+    /// Turns a topic that is rolling back into a copy. Without `keeps_records`, it is deleted instead, and copied again.
+    FinishRollback { topic: TopicId, keeps_records: bool },
 }
 
 impl ChangeMirror {

@@ -122,11 +122,14 @@ fn golden() -> Vec<(Command, &'static [u8])> {
 
 fn create_mirror() -> Command {
     let (user, password) = (Secret("u".into()), Secret("p".into()));
-    let login = Some(SourceLogin { mechanism: "PLAIN".into(), user, password, is_token: false });
+    let login = Some(SourceLogin { mechanism: "PLAIN".into(), user, password, is_token: false, token_service: None });
     let tls = Some(SourceTls { ca: "c".into(), checks_names: true, identity: None });
     let options = MirrorOptions { topics: vec!["t".into()], ..MirrorOptions::default() };
-    let change =
-        MirrorChange::Create { source: Source { bootstrap: "k:1".into(), login, tls }, options, reversed: vec![] };
+    let change = MirrorChange::Create {
+        source: Box::new(Source { bootstrap: "k:1".into(), login, tls, file: None }),
+        options,
+        reversed: vec![],
+    };
     Command::ChangeMirror(ChangeMirror { name: "old".into(), cluster_id: "kraken".into(), change })
 }
 

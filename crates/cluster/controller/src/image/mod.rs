@@ -259,6 +259,14 @@ impl ClusterImage {
         self.mirrors.values()
     }
 
+    /// Returns true if a mirror has had topics, and all are promoted. It then leaves its source alone, which may be
+    /// switched off or emptied.
+    pub fn is_finished(&self, mirror: &MirrorImage) -> bool {
+        let mut topics = self.mirrored_topics(&mirror.definition.name).peekable();
+        let has_had_topics = topics.peek().is_some() || !mirror.released.is_empty();
+        has_had_topics && !mirror.has_deleted_copy && topics.all(|(topic, _)| topic.mirrored().is_none())
+    }
+
     /// Returns the topics of a mirror, sorted by name, including the promoted ones.
     pub fn mirrored_topics<'a>(&'a self, name: &str) -> impl Iterator<Item = (&'a Arc<TopicImage>, &'a MirroredTopic)> {
         self.topics().filter_map(move |topic| Some((topic, topic.mirror.as_ref().filter(|it| it.mirror == name)?)))

@@ -116,6 +116,15 @@ pub struct MirrorImage {
     /// The ACLs that the mirror has added.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub copied_acls: BTreeSet<Acl>,
+    /// The source's ACLs that this cluster had already. The mirror neither removes them, nor adds them again.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub local_acls: BTreeSet<Acl>,
+    /// The names of promoted topics that were deleted. They are not copied again.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub released: BTreeSet<String>,
+    /// True if a copy was deleted since the last promotion, and must be copied again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_deleted_copy: bool,
 }
 
 impl TopicImage {

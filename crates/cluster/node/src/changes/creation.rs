@@ -9,6 +9,7 @@ use controller::{Defaults, Growth, Layout, Rejection, Settings, SubmitError, Top
 use model::{ErrorCode, TopicName};
 use tokio::time::{sleep, timeout};
 
+use super::reserved_names::ReservedNames;
 use crate::node::Node;
 
 /// The maximum wait for new partitions to open. After it, the client gets its response anyway.
@@ -20,7 +21,13 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 impl Node {
     /// Creates topics, and waits until their partitions have leaders. Each topic succeeds or fails by itself.
     pub async fn create(&self, specs: Vec<TopicSpec>) -> Result<Vec<Result<Arc<TopicImage>, Rejection>>, SubmitError> {
-        let created = self.controller.create_topics(specs).await?;
+        let image = self.image();
+        let reserved = ReservedNames::of(&image);
+        let checks: Vec<Result<(), Rejection>> = specs.iter().map(|spec| reserved.check(spec)).collect();
+        let allowed = specs.into_iter().zip(&checks).filter_map(|(spec, check)| check.is_ok().then_some(spec));
+        let mut results = self.controller.create_topics(allowed.collect()).await?.into_iter();
+        let result = |check: Result<(), Rejection>| check.map_or_else(|err| Some(Err(err)), |()| results.next());
+        let created: Vec<_> = checks.into_iter().filter_map(result).collect();
         let topics: Vec<Arc<TopicImage>> = created.iter().flatten().cloned().collect();
         if timeout(OPENING_TIMEOUT, self.wait_until_open(&topics)).await.is_err() {
             tracing::warn!(topics = topics.len(), "new topics are not open yet");
@@ -44,7 +51,8 @@ impl Node {
         let specs = names.into_iter().map(|name| self.default_spec(name)).collect();
         match self.create(specs).await {
             Ok(results) => results.into_iter().filter_map(Result::err).for_each(|rejection| {
-                if rejection.code != ErrorCode::TopicAlreadyExists {
+                // Clients ask for a reserved name until its copy exists.
+                if ![ErrorCode::TopicAlreadyExists, ErrorCode::PolicyViolation].contains(&rejection.code) {
                     tracing::warn!(reason = %rejection.message, "a topic was not created");
                 }
             }),

@@ -3,6 +3,7 @@
 //! | module | job |
 //! |---|---|
 //! | `creation` | creates topics and partitions, and waits until they have leaders |
+//! | `reserved_names` | the names that mirrors keep for their copies |
 //! | `drain` | lets this broker drain itself |
 //! | `replication_factor` | raises the replication factor of all topics |
 //! | `lost_partitions` | recreates partitions whose replicas are all lost |
@@ -11,3 +12,4 @@ pub(crate) mod creation;
 pub(crate) mod drain;
 pub(crate) mod lost_partitions;
 pub(crate) mod replication_factor;
+pub(crate) mod reserved_names;

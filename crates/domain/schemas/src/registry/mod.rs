@@ -16,6 +16,7 @@ mod changes;
 mod compatibility;
 mod contexts;
 mod deletions;
+mod import;
 mod lookup;
 mod metadata;
 mod reads;

@@ -27,6 +27,16 @@ pub struct AclFilter {
     pub permission: Option<Permission>,
 }
 
+impl Acl {
+    /// Returns true if the ACL's pattern matches a resource of this name.
+    pub fn covers(&self, name: &str) -> bool {
+        match self.pattern {
+            Pattern::Literal => self.name == name || self.name == ANY,
+            Pattern::Prefixed => name.starts_with(&self.name),
+        }
+    }
+}
+
 impl AclFilter {
     /// Returns true if the filter matches this ACL.
     pub fn matches(&self, acl: &Acl) -> bool {
@@ -44,10 +54,7 @@ impl AclFilter {
             (PatternFilter::Any, _) => is_same,
             (PatternFilter::Only(pattern), _) => pattern == acl.pattern && is_same,
             (PatternFilter::Match, None) => true,
-            (PatternFilter::Match, Some(name)) => match acl.pattern {
-                Pattern::Literal => is_same || acl.name == ANY,
-                Pattern::Prefixed => name.starts_with(&acl.name),
-            },
+            (PatternFilter::Match, Some(name)) => acl.covers(name),
         }
     }
 }

@@ -43,7 +43,8 @@ impl<'a> Bearer<'a> {
     }
 }
 
-/// Builds the client's first message.
-pub fn bearer_message(token: &str) -> Vec<u8> {
-    format!("n,,{SEPARATOR}auth=Bearer {token}{SEPARATOR}{SEPARATOR}").into_bytes()
+/// Builds the client's first message. `extensions` are names and values for the broker's plug-ins (KIP-342).
+pub fn bearer_message(token: &str, extensions: &[(String, String)]) -> Vec<u8> {
+    let extensions: String = extensions.iter().map(|(name, value)| format!("{name}={value}{SEPARATOR}")).collect();
+    format!("n,,{SEPARATOR}auth=Bearer {token}{SEPARATOR}{extensions}{SEPARATOR}").into_bytes()
 }

@@ -107,7 +107,7 @@ proptest! {
 
 #[test]
 fn a_bearer_shows_a_token_and_says_who_it_is_at_most() {
-    let message = bearer_message("a.b-c_d.e");
+    let message = bearer_message("a.b-c_d.e", &[]);
     assert_eq!(Bearer::read(&message), Ok(Bearer { token: "a.b-c_d.e", acts_as: "" }));
     let more = b"n,a=shop,\x01auth=bearer  t\x01trace=7\x01\x01";
     assert_eq!(Bearer::read(more), Ok(Bearer { token: "t", acts_as: "shop" }));

@@ -57,7 +57,9 @@ impl<'a> Reader<'a> {
 pub(super) fn read(file: &[u8], passwords: &StorePasswords, wants_key: bool) -> Result<Contents, StoreError> {
     let (bytes, check) =
         file.split_at_checked(file.len().saturating_sub(SHA1_OUTPUT_LEN)).ok_or(StoreError::Unknown)?;
-    if !bool::from(hash(passwords.of_store(), &[LETTERS, bytes]).ct_eq(check)) {
+    // The certificates are not encrypted, so Java reads a trust store without its password.
+    let is_checked = wants_key || passwords.store.is_some();
+    if is_checked && !bool::from(hash(passwords.of_store(), &[LETTERS, bytes]).ct_eq(check)) {
         return Err(StoreError::Password);
     }
     let mut rest = Reader(bytes);

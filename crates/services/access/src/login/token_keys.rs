@@ -11,7 +11,7 @@ use node::{Env, read_certificate};
 use security::{Token, TokenError, TokenKeys};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use crate::download::{Download, Route};
+use crate::download::Download;
 use crate::service::AccessControl;
 
 /// The minimum time between two loads for logins. Clients can send tokens with unknown keys as often as they like.
@@ -147,7 +147,7 @@ impl TokenChecker {
 async fn fetch(env: &Env, url: &str, config: &TokenConfig) -> io::Result<Vec<u8>> {
     let authorities = config.authorities.clone();
     let checks_host = config.checks_host;
-    Download { url, route: Route::Proxy, authorities, checks_host, authorization: None }.fetch(env).await
+    Download { authorities, checks_host, ..Download::new(url) }.fetch(env).await
 }
 
 #[cfg(test)]

@@ -1,7 +1,4 @@
 //! Decides whether the response for one partition continues its copy. All data from the source is untrusted.
-//!
-//! After each error and each change of leaders, the last copied batch is fetched again and compared. This finds a
-//! source that was truncated, recreated or restored from a backup, even if it has grown past the copy since.
 
 use bytes::Bytes;
 use client::RawFetched;
@@ -10,7 +7,7 @@ use node::Node;
 use record::{BatchError, BatchHeader, CopiedBatches, check_copied};
 use shard::entry::CopyRange;
 
-use super::{Cursor, gaps};
+use super::{Cursor, divergence, gaps};
 use crate::link::Link;
 
 /// The maximum number of open transactions in a partition. Each one takes memory on all replicas.
@@ -58,6 +55,7 @@ pub(super) async fn check(
     let copied = check_copied(&fetched.records, offset);
     let mut batches = fetched.records.slice(..copied.size_bytes);
     let log = &cursor.partition.log;
+    let mut is_verified = offset >= end;
     match (BatchHeader::copy_of(&batches), &copied.error) {
         (None, Some(error)) => return Err(invalid(offset, error)),
         // No checksum covers a base offset, so a gap may be a corrupt one if something else is wrong too.
@@ -71,17 +69,21 @@ pub(super) async fn check(
         }
         (None, None) if offset < end => return Ok(None),
         (Some(first), _) if first.base_offset() < end && log.log_start() < end => {
-            compare_last_batch(node, cursor, end, &first).await?;
+            is_verified = divergence::is_last_batch_intact(node, cursor, end, &first).await?;
             batches = batches.slice(first.size_bytes()..);
         }
         _ => {}
     }
     let log_start = fetched.log_start.min(offset);
     if !batches.is_empty() {
-        check_new_batches(node, cursor, &copied)?;
-        if copied.is_compacted {
-            batches = gaps::abort_vanished_transactions(link, cursor, log_start..end, batches).await?;
-        }
+        check_new_batches(node, link, cursor, &copied)?;
+    }
+    // A tombstone that is known to be missing would count as a difference.
+    if !is_verified && !may_miss_tombstones(node, cursor) && !accepts_loss(node, link, cursor) {
+        divergence::compare_compacted_end(node, link, cursor, log_start.max(log.log_start())..end).await?;
+    }
+    if !batches.is_empty() && copied.is_compacted {
+        batches = gaps::abort_vanished_transactions(link, cursor, log_start..end, batches).await?;
     }
     if let Some(last) = copied.last {
         cursor.set_last_timestamp(last.max_timestamp());
@@ -91,8 +93,8 @@ pub(super) async fn check(
     Ok(Some(Accepted { range, batches, end: new_end, high_watermark }))
 }
 
-/// Handles OFFSET_OUT_OF_RANGE, given the source's log start and high watermark.
-pub(super) fn out_of_range(node: &Node, cursor: &Cursor, source: (i64, i64)) -> Result<Accepted, Halt> {
+/// Handles a copy that ends outside of the source's offsets, given the source's log start and high watermark.
+pub(super) fn out_of_range(node: &Node, link: &Link, cursor: &Cursor, source: (i64, i64)) -> Result<Accepted, Halt> {
     let ((start, high_watermark), end) = (source, cursor.partition.log.log_end());
     if high_watermark < end {
         let reason = format!("the source was truncated to offset {high_watermark}, and the copy ends at {end}");
@@ -101,7 +103,7 @@ pub(super) fn out_of_range(node: &Node, cursor: &Cursor, source: (i64, i64)) -> 
     if start < end || start > high_watermark || start >= record::MAX_COPIED_OFFSET {
         return Err(Halt::Retry(format!("the source has the offsets {start} to {high_watermark}, but rejects {end}")));
     }
-    if start > end && cursor.synced_ms().is_some() && !accepts_loss(node, cursor) {
+    if start > end && cursor.synced_ms().is_some() && !accepts_loss(node, link, cursor) {
         let reason = format!("the source has deleted the offsets {end} to {} before they were copied", start - 1);
         return Err(Halt::Stop(Stop { reason, is_loss: true }));
     }
@@ -110,22 +112,17 @@ pub(super) fn out_of_range(node: &Node, cursor: &Cursor, source: (i64, i64)) -> 
 }
 
 /// Returns true if a user has allowed the partition to skip what the source has deleted.
-pub(super) fn accepts_loss(node: &Node, cursor: &Cursor) -> bool {
+fn accepts_loss(node: &Node, link: &Link, cursor: &Cursor) -> bool {
+    accepts_loss_once(node, cursor) || link.selection.accepts_loss(&cursor.key.0)
+}
+
+/// Returns true if that permission ends when the partition has caught up.
+pub(super) fn accepts_loss_once(node: &Node, cursor: &Cursor) -> bool {
     let (image, id) = (node.image(), cursor.partition.id);
     image.topic_by_id(id.topic).and_then(|it| it.mirrored()).is_some_and(|it| it.accepts_loss.contains(&id.index))
 }
 
-async fn compare_last_batch(node: &Node, cursor: &Cursor, end: i64, theirs: &BatchHeader) -> Result<(), Halt> {
-    let partition = cursor.partition.clone();
-    let ours = node.env.blocking(move || partition.log.read_checked(end - 1, 1)).await;
-    let ours = ours.map_err(|err| Halt::Retry(format!("the end of the copy can't be read: {err}")))?;
-    if ours.first().and_then(|batch| BatchHeader::copy_of(batch)).is_some_and(|ours| ours.is_same_batch(theirs)) {
-        return Ok(());
-    }
-    Err(Halt::broken(format!("the source has another record at offset {}: it was truncated or recreated", end - 1)))
-}
-
-fn check_new_batches(node: &Node, cursor: &Cursor, copied: &CopiedBatches) -> Result<(), Halt> {
+fn check_new_batches(node: &Node, link: &Link, cursor: &Cursor, copied: &CopiedBatches) -> Result<(), Halt> {
     let partition = &cursor.partition;
     // Java's consumer ignores a leader whose epoch is below that of a record that it has read.
     if copied.max_epoch >= Some(partition.epoch_base().in_term(cursor.term)) {
@@ -134,7 +131,7 @@ fn check_new_batches(node: &Node, cursor: &Cursor, copied: &CopiedBatches) -> Re
     if copied.has_transactions && partition.open_transactions().len() > MAX_OPEN_TRANSACTIONS {
         return Err(Halt::broken(format!("the source has more than {MAX_OPEN_TRANSACTIONS} open transactions")));
     }
-    if copied.is_compacted && may_miss_tombstones(node, cursor) && !accepts_loss(node, cursor) {
+    if copied.is_compacted && may_miss_tombstones(node, cursor) && !accepts_loss(node, link, cursor) {
         let reason = "the copy was behind for longer than delete.retention.ms, and the source has compacted the \
                       records since, so deleted keys may remain in the copy";
         return Err(Halt::Stop(Stop { reason: reason.to_owned(), is_loss: true }));
@@ -154,11 +151,16 @@ fn may_miss_tombstones(node: &Node, cursor: &Cursor) -> bool {
 
 /// Handles an invalid batch. It is retried, because the source may repair or delete it, or elect another leader.
 fn invalid(offset: i64, error: &BatchError) -> Halt {
-    Halt::Retry(match error {
+    Halt::Retry(describe_invalid(offset, error))
+}
+
+/// Describes an invalid batch of the source.
+pub(crate) fn describe_invalid(offset: i64, error: &BatchError) -> String {
+    match error {
         BatchError::BadMagic(magic @ (0 | 1)) => format!(
             "the source has messages of format v{magic}, from before Kafka 0.11, at or after offset {offset}; wait for \
-             their retention to end, or delete them there"
+             their retention to end, or use --exclude"
         ),
         error => format!("the source is corrupt at or after offset {offset}: {error}"),
-    })
+    }
 }

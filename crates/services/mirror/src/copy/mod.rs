@@ -6,11 +6,13 @@
 //! | `cursor` | a partition, and what is known of its source |
 //! | `worker` | fetches from one broker, and proposes the batches |
 //! | `checks` | decides whether fetched batches continue the copy |
+//! | `divergence` | checks that the source still has the history of the copy |
 //! | `gaps` | finds the outcome of transactions whose markers compaction may have removed |
 //! | `meter` | the rate limit, the size of fetches, and the estimate of the remaining time |
 
 mod checks;
 mod cursor;
+mod divergence;
 mod gaps;
 mod meter;
 mod worker;
@@ -33,6 +35,7 @@ use crate::service::MirrorService;
 use crate::source::origin;
 use crate::supervisor::propagate_panic;
 
+pub(crate) use checks::describe_invalid;
 pub(crate) use cursor::Cursor;
 pub(crate) use meter::Meter;
 

@@ -34,7 +34,7 @@ const STARVED_BYTES: i32 = 1 << 20;
 
 /// The minimum time between two fetches that reach the source's end. It adds to the lag, and saves a fetch and an
 /// fsync for each produce request.
-const LINGER: Duration = Duration::from_millis(25);
+const LINGER: Duration = Duration::from_millis(8);
 
 /// The backoff after an error.
 const BACKOFF: Duration = Duration::from_millis(250);
@@ -231,7 +231,7 @@ impl Worker {
                 cursor.set_problem(None);
             }
             self.set_position(&cursor.key);
-            if range.is_caught_up && checks::accepts_loss(service.node(), cursor) {
+            if range.is_caught_up && checks::accepts_loss_once(service.node(), cursor) {
                 caught_up.push(cursor.partition.id);
             }
         }
@@ -255,10 +255,8 @@ impl Worker {
                 continue;
             }
             let checked = match (part.error, ranges.get(&part.key)) {
+                (_, Some(range)) => checks::out_of_range(service.node(), &link, &cursor, *range).map(Some),
                 (ErrorCode::None, _) => checks::check(service.node(), &link, &cursor, slot.end, part).await,
-                (ErrorCode::OffsetOutOfRange, Some(range)) => {
-                    checks::out_of_range(service.node(), &cursor, *range).map(Some)
-                }
                 (error, _) => {
                     link.stale_catalog.notify_one();
                     Err(Halt::Retry(match missing_permission(error) {
@@ -275,9 +273,13 @@ impl Worker {
         all
     }
 
-    /// Returns the source's log start and high watermark for the partitions with OFFSET_OUT_OF_RANGE.
+    /// Returns the source's log start and high watermark for the partitions whose copy ends outside of them.
     async fn source_ranges(&self, fetched: &[RawFetched]) -> BTreeMap<SessionKey, (i64, i64)> {
-        let outside = fetched.iter().filter(|part| part.error == ErrorCode::OffsetOutOfRange);
+        let outside = fetched.iter().filter(|part| match part.error {
+            // A fetch of the last copied batch is still in range if the source has lost exactly one record.
+            ErrorCode::None => self.slots.get(&part.key).is_some_and(|slot| part.high_watermark < slot.end),
+            error => error == ErrorCode::OffsetOutOfRange,
+        });
         let keys: BTreeSet<(&str, i32)> = outside.map(|part| (&*part.key.0, part.key.1)).collect();
         if keys.is_empty() {
             return BTreeMap::new();

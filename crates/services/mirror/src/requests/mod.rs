@@ -2,26 +2,31 @@
 //!
 //! | module | job |
 //! |---|---|
-//! | `create` | checks a source, and creates or alters a mirror |
+//! | `create` | creates or alters a mirror |
+//! | `probe`, `plan` | checks that the source can be read; lists what will be copied, and what will not |
 //! | `status` | describes a mirror |
 //! | `promote` | opens topics for writes |
-//! | `verify` | compares a partition with the source |
+//! | `resync` | drops topics and copies them again, also after a rollback |
+//! | `verify` | compares partitions with the source |
 
 mod create;
+mod plan;
+mod probe;
 mod promote;
+mod resync;
 mod status;
 mod verify;
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use controller::{MirrorChange, SubmitError, TopicImage};
-use mirror_api::{Definition, Request, Response};
-use model::{ErrorCode, PartitionId};
+use controller::{MIRROR_VERSION, MirrorChange, SubmitError, TopicImage};
+use futures::future::try_join_all;
+use mirror_api::{Definition, Request, Response, choose_topics};
+use model::{ErrorCode, TopicId};
 use node::Node;
 use security::Operation;
 
-use crate::calls::{Call, ask};
 use crate::link::Link;
 use crate::service::MirrorService;
 
@@ -50,8 +55,8 @@ async fn try_answer(service: &MirrorService, request: Request) -> Result<Respons
     let link = |name: &str| service.mirrors.link(node, name);
     // The previous request may have gone to another broker. Looking needs no majority, and writes no entry.
     match &request {
-        Request::Status { name: None } => {}
-        Request::Status { name: Some(name) } | Request::Verify { name, .. } if link(name).is_ok() => {}
+        Request::Status { name: None, .. } => {}
+        Request::Status { name: Some(name), .. } | Request::Verify { name, .. } if link(name).is_ok() => {}
         _ => node.controller.refresh().await.map_err(not_changed)?,
     }
     match request {
@@ -65,11 +70,10 @@ async fn try_answer(service: &MirrorService, request: Request) -> Result<Respons
                 .await
                 .map(Response::Plan)
         }
-        Request::Status { name } => {
+        Request::Status { name, checks_source } => {
             let links = name.map_or_else(|| Ok(service.mirrors.links(node)), |name| link(&name).map(|it| vec![it]))?;
-            Ok(Response::Status(
-                futures::future::join_all(links.iter().map(|link| status::status(service, link))).await,
-            ))
+            let all = links.iter().map(|link| status::status(service, link, checks_source));
+            try_join_all(all).await.map(Response::Status)
         }
         Request::Pause { name, topics } => {
             let link = link(&name)?;
@@ -83,11 +87,20 @@ async fn try_answer(service: &MirrorService, request: Request) -> Result<Respons
         Request::Promote { name, topics, quiet_ms, force } => {
             promote::promote(service, &*link(&name)?, &topics, Duration::from_millis(quiet_ms), force).await
         }
-        Request::Verify { name, topic, partition: index, from } => {
-            let link = link(&name)?;
-            let id = PartitionId { topic: find_topic(node, &link, &topic)?.id, index };
-            let leader = node.leader_at(id).map_err(|_| format!("{topic}-{index} has no leader; try again"))?;
-            ask(service, &link, leader, Call::Compare(id, from)).await.map(Response::Compared)
+        Request::Verify { name, topic, partition, from, more } => {
+            let mut all =
+                verify::verify(service, &*link(&name)?, [vec![(topic, partition, from)], more].concat()).await?;
+            Ok(if all.len() == 1 { Response::Compared(all.remove(0)) } else { Response::AllCompared(all) })
+        }
+        Request::Resync { name, topics } => {
+            resync::resync(service, &*link(&name)?, &topics).await.map(Response::Resynced)
+        }
+        Request::BeginRollback { name, topic, producer } => {
+            require_level_2(node, "a rollback")?;
+            change(node, &*link(&name)?, MirrorChange::BeginRollback { topic, producer }).await
+        }
+        Request::FinishRollback { name, topic, ends, keeps_records } => {
+            resync::finish_rollback(service, &*link(&name)?, topic, &ends, keeps_records).await.map(|()| Response::Done)
         }
         Request::Delete { name, delete_topics } => {
             change(node, &*link(&name)?, MirrorChange::Delete { delete_topics }).await
@@ -114,13 +127,29 @@ fn find_topic(node: &Node, link: &Link, name: &str) -> Result<Arc<TopicImage>, S
     topic.cloned().ok_or_else(|| format!("the mirror has no topic '{name}'; see `tidelog mirror status {mirror}`"))
 }
 
-fn read_only_topics(node: &Node, link: &Link, names: &[String]) -> Result<Vec<model::TopicId>, String> {
-    let id = |name: &String| {
-        let topic = find_topic(node, link, name)?;
-        topic
-            .mirrored()
-            .map(|_| topic.id)
-            .ok_or_else(|| format!("{name} is promoted, and no longer follows the source"))
+/// Returns the topics of the mirror that a command names, or all if it names none.
+fn find_topics(node: &Node, link: &Link, arguments: &[String]) -> Result<Vec<Arc<TopicImage>>, String> {
+    let (image, mirror) = (node.image(), &link.definition.name);
+    let names: Vec<&str> = image.mirrored_topics(mirror).map(|(topic, _)| topic.name.as_str()).collect();
+    Ok(choose_topics(mirror, &names, arguments)?.into_iter().filter_map(|name| image.topic(name).cloned()).collect())
+}
+
+/// Returns the topics that a command names, and none if it names none.
+fn read_only_topics(node: &Node, link: &Link, arguments: &[String]) -> Result<Vec<TopicId>, String> {
+    if arguments.is_empty() {
+        return Ok(Vec::new());
+    }
+    let id = |topic: Arc<TopicImage>| {
+        let promoted = || format!("{} is promoted, and no longer follows the source", topic.name);
+        topic.mirrored().map(|_| topic.id).ok_or_else(promoted)
     };
-    names.iter().map(id).collect()
+    find_topics(node, link, arguments)?.into_iter().map(id).collect()
+}
+
+/// Fails if some broker may not know the commands and fields of level 2.
+fn require_level_2(node: &Node, what: &str) -> Result<(), String> {
+    if node.image().features().level(MIRROR_VERSION) < 2 {
+        return Err(format!("{what} needs {MIRROR_VERSION} 2; upgrade all brokers, and run `tidelog cluster upgrade`"));
+    }
+    Ok(())
 }

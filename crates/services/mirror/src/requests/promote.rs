@@ -9,12 +9,13 @@ use std::time::Duration;
 
 use client::OffsetAt;
 use controller::{MirrorChange, TopicImage};
-use mirror_api::{Progress, Promotion, Response, TopicState};
+use mirror_api::{Progress, Promotion, Response, TopicState, choose_topics};
 use model::PartitionId;
+use security::{Acl, Operation, Permission, ResourceType};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::status::describe_stop;
-use super::{find_topic, not_changed};
+use super::{find_topics, not_changed};
 use crate::link::Link;
 use crate::report::Report;
 use crate::service::MirrorService;
@@ -68,11 +69,14 @@ pub(super) async fn promote(
             .map_err(|err| format!("{err}; if the source is gone, add --force"))?;
     }
     let (all, switch) = (Switch::of(service, link, names)?, Switch::of(service, link, names)?.read_only());
-    problems.retain(|(topic, _)| names.is_empty() || names.contains(topic));
+    problems.retain(|(topic, _)| is_chosen(topic, names));
     fail_if_any(problems.into_iter().map(|(_, problem)| problem).collect())?;
     let (mut warnings, mut ends) = (Vec::new(), None);
     if force {
-        warnings = switch.prepare_forced().await;
+        // A cancelled rollback gives up nothing.
+        let mut following = Switch::of(service, link, names)?;
+        following.topics.retain(|topic| topic.mirrored().is_some_and(|it| it.state != TopicState::RollingBack));
+        warnings = following.prepare_forced().await;
     } else if !switch.topics.is_empty() {
         let ends = ends.insert(switch.wait_until_quiet(quiet).await?);
         let is_complete = |id, progress: Progress| {
@@ -91,8 +95,10 @@ pub(super) async fn promote(
     if let Some(ends) = &ends {
         switch.check_quiet(ends).await?;
     }
-    let ends_of = |topic: &TopicImage| topic.ids().filter_map(|id| Some((id.index, report.of(id)?.end))).collect();
-    let change = MirrorChange::Promote(switch.topics.iter().map(|topic| (topic.id, ends_of(topic))).collect());
+    warnings.extend(report.warnings());
+    warnings.extend(switch.copied_denials());
+    let change =
+        MirrorChange::Promote(switch.topics.iter().map(|topic| (topic.id, common_ends(topic, &report))).collect());
     service.controller.change_mirror(&link.definition, change).await.map_err(not_changed)?;
     if !all.wait_for(OPEN_TIMEOUT, &|_, progress| progress.is_writable).await.1 {
         warnings
@@ -107,13 +113,21 @@ pub(super) async fn promote(
     }))
 }
 
+/// Returns true if a command's arguments select a topic, which need not exist here.
+fn is_chosen(topic: &str, arguments: &[String]) -> bool {
+    arguments.is_empty() || arguments.chunks(1).any(|argument| choose_topics("", &[topic], argument).is_ok())
+}
+
+/// Returns the offsets up to which a topic's partitions have the source's records. They are not known for a partition
+/// that has diverged.
+fn common_ends(topic: &TopicImage, report: &Report) -> BTreeMap<i32, i64> {
+    let has_diverged = |index| topic.mirrored().and_then(|it| it.stopped.get(&index)).is_some_and(|stop| !stop.is_loss);
+    topic.ids().filter(|id| !has_diverged(id.index)).filter_map(|id| Some((id.index, report.of(id)?.end))).collect()
+}
+
 impl<'a> Switch<'a> {
     fn of(service: &'a MirrorService, link: &'a Link, names: &[String]) -> Result<Self, String> {
-        let topics = match names {
-            [] => service.image().mirrored_topics(&link.definition.name).map(|(topic, _)| topic.clone()).collect(),
-            names => names.iter().map(|name| find_topic(service.node(), link, name)).collect::<Result<_, _>>()?,
-        };
-        Ok(Switch { service, link, topics })
+        Ok(Switch { service, link, topics: find_topics(service, link, names)? })
     }
 
     fn read_only(mut self) -> Self {
@@ -134,6 +148,8 @@ impl<'a> Switch<'a> {
             if mirrored.state == TopicState::Reversing {
                 problems
                     .push(format!("{name} waits for its promotion at the source; add --force to cancel the reversal"));
+            } else if mirrored.state == TopicState::RollingBack {
+                problems.push(format!("{name} is being rolled back; add --force to cancel the rollback"));
             } else if mirrored.state == TopicState::Paused || self.link.is_paused(self.service.node()) {
                 problems.push(format!("{name} is paused; run `tidelog mirror resume {mirror}` first"));
             }
@@ -244,6 +260,21 @@ impl<'a> Switch<'a> {
             count => format!("{name}: {count} open transactions were aborted"),
         });
         shortened(lines.collect(), MAX_LINES)
+    }
+
+    /// Returns a warning for each copied ACL that denies writes to the topics. It may be meant only for the source.
+    fn copied_denials(&self) -> Vec<String> {
+        let image = self.service.image();
+        let Some(mirror) = image.mirror(&self.link.definition.name) else { return Vec::new() };
+        let denials = image.acls().iter().filter(|acl| {
+            let is_about_writes =
+                acl.resource == ResourceType::Topic && [Operation::Write, Operation::All].contains(&acl.operation);
+            acl.permission == Permission::Deny && is_about_writes && mirror.copied_acls.contains(acl)
+        });
+        let applies = |acl: &Acl| self.topics.iter().any(|topic| acl.covers(topic.name.as_str()));
+        let warning =
+            |acl| format!("the ACL '{acl}' was copied; if it is only meant to lock the source, remove it here");
+        shortened(denials.filter(applies).map(warning).collect(), MAX_LINES)
     }
 
     /// Copies what the source still gives, and returns what may be missing.

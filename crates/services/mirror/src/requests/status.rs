@@ -1,19 +1,32 @@
 //! Describes a mirror, from the cluster image and the reports of all brokers.
 
-use mirror_api::{PartitionStatus, Status, Stop, TopicStatus};
+use std::collections::BTreeMap;
+
+use client::OffsetAt;
+use controller::TopicImage;
+use mirror_api::{PartitionStatus, Status, Stop, TopicState, TopicStatus};
 use model::PartitionId;
 
 use crate::link::Link;
 use crate::report::MAX_LISTED;
 use crate::service::MirrorService;
-use crate::{report, shortened};
+use crate::sync::Survey;
+use crate::{report, shortened, sync};
 
-pub(super) async fn status(service: &MirrorService, link: &Link) -> Status {
+pub(super) async fn status(service: &MirrorService, link: &Link, checks_source: bool) -> Result<Status, String> {
+    let missing = if checks_source { find_missing(service, link).await? } else { Vec::new() };
     let (mirror, report) = (&link.definition, report::gather(service, link, None).await);
     let (image, mut topics, mut stops) = (service.image(), Vec::new(), Vec::new());
     for (topic, mirrored) in image.mirrored_topics(&mirror.name) {
         let (name, source_id, state) = (topic.name.to_string(), mirrored.source_id, mirrored.state);
         stops.extend(mirrored.stopped.iter().map(|(index, stop)| describe_stop(&mirror.name, &name, *index, stop)));
+        if state == TopicState::RollingBack {
+            let mirror = &mirror.name;
+            stops.push(format!(
+                "the rollback of {name} has not finished; unless it is running, repeat `tidelog mirror rollback`, or \
+                 cancel it with `tidelog mirror promote {mirror} --topic {name} --force`"
+            ));
+        }
         let partition = |id: PartitionId| PartitionStatus {
             stopped: mirrored.stopped.get(&id.index).map(|stop| stop.reason.clone()),
             progress: report.of(id),
@@ -25,20 +38,49 @@ pub(super) async fn status(service: &MirrorService, link: &Link) -> Status {
             source_id,
             state,
             partitions: topic.ids().map(partition).collect(),
+            rollback_producer: mirrored.rollback_producer,
         });
     }
     let has_lag = topics.iter().any(|topic| topic.lag() > Some(0));
-    Status {
+    Ok(Status {
         name: mirror.name.clone(),
-        source: mirror.source.bootstrap.clone(),
+        source: link.source.settings.as_ref().unwrap_or(&mirror.source).bootstrap.clone(),
         cluster_id: mirror.cluster_id.clone(),
         options: mirror.options.clone(),
         is_paused: link.is_paused(service.node()),
         topics,
         bytes_per_second: report.bytes_per_second,
         remaining_ms: report.remaining_ms.filter(|remaining_ms| has_lag && *remaining_ms > 0),
+        warnings: report.warnings(),
         problems: [shortened(stops, MAX_LISTED), report.problems].concat(),
+        missing,
+    })
+}
+
+/// Copies new topics and partitions without waiting for the next round. Returns what is still missing afterwards.
+async fn find_missing(service: &MirrorService, link: &Link) -> Result<Vec<(String, String)>, String> {
+    let Survey { catalog, topics, problems, .. } = sync::survey(service, link).await?;
+    if !link.is_paused(service) && !link.is_finished(service) {
+        sync::copy_topics(service, link).await?;
     }
+    let (image, mirror) = (service.image(), &link.definition.name);
+    let copied: BTreeMap<&str, &TopicImage> =
+        image.mirrored_topics(mirror).map(|(it, _)| (it.name.as_str(), &**it)).collect();
+    let matching = topics.iter().map(|(topic, _)| &topic.name).chain(problems.iter().map(|(name, _)| name));
+    let absent = matching.filter(|name| !copied.contains_key(name.as_str()));
+    let mut missing: Vec<_> = absent.map(|name| (name.clone(), format!("{name} matches, but has no copy"))).collect();
+
+    let is_absent = |name: &str, index| copied.get(name).is_some_and(|topic| topic.partition(index).is_none());
+    let ends = link.source.offsets(&catalog, &is_absent, OffsetAt::End).await;
+    for (name, source) in &catalog.topics {
+        let Some(local) = copied.get(name.as_str()) else { continue };
+        for index in source.partitions.iter().map(|it| it.index).filter(|index| is_absent(name, *index)) {
+            if local.mirrored().is_some() || ends.get(&(name.clone(), index)) != Some(&0) {
+                missing.push((name.clone(), format!("{name}-{index} was added at the source, and has no copy")));
+            }
+        }
+    }
+    Ok(missing)
 }
 
 /// Describes a stopped partition, with the fix.
@@ -48,5 +90,7 @@ pub(super) fn describe_stop(mirror: &str, topic: &str, index: i32, Stop { reason
     } else {
         "promote it with --force to keep its records".to_owned()
     };
-    format!("{topic}-{index} has stopped: {reason}; {fix}, or delete the topic here to copy it again")
+    let resync =
+        format!("replace the topic's records by the source's with `tidelog mirror resync {mirror} --topic {topic}`");
+    format!("{topic}-{index} has stopped: {reason}; {fix}, or {resync}")
 }

@@ -1,7 +1,7 @@
 //! Copies the committed offsets of groups. A group's coordinator in this cluster does the copying.
 //!
-//! A copied offset is replaced by any newer one. An offset that a client has committed here is replaced only while the
-//! source's is ahead and advancing, which means that the consumers have moved back.
+//! A copied offset is replaced by any newer one. An offset that a client has committed here is replaced only when the
+//! source's changes, which means that the consumers run there: they have moved back, or the commit was a rehearsal.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,7 +10,6 @@ use std::time::Duration;
 use client::{Committed, GroupListing, TopicPartition};
 use controller::{ClusterImage, TopicImage};
 use futures::future::join_all;
-use mirror_api::TopicState;
 use model::{BrokerId, ErrorCode, PartitionId};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout};
@@ -108,11 +107,7 @@ pub(crate) async fn read_commits(link: &Link, groups: &[String]) -> (BTreeMap<St
 }
 
 fn has_topics(image: &ClusterImage, link: &Link) -> bool {
-    image.mirrored_topics(&link.definition.name).any(|(_, mirrored)| is_followed(mirrored.state))
-}
-
-fn is_followed(state: TopicState) -> bool {
-    matches!(state, TopicState::Copying | TopicState::Paused)
+    image.mirrored_topics(&link.definition.name).any(|(_, mirrored)| mirrored.state.is_copy())
 }
 
 async fn copy_groups(service: &MirrorService, link: &Link, groups: &[String]) -> CommitsOutcome {
@@ -164,6 +159,8 @@ pub(crate) async fn copy_here(
                 let copied = source.iter().filter(|(key, _)| image.topic(&key.0).is_some());
                 let offsets = copied.map(|(key, it)| (key.clone(), it.offset)).collect();
                 now_seen.insert(group.clone(), (Instant::now(), offsets));
+                let own = local.iter().filter(|(_, it)| !it.is_copy).map(|(key, it)| (key, it.committed.offset));
+                link.groups_ahead.lock().check(&image, &group, &source, own);
                 let changes = changes(&image, link, source, local, seen.get(&group).map(|(_, offsets)| offsets));
                 changed.extend((!changes.is_empty()).then_some((group, changes)));
             }
@@ -205,7 +202,7 @@ fn changes(
 ) -> Vec<Change> {
     let change = |(key, source): (TopicPartition, Committed)| {
         let topic = image.topic(&key.0).filter(|topic| topic.partition(key.1).is_some())?;
-        let mirrored = topic.mirrored().filter(|it| it.mirror == link.definition.name && is_followed(it.state))?;
+        let mirrored = topic.mirrored().filter(|it| it.mirror == link.definition.name && it.state.is_copy())?;
         let local = local.remove(&key);
         let is_wanted = match &local {
             // The offsets of a source that has diverged mean other records.
@@ -213,9 +210,7 @@ fn changes(
             None => true,
             Some(LocalCommit { committed, is_copy: true }) => *committed != source,
             // After a restart nothing is known of the previous round, and a local reset must not be undone.
-            Some(own) => {
-                source.offset > own.committed.offset && seen.is_some_and(|it| it.get(&key) != Some(&source.offset))
-            }
+            Some(_) => seen.is_some_and(|it| it.get(&key) != Some(&source.offset)),
         };
         is_wanted.then(|| Change {
             topic: topic.clone(),
@@ -254,7 +249,7 @@ impl Change {
         let wanted = Committed { offset: self.source.offset.min(end), ..self.source.clone() };
         let is_new = match &self.local {
             Some(LocalCommit { committed, is_copy: true }) => *committed != wanted,
-            Some(own) => wanted.offset > own.committed.offset,
+            Some(own) => wanted.offset != own.committed.offset,
             None => true,
         };
         is_new.then_some(wanted)

@@ -7,10 +7,12 @@
 //! | `topics`, `settings` | creates topics, adds partitions, raises leader epochs, and copies settings |
 //! | `reversal` | turns originals into copies, after a switch between two Tidelog clusters |
 //! | `commits` | copies the committed offsets of groups |
+//! | `groups_ahead` | the groups that have committed further here than at the source |
 //! | `acls` | copies ACLs |
 
 mod acls;
 mod commits;
+mod groups_ahead;
 mod reversal;
 mod settings;
 mod survey;
@@ -26,11 +28,12 @@ use crate::report::MAX_LISTED;
 use crate::service::MirrorService;
 use crate::shortened;
 
-pub(crate) use acls::source_acls;
+pub(crate) use acls::{check_principals, source_acls};
 pub use commits::refresh_group;
 pub(crate) use commits::{SeenCommits, copy_all_commits, copy_here, read_commits, source_groups};
+pub(crate) use groups_ahead::GroupsAhead;
 pub use settings::COPIED_SETTINGS;
-pub(crate) use settings::Defaults;
+pub(crate) use settings::{Defaults, TIMESTAMP_DIFFERENCE};
 pub(crate) use survey::{Survey, survey};
 pub(crate) use topics::{conflict, copy_topics, replication_factor};
 
@@ -65,15 +68,7 @@ pub(crate) async fn run(service: &MirrorService, link: &Link) {
 }
 
 fn is_in_charge(node: &Node, link: &Link) -> bool {
-    node.controller.leader() == Some(node.id()) && !link.is_paused(node) && !is_finished(node, link)
-}
-
-/// Returns true if the mirror has topics, and all are promoted. It then leaves its source alone, which may be switched
-/// off or emptied.
-fn is_finished(node: &Node, link: &Link) -> bool {
-    let image = node.image();
-    let mut topics = image.mirrored_topics(&link.definition.name).peekable();
-    topics.peek().is_some() && topics.all(|(topic, _)| topic.mirrored().is_none())
+    node.controller.leader() == Some(node.id()) && !link.is_paused(node) && !link.is_finished(node)
 }
 
 /// Returns the problems.

@@ -29,7 +29,7 @@ pub const COPIED_SETTINGS: &[&str] = &[
 ];
 
 /// The limit for timestamps in both directions, up to Kafka 3.9. The newer settings take precedence if they are set.
-pub(super) const TIMESTAMP_DIFFERENCE: &str = "message.timestamp.difference.max.ms";
+pub(crate) const TIMESTAMP_DIFFERENCE: &str = "message.timestamp.difference.max.ms";
 
 /// Replaces [`TIMESTAMP_DIFFERENCE`] by the two settings that have succeeded it.
 pub(super) fn modernized(mut settings: Vec<Setting>) -> Vec<Setting> {

@@ -28,10 +28,12 @@ pub(crate) struct Survey {
 pub(crate) async fn survey(node: &Node, link: &Link) -> Result<Survey, String> {
     let mut survey = Survey { catalog: link.source.catalog(None).await?, ..Survey::default() };
     let image = node.image();
+    let released = image.mirror(&link.definition.name).map(|mirror| &mirror.released);
     let is_wanted = |topic: &&Topic| match image.topic(&topic.name) {
         Some(local) if local.mirror.as_ref().is_some_and(|it| it.mirror == link.definition.name) => {
             local.mirrored().is_some()
         }
+        _ if released.is_some_and(|names| names.contains(&topic.name)) => false,
         _ => !topic.is_internal && link.selection.has_topic(&topic.name),
     };
     let names: Vec<String> = survey.catalog.topics.values().filter(is_wanted).map(|it| it.name.clone()).collect();

@@ -6,7 +6,6 @@ use controller::{
     ClusterImage, Growth, Layout, MirrorChange, MirroredSpec, Resource, SettingsChange, SubmitError, TopicImage,
     TopicSpec,
 };
-use mirror_api::TopicState;
 use model::{ErrorCode, PartitionId, TopicName};
 use node::Node;
 
@@ -45,8 +44,7 @@ pub(crate) async fn copy_topics(service: &MirrorService, link: &Link) -> Result<
             None => new.push((source, &settings[..])),
             Some((_, None)) => problems.push((source.name.clone(), conflict(&source.name))),
             Some((local, Some(mirrored))) => {
-                let follows = matches!(mirrored.state, TopicState::Copying | TopicState::Paused);
-                let follows = follows && origin(&catalog, &source.name, mirrored).is_ok();
+                let follows = mirrored.state.is_copy() && origin(&catalog, &source.name, mirrored).is_ok();
                 known.extend(follows.then_some((&**local, source, &settings[..])));
             }
         }
@@ -64,7 +62,7 @@ pub(crate) async fn copy_topics(service: &MirrorService, link: &Link) -> Result<
 
 /// Describes a source topic whose name is taken.
 pub(crate) fn conflict(name: &str) -> String {
-    format!("{name} is not copied, because this cluster has another topic of that name; delete it, or use --exclude")
+    format!("{name} is not copied, because this cluster has another topic of that name; use --exclude")
 }
 
 async fn create(service: &MirrorService, link: &Link, new: &[(&Topic, &[Setting])]) -> Result<Problems, SubmitError> {
@@ -77,6 +75,7 @@ async fn create(service: &MirrorService, link: &Link, new: &[(&Topic, &[Setting]
             continue;
         };
         let mut configs = service.new_topic_settings();
+        configs.extend(link.definition.options.topic_settings.clone());
         let (changes, _) = defaults.translate(settings, &configs);
         configs.extend(changes.into_iter().filter_map(|change| Some((change.name, change.value?))));
         let layout = Layout::Spread { partitions: source.partitions.len(), replication_factor };

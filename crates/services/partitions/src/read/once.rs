@@ -136,13 +136,16 @@ fn read_one(
     if read.preferred.is_some() {
         return read;
     }
-    if !read.is_ahead {
+    // A mirror's copy may lag behind an offset that the client has stored at the source. The client waits for it.
+    let is_beyond_copy = requested.offset > read.high_watermark && replica.partition.mirror().is_some();
+    let has_offset = !read.is_ahead && !is_beyond_copy;
+    if has_offset {
         read.diverging = match diverging(&replica, requested) {
             Ok(diverging) => diverging,
             Err(error) => return Read::failed(error),
         };
     }
-    if read.diverging.is_none() && !read.is_ahead {
+    if read.diverging.is_none() && has_offset {
         let partition = &replica.partition;
         let fetched = if is_remote(service, partition, requested.offset) {
             let max_bytes = requested.max_bytes.min(reader.max_bytes) as u64;

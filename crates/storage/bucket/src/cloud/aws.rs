@@ -5,14 +5,50 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as Key, AwsCredential};
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as Key, AwsCredential, AwsCredentialProvider};
 use object_store::{CredentialProvider, ObjectStore};
+use rustls::crypto::CryptoProvider;
 use url::Url;
 
+use super::errors::{Operation, Provider, explain};
 use super::http::Connector;
 use super::{RETRY, settings, validate, variable};
 
-pub(super) fn open(bucket: &str, mut connector: Connector) -> Result<Arc<dyn ObjectStore>, String> {
+/// The AWS identity of this process, for other services than S3.
+#[derive(Debug)]
+pub struct AwsIdentity {
+    credentials: AwsCredentialProvider,
+    /// The region of the environment or the profile.
+    pub region: Option<String>,
+}
+
+impl AwsIdentity {
+    /// Finds the credentials as for a bucket. Sends no request. `ca_bundle` has the system's CA certificates in PEM.
+    ///
+    /// # Errors
+    /// A message without credentials.
+    pub fn find(crypto: Arc<CryptoProvider>, ca_bundle: Vec<u8>) -> Result<Self, String> {
+        let builder = builder("unused", Connector::new(crypto, ca_bundle)?)?;
+        let region = builder.get_config_value(&Key::Region);
+        let store = builder.build().map_err(|error| error.to_string())?;
+        Ok(AwsIdentity { credentials: store.credentials().clone(), region })
+    }
+
+    /// Returns the current access key.
+    ///
+    /// # Errors
+    /// A message without credentials.
+    pub async fn key(&self) -> Result<Arc<AwsCredential>, String> {
+        let key = self.credentials.get_credential().await;
+        key.map_err(|error| explain(&error, Provider::Aws, Operation::Read, "the AWS credentials").to_string())
+    }
+}
+
+pub(super) fn open(bucket: &str, connector: Connector) -> Result<Arc<dyn ObjectStore>, String> {
+    Ok(Arc::new(builder(bucket, connector)?.build().map_err(|error| error.to_string())?))
+}
+
+fn builder(bucket: &str, mut connector: Connector) -> Result<AmazonS3Builder, String> {
     let builder =
         settings("AWS_").into_iter().fold(AmazonS3Builder::new(), |it, (key, value)| it.with_config(key, value));
     // Some servers that speak S3 have no bulk deletion, and objects are deleted one at a time anyway.
@@ -37,8 +73,7 @@ pub(super) fn open(bucket: &str, mut connector: Connector) -> Result<Arc<dyn Obj
             builder = builder.with_config(key, url.as_str().trim_end_matches('/'));
         }
     }
-    let store = builder.with_allow_http(true).with_retry(RETRY).with_http_connector(connector).build();
-    Ok(Arc::new(store.map_err(|error| error.to_string())?))
+    Ok(builder.with_allow_http(true).with_retry(RETRY).with_http_connector(connector))
 }
 
 /// Uses the profile's credentials if the environment has no key. A profile that can't be used is an error: otherwise

@@ -33,6 +33,7 @@ use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::task::{AbortHandle, JoinSet};
 
 use crate::store::{Condition, Parts, Reading, Store, Version, is_transient};
+pub use aws::AwsIdentity;
 use errors::{Operation, Provider};
 use http::Connector;
 pub use proxy::ProxyConnection;

@@ -139,8 +139,10 @@ fn a_mirror_equals_its_source_under_all_faults_of_both_with_a_promotion_at_any_m
     let mut summary = Summary::default();
     (0..10).for_each(|seed| summary.add(run_with_mirror(seed, 1)));
     (0..2).for_each(|seed| summary.add(run_with_mirror(seed, 3)));
-    let counts = ["mirrored batches", "mirrored commits", "forced promotions"].map(|what| summary.counts[what]);
-    assert!(summary.failed.is_empty() && counts[0] > 1000 && counts[1] > 0 && counts[2] > 0, "{summary}");
+    let counts =
+        ["mirrored batches", "mirrored commits", "forced promotions", "interrupted rollbacks", "truncated sources"];
+    let counts = counts.map(|what| summary.counts[what]);
+    assert!(summary.failed.is_empty() && counts[0] > 1000 && !counts.contains(&0), "{summary}");
 }
 
 #[test]

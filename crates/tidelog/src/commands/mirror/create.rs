@@ -3,14 +3,17 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use admin::print_size;
 use clap::Args;
 use client::Client;
 use mirror_api::{MirrorOptions, Plan, Request, Response, Source, TopicState};
+use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
 use super::super::Failure;
 use super::super::connect::{Connect, read_source};
 use super::super::output::{Details, Output, Table};
+use super::super::topic::parse_setting;
 use super::{describe, unexpected, warn};
 
 /// The maximum wait for the open transactions of reversed topics: Kafka's `transaction.max.timeout.ms`, and a margin.
@@ -59,6 +62,9 @@ struct Settings {
     /// File with Java client settings for the source: security.protocol, sasl.*, ssl.*
     #[arg(long, value_name = "FILE")]
     source_config: Option<PathBuf>,
+    /// Absolute path of such a file on each broker, with bootstrap.servers; the cluster then stores no credentials
+    #[arg(long, value_name = "PATH", conflicts_with_all = ["source", "source_config"], value_parser = parse_absolute)]
+    source_config_on_brokers: Option<String>,
     /// Regular expressions for the whole names of the topics to copy, separated by commas; _schemas is always copied
     #[arg(long, value_name = "REGEX")]
     topics: Option<Vec<String>>,
@@ -77,6 +83,16 @@ struct Settings {
     /// Replicas of new topics [default: 3, or the number of brokers if there are fewer]
     #[arg(long, value_name = "N")]
     replication_factor: Option<u16>,
+    /// Regular expressions for topics that may always skip what the source has deleted, such as '.*-repartition'
+    #[arg(long, value_name = "REGEX")]
+    accept_loss: Option<Vec<String>>,
+    /// A setting of new topics, such as remote.storage.enable=true; may be given several times
+    #[arg(long = "set", value_name = "KEY=VALUE", value_parser = parse_setting)]
+    topic_settings: Vec<(String, String)>,
+}
+
+fn parse_absolute(path: &str) -> Result<String, &'static str> {
+    if path.starts_with('/') { Ok(path.to_owned()) } else { Err("the path must begin with /") }
 }
 
 fn parse_rate(text: &str) -> Result<u64, String> {
@@ -95,8 +111,12 @@ fn split_patterns(list: &str) -> impl Iterator<Item = String> {
 }
 
 impl Settings {
-    fn source(&self) -> Result<Source, String> {
-        read_source(self.source.as_deref(), self.source_config.as_deref())
+    /// Returns the connection. `stored` is the address for a file without one.
+    fn source(&self, stored: Option<&str>) -> Result<Source, String> {
+        match &self.source_config_on_brokers {
+            Some(path) => Ok(Source { file: Some(path.clone()), ..Source::default() }),
+            None => read_source(self.source.as_deref(), self.source_config.as_deref(), stored),
+        }
     }
 
     /// Returns `old` with the options that are given.
@@ -112,6 +132,8 @@ impl Settings {
             acls: self.acls.unwrap_or(old.acls),
             rate_limit: self.rate_limit.or(old.rate_limit).filter(|limit| *limit > 0),
             replication_factor: self.replication_factor.or(old.replication_factor),
+            accept_loss: patterns(&self.accept_loss, old.accept_loss),
+            topic_settings: old.topic_settings.into_iter().chain(self.topic_settings.clone()).collect(),
         }
     }
 }
@@ -121,9 +143,18 @@ impl Create {
         let Create { ref name, dry_run, reverse, .. } = *self;
         let options =
             self.settings.options(MirrorOptions { groups: vec![".*".to_owned()], ..MirrorOptions::default() });
-        let request =
-            Request::Create { name: name.clone(), source: self.settings.source()?, options, reverse, dry_run };
-        let response = client.mirror(&request).await?;
+        let source = self.settings.source(None)?;
+        let has_secret = source.has_secret();
+        let mut response =
+            client.mirror(&Request::Create { name: name.clone(), source, options, reverse, dry_run }).await?;
+        if let Response::Plan(plan) = &mut response
+            && has_secret
+        {
+            plan.warnings.push(
+                "the brokers store the source's credentials unencrypted; --source-config-on-brokers avoids that"
+                    .to_owned(),
+            );
+        }
         if reverse && !dry_run {
             wait_until_read_only(&client, name).await?;
         }
@@ -135,11 +166,10 @@ impl Alter {
     pub(super) async fn run(&self, client: Client) -> Result<(), Failure> {
         let (old, settings) = (describe(&client, &self.name).await?, &self.settings);
         // Stored credentials are never sent to a new address.
-        let source = match (&settings.source, &settings.source_config) {
-            (None, None) => None,
-            (None, Some(file)) => Some(settings.source().or_else(|_| read_source(Some(&old.source), Some(file)))?),
-            (Some(_), _) => Some(settings.source()?),
-        };
+        let is_new = settings.source.is_some()
+            || settings.source_config.is_some()
+            || settings.source_config_on_brokers.is_some();
+        let source = is_new.then(|| settings.source(Some(&old.source))).transpose()?;
         let request = Request::Alter { name: self.name.clone(), source, options: settings.options(old.options) };
         print_plan(self.output, &self.name, "altered", client.mirror(&request).await?)
     }
@@ -168,15 +198,27 @@ async fn wait_until_read_only(client: &Client, name: &str) -> Result<(), Failure
 }
 
 fn print_plan(output: Output, name: &str, result: &str, response: Response) -> Result<(), Failure> {
-    let Response::Plan(Plan { topics, groups, warnings }) = response else { return Err(unexpected(&response)) };
-    let (mut details, mut table) = (Details::new(), Table::new("topics", &["topic", "partitions", "offsets"]));
+    let Response::Plan(Plan { topics, groups, replication_factor, mut warnings }) = response else {
+        return Err(unexpected(&response));
+    };
+    let size =
+        |bytes: Option<i64>| if output.is_for_people() { Value::from(bytes.map(print_size)) } else { bytes.into() };
+    let total: Option<i64> = topics.iter().map(|topic| topic.size_bytes).sum();
+    let (mut details, mut table) = (Details::new(), Table::new("topics", &["topic", "partitions", "offsets", "bytes"]));
     details.field("mirror", name);
     details.field("result", result);
     details.field("groups", groups);
+    details.field("bytes", size(total));
+    details.field("disk needed", size(total.map(|bytes| bytes.saturating_mul(replication_factor as i64))));
+    if total.is_none() {
+        warnings.push("the sizes are unknown; the source's user needs Describe on the cluster for them".to_owned());
+    }
     if output.is_json() {
         details.field("warnings", &warnings[..]);
     }
-    topics.into_iter().for_each(|topic| table.row([topic.name.into(), topic.partitions.into(), topic.records.into()]));
+    topics.into_iter().for_each(|topic| {
+        table.row([topic.name.into(), topic.partitions.into(), topic.records.into(), size(topic.size_bytes)])
+    });
     output.print_details(&details, [&table])?;
     warn(&warnings);
     Ok(())

@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep};
 use super::super::Failure;
 use super::super::connect::Connect;
 use super::super::output::{Details, Output, Table, count};
-use super::{describe, warn};
+use super::{describe, describe_with_source, warn};
 
 /// The interval of the checks of `--wait`.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -37,16 +37,18 @@ pub(crate) struct Status {
 
 impl Status {
     pub(super) async fn run(&self, client: Client) -> Result<(), Failure> {
-        let waited = match self.name.as_ref().filter(|_| self.wait) {
-            Some(name) => wait(&client, name).await?,
-            None => true,
-        };
+        let (mut missing, mut waited) = (Vec::new(), true);
+        if let Some(name) = self.name.as_ref().filter(|_| self.wait) {
+            missing = wait_for_topics(&client, name).await?;
+            waited = wait(&client, name).await? && missing.is_empty();
+        }
         let mirrors = client.mirrors(self.name.as_deref()).await?;
         if mirrors.is_empty() && !self.output.is_json() {
             eprintln!("there are no mirrors; create one with `tidelog mirror create`");
         }
         self.output.print_all(&mirrors.iter().map(|it| (self.details(it), self.table(it))).collect::<Vec<_>>())?;
-        let problems: Vec<String> = mirrors.into_iter().flat_map(|mirror| mirror.problems).collect();
+        mirrors.iter().for_each(|mirror| warn(&mirror.warnings));
+        let problems: Vec<String> = mirrors.into_iter().flat_map(|mirror| mirror.problems).chain(missing).collect();
         warn(&problems);
         match problems.len() {
             _ if !waited => Err("the copy has not caught up: it is paused, stopped, or makes no progress".into()),
@@ -77,6 +79,8 @@ impl Status {
         details.field("seconds remaining", mirror.remaining_ms.map(|ms| (ms + 999) / 1000));
         if is_json {
             details.field("problems", &mirror.problems[..]);
+            details.field("warnings", &mirror.warnings[..]);
+            details.field("accept loss", &options.accept_loss[..]);
         }
         details
     }
@@ -110,6 +114,22 @@ impl Status {
     }
 }
 
+/// Lets the mirror create the topics and partitions that the source has now. Returns a message for each one that it lacks.
+async fn wait_for_topics(client: &Client, name: &str) -> Result<Vec<String>, Failure> {
+    let topics = describe(client, name).await?.topics;
+    if !topics.is_empty() && topics.iter().all(|topic| topic.state == TopicState::Promoted) {
+        return Ok(Vec::new()); // the source may be switched off
+    }
+    let deadline = Instant::now() + client.options().timeout;
+    loop {
+        match describe_with_source(client, name).await {
+            Ok(mirror) => return Ok(mirror.missing.into_iter().map(|(_, message)| message).collect()),
+            Err(err) if Instant::now() > deadline => return Ok(vec![err.to_string()]),
+            Err(_) => sleep(POLL_INTERVAL).await,
+        }
+    }
+}
+
 /// Waits until each partition has reached an end that the source had after this call. Returns false if that stalls.
 async fn wait(client: &Client, name: &str) -> Result<bool, Failure> {
     let (started, mut goals) = (Instant::now(), BTreeMap::new());
@@ -117,10 +137,12 @@ async fn wait(client: &Client, name: &str) -> Result<bool, Failure> {
     loop {
         let waited_ms = i64::try_from(started.elapsed().as_millis()).unwrap_or(i64::MAX);
         let (mirror, mut missing) = (describe(client, name).await?, 0_i64);
-        for TopicStatus { id, partitions, .. } in mirror.topics.iter().filter(|it| it.state != TopicState::Promoted) {
+        for TopicStatus { id, state, partitions, .. } in
+            mirror.topics.iter().filter(|it| it.state != TopicState::Promoted)
+        {
             for (index, partition) in partitions.iter().enumerate() {
                 let progress = partition.progress.unwrap_or_default();
-                if partition.stopped.is_some() {
+                if partition.stopped.is_some() || *state == TopicState::RollingBack {
                     return Ok(false);
                 }
                 if let Some((end, _)) =

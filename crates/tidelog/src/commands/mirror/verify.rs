@@ -1,12 +1,25 @@
 //! `tidelog mirror verify`.
 
+use std::collections::{BTreeMap, VecDeque};
+use std::time::{Duration, Instant};
+
 use clap::Args;
 use client::Client;
-use mirror_api::{Comparison, Request, Response};
+use mirror_api::{Comparison, MAX_COMPARED, Request, Response, TopicStatus, choose_topics};
 
 use super::super::Failure;
 use super::super::output::{Table, count};
-use super::{Selected, describe, unexpected, warn};
+use super::{Selected, describe_with_source, unexpected, warn};
+
+/// A request that takes longer makes the next one smaller, and a faster one makes it larger. A broker works on a large
+/// partition for 2 s.
+const SLOW_REQUEST: Duration = Duration::from_secs(3);
+
+/// The time between two lines about the progress.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The result for each partition, by topic and index.
+type Comparisons<'a> = BTreeMap<(&'a str, i32), Comparison>;
 
 /// Arguments of `tidelog mirror verify`.
 #[derive(Args)]
@@ -18,39 +31,36 @@ pub(crate) struct Verify {
 impl Verify {
     pub(super) async fn run(&self, client: Client) -> Result<(), Failure> {
         let Selected { name, topics: requested, output, .. } = &self.selected;
-        let mut topics = describe(&client, name).await?.topics;
-        if let Some(unknown) = requested.iter().find(|name| !topics.iter().any(|topic| topic.name == **name)) {
-            return Err(format!("the mirror has no topic '{unknown}'; see `tidelog mirror status {name}`").into());
-        }
-        topics.retain(|topic| requested.is_empty() || requested.contains(&topic.name));
-        let (mut table, mut differences) =
-            (Table::new("topics", &["topic", "result", "equal", "compacted", "lag"]), Vec::new());
-        for topic in &topics {
+        let mirror = describe_with_source(&client, name).await?;
+        let topics: BTreeMap<&str, &TopicStatus> = mirror.topics.iter().map(|it| (it.name.as_str(), it)).collect();
+        let names: Vec<&str> =
+            topics.keys().copied().chain(mirror.missing.iter().map(|(name, _)| name.as_str())).collect();
+        let chosen = choose_topics(name, &names, requested)?;
+        let compared =
+            self.compare(&client, chosen.iter().filter_map(|name| topics.get(name).copied()).collect()).await?;
+
+        let mut table = Table::new("topics", &["topic", "result", "equal", "compacted", "lag"]);
+        let mut differences = Vec::new();
+        for name in chosen {
             let (mut sum, known) = (Comparison::default(), differences.len());
-            for (index, partition) in (0..).zip(&topic.partitions) {
-                let one = self.compare(&client, &topic.name, index).await?;
+            differences
+                .extend(mirror.missing.iter().filter(|(topic, _)| topic == name).map(|(_, message)| message.clone()));
+            for (index, partition) in (0..).zip(topics.get(name).iter().flat_map(|topic| &topic.partitions)) {
+                let one = &compared[&(name, index)];
                 let stop = partition.stopped.as_ref().map(|reason| format!("it has stopped: {reason}"));
                 differences
-                    .extend(one.difference.or(stop).map(|difference| format!("{}-{index}: {difference}", topic.name)));
-                sum = Comparison {
-                    equal: sum.equal + one.equal,
-                    compacted: sum.compacted + one.compacted,
-                    lag: sum.lag + one.lag,
-                    ..sum
-                };
+                    .extend(one.difference.clone().or(stop).map(|difference| format!("{name}-{index}: {difference}")));
+                sum.equal += one.equal;
+                sum.compacted += one.compacted;
+                sum.lag += one.lag;
             }
             let result = match sum.lag {
+                _ if !topics.contains_key(name) => "missing",
                 _ if differences.len() > known => "different",
                 0 => "equal",
                 _ => "behind",
             };
-            table.row([
-                topic.name.as_str().into(),
-                result.into(),
-                sum.equal.into(),
-                sum.compacted.into(),
-                sum.lag.into(),
-            ]);
+            table.row([name.into(), result.into(), sum.equal.into(), sum.compacted.into(), sum.lag.into()]);
         }
         output.print_table(&table)?;
         warn(&differences);
@@ -60,18 +70,37 @@ impl Verify {
         }
     }
 
-    /// Compares one partition, in steps.
-    async fn compare(&self, client: &Client, topic: &str, partition: i32) -> Result<Comparison, Failure> {
-        let mut sum = Comparison { next: Some(0), ..Comparison::default() };
-        while let Some(from) = sum.next {
-            let request =
-                Request::Verify { name: self.selected.name.clone(), topic: topic.to_owned(), partition, from };
-            let step = match client.mirror(&request).await? {
-                Response::Compared(step) => step,
+    /// Compares all partitions of the topics, in steps, and as many at a time as the link to the source allows.
+    async fn compare<'a>(&self, client: &Client, topics: Vec<&'a TopicStatus>) -> Result<Comparisons<'a>, Failure> {
+        let partitions =
+            |topic: &'a TopicStatus| (0..).take(topic.partitions.len()).map(|index| (topic.name.as_str(), index, 0));
+        let mut todo: VecDeque<(&str, i32, i64)> = topics.into_iter().flat_map(partitions).collect();
+        let (total, mut results) = (todo.len(), Comparisons::new());
+        let (mut width, mut reported) = (2, Instant::now());
+        while let Some(&(topic, partition, from)) = todo.front() {
+            let more = todo.iter().take(width).skip(1).map(|(topic, index, from)| ((*topic).to_owned(), *index, *from));
+            let (name, begun) = (self.selected.name.clone(), Instant::now());
+            let request = Request::Verify { name, topic: topic.to_owned(), partition, from, more: more.collect() };
+            let steps = match client.mirror(&request).await? {
+                Response::Compared(step) => vec![step], // an earlier version compares only the first partition
+                Response::AllCompared(steps) => steps,
                 other => return Err(unexpected(&other)),
             };
-            sum = Comparison { equal: sum.equal + step.equal, compacted: sum.compacted + step.compacted, ..step };
+            let asked: Vec<_> = todo.drain(..steps.len().min(todo.len())).collect();
+            for ((topic, index, _), step) in asked.into_iter().zip(steps) {
+                let sum = results.entry((topic, index)).or_default();
+                *sum = Comparison { equal: sum.equal + step.equal, compacted: sum.compacted + step.compacted, ..step };
+                if let Some(next) = sum.next {
+                    todo.push_front((topic, index, next));
+                }
+            }
+            width = if begun.elapsed() < SLOW_REQUEST { width * 2 } else { width / 2 }.clamp(1, MAX_COMPARED);
+            if reported.elapsed() >= PROGRESS_INTERVAL {
+                let records = count(results.values().map(|result| result.equal).sum::<i64>(), "record");
+                warn(&[format!("compared {} of {total} partitions, and {records}", total - todo.len())]);
+                reported = Instant::now();
+            }
         }
-        Ok(sum)
+        Ok(results)
     }
 }

@@ -1,6 +1,6 @@
 //! Tests of the command that changes mirrors.
 
-use mirror_api::{MirrorOptions, Source, Stop, TopicState};
+use mirror_api::{MirrorOptions, Stop, TopicState};
 use model::{PartitionId, RaftGroupId};
 use security::{Acl, Operation, Pattern, Permission, ResourceType};
 
@@ -10,7 +10,7 @@ use crate::features::MIRROR_VERSION;
 const ORDERS: TopicId = TopicId(Uuid::from_u128(7));
 
 fn create() -> MirrorChange {
-    MirrorChange::Create { source: Source::default(), options: MirrorOptions::default(), reversed: Vec::new() }
+    MirrorChange::Create { source: Box::default(), options: MirrorOptions::default(), reversed: Vec::new() }
 }
 
 impl Trial {
@@ -20,7 +20,7 @@ impl Trial {
         let level = |level| Command::SetFeatures(SetFeatures { levels: [(MIRROR_VERSION.to_owned(), level)].into() });
         trial.apply(level(0)).unwrap();
         assert_eq!(trial.change(create()), Err(ErrorCode::UnsupportedVersion));
-        trial.apply(level(1)).unwrap();
+        trial.apply(level(2)).unwrap();
         trial.change(create()).unwrap();
         let (name, partitions) = (TopicName::parse("orders").unwrap(), vec![PartitionImage::new(RaftGroupId(1)); 2]);
         let topic = NewTopic { id: ORDERS, name, partitions, configs: Settings::new() };
@@ -67,6 +67,26 @@ fn deleting_a_mirror_keeps_promoted_topics_and_deletes_others_only_on_request() 
 }
 
 #[test]
+fn records_that_only_this_cluster_has_are_dropped_only_at_the_end_of_a_rollback() {
+    let mut trial = Trial::with_mirror();
+    let promote = |end| MirrorChange::Promote(vec![(ORDERS, [(0, end)].into())]);
+    let begin = |producer| MirrorChange::BeginRollback { topic: ORDERS, producer };
+    let finish = || MirrorChange::FinishRollback { topic: ORDERS, keeps_records: false };
+    let resync = || MirrorChange::Resync { copies: vec![ORDERS], released: Vec::new() };
+    assert!(trial.change(begin(1)).is_err());
+    for change in [promote(7), begin(1), promote(9)] {
+        trial.change(change).unwrap();
+    }
+    assert!(trial.change(finish()).is_err() && trial.change(resync()).is_err());
+
+    trial.change(begin(2)).unwrap();
+    assert_eq!((trial.orders().rollback_producer, &trial.orders().promoted_at), (Some(1), &[(0, 7)].into()));
+    assert!(trial.change(resync()).is_err() && trial.change(MirrorChange::Delete { delete_topics: true }).is_err());
+    trial.change(finish()).unwrap();
+    assert!(trial.image().topic("orders").is_none());
+}
+
+#[test]
 fn a_mirror_removes_only_the_acls_that_it_has_added() {
     let acl = |user: &str| Acl {
         resource: ResourceType::Topic,
@@ -81,6 +101,11 @@ fn a_mirror_removes_only_the_acls_that_it_has_added() {
     trial.apply(Command::ChangeAcls(ChangeAcls { add: vec![acl("local")], remove: Vec::new() })).unwrap();
     trial.change(MirrorChange::CopyAcls { add: both.clone(), remove: Vec::new() }).unwrap();
     assert_eq!(trial.image().acls().iter().count(), 2);
-    trial.change(MirrorChange::CopyAcls { add: Vec::new(), remove: both }).unwrap();
+    trial.change(MirrorChange::CopyAcls { add: Vec::new(), remove: both.clone() }).unwrap();
     assert_eq!(trial.image().acls().iter().collect::<Vec<_>>(), [acl("local")]);
+
+    trial.change(MirrorChange::CopyAcls { add: both.clone(), remove: Vec::new() }).unwrap();
+    trial.apply(Command::ChangeAcls(ChangeAcls { add: Vec::new(), remove: both.clone() })).unwrap();
+    trial.change(MirrorChange::CopyAcls { add: both, remove: Vec::new() }).unwrap();
+    assert!(trial.image().acls().is_empty(), "what an administrator has removed stays removed");
 }

@@ -3,6 +3,8 @@
 //! An operator pauses and resumes the mirror, and forces the promotion of one topic at any moment. The other topics are
 //! promoted in order after the run. Then both clusters are compared, under both isolation levels.
 
+mod ways_back;
+
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
@@ -81,7 +83,7 @@ impl MirrorWorkload {
     }
 
     /// Promotes all topics, and compares the clusters. The source's clients must have ended.
-    pub(crate) async fn check(mut self) -> Option<()> {
+    pub(crate) async fn check(&mut self) -> Option<()> {
         while self.tasks.join_next().await.is_some() {}
         heal::expect_all_up(&self.context).await.then_some(())?;
         let promote = async || {

@@ -1,0 +1,77 @@
+//! The offsets of the groups that read a topic.
+
+use std::collections::BTreeMap;
+
+use client::{Client, ClientError, Committed, TopicPartition};
+use model::ErrorCode;
+
+use super::RollbackError;
+
+/// The offsets of a group in one topic, by partition.
+pub(super) type Offsets = BTreeMap<i32, Committed>;
+
+/// Returns the offsets of all groups in a topic. Fails if one of these groups has members.
+pub(super) async fn read(client: &Client, topic: &str) -> Result<BTreeMap<String, Offsets>, RollbackError> {
+    let mut groups = client.groups().await?;
+    groups.retain(|group| group.kind != "share");
+    let mut all = client.commits_of(&groups.iter().map(|group| group.id.clone()).collect::<Vec<_>>(), None).await?;
+    let mut found = BTreeMap::new();
+    for group in groups {
+        let commits = match all.remove(&group.id) {
+            Some(commits) => commits,
+            None => client.committed_with_metadata(&group.id).await?, // this request has an error
+        };
+        let offsets = in_topic(commits, topic);
+        let members = if group.state == "Empty" { Vec::new() } else { client.group(&group.id).await?.members };
+        let is_assigned = members.iter().flat_map(|member| &member.partitions).any(|(name, _)| name == topic);
+        if is_assigned || (!members.is_empty() && !offsets.is_empty()) {
+            let reason = format!("the group {} reads {topic} here; stop its consumers, and try again", group.id);
+            return Err(RollbackError::Refused(reason));
+        }
+        if !offsets.is_empty() {
+            found.insert(group.id, offsets);
+        }
+    }
+    Ok(found)
+}
+
+fn in_topic(commits: BTreeMap<TopicPartition, Committed>, topic: &str) -> Offsets {
+    commits.into_iter().filter(|((name, _), _)| name == topic).map(|((_, index), commit)| (index, commit)).collect()
+}
+
+/// Returns those of a group's offsets that are beyond its offsets at the source. A group is never set back: it may have
+/// stayed at the source, or have moved back already.
+pub(super) async fn advances(
+    source: &Client,
+    group: &str,
+    topic: &str,
+    offsets: Offsets,
+    warnings: &mut Vec<String>,
+) -> Result<BTreeMap<TopicPartition, Committed>, RollbackError> {
+    let known = match source.committed_with_metadata(group).await {
+        Err(err) if err.code() == Some(ErrorCode::GroupIdNotFound) => Offsets::new(),
+        known => in_topic(known.map_err(RollbackError::Source)?, topic),
+    };
+    let at_source = |index: &i32| known.get(index).map_or(-1, |commit| commit.offset);
+    if let Some((index, commit)) = offsets.iter().find(|(index, commit)| commit.offset < at_source(index)) {
+        let (ours, theirs) = (commit.offset, at_source(index));
+        warnings.push(format!(
+            "the group {group} is further at the source, and stays there: in {topic}-{index} at {theirs}, not {ours}"
+        ));
+    }
+    let ahead = offsets.into_iter().filter(|(index, commit)| commit.offset > at_source(index));
+    Ok(ahead.map(|(index, commit)| ((topic.to_owned(), index), commit)).collect())
+}
+
+pub(super) async fn commit(
+    source: &Client,
+    group: &str,
+    offsets: &BTreeMap<TopicPartition, Committed>,
+) -> Result<(), RollbackError> {
+    source.commit_with_metadata(group, offsets).await.map_err(|err: ClientError| match err.code() {
+        Some(ErrorCode::UnknownMemberId) => {
+            RollbackError::Refused(format!("the group {group} has members at the source; stop them, and try again"))
+        }
+        _ => RollbackError::Source(err),
+    })
+}

@@ -1,0 +1,243 @@
+//! Undoes the promotion of a mirrored topic: writes its new records to the source, and moves its groups there.
+//!
+//! A rollback can be interrupted at any point, and repeated. The topic stays read-only meanwhile, and keeps its records
+//! until the source has all of them. `docs/architecture/decisions/0033-rollbacks-resume-from-the-source.md` has the reasons.
+//!
+//! | module | job |
+//! |---|---|
+//! | `partition` | finds what the source has of a partition, and writes the rest |
+//! | `batches` | packs records into batches for the source |
+//! | `groups` | the offsets of the groups that read the topic |
+
+mod batches;
+mod groups;
+mod partition;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use client::{Client, ClientError, OffsetAt, Resource, Topic};
+use futures::{StreamExt, TryStreamExt, stream};
+use mirror_api::{Request, TopicState, TopicStatus};
+use model::TopicId;
+use tokio::time::{Instant, sleep};
+
+use batches::Writer;
+use partition::{PartitionRollback, Replayed};
+
+/// The number of partitions that are written at a time.
+const CONCURRENT_PARTITIONS: usize = 16;
+
+/// The size limit of a batch before compression, unless the source's topic needs a smaller one.
+const BATCH_BYTES: usize = 512 << 10;
+
+/// The interval of the checks for open transactions.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// The rollback of topics of one mirror.
+pub struct Rollback<'a> {
+    /// A client of the cluster with the mirror.
+    pub local: &'a Client,
+    /// A client of the source that may write.
+    pub source: &'a Client,
+    /// The mirror's name.
+    pub mirror: &'a str,
+}
+
+/// The result for one topic.
+#[derive(Debug, Default)]
+pub struct RolledBack {
+    /// The number of records that this run has written.
+    pub records: i64,
+    /// The groups whose offsets it has committed.
+    pub groups: Vec<String>,
+    /// Things that did not go back exactly.
+    pub warnings: Vec<String>,
+}
+
+/// The reason why a rollback has ended early.
+#[derive(Debug, thiserror::Error)]
+pub enum RollbackError {
+    /// An error of the cluster with the mirror.
+    #[error(transparent)]
+    Local(#[from] ClientError),
+    /// An error of the source.
+    #[error(transparent)]
+    Source(ClientError),
+    /// The rollback would lose or mix records. The message has the fix.
+    #[error("{0}")]
+    Refused(String),
+}
+
+/// A topic in both clusters.
+struct Sides {
+    status: TopicStatus,
+    local: Topic,
+    source: Topic,
+}
+
+impl Rollback<'_> {
+    /// Checks that a topic can be rolled back, and changes nothing.
+    ///
+    /// # Errors
+    /// A cluster fails, the source has grown, or a group has members.
+    pub async fn check(&self, topic: &str) -> Result<(), RollbackError> {
+        let Some(sides) = self.sides(topic).await? else { return Ok(()) };
+        groups::read(self.local, topic).await?;
+        self.each_partition(&sides, async |partition| partition.find_written().await.map(drop)).await.map(drop)
+    }
+
+    /// Returns what [`run`](Self::run) would do, and changes nothing.
+    ///
+    /// # Errors
+    /// As for [`check`](Self::check).
+    pub async fn dry_run(&self, topic: &str) -> Result<RolledBack, RollbackError> {
+        let Some(sides) = self.sides(topic).await? else { return Ok(RolledBack::default()) };
+        Ok(self.transfer(&sides, None).await?.0)
+    }
+
+    /// Rolls a topic back. A topic that follows the source already is left alone.
+    ///
+    /// # Errors
+    /// As for [`check`](Self::check). The topic may then stay read-only.
+    pub async fn run(&self, topic: &str) -> Result<RolledBack, RollbackError> {
+        let Some(Sides { status, .. }) = self.sides(topic).await? else { return Ok(RolledBack::default()) };
+        let (name, id) = (self.mirror.to_owned(), status.id);
+        let producer = self.source.new_producer_id().await.map_err(RollbackError::Source)?;
+        self.local.mirror(&Request::BeginRollback { name: name.clone(), topic: id, producer }).await?;
+        let Some(sides) = self.wait_until_read_only(topic, id).await? else { return Ok(RolledBack::default()) };
+
+        let limit = self.source.setting(&Resource::Topic(topic.to_owned()), "max.message.bytes").await;
+        let limit = limit.ok().flatten().and_then(|setting| setting.value?.parse::<usize>().ok());
+        let batch_bytes = limit.map_or(BATCH_BYTES, |limit| (limit / 2).min(BATCH_BYTES));
+        let writer = Writer { producer: sides.status.rollback_producer.unwrap_or(producer), batch_bytes };
+        let (result, replayed) = self.transfer(&sides, Some(writer)).await?;
+
+        let ends = replayed.iter().map(|partition| partition.end).collect();
+        let keeps_records = replayed.iter().all(|partition| partition.is_still_a_copy);
+        self.local.mirror(&Request::FinishRollback { name, topic: id, ends, keeps_records }).await?;
+        Ok(result)
+    }
+
+    /// Describes a topic. Returns `None` if it is a copy.
+    async fn sides(&self, name: &str) -> Result<Option<Sides>, RollbackError> {
+        let refuse = |reason: String| Err(RollbackError::Refused(reason));
+        let mirror = self.local.mirrors(Some(self.mirror)).await?.pop().unwrap_or_default();
+        let status = match mirror.topics.into_iter().find(|topic| topic.name == name) {
+            None => return refuse(format!("the mirror has no topic '{name}'; see `tidelog mirror status`")),
+            Some(topic) if topic.state.is_copy() => return Ok(None),
+            Some(topic) if topic.state == TopicState::Reversing => return refuse(format!("{name} was not promoted")),
+            Some(topic) => topic,
+        };
+        let mut catalog = self.source.catalog(Some(&[name])).await.map_err(RollbackError::Source)?;
+        if catalog.cluster_id != mirror.cluster_id {
+            let (found, expected) = (catalog.cluster_id, mirror.cluster_id);
+            return refuse(format!(
+                "the source's address leads to the cluster {found}, not to {expected}; check --source"
+            ));
+        }
+        let is_origin =
+            |topic: &Topic| [topic.id, TopicId::NIL].contains(&status.source_id) || topic.id == TopicId::NIL;
+        let Some(source) = catalog.topics.remove(name).filter(is_origin) else {
+            return refuse(format!("{name} was deleted at the source, or its user lacks the Describe permission"));
+        };
+        let count = status.partitions.len();
+        if source.partitions.len() < count {
+            return refuse(format!("{name} has {count} partitions here, and fewer at the source; add them there"));
+        }
+        Ok(Some(Sides { status, local: self.local.topic(name).await?, source }))
+    }
+
+    /// Waits until a topic rejects writes, and its last transactions have ended.
+    async fn wait_until_read_only(&self, name: &str, id: TopicId) -> Result<Option<Sides>, RollbackError> {
+        let deadline = Instant::now() + self.local.options().timeout;
+        loop {
+            let Some(sides) = self.sides(name).await?.filter(|sides| sides.status.id == id) else { return Ok(None) };
+            let mut partitions = sides.status.partitions.iter();
+            if partitions.all(|it| it.progress.is_some_and(|it| !it.is_writable && it.open_transactions == 0)) {
+                return Ok(Some(sides));
+            }
+            if Instant::now() > deadline {
+                return Err(RollbackError::Refused(format!(
+                    "{name} has open transactions, or lacks a leader; try again"
+                )));
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Writes the records and commits the offsets. Without a writer, it only counts them.
+    async fn transfer(
+        &self,
+        sides: &Sides,
+        writer: Option<Writer>,
+    ) -> Result<(RolledBack, Vec<Replayed>), RollbackError> {
+        let topic = &sides.local.name;
+        let commits = groups::read(self.local, topic).await?;
+        let replay = async |partition: PartitionRollback<'_>| {
+            let offsets = commits.values().filter_map(|offsets| Some(offsets.get(&partition.index)?.offset));
+            partition.replay(offsets.collect(), writer).await
+        };
+        let replayed = self.each_partition(sides, replay).await?;
+        if writer.is_some() && groups::read(self.local, topic).await? != commits {
+            return Err(RollbackError::Refused(format!("a group has committed offsets of {topic} meanwhile; stop it")));
+        }
+        let mut result = RolledBack {
+            records: replayed.iter().map(|partition| partition.records).sum(),
+            warnings: replayed.iter().flat_map(|partition| partition.warnings.clone()).collect(),
+            groups: Vec::new(),
+        };
+        for (group, mut offsets) in commits {
+            for (index, replayed) in (0..).zip(&replayed) {
+                offsets.entry(index).and_modify(|commit| commit.offset = replayed.offsets[&commit.offset]);
+            }
+            let ahead = groups::advances(self.source, &group, topic, offsets, &mut result.warnings).await?;
+            if !ahead.is_empty() {
+                if writer.is_some() {
+                    groups::commit(self.source, &group, &ahead).await?;
+                }
+                result.groups.push(group);
+            }
+        }
+        Ok((result, replayed))
+    }
+
+    /// Runs a step for all partitions, and returns the results by index.
+    async fn each_partition<T>(
+        &self,
+        sides: &Sides,
+        step: impl AsyncFn(PartitionRollback<'_>) -> Result<T, RollbackError>,
+    ) -> Result<Vec<T>, RollbackError> {
+        let indexes: Vec<i32> = (0..).take(sides.status.partitions.len()).collect();
+        let (starts, ends) = ranges(self.local, &sides.local, &indexes, OffsetAt::LastStable).await?;
+        let (source_starts, source_ends) =
+            ranges(self.source, &sides.source, &indexes, OffsetAt::End).await.map_err(RollbackError::Source)?;
+        let stable = self.source.list_offsets(&sides.source, &indexes, OffsetAt::LastStable).await;
+        if stable.map_err(RollbackError::Source)? != source_ends {
+            let topic = &sides.source.name;
+            let reason =
+                format!("{topic} gets writes at the source, or has an open transaction; try again when it has ended");
+            return Err(RollbackError::Refused(reason));
+        }
+        let offset = |offsets: &BTreeMap<i32, i64>, index| offsets.get(&index).copied().unwrap_or(0);
+        let partitions = indexes.into_iter().zip(&sides.status.partitions).map(|(index, status)| PartitionRollback {
+            clusters: self,
+            sides,
+            index,
+            promoted_at: status.promoted_at.unwrap_or(0),
+            local: offset(&starts, index)..offset(&ends, index),
+            source: offset(&source_starts, index)..offset(&source_ends, index),
+        });
+        stream::iter(partitions).map(|partition| step(partition)).buffered(CONCURRENT_PARTITIONS).try_collect().await
+    }
+}
+
+/// Returns the first offsets of partitions, and their ends.
+async fn ranges(
+    client: &Client,
+    topic: &Topic,
+    indexes: &[i32],
+    end: OffsetAt,
+) -> Result<(BTreeMap<i32, i64>, BTreeMap<i32, i64>), ClientError> {
+    Ok((client.list_offsets(topic, indexes, OffsetAt::Start).await?, client.list_offsets(topic, indexes, end).await?))
+}

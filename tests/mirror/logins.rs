@@ -1,0 +1,112 @@
+//! Sources that need tokens, logins that expire, and old message formats, with Apache Kafka.
+
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::TcpListener;
+use std::sync::mpsc::{Receiver, channel};
+use std::time::{Duration, Instant, SystemTime};
+
+use base64::Engine;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
+use support::librdkafka::create_topic;
+use support::{Kafka, LIMIT, free_port};
+
+use crate::common::*;
+
+/// Kafka's `connections.max.reauth.ms`.
+const LOGIN_LIFETIME: Duration = Duration::from_secs(6);
+
+/// Starts an OAuth server for the client `mirror`. Returns its URL, and the times at which it issues unsigned tokens.
+fn token_server() -> (String, Receiver<Instant>) {
+    let (listener, (issued, times)) = (TcpListener::bind("127.0.0.1:0").unwrap(), channel());
+    let url = format!("http://{}/token", listener.local_addr().unwrap());
+    std::thread::spawn(move || {
+        for stream in listener.incoming() {
+            let (mut stream, mut head) = (BufReader::new(stream.unwrap()), String::new());
+            while stream.read_line(&mut head).unwrap() > 2 {}
+            let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")).unwrap();
+            let mut form = vec![0; length.parse().unwrap()];
+            stream.read_exact(&mut form).unwrap();
+            let is_valid = head.contains(&STANDARD.encode("mirror:top-secret"))
+                && form == b"grant_type=client_credentials&scope=kafka%20read";
+            let expires = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs() + 3600;
+            let parts = [r#"{"alg":"none"}"#.to_owned(), format!(r#"{{"sub":"mirror","exp":{expires}}}"#)];
+            let [header, claims] = parts.map(|part| URL_SAFE_NO_PAD.encode(part));
+            let body = format!(r#"{{"access_token":"{header}.{claims}.","expires_in":2}}"#);
+            let status = if is_valid { "200 OK" } else { "401 Unauthorized" };
+            write!(stream.get_mut(), "HTTP/1.1 {status}\r\ncontent-length: {}\r\n\r\n{body}", body.len()).unwrap();
+            issued.send(Instant::now()).ok();
+        }
+    });
+    (url, times)
+}
+
+/// Returns a message in the format of Kafka 0.10, at offset 0.
+fn old_message() -> Vec<u8> {
+    let message = [&[1, 0][..], &i64::MAX.to_be_bytes(), &(-1_i32).to_be_bytes(), &1_i32.to_be_bytes(), b"x"].concat();
+    let size = u32::try_from(4 + message.len()).unwrap();
+    [&[0; 8][..], &size.to_be_bytes(), &crc32fast::hash(&message).to_be_bytes(), &message].concat()
+}
+
+#[test]
+fn oauth_and_iam_sources_are_copied_and_old_formats_are_rejected_at_once() {
+    let (oauth, iam) = (format!("127.0.0.1:{}", free_port()), format!("127.0.0.1:{}", free_port()));
+    let module = "sasl.jaas.config=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required";
+    let mut kafka = Kafka::start_with_plugins(&["IamTokens.java"], |port| {
+        let plain = format!("PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{}", port + 1);
+        let protocols = "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,OAUTH:SASL_PLAINTEXT,IAM:SASL_PLAINTEXT";
+        vec![
+            format!("listeners={plain},OAUTH://{oauth},IAM://{iam}"),
+            format!("listener.security.protocol.map={protocols}"),
+            format!("listener.name.oauth.oauthbearer.{module};"),
+            format!("listener.name.iam.oauthbearer.{module};"),
+            "listener.name.iam.oauthbearer.sasl.server.callback.handler.class=IamTokens".into(),
+            "sasl.enabled.mechanisms=OAUTHBEARER".into(),
+            format!("connections.max.reauth.ms={}", LOGIN_LIFETIME.as_millis()),
+        ]
+    });
+    let aws = [("AWS_ACCESS_KEY_ID", "dummy"), ("AWS_SECRET_ACCESS_KEY", "dummy"), ("AWS_REGION", "eu-west-1")];
+    let broker = aws.iter().fold(launch(), |launch, (name, value)| launch.env(name, value)).start().unwrap();
+    let (source, target, folder) = (&kafka.address(), &broker.address(), tempfile::tempdir().unwrap());
+    ["ancient", "by-oauth", "by-iam"].iter().for_each(|topic| create_topic(source, topic, 1, &[]));
+    ["by-oauth", "by-iam"].iter().for_each(|topic| write(source, topic, &[topic]));
+    kafka.kill_and_restart_after(|data| {
+        std::fs::write(data.join("ancient-0/00000000000000000000.log"), old_message()).unwrap()
+    });
+    wait_for_output(source, "topic describe ancient", "\t0\t1\n");
+    assert_fails(command(target, &format!("mirror create old --source {source} --topics ancient")), "format v1");
+    assert_fails(command(source, "consume ancient --from-beginning"), "magic 1");
+
+    let file = |address: &str, settings: &str| {
+        let path = folder.path().join("client.properties");
+        std::fs::write(&path, format!("bootstrap.servers={address}\nsecurity.protocol=SASL_PLAINTEXT\n{settings}"))
+            .unwrap();
+        path.display().to_string()
+    };
+    let create = |name: &str, file: &str| {
+        command(target, &format!("mirror create {name} --source-config {file} --topics {name}"))
+    };
+    create("by-iam", &file(&iam, "sasl.mechanism=AWS_MSK_IAM")).run();
+    assert_fails(create("by-oauth", &file(&oauth, "sasl.mechanism=AWS_MSK_IAM")), "rejects the token");
+
+    let (url, issued) = token_server();
+    let by_oauth = |secret: &str| {
+        let options = format!("clientId='mirror' clientSecret='{secret}' scope='kafka read' extension_cluster='a'");
+        file(
+            &oauth,
+            &format!("sasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.token.endpoint.url={url}\n{module} {options};"),
+        )
+    };
+    let rejected = assert_fails(create("by-oauth", &by_oauth("wrong-secret")), "the OAuth server gives no token");
+    let settings = by_oauth("top-secret");
+    create("by-oauth", &settings).run();
+    assert!(tidelog(&oauth, &format!("topic list --command-config {settings}")).contains("by-iam"));
+    for name in ["by-oauth", "by-iam"] {
+        wait_for_copy(target, name);
+        assert_eq!(values(target, name), [name]);
+    }
+    // Each connection is replaced before Kafka would close it.
+    let expired = Instant::now() + LOGIN_LIFETIME;
+    while issued.recv_timeout(LIMIT).unwrap() < expired {}
+    let shown = rejected + &broker.printed();
+    assert!(!shown.contains("not available") && !shown.contains("-secret"), "{shown}");
+}
