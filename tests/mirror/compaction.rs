@@ -116,3 +116,14 @@ fn a_copy_continues_if_the_source_has_only_replaced_its_last_record() {
     wait_for_copy(target, "old");
     assert!(tidelog(target, "mirror verify old").starts_with("table\tequal\t"));
 }
+
+#[test]
+fn verify_finds_a_forgotten_producer_at_an_offset_that_the_promoted_topic_has_compacted() {
+    let ((source, _), target) = (start("86400000"), launch().set("log.cleaner.backoff.ms", 50).start().unwrap());
+    let (source, target) = (&source.address(), &target.address());
+    mirror(target, source, "table");
+    promote(target, "table");
+    write(source, "table", &["forgotten"]);
+    compact(target);
+    assert_fails(command(target, "mirror verify old"), "the batch at offset 0 has other records at the source");
+}

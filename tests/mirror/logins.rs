@@ -27,7 +27,7 @@ fn token_server() -> (String, Receiver<Instant>) {
             let mut form = vec![0; length.parse().unwrap()];
             stream.read_exact(&mut form).unwrap();
             let is_valid = head.contains(&STANDARD.encode("mirror:top-secret"))
-                && form == b"grant_type=client_credentials&scope=kafka%20read";
+                && form == b"grant_type=client_credentials&scope=kafka+read";
             let expires = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs() + 3600;
             let parts = [r#"{"alg":"none"}"#.to_owned(), format!(r#"{{"sub":"mirror","exp":{expires}}}"#)];
             let [header, claims] = parts.map(|part| URL_SAFE_NO_PAD.encode(part));

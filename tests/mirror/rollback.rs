@@ -1,9 +1,11 @@
 //! The way back after a promotion. The migration guide's test also takes it with Apache Kafka.
 
+use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::message::{Header, OwnedHeaders};
 use rdkafka::producer::{BaseRecord, Producer};
+use rdkafka::{Offset, TopicPartitionList};
 use support::LIMIT;
-use support::librdkafka::{acknowledged, create_topic, producer};
+use support::librdkafka::{acknowledged, config, create_topic, producer};
 use testkit::process::Broker;
 
 use crate::common::*;
@@ -12,7 +14,8 @@ const ROLLBACK: &str = "mirror rollback old --topic orders";
 
 /// Starts a source whose topic `orders` has one record, and a cluster that has promoted its copy.
 fn start(settings: &[(&str, &str)]) -> (Broker, Broker) {
-    let (source, target) = (launch().start().unwrap(), launch().start().unwrap());
+    let source = launch().set("offset.metadata.max.bytes", 10).set("log.cleaner.enable", false);
+    let (source, target) = (source.start().unwrap(), launch().set("log.cleaner.backoff.ms", 50).start().unwrap());
     create_topic(&source.address(), "orders", 2, settings);
     write(&source.address(), "orders", &["old"]);
     mirror(&target.address(), &source.address(), "orders");
@@ -66,43 +69,110 @@ fn committed_records_and_groups_go_back_after_a_killed_run() {
     assert_eq!(tidelog(target, ROLLBACK), "rolled back orders: 4 records, 1 group\n");
     assert_eq!([0, 1].map(|partition| without_offsets(source, partition)), expected);
     assert!(tidelog(source, "group describe g").contains("orders\t0\t2\t4\t"));
-    assert_eq!(tidelog(target, ROLLBACK), "rolled back orders: 0 records, 0 groups\n");
+    assert_eq!(tidelog(target, ROLLBACK), "orders is a copy already\n");
     write(source, "orders", &["at the source"]);
     wait_for_copy(target, "old");
     assert_eq!(assert_equal(source, target, "orders", 0), [5, 5]);
 }
 
-#[test]
-fn a_rollback_that_fails_halfway_can_be_cancelled_and_continues_without_duplicates() {
-    let (source, target) = start(&[("max.message.bytes", "1000")]);
-    let (source, target) = (&source.address(), &target.address());
-    tidelog(target, "topic alter orders --set max.message.bytes=9000");
-    let large = "x".repeat(1000);
-    write(target, "orders", &["same", "same", &large, "same"]);
+/// Runs a rollback that writes all records, and then fails because the group `g` commits an offset with metadata that the
+/// source rejects. Afterwards, that group has a valid offset again.
+fn fail_after_the_records(target: &str, offset: i64) {
+    let commit = |metadata: &str| {
+        let consumer: BaseConsumer = config(target).set("group.id", "g").create().unwrap();
+        let mut offsets = TopicPartitionList::new();
+        let mut partition = offsets.add_partition("orders", 0);
+        partition.set_offset(Offset::Offset(offset)).unwrap();
+        partition.set_metadata(metadata);
+        consumer.commit(&offsets, CommitMode::Sync).unwrap();
+    };
+    commit(&"x".repeat(100));
     assert_fails(command(target, ROLLBACK), "orders stays read-only");
-    assert_eq!(values(source, "orders"), ["old", "same", "same"]);
-
-    tidelog(target, "mirror promote old --topic orders --force");
-    write(target, "orders", &["after the cancellation"]);
-    tidelog(source, "topic alter orders --set max.message.bytes=9000");
-    assert_eq!(tidelog(target, ROLLBACK), "rolled back orders: 3 records, 0 groups\n");
-    assert_eq!(values(source, "orders"), ["old", "same", "same", &large, "same", "after the cancellation"]);
+    commit("");
 }
 
 #[test]
-fn nothing_changes_if_a_consumer_runs_or_the_source_has_grown() {
+fn a_failed_rollback_can_be_cancelled_and_continues_without_duplicates_behind_an_aborted_transaction() {
+    let (source, target) = start(&[]);
+    let (source, target) = (&source.address(), &target.address());
+    write(target, "orders", &["same", "same"]);
+    fail_after_the_records(target, 2);
+    assert_eq!(values(source, "orders"), ["old", "same", "same"]);
+    let forgotten = transactional(source, "forgotten");
+    forgotten.begin_transaction().unwrap();
+    send(&forgotten, "orders", "key", "aborted");
+    forgotten.abort_transaction(LIMIT).unwrap();
+    wait_for_output(source, "topic describe orders", "\t0\t5\n");
+
+    tidelog(target, "mirror promote old --topic orders --force");
+    write(target, "orders", &["same"]);
+    assert_eq!(tidelog(target, ROLLBACK), "rolled back orders: 1 record, 1 group\n");
+    assert_eq!(values(source, "orders"), ["old", "same", "same", "same"]);
+    assert!(tidelog(source, "group describe g").contains("orders\t0\t2\t6\t"));
+}
+
+#[test]
+fn records_are_written_again_only_once_if_either_side_has_deleted_some() {
+    let (source, target) = start(&[]);
+    let (source, target) = (&source.address(), &target.address());
+    write(target, "orders", &["1", "2", "3"]);
+    fail_after_the_records(target, 4);
+    tidelog(source, "topic delete-records orders --partition 0 --before 4");
+    fail_after_the_records(target, 4);
+    assert_eq!(values(source, "orders"), ["1", "2", "3"]);
+
+    tidelog(target, "mirror promote old --topic orders --force");
+    tidelog(target, "topic delete-records orders --partition 0 --before 3");
+    fail_after_the_records(target, 4);
+    tidelog(target, ROLLBACK);
+    assert_eq!(values(source, "orders"), ["1", "2", "3", "3"]);
+}
+
+#[test]
+fn a_promoted_topic_keeps_its_tombstones_for_the_way_back() {
+    let compacted = [
+        ("cleanup.policy", "compact"),
+        ("segment.ms", "1"),
+        ("min.cleanable.dirty.ratio", "0"),
+        ("delete.retention.ms", "0"),
+    ];
+    let (source, target) = start(&compacted);
+    let (source, target) = (&source.address(), &target.address());
+    command(target, "produce orders --partition 0 --key old --null null").input("null\n").run();
+    let producer = producer(target, &[]);
+    for passes in [["first", "old"], ["second", "first"], ["third", "second"]] {
+        eventually(|| {
+            send(&producer, "orders", "filler", passes[0]);
+            Some(values(target, "orders"))
+                .filter(|all| all.contains(&passes[1].to_owned()))
+                .map_or(Ok(()), |all| Err(format!("{all:?}")))
+        });
+    }
+    tidelog(target, ROLLBACK);
+    assert_eq!(values(source, "orders")[..2], ["old", "null"]);
+}
+
+#[test]
+fn nothing_changes_if_a_consumer_runs_a_record_is_too_large_or_the_source_has_grown() {
     let (source, target) = start(&[]);
     let (source, target) = (&source.address(), &target.address());
     let mut consumer = command(target, "consume orders --group g --from-beginning").spawn();
     consumer.wait_for_lines("old", 1, LIMIT).unwrap();
     assert_fails(command(target, ROLLBACK), "the group g reads orders here");
     consumer.terminate(LIMIT).unwrap();
+    write(target, "orders", &[&"x".repeat(500)]);
+    tidelog(source, "topic alter orders --set max.message.bytes=1000");
+    assert_fails(command(target, ROLLBACK), "raise max.message.bytes at the source");
     write(source, "orders", &["forgotten"]);
     assert_fails(
         command(target, ROLLBACK),
         "orders-0 has records at the source that this cluster lacks, from offset 1",
     );
     write(target, "orders", &["still writable"]);
+
+    tidelog(source, "topic alter orders --unset max.message.bytes");
+    tidelog(target, &format!("{ROLLBACK} --force"));
+    assert_eq!(values(source, "orders"), ["old", "forgotten", &"x".repeat(500), "still writable"]);
 }
 
 #[test]

@@ -59,6 +59,14 @@ impl ClientFile {
             file.read(&key, &value).map_err(|err| format!("{line}: {key} = {value}: {err}"))?;
             file.values.0.insert(key, value);
         }
+        let is_used = |key: &str| ["sasl.", "ssl.", "basic.auth."].iter().any(|prefix| key.starts_with(prefix));
+        if file.value("config.providers").is_some()
+            && let Some((key, _)) = file.values.0.iter().find(|(key, value)| is_used(key) && value.contains("${"))
+        {
+            return Err(format!(
+                " {key} uses config.providers, which are not supported; write the value into the file"
+            ));
+        }
         file.jaas = Values(parse_jaas(file.value("sasl.jaas.config").unwrap_or_default()));
         Ok(file)
     }
@@ -96,11 +104,15 @@ impl ClientFile {
         self.jaas.get(key)
     }
 
+    /// Returns the first of these settings, or options of the login module, that has a value. Kafka before and since 4.1,
+    /// Strimzi and librdkafka have different names for the same thing.
+    pub fn first_of(&self, keys: &[&str]) -> Option<&str> {
+        keys.iter().find_map(|key| self.value(key).or(self.login_option(key)))
+    }
+
     /// Returns the SASL extensions: the options of the login module that begin with `extension_`.
     pub fn extensions(&self) -> Vec<(String, String)> {
-        let extension =
-            |(key, value): (&String, &String)| Some((key.strip_prefix("extension_")?.into(), value.clone()));
-        self.jaas.0.iter().filter_map(extension).collect()
+        self.jaas.under("extension_").0.into_iter().collect()
     }
 
     /// Returns the user. librdkafka's setting is understood too.
@@ -146,29 +158,31 @@ impl ClientFile {
 
     /// Returns the CAs of the brokers' certificates. `file` takes the place of those that the settings name.
     pub fn trust_store(&self, file: Option<&Path>) -> Option<TrustStore> {
-        self.values.trust_store(file)
+        self.values.trust_store(file.or(self.value("ssl.ca.location").map(Path::new))) // the name in librdkafka
     }
 
     /// Returns the CAs of the OAuth server's certificate.
     pub fn token_trust_store(&self) -> Option<TrustStore> {
-        self.jaas.trust_store(None)
+        self.jaas.trust_store(None).or_else(|| self.jaas.under("oauth.").trust_store(None))
     }
 
     /// Returns the CAs of the schema registry's certificate.
     pub fn registry_trust_store(&self) -> Option<TrustStore> {
-        let own =
-            |(key, value): (&String, &String)| Some((key.strip_prefix("schema.registry.")?.to_owned(), value.clone()));
-        Values(self.values.0.iter().filter_map(own).collect()).trust_store(None)
+        self.values.under("schema.registry.").trust_store(None)
     }
 
     /// Returns the client's certificate. `file` takes the place of the one that the settings name.
     pub fn key_store(&self, file: Option<&Path>) -> Option<Certificate> {
-        let place = |name| self.values.place(file, "ssl.keystore.location", name);
+        let place = |name, of_librdkafka| {
+            self.values
+                .place(file, "ssl.keystore.location", name)
+                .or_else(|| self.values.place(None, of_librdkafka, name))
+        };
         let password = |name| self.value(name).map(str::to_owned);
         let passwords = StorePasswords { store: password("ssl.keystore.password"), key: password("ssl.key.password") };
-        let key = place("ssl.keystore.key")?;
+        let key = place("ssl.keystore.key", "ssl.key.location")?;
         Some(Certificate {
-            chain: place("ssl.keystore.certificate.chain").unwrap_or_else(|| key.clone()),
+            chain: place("ssl.keystore.certificate.chain", "ssl.certificate.location").unwrap_or_else(|| key.clone()),
             key,
             passwords,
         })
@@ -185,6 +199,16 @@ fn parse_servers(list: &str) -> Result<Vec<HostPort>, String> {
 impl Values {
     fn get(&self, key: &str) -> Option<&str> {
         self.0.get(key).map(String::as_str).filter(|value| !value.is_empty())
+    }
+
+    /// Returns the values whose keys begin with a prefix, without that prefix.
+    fn under(&self, prefix: &str) -> Values {
+        Values(
+            self.0
+                .iter()
+                .filter_map(|(key, value)| Some((key.strip_prefix(prefix)?.to_owned(), value.clone())))
+                .collect(),
+        )
     }
 
     /// Returns `file`, or the file that the setting `location` names, or the text of the setting `inline`.

@@ -11,7 +11,8 @@ pub fn parse_jaas(text: &str) -> BTreeMap<String, String> {
         rest = without_blanks(after);
         if let Some(after) = rest.strip_prefix('=') {
             // Java rejects an unquoted value with `=` or `/`, so such a value can only be meant as it stands.
-            let (value, after) = token(after.trim_start(), &[';']);
+            let after = after.trim_start();
+            let (value, after) = token(if after.starts_with("/*") { without_blanks(after) } else { after }, &[';']);
             options.insert(key, value);
             rest = after;
         }

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use config::TopicConfig;
 use log::{Compaction, CompactionNeed, CompactionOrder, CompactionReport, CompactionRules, CompactionStep, LogError};
+use mirror_api::TopicState;
 use model::PartitionId;
 use node::ShardReplica;
 use shard::Partition;
@@ -122,10 +123,13 @@ fn pick(service: &Arc<Maintenance>) -> Option<Candidate> {
     let mut neediest: Option<Candidate> = None;
     for topic in image.topics() {
         let settings = service.topics.settings(topic);
-        if !settings.config.cleanup_policy.compact {
+        // A rollback counts the records since the promotion, and must write their tombstones to the source.
+        let state = topic.mirror.as_ref().map(|mirrored| mirrored.state);
+        if !settings.config.cleanup_policy.compact || state == Some(TopicState::RollingBack) {
             continue;
         }
-        let rules = rules(&settings.config);
+        let rules =
+            CompactionRules { keeps_tombstones: state == Some(TopicState::Promoted), ..rules(&settings.config) };
         for (index, place) in topic.numbered() {
             let id = PartitionId { topic: topic.id, index };
             let Some(here) = shards.get(&place.shard) else { continue };
@@ -163,6 +167,7 @@ fn rules(config: &TopicConfig) -> CompactionRules {
         max_lag_ms: config.max_compaction_lag_ms,
         min_dirty_ratio: config.min_cleanable_dirty_ratio,
         delete_retention_ms: config.delete_retention_ms,
+        keeps_tombstones: false,
     }
 }
 

@@ -29,6 +29,8 @@ type Pair<T> = [Option<T>; 2];
 pub(crate) struct Comparer {
     partition: Arc<Partition>,
     is_compacted: bool,
+    /// The offset from which a promoted partition has its own records.
+    pub(crate) promoted_at: Option<i64>,
     /// The next offset to compare.
     pub(crate) at: i64,
     /// The end of the offsets that both sides have. Beyond it, the source is read only for the unmatched keys.
@@ -37,6 +39,8 @@ pub(crate) struct Comparer {
     unmatched: BTreeMap<u64, i64>,
     /// The result since the caller last took it.
     pub(crate) result: Comparison,
+    /// True if the difference is an unmatched key.
+    pub(crate) is_unmatched: bool,
 }
 
 impl Comparer {
@@ -44,10 +48,12 @@ impl Comparer {
         Comparer {
             partition,
             is_compacted,
+            promoted_at: None,
             at,
             common_end: at,
             unmatched: BTreeMap::new(),
             result: Comparison::default(),
+            is_unmatched: false,
         }
     }
 
@@ -68,8 +74,11 @@ impl Comparer {
             }
             let fetched = source.client.fetch_now(topic, &[(index, self.at)].into()).await.map_err(explain)?.pop();
             if let Some(theirs) = fetched.filter(|theirs| theirs.next_offset() > self.at) {
+                let source_end = theirs.high_watermark().max(common_end);
                 self = node.env.blocking(move || self.compare_batches(&theirs).map(|()| self)).await?;
-                continue;
+                if self.at < source_end || self.unmatched.is_empty() || self.result.difference.is_some() {
+                    continue;
+                }
             }
             // Retention may have been faster.
             let start = source.offset(topic, index, OffsetAt::Start).await?;
@@ -79,6 +88,7 @@ impl Comparer {
             } else if self.at < common_end {
                 return Err(format!("the source returns no records at offset {}", self.at));
             } else if let Some(offset) = self.unmatched.values().min() {
+                self.is_unmatched = true;
                 self.result.difference =
                     Some(format!("only one side has the record at offset {offset}, and no later record has its key"));
             }
@@ -162,6 +172,7 @@ impl Comparer {
                 (Some(ours), Some(theirs)) if is_equal(&ours, &theirs) => self.result.equal += 1,
                 (Some(_), Some(_)) => return Ok(false),
                 _ if offset >= self.common_end => {}
+                (None, _) if self.promoted_at.is_some_and(|own| offset >= own) => return Ok(false),
                 _ => {
                     self.result.compacted += 1;
                     let is_explained = record.value.is_none() || may_be_aborted || (is_promoted && ours.is_none());

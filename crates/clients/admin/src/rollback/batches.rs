@@ -1,60 +1,103 @@
-//! Packs records into batches for the source.
+//! Packs records into batches for the source, and checks them against its limits.
 //!
 //! The batches depend only on the first record and its sequence number. So if an interrupted run has left a batch in
 //! flight, the next run sends the same one, and the source stores it once (KIP-98).
 
-use bytes::Bytes;
-use record::{BatchBuilder, BuildError, Compression, Header, RecordView};
+use std::ops::RangeInclusive;
 
-/// The producer of a rollback.
+use bytes::Bytes;
+use client::{Client, Resource, Setting};
+use model::{Clock, SystemClock};
+use record::{BatchBuilder, Compression, Header, RecordView};
+
+/// The size limit of a batch with several records before compression, unless the source needs a smaller one.
+const BATCH_BYTES: usize = 512 << 10;
+
+/// The records that the source's topic accepts.
+pub(super) struct Limits {
+    max_batch_bytes: usize,
+    timestamps: RangeInclusive<i64>,
+    /// True for `message.timestamp.type=LogAppendTime`.
+    pub(super) replaces_timestamps: bool,
+}
+
+impl Limits {
+    /// Reads the settings of a topic. If its user may not, there are no limits to check.
+    pub(super) async fn of(source: &Client, topic: &str) -> Self {
+        let settings: Vec<Setting> = source.settings(&Resource::Topic(topic.to_owned())).await.unwrap_or_default();
+        let value = |name: &str| settings.iter().find(|it| it.name == name).and_then(|it| it.value.as_deref());
+        let number = |name: &str| value(name).and_then(|value| value.parse().ok()).unwrap_or(i64::MAX);
+        let span = |side: &str| {
+            number(&format!("message.timestamp.{side}.max.ms")).min(number("message.timestamp.difference.max.ms"))
+        };
+        let replaces_timestamps = value("message.timestamp.type") == Some("LogAppendTime");
+        let now_ms = SystemClock.now_ms();
+        let timestamps = now_ms.saturating_sub(span("before"))..=now_ms.saturating_add(span("after"));
+        Limits {
+            max_batch_bytes: usize::try_from(number("max.message.bytes")).unwrap_or(usize::MAX),
+            timestamps: if replaces_timestamps { i64::MIN..=i64::MAX } else { timestamps },
+            replaces_timestamps,
+        }
+    }
+}
+
+/// The position of the rollback's producer in one partition.
 #[derive(Clone, Copy)]
-pub(super) struct Writer {
-    pub(super) producer: i64,
-    /// The size limit of a batch with several records, before compression.
-    pub(super) batch_bytes: usize,
+pub(super) struct Producer {
+    pub(super) id: i64,
+    pub(super) epoch: i16,
+    /// The number of records that it has written in this epoch.
+    pub(super) count: i64,
 }
 
 /// The batches for one partition.
-pub(super) struct Batches {
-    writer: Writer,
-    /// The number of records that the producer has written, including those in these batches.
-    count: i64,
+pub(super) struct Batches<'a> {
+    limits: &'a Limits,
+    producer: Producer,
     open: Option<(BatchBuilder, Compression)>,
     /// The finished batches, each with its number of records.
     pub(super) finished: Vec<(Bytes, i64)>,
 }
 
-impl Batches {
-    pub(super) fn new(writer: Writer, count: i64) -> Self {
-        Batches { writer, count, open: None, finished: Vec::new() }
+impl<'a> Batches<'a> {
+    pub(super) fn new(limits: &'a Limits, producer: Producer) -> Self {
+        Batches { limits, producer, open: None, finished: Vec::new() }
     }
 
-    /// Adds a record. It keeps its compression, without which it may be too large.
-    pub(super) fn push(&mut self, record: &RecordView<'_>, compression: Compression) -> Result<(), BuildError> {
+    /// Adds a record. It keeps its compression, without which it may be too large. The error has the fix.
+    pub(super) fn push(&mut self, record: &RecordView<'_>, compression: Compression) -> Result<(), String> {
+        if record.timestamp != record::NONE && !self.limits.timestamps.contains(&record.timestamp) {
+            let side = if record.timestamp < *self.limits.timestamps.start() { "before" } else { "after" };
+            return Err(format!("a timestamp that the source rejects; raise message.timestamp.{side}.max.ms there"));
+        }
         let headers: Vec<Header<'_>> = record.headers.iter().collect();
         let parts =
             headers.iter().flat_map(|header| [Some(header.key), header.value]).chain([record.key, record.value]);
         let size_bytes: usize = parts.flatten().map(<[u8]>::len).sum();
         let fits = |(batch, codec): &(BatchBuilder, Compression)| {
-            *codec == compression && batch.size_bytes() + size_bytes <= self.writer.batch_bytes
+            *codec == compression && batch.size_bytes() + size_bytes <= BATCH_BYTES.min(self.limits.max_batch_bytes / 2)
         };
         if !self.open.as_ref().is_some_and(fits) {
             self.finish()?;
         }
         let (batch, _) = self.open.get_or_insert_with(|| {
-            let sequence = (self.count & i64::from(i32::MAX)) as i32; // it wraps around
-            (BatchBuilder::new().compression(compression).producer(self.writer.producer, 0, sequence), compression)
+            let Producer { id, epoch, count } = self.producer;
+            let sequence = (count & i64::from(i32::MAX)) as i32; // it wraps around
+            (BatchBuilder::new().compression(compression).producer(id, epoch, sequence), compression)
         });
         batch.push(record.timestamp, record.key, record.value, &headers);
-        self.count += 1;
+        self.producer.count += 1;
         Ok(())
     }
 
-    /// Finishes the open batch, if there is one.
-    pub(super) fn finish(&mut self) -> Result<(), BuildError> {
-        if let Some((batch, _)) = self.open.take() {
-            self.finished.push((batch.build()?, batch.count().into()));
+    /// Finishes the open batch, if there is one. The error has the fix.
+    pub(super) fn finish(&mut self) -> Result<(), String> {
+        let Some((builder, _)) = self.open.take() else { return Ok(()) };
+        let batch = builder.build().map_err(|err| format!("records that can't be written: {err}"))?;
+        if batch.len() > self.limits.max_batch_bytes {
+            return Err(format!("a record of {} bytes; raise max.message.bytes at the source", batch.len()));
         }
+        self.finished.push((batch, builder.count().into()));
         Ok(())
     }
 }

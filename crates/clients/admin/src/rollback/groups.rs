@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use client::{Client, ClientError, Committed, TopicPartition};
+use client::{Client, Committed, TopicPartition};
 use model::ErrorCode;
 
-use super::RollbackError;
+use super::{Mode, RollbackError};
 
 /// The offsets of a group in one topic, by partition.
 pub(super) type Offsets = BTreeMap<i32, Committed>;
@@ -63,15 +63,24 @@ pub(super) async fn advances(
     Ok(ahead.map(|(index, commit)| ((topic.to_owned(), index), commit)).collect())
 }
 
+/// Commits offsets at the source, or checks that the group has no members there.
 pub(super) async fn commit(
     source: &Client,
     group: &str,
     offsets: &BTreeMap<TopicPartition, Committed>,
+    mode: Mode,
 ) -> Result<(), RollbackError> {
-    source.commit_with_metadata(group, offsets).await.map_err(|err: ClientError| match err.code() {
-        Some(ErrorCode::UnknownMemberId) => {
-            RollbackError::Refused(format!("the group {group} has members at the source; stop them, and try again"))
-        }
-        _ => RollbackError::Source(err),
-    })
+    let has_members = match mode {
+        Mode::Check => source.group(group).await.is_ok_and(|group| !group.members.is_empty()),
+        Mode::Write => match source.commit_with_metadata(group, offsets).await {
+            Err(err) if err.code() == Some(ErrorCode::UnknownMemberId) => true,
+            committed => committed.map(|()| false).map_err(RollbackError::Source)?,
+        },
+    };
+    if has_members {
+        return Err(RollbackError::Refused(format!(
+            "the group {group} has members at the source; stop them, and try again"
+        )));
+    }
+    Ok(())
 }

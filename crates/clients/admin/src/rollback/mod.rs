@@ -6,30 +6,29 @@
 //! | module | job |
 //! |---|---|
 //! | `partition` | finds what the source has of a partition, and writes the rest |
+//! | `written` | the records that earlier runs have written |
 //! | `batches` | packs records into batches for the source |
 //! | `groups` | the offsets of the groups that read the topic |
 
 mod batches;
 mod groups;
 mod partition;
+mod written;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::{Client, ClientError, OffsetAt, Resource, Topic};
+use client::{Client, ClientError, OffsetAt, Topic};
 use futures::{StreamExt, TryStreamExt, stream};
 use mirror_api::{Request, TopicState, TopicStatus};
 use model::TopicId;
 use tokio::time::{Instant, sleep};
 
-use batches::Writer;
+use batches::Limits;
 use partition::{PartitionRollback, Replayed};
 
 /// The number of partitions that are written at a time.
 const CONCURRENT_PARTITIONS: usize = 16;
-
-/// The size limit of a batch before compression, unless the source's topic needs a smaller one.
-const BATCH_BYTES: usize = 512 << 10;
 
 /// The interval of the checks for open transactions.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -42,6 +41,8 @@ pub struct Rollback<'a> {
     pub source: &'a Client,
     /// The mirror's name.
     pub mirror: &'a str,
+    /// True if the records are written even behind records that only the source has.
+    pub force: bool,
 }
 
 /// The result for one topic.
@@ -74,49 +75,42 @@ struct Sides {
     status: TopicStatus,
     local: Topic,
     source: Topic,
+    limits: Limits,
+}
+
+/// The effect of a pass over a topic.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Mode {
+    /// Nothing is changed.
+    Check,
+    Write,
 }
 
 impl Rollback<'_> {
-    /// Checks that a topic can be rolled back, and changes nothing.
+    /// Checks everything that [`run`](Self::run) needs, and returns what it would do. Changes nothing.
     ///
     /// # Errors
-    /// A cluster fails, the source has grown, or a group has members.
-    pub async fn check(&self, topic: &str) -> Result<(), RollbackError> {
-        let Some(sides) = self.sides(topic).await? else { return Ok(()) };
-        groups::read(self.local, topic).await?;
-        self.each_partition(&sides, async |partition| partition.find_written().await.map(drop)).await.map(drop)
+    /// A cluster fails, the source has grown or would reject a record, or a group has members.
+    pub async fn dry_run(&self, topic: &str) -> Result<Option<RolledBack>, RollbackError> {
+        let Some(sides) = self.sides(topic).await? else { return Ok(None) };
+        Ok(Some(self.transfer(&sides, Mode::Check).await?.0))
     }
 
-    /// Returns what [`run`](Self::run) would do, and changes nothing.
+    /// Rolls a topic back. Returns `None` if it is a copy already.
     ///
     /// # Errors
-    /// As for [`check`](Self::check).
-    pub async fn dry_run(&self, topic: &str) -> Result<RolledBack, RollbackError> {
-        let Some(sides) = self.sides(topic).await? else { return Ok(RolledBack::default()) };
-        Ok(self.transfer(&sides, None).await?.0)
-    }
-
-    /// Rolls a topic back. A topic that follows the source already is left alone.
-    ///
-    /// # Errors
-    /// As for [`check`](Self::check). The topic may then stay read-only.
-    pub async fn run(&self, topic: &str) -> Result<RolledBack, RollbackError> {
-        let Some(Sides { status, .. }) = self.sides(topic).await? else { return Ok(RolledBack::default()) };
+    /// As for [`dry_run`](Self::dry_run). The topic may then stay read-only.
+    pub async fn run(&self, topic: &str) -> Result<Option<RolledBack>, RollbackError> {
+        let Some(Sides { status, .. }) = self.sides(topic).await? else { return Ok(None) };
         let (name, id) = (self.mirror.to_owned(), status.id);
         let producer = self.source.new_producer_id().await.map_err(RollbackError::Source)?;
         self.local.mirror(&Request::BeginRollback { name: name.clone(), topic: id, producer }).await?;
-        let Some(sides) = self.wait_until_read_only(topic, id).await? else { return Ok(RolledBack::default()) };
-
-        let limit = self.source.setting(&Resource::Topic(topic.to_owned()), "max.message.bytes").await;
-        let limit = limit.ok().flatten().and_then(|setting| setting.value?.parse::<usize>().ok());
-        let batch_bytes = limit.map_or(BATCH_BYTES, |limit| (limit / 2).min(BATCH_BYTES));
-        let writer = Writer { producer: sides.status.rollback_producer.unwrap_or(producer), batch_bytes };
-        let (result, replayed) = self.transfer(&sides, Some(writer)).await?;
-
+        let Some(sides) = self.wait_until_read_only(topic, id).await? else { return Ok(None) };
+        let (result, replayed) = self.transfer(&sides, Mode::Write).await?;
         let ends = replayed.iter().map(|partition| partition.end).collect();
         let keeps_records = replayed.iter().all(|partition| partition.is_still_a_copy);
         self.local.mirror(&Request::FinishRollback { name, topic: id, ends, keeps_records }).await?;
-        Ok(result)
+        Ok(Some(result))
     }
 
     /// Describes a topic. Returns `None` if it is a copy.
@@ -138,14 +132,22 @@ impl Rollback<'_> {
         }
         let is_origin =
             |topic: &Topic| [topic.id, TopicId::NIL].contains(&status.source_id) || topic.id == TopicId::NIL;
-        let Some(source) = catalog.topics.remove(name).filter(is_origin) else {
+        let Some(source) = catalog.topics.remove(name) else {
             return refuse(format!("{name} was deleted at the source, or its user lacks the Describe permission"));
         };
+        if !is_origin(&source) {
+            return refuse(format!("{name} was deleted and created again at the source, so it has another history"));
+        }
         let count = status.partitions.len();
         if source.partitions.len() < count {
             return refuse(format!("{name} has {count} partitions here, and fewer at the source; add them there"));
         }
-        Ok(Some(Sides { status, local: self.local.topic(name).await?, source }))
+        Ok(Some(Sides {
+            status,
+            local: self.local.topic(name).await?,
+            source,
+            limits: Limits::of(self.source, name).await,
+        }))
     }
 
     /// Waits until a topic rejects writes, and its last transactions have ended.
@@ -154,6 +156,9 @@ impl Rollback<'_> {
         loop {
             let Some(sides) = self.sides(name).await?.filter(|sides| sides.status.id == id) else { return Ok(None) };
             let mut partitions = sides.status.partitions.iter();
+            if sides.status.state != TopicState::RollingBack {
+                return Err(RollbackError::Refused(format!("the rollback of {name} was cancelled")));
+            }
             if partitions.all(|it| it.progress.is_some_and(|it| !it.is_writable && it.open_transactions == 0)) {
                 return Ok(Some(sides));
             }
@@ -166,20 +171,16 @@ impl Rollback<'_> {
         }
     }
 
-    /// Writes the records and commits the offsets. Without a writer, it only counts them.
-    async fn transfer(
-        &self,
-        sides: &Sides,
-        writer: Option<Writer>,
-    ) -> Result<(RolledBack, Vec<Replayed>), RollbackError> {
+    /// Writes the records, and commits the offsets.
+    async fn transfer(&self, sides: &Sides, mode: Mode) -> Result<(RolledBack, Vec<Replayed>), RollbackError> {
         let topic = &sides.local.name;
         let commits = groups::read(self.local, topic).await?;
-        let replay = async |partition: PartitionRollback<'_>| {
+        let replays = self.partitions(sides).await?.into_iter().map(async |partition| {
             let offsets = commits.values().filter_map(|offsets| Some(offsets.get(&partition.index)?.offset));
-            partition.replay(offsets.collect(), writer).await
-        };
-        let replayed = self.each_partition(sides, replay).await?;
-        if writer.is_some() && groups::read(self.local, topic).await? != commits {
+            partition.replay(offsets.collect(), mode).await
+        });
+        let replayed: Vec<Replayed> = stream::iter(replays).buffered(CONCURRENT_PARTITIONS).try_collect().await?;
+        if mode == Mode::Write && groups::read(self.local, topic).await? != commits {
             return Err(RollbackError::Refused(format!("a group has committed offsets of {topic} meanwhile; stop it")));
         }
         let mut result = RolledBack {
@@ -187,27 +188,26 @@ impl Rollback<'_> {
             warnings: replayed.iter().flat_map(|partition| partition.warnings.clone()).collect(),
             groups: Vec::new(),
         };
+        if sides.limits.replaces_timestamps && result.records > 0 {
+            result
+                .warnings
+                .push(format!("{topic} has LogAppendTime at the source, which gives the records new timestamps"));
+        }
         for (group, mut offsets) in commits {
             for (index, replayed) in (0..).zip(&replayed) {
                 offsets.entry(index).and_modify(|commit| commit.offset = replayed.offsets[&commit.offset]);
             }
             let ahead = groups::advances(self.source, &group, topic, offsets, &mut result.warnings).await?;
             if !ahead.is_empty() {
-                if writer.is_some() {
-                    groups::commit(self.source, &group, &ahead).await?;
-                }
+                groups::commit(self.source, &group, &ahead, mode).await?;
                 result.groups.push(group);
             }
         }
         Ok((result, replayed))
     }
 
-    /// Runs a step for all partitions, and returns the results by index.
-    async fn each_partition<T>(
-        &self,
-        sides: &Sides,
-        step: impl AsyncFn(PartitionRollback<'_>) -> Result<T, RollbackError>,
-    ) -> Result<Vec<T>, RollbackError> {
+    /// Returns all partitions, with the offsets that both sides have now.
+    async fn partitions<'a>(&'a self, sides: &'a Sides) -> Result<Vec<PartitionRollback<'a>>, RollbackError> {
         let indexes: Vec<i32> = (0..).take(sides.status.partitions.len()).collect();
         let (starts, ends) = ranges(self.local, &sides.local, &indexes, OffsetAt::LastStable).await?;
         let (source_starts, source_ends) =
@@ -228,7 +228,7 @@ impl Rollback<'_> {
             local: offset(&starts, index)..offset(&ends, index),
             source: offset(&source_starts, index)..offset(&source_ends, index),
         });
-        stream::iter(partitions).map(|partition| step(partition)).buffered(CONCURRENT_PARTITIONS).try_collect().await
+        Ok(partitions.collect())
     }
 }
 

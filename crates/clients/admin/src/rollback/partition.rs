@@ -1,17 +1,14 @@
 //! Finds what the source has of a partition, and writes the rest.
-//!
-//! The progress is stored nowhere but in the source's log: the sequence number of the rollback's last batch is the number
-//! of records that are written.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::Range;
 
 use client::{Client, ClientError, Fetched, Topic};
-use record::{RecordView, TimestampType};
+use record::Marker;
 
-use super::batches::{Batches, Writer};
-use super::{Rollback, RollbackError, Sides};
+use super::batches::{Batches, Producer};
+use super::written::Written;
+use super::{Mode, Rollback, RollbackError, Sides};
 
 /// The rollback of one partition.
 pub(super) struct PartitionRollback<'a> {
@@ -23,16 +20,6 @@ pub(super) struct PartitionRollback<'a> {
     /// The offsets of each side.
     pub(super) local: Range<i64>,
     pub(super) source: Range<i64>,
-}
-
-/// The records that earlier runs have written to the source.
-#[derive(Clone, Copy, Default)]
-pub(super) struct Written {
-    count: i64,
-    /// The hash of the last one, unless compaction has removed it.
-    last: Option<u64>,
-    /// False if the source replaces timestamps.
-    keeps_timestamps: bool,
 }
 
 /// The result for one partition.
@@ -50,115 +37,134 @@ pub(super) struct Replayed {
 }
 
 impl PartitionRollback<'_> {
-    /// Reads the source from the promotion on. Fails if it has other records than those of this rollback.
-    pub(super) async fn find_written(&self) -> Result<Written, RollbackError> {
-        if self.source.end < self.promoted_at {
-            let (end, expected) = (self.source.end, self.promoted_at);
-            return Err(self.refuse(format!("was truncated at the source, to offset {end} from {expected}")));
-        }
-        let (mut written, mut rest) = (Written::default(), self.promoted_at.max(self.source.start)..self.source.end);
-        let (client, topic) = (self.clusters.source, &self.sides.source);
-        while let Some(fetched) = self.fetch(client, topic, &mut rest).await.map_err(RollbackError::Source)? {
-            for batch in fetched.visible_batches() {
-                if Some(batch.producer_id()) != self.sides.status.rollback_producer {
-                    return Err(self.grown(batch.base_offset()));
-                }
-                written = Written {
-                    count: i64::from(batch.base_sequence()) + i64::from(batch.last_offset_delta()) + 1,
-                    last: None,
-                    keeps_timestamps: batch.attributes().timestamp_type() == TimestampType::CreateTime,
-                };
-                let mut note_last = |record: RecordView<'_>| {
-                    if record.offset == batch.last_offset() {
-                        written.last = Some(hash(&record, written.keeps_timestamps));
-                    }
-                    Ok(())
-                };
-                fetched.for_each_in(&batch, &mut note_last).map_err(RollbackError::Source)?;
-            }
-        }
-        Ok(written)
-    }
-
-    /// Writes the records that the source lacks, and translates `offsets`. Without a writer, it only counts them.
-    pub(super) async fn replay(
-        &self,
-        offsets: BTreeSet<i64>,
-        writer: Option<Writer>,
-    ) -> Result<Replayed, RollbackError> {
-        let written = self.find_written().await?;
-        let batches = || writer.map(|writer| Batches::new(writer, written.count));
+    /// Writes the records that the source lacks, and translates `offsets`.
+    pub(super) async fn replay(&self, offsets: BTreeSet<i64>, mode: Mode) -> Result<Replayed, RollbackError> {
         let mut warnings = Vec::new();
-        let mut skipped = written;
+        let mut written = self.find_written(&mut warnings).await?;
         let replayed = loop {
-            match self.replay_after(skipped, offsets.clone(), batches()).await? {
-                Some(replayed) => break replayed,
-                None => skipped = Written::default(),
+            if let Some(replayed) = self.replay_after(&written, offsets.clone(), mode).await? {
+                break replayed;
             }
-            let reason = "was compacted since the interrupted rollback, so its new records are written again";
-            warnings.push(format!("{} {reason}", self.name()));
+            warnings.push("has lost records since an earlier run, so its new records are written again".to_owned());
+            written = Written::none_in(written.epoch.saturating_add(1));
         };
         if self.local.start > self.promoted_at {
             let (first, last) = (self.promoted_at, self.local.start - 1);
-            warnings.push(format!(
-                "{} has deleted its offsets {first} to {last}, which the source never gets",
-                self.name()
-            ));
+            warnings.push(format!("has deleted its offsets {first} to {last}, so they can't be written"));
         }
-        let is_still_a_copy = self.local.end == self.promoted_at && self.local.start <= self.source.start;
-        Ok(Replayed { end: self.local.end, is_still_a_copy, warnings, ..replayed })
+        Ok(Replayed {
+            end: self.local.end,
+            is_still_a_copy: self.local.end == self.promoted_at && self.local.start <= self.source.start,
+            warnings: warnings.into_iter().map(|warning| format!("{} {warning}", self.name())).collect(),
+            ..replayed
+        })
+    }
+
+    /// Reads the source from the promotion on. Fails if it has other records than those of this rollback.
+    async fn find_written(&self, warnings: &mut Vec<String>) -> Result<Written, RollbackError> {
+        if self.source.end < self.promoted_at {
+            let (name, end, expected) = (self.name(), self.source.end, self.promoted_at);
+            return Err(RollbackError::Refused(format!(
+                "{name} was truncated at the source, to offset {end} from {expected}"
+            )));
+        }
+        let (mut written, mut rest) = (Written::default(), self.promoted_at.max(self.source.start)..self.source.end);
+        let (mut first_foreign, mut has_commit) = (None, false);
+        let (client, topic) = (self.clusters.source, &self.sides.source);
+        while let Some(fetched) = self.fetch(client, topic, &mut rest).await.map_err(RollbackError::Source)? {
+            for batch in fetched.visible_batches() {
+                if Some(batch.producer_id()) == self.sides.status.rollback_producer {
+                    written.note(&fetched, &batch).map_err(RollbackError::Source)?;
+                } else if self.clusters.force {
+                    first_foreign.get_or_insert(batch.base_offset());
+                } else {
+                    return Err(self.grown(batch.base_offset()));
+                }
+            }
+            has_commit |= fetched.batches().any(|batch| Marker::commits_of(&batch) == Some(true));
+        }
+        if let Some(offset) = first_foreign {
+            warnings.push(format!(
+                "has other records at the source from offset {offset} on; groups that are beyond them here skip them"
+            ));
+        } else if has_commit {
+            warnings.push(
+                "has a transaction that the promotion aborted and the source committed; groups skip it".to_owned(),
+            );
+        }
+        if written.has_duplicates {
+            warnings.push("has a batch twice at the source, which had forgotten the producer".to_owned());
+        }
+        if written.count == 0 && self.source.start > self.promoted_at {
+            warnings.push(
+                "got records at the source that are deleted already; those of an earlier run are written again"
+                    .to_owned(),
+            );
+            // The source may still know the producer. Each earlier epoch has at least one record.
+            written = Written::none_in(i16::try_from(self.source.end - self.promoted_at).unwrap_or(i16::MAX));
+        }
+        Ok(written)
     }
 
     /// Skips the records that are written already, and writes the others. Returns `None` if the local log no longer begins
     /// with those records.
     async fn replay_after(
         &self,
-        written: Written,
+        written: &Written,
         mut offsets: BTreeSet<i64>,
-        mut batches: Option<Batches>,
+        mode: Mode,
     ) -> Result<Option<Replayed>, RollbackError> {
-        let mut replayed = Replayed::default();
-        let mut later = offsets.split_off(&self.promoted_at);
-        replayed.offsets.extend(offsets.into_iter().map(|offset| (offset, offset)));
-        // The source's offsets of the next record that is read, and of the next batch that is sent.
-        let (mut next, mut source_end) = (self.source.end - written.count, self.source.end);
-        let (mut rest, mut is_aligned) = (self.promoted_at.max(self.local.start)..self.local.end, true);
+        let mut later = offsets.split_off(&(self.promoted_at + 1));
+        let mut offsets: BTreeMap<i64, i64> = offsets.into_iter().map(|offset| (offset, offset)).collect();
+        let id = self.sides.status.rollback_producer.unwrap_or_default();
+        let mut batches = Batches::new(&self.sides.limits, Producer { id, epoch: written.epoch, count: written.count });
+        let rejected = |reason: String| RollbackError::Refused(format!("{} has {reason}", self.name()));
+
+        let (mut count, mut source_end, mut is_aligned) = (0, self.source.end, true);
+        let (mut next_offset, mut is_after_gaps) = (self.promoted_at, false);
+        let mut rest = self.promoted_at.max(self.local.start)..self.local.end;
         while let Some(fetched) = self.fetch(self.clusters.local, &self.sides.local, &mut rest).await? {
+            for batch in fetched.batches() {
+                is_after_gaps |= batch.base_offset() > next_offset || batch.count() <= batch.last_offset_delta();
+                next_offset = batch.last_offset() + 1;
+            }
             for batch in fetched.visible_batches() {
-                let compression = batch.attributes().compression().map_err(invalid)?;
+                let compression = batch.attributes().compression().map_err(|err| rejected(err.to_string()))?;
                 fetched.for_each_in(&batch, &mut |record| {
                     while later.first().is_some_and(|offset| *offset <= record.offset) {
-                        replayed.offsets.extend(later.pop_first().map(|offset| (offset, next)));
+                        offsets.extend(
+                            later.pop_first().map(|offset| (offset, written.offset_of(count, self.source.end))),
+                        );
                     }
-                    next += 1;
-                    if next == self.source.end {
-                        is_aligned = written.last.is_none_or(|last| last == hash(&record, written.keeps_timestamps));
-                    } else if let Some(batches) = batches.as_mut().filter(|_| next > self.source.end) {
-                        batches.push(&record, compression).map_err(invalid)?;
+                    count += 1;
+                    if count == written.count {
+                        is_aligned = written.ends_with(&record, is_after_gaps);
                     }
-                    Ok::<(), ClientError>(())
+                    if count > written.count { batches.push(&record, compression).map_err(rejected) } else { Ok(()) }
                 })?;
             }
             if !is_aligned {
                 return Ok(None);
             }
-            self.send(batches.as_mut(), &mut source_end).await?;
+            self.send(&mut batches, &mut source_end, mode).await?;
         }
-        if next < self.source.end {
+        if count < written.count {
             return Ok(None);
         }
-        batches.as_mut().map(Batches::finish).transpose().map_err(invalid)?;
-        self.send(batches.as_mut(), &mut source_end).await?;
-        replayed.offsets.extend(later.into_iter().map(|offset| (offset, next)));
-        Ok(Some(Replayed { records: next - self.source.end, ..replayed }))
+        batches.finish().map_err(rejected)?;
+        self.send(&mut batches, &mut source_end, mode).await?;
+        offsets.extend(later.into_iter().map(|offset| (offset, source_end)));
+        Ok(Some(Replayed { records: count - written.count, offsets, ..Replayed::default() }))
     }
 
     /// Sends the finished batches. Each must be stored at `source_end`.
-    async fn send(&self, batches: Option<&mut Batches>, source_end: &mut i64) -> Result<(), RollbackError> {
-        for (batch, count) in batches.map(|batches| std::mem::take(&mut batches.finished)).unwrap_or_default() {
-            let offset = self.clusters.source.append(&self.sides.source, self.index, batch).await;
-            if offset.map_err(RollbackError::Source)? != *source_end {
-                return Err(self.grown(*source_end));
+    async fn send(&self, batches: &mut Batches<'_>, source_end: &mut i64, mode: Mode) -> Result<(), RollbackError> {
+        for (batch, count) in std::mem::take(&mut batches.finished) {
+            if mode == Mode::Write {
+                let offset = self.clusters.source.append(&self.sides.source, self.index, batch).await;
+                if offset.map_err(RollbackError::Source)? != *source_end {
+                    return Err(self.grown(*source_end));
+                }
             }
             *source_end += count;
         }
@@ -189,22 +195,10 @@ impl PartitionRollback<'_> {
     }
 
     fn grown(&self, offset: i64) -> RollbackError {
-        self.refuse(format!("has records at the source that this cluster lacks, from offset {offset} on"))
+        RollbackError::Refused(format!(
+            "{} has records at the source that this cluster lacks, from offset {offset} on; stop their producer, and add \
+             --force to write behind them",
+            self.name()
+        ))
     }
-
-    fn refuse(&self, reason: String) -> RollbackError {
-        let name = self.name();
-        RollbackError::Refused(format!("{name} {reason}; the two histories can only be merged by hand"))
-    }
-}
-
-fn invalid(error: impl ToString) -> ClientError {
-    ClientError::Invalid(error.to_string())
-}
-
-fn hash(record: &RecordView<'_>, with_timestamp: bool) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    (with_timestamp.then_some(record.timestamp), record.key, record.value).hash(&mut hasher);
-    record.headers.iter().for_each(|header| (header.key, header.value).hash(&mut hasher));
-    hasher.finish()
 }

@@ -6,6 +6,7 @@
 
 use std::ops::Range;
 
+use mirror_api::Stop;
 use node::Node;
 use record::{BatchHeader, BatchView};
 
@@ -58,10 +59,9 @@ pub(super) async fn compare_compacted_end(
         distance = distance.saturating_mul(DISTANCE_FACTOR);
     }
     let comparer = Comparer::new(cursor.partition.clone(), true, common.start.max(common.end - distance));
-    match comparer.run(node, (&link.source, source), common.end, None).await.map_err(Halt::Retry)?.result.difference {
-        Some(difference) => {
-            Err(Halt::broken(format!("the source was truncated, or has lost a tombstone: {difference}")))
-        }
-        None => Ok(()),
-    }
+    let comparer = comparer.run(node, (&link.source, source), common.end, None).await.map_err(Halt::Retry)?;
+    let Some(difference) = comparer.result.difference else { return Ok(()) };
+    let reason = format!("the source was truncated, or has removed a tombstone early: {difference}");
+    // A key that only one side has does not keep the copy from continuing, so the user may accept it.
+    Err(Halt::Stop(Stop { reason, is_loss: comparer.is_unmatched }))
 }

@@ -77,6 +77,10 @@ pub(super) async fn promote(
         let mut following = Switch::of(service, link, names)?;
         following.topics.retain(|topic| topic.mirrored().is_some_and(|it| it.state != TopicState::RollingBack));
         warnings = following.prepare_forced().await;
+        let cancelled = switch.topics.iter().filter(|topic| !following.topics.contains(topic));
+        warnings.extend(cancelled.map(|topic| {
+            format!("the source keeps what the rollback of {} has written; a later one continues there", topic.name)
+        }));
     } else if !switch.topics.is_empty() {
         let ends = ends.insert(switch.wait_until_quiet(quiet).await?);
         let is_complete = |id, progress: Progress| {

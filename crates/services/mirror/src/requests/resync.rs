@@ -54,7 +54,7 @@ pub(super) async fn finish_rollback(
     let report = report::gather(service, link, Some(vec![id])).await;
     let current = topic.ids().map(|id| report.of(id).filter(|it| !it.is_writable).map(|it| it.end));
     if !current.eq(ends.iter().copied().map(Some)) {
-        return Err(format!("{} has changed during the rollback, or lacks a leader; try again", topic.name));
+        return Err(format!("the rollback of {} was cancelled, or a partition lacks a leader", topic.name));
     }
     change_and_copy(service, link, MirrorChange::FinishRollback { topic: id, keeps_records }, &[topic.name.as_str()])
         .await

@@ -74,7 +74,8 @@ pub(crate) async fn compare(node: &Node, link: &Link, id: PartitionId, from: i64
     let is_compacted = node.topics.settings(topic).config.cleanup_policy.compact || partition.log.cleaned_to() > 0;
     let from = from.max(start).max(copy.start);
     let unfinished = link.comparisons.lock().remove(&id).filter(|comparer| comparer.at == from);
-    let comparer = unfinished.unwrap_or_else(|| Comparer::new(partition, is_compacted, from));
+    let mut comparer = unfinished.unwrap_or_else(|| Comparer::new(partition, is_compacted, from));
+    comparer.promoted_at = mirrored.promoted_at.get(&id.index).copied();
     let mut comparer =
         comparer.run(node, (&link.source, source), end.min(copy.end), Some(Instant::now() + STEP_TIME)).await?;
     let result = Comparison { lag, ..std::mem::take(&mut comparer.result) };

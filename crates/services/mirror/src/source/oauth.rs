@@ -9,11 +9,11 @@ use config::{Pem, TrustStore};
 use futures::future::BoxFuture;
 use mirror_api::Secret;
 use node::Env;
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use security::{StorePasswords, bearer_message};
 use serde_json::Value;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
+use url::form_urlencoded::byte_serialize;
 
 /// The timeout of a request for a token.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
@@ -37,7 +37,7 @@ pub(super) struct OAuthTokens {
 impl OAuthTokens {
     /// Returns a new token, and the time for which it can be reused.
     async fn request(&self) -> Result<(String, Duration), String> {
-        let scope = self.scope.iter().map(|scope| format!("&scope={}", utf8_percent_encode(scope, NON_ALPHANUMERIC)));
+        let scope = self.scope.iter().map(|scope| format!("&scope={}", form_encode(scope)));
         let store = |ca| TrustStore { place: Pem::Text("sasl.jaas.config", ca), passwords: StorePasswords::default() };
         let download = Download {
             form: Some(format!("grant_type=client_credentials{}", scope.collect::<String>())),
@@ -46,10 +46,18 @@ impl OAuthTokens {
         };
         let body = timeout(REQUEST_TIMEOUT, download.fetch(&self.env)).await.map_err(|_| "it does not respond")?;
         let response: Value = serde_json::from_slice(&body.map_err(|err| err.to_string())?).unwrap_or_default();
-        let token = response["access_token"].as_str().ok_or("its response has no access_token")?;
+        let token = response["access_token"]
+            .as_str()
+            .or(response["id_token"].as_str())
+            .ok_or("its response has no access_token")?;
         let lifetime = response["expires_in"].as_u64().map_or(Duration::ZERO, Duration::from_secs);
         Ok((token.to_owned(), (lifetime / 2).min(MAX_REUSE)))
     }
+}
+
+/// Encodes a value for a form.
+pub(super) fn form_encode(text: &str) -> String {
+    byte_serialize(text.as_bytes()).collect()
 }
 
 impl TokenSource for OAuthTokens {

@@ -10,7 +10,7 @@ use model::HostPort;
 use node::{Env, public_authorities, read_certificate};
 
 use super::aws_iam::AwsIamTokens;
-use super::oauth::OAuthTokens;
+use super::oauth::{OAuthTokens, form_encode};
 
 const OAUTHBEARER: &str = "OAUTHBEARER";
 
@@ -70,7 +70,8 @@ pub fn source_login(file: &ClientFile, read: ReadFile<'_>) -> Result<SourceLogin
     let (mechanism, (user, password), token_service) = match file.mechanism()? {
         ClientMechanism::Password(mechanism) => {
             let missing = "the settings need sasl.jaas.config with a username and a password, as Java clients do";
-            (mechanism, file.user().zip(file.password()).ok_or(missing)?, None)
+            let (user, password) = file.user().zip(file.password()).ok_or(missing)?;
+            (mechanism, (user.to_owned(), password.to_owned()), None)
         }
         ClientMechanism::OAuth => (OAUTHBEARER, oauth_client(file)?, Some(oauth_server(file, read)?)),
         ClientMechanism::AwsIam => {
@@ -79,32 +80,45 @@ pub fn source_login(file: &ClientFile, read: ReadFile<'_>) -> Result<SourceLogin
                     "{option} is not supported; remove it, and run Tidelog with that role or AWS_PROFILE"
                 ));
             }
-            (OAUTHBEARER, ("", ""), Some(TokenService::AwsIam))
+            (OAUTHBEARER, Default::default(), Some(TokenService::AwsIam))
         }
     };
     Ok(SourceLogin {
         mechanism: mechanism.to_owned(),
-        user: Secret(user.to_owned()),
-        password: Secret(password.to_owned()),
+        user: Secret(user),
+        password: Secret(password),
         is_token: file.is_delegation_token(),
         token_service,
     })
 }
 
-/// Returns the id and the secret of an OAuth client. Since Kafka 4.1 they are settings, and no longer options of JAAS.
-fn oauth_client(file: &ClientFile) -> Result<(&str, &str), &'static str> {
-    let id = file.value("sasl.oauthbearer.client.credentials.client.id").or(file.login_option("clientId"));
-    let secret = file.value("sasl.oauthbearer.client.credentials.client.secret").or(file.login_option("clientSecret"));
-    id.zip(secret)
-        .ok_or("OAUTHBEARER works only with client credentials; add clientId and clientSecret to sasl.jaas.config")
+/// Returns the id and the secret of an OAuth client.
+fn oauth_client(file: &ClientFile) -> Result<(String, String), &'static str> {
+    let id = file.first_of(&[
+        "sasl.oauthbearer.client.credentials.client.id",
+        "clientId",
+        "oauth.client.id",
+        "sasl.oauthbearer.client.id",
+    ]);
+    let secret = file.first_of(&[
+        "sasl.oauthbearer.client.credentials.client.secret",
+        "clientSecret",
+        "oauth.client.secret",
+        "sasl.oauthbearer.client.secret",
+    ]);
+    let missing = "OAUTHBEARER works only with client credentials; add clientId and clientSecret to sasl.jaas.config";
+    let (id, secret) = id.zip(secret).ok_or(missing)?;
+    let is_encoded = file.value("sasl.oauthbearer.header.urlencode").is_some_and(|it| it.eq_ignore_ascii_case("true"));
+    let encode = |text: &str| if is_encoded { form_encode(text.trim()) } else { text.trim().to_owned() };
+    Ok((encode(id), encode(secret)))
 }
 
 fn oauth_server(file: &ClientFile, read: ReadFile<'_>) -> Result<TokenService, String> {
-    let url = file.value("sasl.oauthbearer.token.endpoint.url");
+    let url = file.first_of(&["sasl.oauthbearer.token.endpoint.url", "oauth.token.endpoint.uri"]);
     let url = url.filter(|url| ["https://", "http://"].iter().any(|scheme| url.starts_with(scheme)));
     Ok(TokenService::OAuth {
         url: url.ok_or("OAUTHBEARER needs sasl.oauthbearer.token.endpoint.url with an HTTPS or HTTP URL")?.to_owned(),
-        scope: file.value("sasl.oauthbearer.scope").or(file.login_option("scope")).map(str::to_owned),
+        scope: file.first_of(&["sasl.oauthbearer.scope", "scope", "oauth.scope"]).map(str::to_owned),
         ca: file.token_trust_store().map(|store| store.open(read)).transpose()?.map(text),
         extensions: file.extensions(),
     })

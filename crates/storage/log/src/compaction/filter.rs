@@ -17,7 +17,8 @@ pub(super) struct Filter {
     aborted: AbortedTransactions,
     /// The end offset of the segments that may be compacted.
     end: i64,
-    now_ms: i64,
+    /// Tombstones whose delete horizon is not after this time are removed.
+    expired_ms: i64,
     /// The delete horizon for tombstones that get one in this pass.
     delete_horizon_ms: i64,
     /// The id of each idempotent producer with the base offset of its last batch, ordered by id.
@@ -37,7 +38,7 @@ impl Filter {
             mapped_to,
             aborted,
             end,
-            now_ms: order.now_ms,
+            expired_ms: if order.rules.keeps_tombstones { i64::MIN } else { order.now_ms },
             delete_horizon_ms: order.now_ms.saturating_add(order.rules.delete_retention_ms),
             last_batches: order.last_batches.clone(),
         }
@@ -63,7 +64,7 @@ impl Filter {
             return Ok((if stays { Retained::Whole } else { Retained::Nothing }, false));
         }
         let attributes = batch.attributes();
-        let drops_tombstones = attributes.has_delete_horizon() && batch.base_timestamp() <= self.now_ms;
+        let drops_tombstones = attributes.has_delete_horizon() && batch.base_timestamp() <= self.expired_ms;
         // If the map does not cover the whole batch, older records with the key of one of its tombstones may still
         // exist. So the batch gets no delete horizon yet.
         let is_mapped_whole = batch.last_offset() < self.mapped_to;

@@ -15,6 +15,8 @@ pub struct CompactionRules {
     pub min_dirty_ratio: f64,
     /// `delete.retention.ms`: time for which a tombstone stays after the first pass that reads it.
     pub delete_retention_ms: i64,
+    /// True if tombstones stay for now, even after that time.
+    pub keeps_tombstones: bool,
 }
 
 /// How urgently a log needs compaction. A greater value is more urgent.
@@ -39,7 +41,8 @@ impl PartitionLog {
         let is_urgent = oldest_ms.is_some_and(|oldest| oldest < now_ms.saturating_sub(rules.max_lag_ms));
         let dirty_ratio = dirty as f64 / total as f64;
         let is_due = is_urgent || dirty_ratio > rules.min_dirty_ratio;
-        let has_due_tombstones = || plan.segments.iter().any(|segment| segment.info.has_due_tombstones(now_ms));
+        let has_due_tombstones =
+            || !rules.keeps_tombstones && plan.segments.iter().any(|segment| segment.info.has_due_tombstones(now_ms));
         if is_due {
             Some(CompactionNeed { is_urgent, dirty_ratio })
         } else {

@@ -47,7 +47,7 @@ impl MirrorWorkload {
         self.insist("commit", async || self.target.commit(NAME, &commits).await).await?;
         let expected = self.insist("read the promoted topic", async || values(&self.target).await).await?;
 
-        let rollback = Rollback { local: &self.target, source: &self.source, mirror: NAME };
+        let rollback = Rollback { local: &self.target, source: &self.source, mirror: NAME, force: false };
         for _ in 0..rng.index(6) {
             if timeout(rng.millis(0..150), rollback.run(NAME)).await.is_err() {
                 world.count("interrupted rollbacks");
@@ -57,8 +57,9 @@ impl MirrorWorkload {
             all_down(node, Down::Kill).await;
             start_all(context, node, "during a rollback").await.then_some(())?;
         }
-        let finish =
-            async || rollback.run(NAME).await.map_err(|err: RollbackError| ClientError::Invalid(err.to_string()));
+        let finish = async || {
+            rollback.run(NAME).await.map(drop).map_err(|err: RollbackError| ClientError::Invalid(err.to_string()))
+        };
         self.insist("finish the rollback", finish).await?;
         let found = self.insist("read the source", async || values(&self.source).await).await?;
         let moved = self.insist("read offsets", async || self.source.committed(NAME).await).await?;

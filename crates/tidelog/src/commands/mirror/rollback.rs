@@ -30,6 +30,9 @@ pub(crate) struct Rollback {
     /// Only check both sides, and count what would be written
     #[arg(long)]
     dry_run: bool,
+    /// Write the records even if the source has got others since the promotion; they come behind those
+    #[arg(long)]
+    force: bool,
     #[command(flatten)]
     confirm: Confirm,
     #[command(flatten)]
@@ -44,9 +47,13 @@ impl Rollback {
         let topics = choose_topics(name, &names, topics)?;
         let source = read_source(self.source.as_deref(), self.source_config.as_deref(), Some(&mirror.source))?;
         let source = mirror::source_client(&Env::real(), &source)?.with_retry_timeout(client.options().timeout);
-        let rollback = admin::Rollback { local: &client, source: &source, mirror: name };
+        let rollback = admin::Rollback { local: &client, source: &source, mirror: name, force: self.force };
+        let mut plans = Vec::new();
         for topic in &topics {
-            rollback.check(topic).await.map_err(explain)?;
+            match rollback.dry_run(topic).await {
+                Ok(plan) => plans.push(plan),
+                Err(err) => return Err(self.unfinished(&client, topic, explain(err)).await),
+            }
         }
         if !topics.contains(SCHEMAS)
             && mirror.topics.iter().any(|it| it.name == SCHEMAS && it.state == TopicState::Promoted)
@@ -56,16 +63,24 @@ impl Rollback {
             )]);
         }
         if !self.dry_run {
+            plans.iter().flatten().for_each(|plan| warn(&plan.warnings));
             let topics = topics.iter().copied().collect::<Vec<_>>().join(", ");
             self.confirm.ask(&format!(
                 "This writes the new records of {topics} to the source, and then mirrors the source again"
             ))?;
         }
         let mut report = output.step_report();
-        for topic in topics {
-            let result = if self.dry_run { rollback.dry_run(topic).await } else { rollback.run(topic).await };
-            let RolledBack { records, groups, warnings } = match result {
-                Ok(done) => done,
+        for (topic, plan) in topics.into_iter().zip(plans) {
+            let shown =
+                plan.iter().filter(|_| !self.dry_run).flat_map(|plan| plan.warnings.clone()).collect::<Vec<_>>();
+            let result = if self.dry_run { Ok(plan) } else { rollback.run(topic).await };
+            let RolledBack { records, groups, mut warnings } = match result {
+                Ok(Some(done)) => done,
+                Ok(None) => {
+                    report
+                        .step(&format!("{topic} is a copy already"), json!({ "topic": topic, "rolled_back": false }))?;
+                    continue;
+                }
                 Err(err) => return report.end(Err(self.unfinished(&client, topic, explain(err)).await)),
             };
             let verb = if self.dry_run { "would roll back" } else { "rolled back" };
@@ -74,6 +89,7 @@ impl Rollback {
                 &line,
                 json!({ "topic": topic, "rolled_back": !self.dry_run, "records": records, "groups": groups }),
             )?;
+            warnings.retain(|warning| !shown.contains(warning));
             warn(&warnings);
         }
         report.end(Ok(()))
@@ -87,15 +103,20 @@ impl Rollback {
             return error.into();
         }
         let cancel = format!("tidelog mirror promote {name} --topic {topic} --force");
-        format!("{error}\n{topic} stays read-only; repeat this command to continue, or cancel with `{cancel}`").into()
+        format!("{error}\n{topic} stays read-only; continue with `tidelog mirror rollback`, or cancel with `{cancel}`")
+            .into()
     }
 }
 
 fn explain(error: RollbackError) -> String {
     let RollbackError::Source(error) = error else { return error.to_string() };
+    let needs = |what: &str| format!("the source's user needs {what}; name such a user in --source-config");
     match error.code() {
-        Some(ErrorCode::TopicAuthorizationFailed | ErrorCode::GroupAuthorizationFailed | ErrorCode::ClusterAuthorizationFailed) => {
-            "the source's user needs Read and Write on the topic, and Read on its groups; name such a user in --source-config".to_owned()
+        Some(ErrorCode::ClusterAuthorizationFailed) => {
+            needs("Write on the topic, and before Kafka 2.8 IdempotentWrite on the cluster")
+        }
+        Some(ErrorCode::TopicAuthorizationFailed | ErrorCode::GroupAuthorizationFailed) => {
+            needs("Read and Write on the topic, and Read on its groups")
         }
         _ => mirror::explain(error),
     }

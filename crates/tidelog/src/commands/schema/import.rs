@@ -26,7 +26,11 @@ const CONCURRENT_SUBJECTS: usize = 4;
 
 /// The timeout of a request, and the pauses before its retries. Hosted registries limit the rate of requests.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
-const BACKOFFS: [Duration; 3] = [Duration::from_millis(200), Duration::from_secs(1), Duration::from_secs(3)];
+const BACKOFFS: [Duration; 4] =
+    [Duration::from_millis(200), Duration::from_secs(1), Duration::from_secs(5), Duration::from_secs(30)];
+
+/// The settings of subjects that are imported.
+const COPIED_SETTINGS: [&str; 2] = ["compatibilityLevel", "normalize"];
 
 /// The size of the schemas in one write. It is far below the default `max.message.bytes`.
 const WRITE_BYTES: usize = 256 << 10;
@@ -87,6 +91,14 @@ impl Import {
                 }
             }
         }
+        for Subject { name, settings, .. } in &subjects {
+            let is_set = |(_, value): &&(String, Json)| !matches!(value, Json::Null | Json::Bool(false));
+            for (setting, _) in settings.iter().flat_map(Json::fields).filter(is_set) {
+                if !COPIED_SETTINGS.contains(&setting.as_str()) {
+                    eprintln!("tidelog: the setting {setting:?} of {name:?} is not imported");
+                }
+            }
+        }
         let verb = if self.dry_run { "would import" } else { "imported" };
         let line = format!("{verb} {new} of {}", count(versions.len() as i64, "version"));
         let mut report = self.output.step_report();
@@ -112,7 +124,7 @@ fn compatibility_change(
     subject: &str,
     settings: &Json,
 ) -> Result<Change<Json>, schemas::Rejection> {
-    let is_copied = |(name, _): &&(String, Json)| ["compatibilityLevel", "normalize"].contains(&name.as_str());
+    let is_copied = |(name, _): &&(String, Json)| COPIED_SETTINGS.contains(&name.as_str());
     let wanted = Json::Object(settings.fields().iter().filter(is_copied).cloned().collect());
     let known = registry.settings(subject, false).unwrap_or(Json::Null);
     if wanted.fields().iter().all(|(name, value)| known.get(name) == Some(value)) {
@@ -122,20 +134,44 @@ fn compatibility_change(
 }
 
 impl Source {
-    /// Reads the subjects of all contexts. The first one has no name, and holds the global settings.
+    /// Reads the subjects of all contexts. Contexts and the empty name come first, with their settings.
     async fn subjects(&self) -> Result<Vec<Subject>, String> {
+        let mut names = BTreeSet::new();
         // A registry without contexts takes their wildcard for a prefix.
-        let lists = [
-            self.get("/subjects?deleted=true").await?,
-            self.get("/subjects?deleted=true&subjectPrefix=%3A*%3A").await?,
-        ];
-        if !matches!(lists[0], Some(Json::Array(_))) {
-            return Err(format!("{} has no list of subjects; use the base URL of Confluent's API", self.url));
+        for query in ["deleted=true", "deleted=true&subjectPrefix=%3A*%3A"] {
+            self.add_subjects(query, &mut names).await?;
         }
-        let names: BTreeSet<&str> = lists.iter().flatten().flat_map(Json::items).filter_map(Json::as_str).collect();
-        let global = Subject { name: String::new(), versions: Vec::new(), settings: self.get("/config").await? };
-        let subjects = stream::iter(names).map(|name| self.subject(name)).buffered(CONCURRENT_SUBJECTS);
-        Ok([global].into_iter().chain(subjects.try_collect::<Vec<_>>().await?).collect())
+        let contexts =
+            names.iter().filter_map(|name| Some(format!(":.{}:", name.strip_prefix(":.")?.split_once(':')?.0)));
+        let mut all = Vec::new();
+        for name in contexts.chain([String::new()]).collect::<BTreeSet<String>>() {
+            let settings = self.settings(&name).await?;
+            all.push(Subject { name, versions: Vec::new(), settings });
+        }
+        let subjects = stream::iter(&names).map(|name| self.subject(name)).buffered(CONCURRENT_SUBJECTS);
+        all.extend(subjects.try_collect::<Vec<_>>().await?);
+        Ok(all)
+    }
+
+    /// Reads a list of subjects in pages, until one repeats known names or is empty. Not all registries have pages.
+    async fn add_subjects(&self, query: &str, all: &mut BTreeSet<String>) -> Result<(), String> {
+        let mut names = BTreeSet::new();
+        loop {
+            let known = names.len();
+            let Some(Json::Array(page)) = self.get(&format!("/subjects?{query}&offset={known}")).await? else {
+                return Err(format!("{} has no list of subjects; use the base URL of Confluent's API", self.url));
+            };
+            names.extend(page.iter().filter_map(Json::as_str).map(str::to_owned));
+            if names.len() == known {
+                all.extend(names);
+                return Ok(());
+            }
+        }
+    }
+
+    async fn settings(&self, name: &str) -> Result<Option<Json>, String> {
+        let path = format!("/config/{}", utf8_percent_encode(name, NON_ALPHANUMERIC));
+        self.get(path.trim_end_matches('/')).await
     }
 
     async fn subject(&self, name: &str) -> Result<Subject, String> {
@@ -148,7 +184,7 @@ impl Source {
             let version = self.get(&format!("/subjects/{encoded}/versions/{number}?deleted=true")).await?;
             versions.push((version.ok_or_else(changed)?, !live.items().contains(number)));
         }
-        Ok(Subject { name: name.to_owned(), versions, settings: self.get(&format!("/config/{encoded}")).await? })
+        Ok(Subject { name: name.to_owned(), versions, settings: self.settings(name).await? })
     }
 
     /// Returns a document, or `None` if it does not exist.
@@ -168,8 +204,8 @@ impl Source {
                 (ErrorKind::PermissionDenied, _) => {
                     return Err(format!("cannot read {url}: {error}; check basic.auth.user.info in --source-config"));
                 }
-                (_, Some(backoff)) => sleep(backoff).await,
-                (_, None) => return Err(format!("cannot read {url}: {error}")),
+                (kind, Some(backoff)) if kind != ErrorKind::ConnectionRefused => sleep(backoff).await,
+                _ => return Err(format!("cannot read {url}: {error}")),
             }
         }
     }

@@ -8,6 +8,7 @@ pub(super) fn order(partition: &Partition) -> log::CompactionOrder {
     let known = partition.known_producers();
     log::CompactionOrder {
         rules: log::CompactionRules {
+            keeps_tombstones: false,
             min_lag_ms: 0,
             max_lag_ms: i64::MAX,
             min_dirty_ratio: 0.0,

@@ -18,8 +18,13 @@ use crate::{
     PartitionLog,
 };
 
-const RULES: CompactionRules =
-    CompactionRules { min_lag_ms: 0, max_lag_ms: i64::MAX, min_dirty_ratio: 0.0, delete_retention_ms: 1000 };
+const RULES: CompactionRules = CompactionRules {
+    keeps_tombstones: false,
+    min_lag_ms: 0,
+    max_lag_ms: i64::MAX,
+    min_dirty_ratio: 0.0,
+    delete_retention_ms: 1000,
+};
 
 /// Returns the parameters of a pass over all closed segments at time `now_ms`.
 fn order(now_ms: i64) -> CompactionOrder {
