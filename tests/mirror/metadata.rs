@@ -181,6 +181,8 @@ fn a_reader_whose_stored_offset_is_beyond_the_copy_waits_for_it() {
     assert!(consumer.poll(Duration::from_secs(1)).is_none());
     tidelog(target, "mirror resume old");
     assert_eq!(text(&read_messages(&consumer, 1)[0]), "3");
+    let beyond_the_source = reader(target, "orders", 0, Offset::Offset(9), &settings);
+    assert_eq!(text(&read_messages(&beyond_the_source, 1)[0]), "0");
 }
 
 #[test]

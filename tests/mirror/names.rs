@@ -31,6 +31,10 @@ fn a_deleted_copy_comes_back_and_a_deleted_promoted_topic_does_not() {
     promote(target, "t-.*");
     assert_fails(command(target, "mirror resync old --topic t-moved"), "may have records that the source lacks");
     tidelog(target, "topic create t-new");
+    write(target, "t-moved", &["only here"]);
+    tidelog(target, "mirror resync old --topic t-moved --force");
+    wait_for_copy(target, "old");
+    assert_eq!(values(target, "t-moved"), ["old"]);
 }
 
 #[test]
@@ -53,6 +57,7 @@ fn no_topic_becomes_writable_on_both_sides_of_a_planned_switch() {
     tidelog(b, "topic create t-three");
     assert_fails(command(a, "produce t-three").input("no\n"), "t-three");
 
+    assert_fails(command(b, "mirror rollback old --topic t-one"), "t-one is a read-only copy at the source");
     let again = command(b, &format!("mirror create old --source {a} --topics t-.* --reverse"));
     assert!(!assert_fails(again, "is from an earlier switch").contains("delete"));
 }

@@ -176,6 +176,18 @@ fn nothing_changes_if_a_consumer_runs_a_record_is_too_large_or_the_source_has_gr
 }
 
 #[test]
+fn unread_records_that_the_source_has_deleted_are_dropped_only_by_force() {
+    let (source, target) = start(&[]);
+    let (source, target) = (&source.address(), &target.address());
+    tidelog(target, "consume orders --group g --from-beginning --count 1");
+    tidelog(target, "group reset-offsets g --to earliest --topic orders --execute");
+    tidelog(source, "topic delete-records orders --partition 0 --before 1");
+    assert_fails(command(target, ROLLBACK), "a group has not read orders-0 up to offset 1");
+    let forced = command(target, &format!("{ROLLBACK} --force")).finish().success().unwrap();
+    assert!(forced.stderr.contains("orders-0 has the offsets 0 to 0 only here"), "{forced:?}");
+}
+
+#[test]
 fn a_topic_without_new_records_keeps_its_copy() {
     let (source, target) = start(&[]);
     let (source, target) = (&source.address(), &target.address());

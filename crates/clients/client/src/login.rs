@@ -65,7 +65,7 @@ impl Connection {
             // A broker rejects a token with a challenge (RFC 7628).
             if !response.auth_bytes.is_empty() {
                 return Err(ClientError::NoToken(
-                    "the broker rejects the token; check that it accepts the token's issuer, audience and scope".into(),
+                    "the broker rejects the token; check the identity, and that the listener accepts tokens of this kind".into(),
                 ));
             }
             return Ok(lifetime(response));

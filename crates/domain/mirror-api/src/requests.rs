@@ -43,8 +43,9 @@ pub enum Request {
         #[serde(default)]
         more: Vec<(String, i32, i64)>,
     },
-    /// Drops the copies of topics, and copies them again. That includes promoted topics that were deleted.
-    Resync { name: String, topics: Vec<String> },
+    /// Drops the copies of topics, and copies them again. That includes promoted topics that were deleted. With
+    /// `force`, it also drops topics that may have records of their own.
+    Resync { name: String, topics: Vec<String>, force: bool },
     /// Makes a promoted topic read-only. `producer` is stored, unless an earlier rollback has stored one.
     BeginRollback { name: String, topic: TopicId, producer: i64 },
     /// Lets a topic follow the source again, which has its records up to the log end offsets `ends`. Without
@@ -64,7 +65,7 @@ impl Request {
             Request::Pause { name, topics } => ("paused", name, topics),
             Request::Resume { name, topics, .. } => ("resumed", name, topics),
             Request::Promote { name, topics, .. } => ("promoted", name, topics),
-            Request::Resync { name, topics } => ("resynced", name, topics),
+            Request::Resync { name, topics, .. } => ("resynced", name, topics),
             Request::BeginRollback { name, topic, .. } => ("began a rollback in", name, &[topic.to_string()]),
             Request::FinishRollback { name, topic, .. } => ("finished a rollback in", name, &[topic.to_string()]),
             Request::Delete { name, .. } => ("deleted", name, &[]),

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use client::{Fetched, OffsetAt, Topic};
 use mirror_api::Comparison;
 use node::Node;
-use record::{BatchError, BatchView, MAX_DECOMPRESSED_BATCH_BYTES, RecordView, Records};
+use record::{BatchError, BatchView, MAX_DECOMPRESSED_BATCH_BYTES, Marker, RecordView, Records};
 use shard::Partition;
 use tokio::time::Instant;
 
@@ -137,6 +137,8 @@ impl Comparer {
                     return Ok(());
                 }
             }
+            // A transaction that was open at the promotion gets a marker on each side.
+            [Some(ours), Some(theirs)] if self.promoted_at.is_some() && is_abort(ours) && is_abort(theirs) => {}
             [Some(ours), Some(theirs)] if self.is_compacted && ours.is_same_batch(theirs) => {}
             [Some(_), Some(_)] => return Err("has other records at the source".to_owned()),
             _ if self.is_compacted => {}
@@ -184,6 +186,10 @@ impl Comparer {
         }
         Ok(true)
     }
+}
+
+fn is_abort(batch: &BatchView<'_>) -> bool {
+    Marker::commits_of(batch) == Some(false)
 }
 
 fn is_equal(one: &RecordView<'_>, other: &RecordView<'_>) -> bool {

@@ -31,6 +31,7 @@ pub use append::pipeline::TransactionOptions;
 pub use append::rejected::Rejected;
 pub use append::schemas::FindUnknown;
 pub use bounds::LogBounds;
+pub use read::beyond_copy::BeyondCopy;
 pub use read::failed_reads::{FailedReads, log_error_code};
 pub use read::nearby::Nearness;
 pub use read::once::{Reader, check_epoch};

@@ -12,6 +12,7 @@ use crate::append::backpressure::Backpressure;
 use crate::append::disk_space::DiskSpace;
 use crate::append::known_schemas::KnownSchemas;
 use crate::append::recompression::Recompressions;
+use crate::read::beyond_copy::BeyondCopy;
 use crate::read::failed_reads::FailedReads;
 use crate::read::remote::RemoteReads;
 use crate::traffic::TopicTraffic;
@@ -30,6 +31,8 @@ pub struct Partitions {
     pub backpressure: Backpressure,
     /// The partitions that can't be read.
     pub failed_reads: FailedReads,
+    /// The offsets that readers wait for in the copies of mirrors.
+    pub beyond_copy: BeyondCopy,
     /// The reads of tiered segments.
     pub remote_reads: RemoteReads,
     /// The limit for warnings about records.
@@ -57,6 +60,7 @@ impl Partitions {
             disk_space,
             backpressure: Backpressure::default(),
             failed_reads: FailedReads::default(),
+            beyond_copy: BeyondCopy::default(),
             remote_reads: RemoteReads::new(node.memory.bucket_reads),
             record_warnings: Arc::default(),
             traffic: TopicTraffic::default(),

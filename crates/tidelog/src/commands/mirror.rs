@@ -72,6 +72,9 @@ pub(crate) struct Resume {
 #[derive(Args)]
 #[command(mut_arg("topics", |topics| topics.required(true)))]
 pub(crate) struct Resync {
+    /// Also drop promoted topics, with the records that only this cluster has
+    #[arg(long)]
+    force: bool,
     #[command(flatten)]
     confirm: Confirm,
     #[command(flatten)]
@@ -135,7 +138,8 @@ impl Resync {
             "This replaces the records and the committed offsets of {} by the source's",
             topics.join(", ")
         ))?;
-        let response = client.mirror(&Request::Resync { name: name.clone(), topics: topics.clone() }).await?;
+        let response =
+            client.mirror(&Request::Resync { name: name.clone(), topics: topics.clone(), force: self.force }).await?;
         let Response::Resynced(topics) = response else { return Err(unexpected(&response)) };
         let mut report = output.step_report();
         for topic in topics {

@@ -93,6 +93,15 @@ impl Rollback<'_> {
     /// A cluster fails, the source has grown or would reject a record, or a group has members.
     pub async fn dry_run(&self, topic: &str) -> Result<Option<RolledBack>, RollbackError> {
         let Some(sides) = self.sides(topic).await? else { return Ok(None) };
+        // Only Tidelog has mirrors, and the user need not be allowed to see them.
+        let mut copies =
+            self.source.mirrors(None).await.unwrap_or_default().into_iter().flat_map(|mirror| mirror.topics);
+        if copies.any(|copy| copy.name == topic && copy.state != TopicState::Promoted) {
+            let reason = format!(
+                "{topic} is a read-only copy at the source; switch back with `tidelog mirror create --reverse` here"
+            );
+            return Err(RollbackError::Refused(reason));
+        }
         Ok(Some(self.transfer(&sides, Mode::Check).await?.0))
     }
 

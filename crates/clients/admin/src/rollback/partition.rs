@@ -39,7 +39,7 @@ pub(super) struct Replayed {
 impl PartitionRollback<'_> {
     /// Writes the records that the source lacks, and translates `offsets`.
     pub(super) async fn replay(&self, offsets: BTreeSet<i64>, mode: Mode) -> Result<Replayed, RollbackError> {
-        let mut warnings = Vec::new();
+        let mut warnings = self.compare_starts(offsets.first().copied())?;
         let mut written = self.find_written(&mut warnings).await?;
         let replayed = loop {
             if let Some(replayed) = self.replay_after(&written, offsets.clone(), mode).await? {
@@ -48,16 +48,35 @@ impl PartitionRollback<'_> {
             warnings.push("has lost records since an earlier run, so its new records are written again".to_owned());
             written = Written::none_in(written.epoch.saturating_add(1));
         };
-        if self.local.start > self.promoted_at {
-            let (first, last) = (self.promoted_at, self.local.start - 1);
-            warnings.push(format!("has deleted its offsets {first} to {last}, so they can't be written"));
-        }
         Ok(Replayed {
             end: self.local.end,
             is_still_a_copy: self.local.end == self.promoted_at && self.local.start <= self.source.start,
             warnings: warnings.into_iter().map(|warning| format!("{} {warning}", self.name())).collect(),
             ..replayed
         })
+    }
+
+    /// Returns warnings about the records that only one side has deleted. Fails if a group would lose unread ones.
+    fn compare_starts(&self, first_unread: Option<i64>) -> Result<Vec<String>, RollbackError> {
+        let dropped = self.local.start..self.source.start.min(self.promoted_at);
+        let returning = self.source.start..self.local.start.min(self.promoted_at);
+        let unwritten = self.promoted_at..self.local.start;
+        if !dropped.is_empty() && first_unread.is_some_and(|offset| offset < dropped.end) && !self.clusters.force {
+            let (name, end) = (self.name(), dropped.end);
+            return Err(RollbackError::Refused(format!(
+                "a group has not read {name} up to offset {end}, and the source has deleted those records; let it read them \
+                 here first, or add --force to drop them"
+            )));
+        }
+        let cases = [
+            (dropped, "only here, which will be dropped"),
+            (returning, "only at the source, which will come back"),
+            (unwritten, "no longer, so the source never gets them"),
+        ];
+        let cases = cases.into_iter().filter(|(offsets, _)| !offsets.is_empty());
+        Ok(cases
+            .map(|(offsets, fate)| format!("has the offsets {} to {} {fate}", offsets.start, offsets.end - 1))
+            .collect())
     }
 
     /// Reads the source from the promotion on. Fails if it has other records than those of this rollback.

@@ -29,10 +29,9 @@ impl<'a> ReservedNames<'a> {
         if is_queue || self.image.topic(name).is_some() {
             return Ok(());
         }
+        // `_schemas` is copied without being named. If the source has none, the local registry may create it.
         let reserves = |(mirror, selection): &&(&MirrorImage, Selection)| {
-            // `_schemas` is copied without being named. If the source has none, the local registry may create it.
-            let is_wanted = selection.names_topic(name) || (mirror.has_deleted_copy && selection.has_topic(name));
-            is_wanted && !mirror.released.contains(name)
+            selection.names_topic(name) && !mirror.released.contains(name)
         };
         let Some((mirror, _)) = self.mirrors.iter().find(reserves) else { return Ok(()) };
         let mirror = &mirror.definition.name;

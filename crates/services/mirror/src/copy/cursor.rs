@@ -1,6 +1,7 @@
 //! A mirrored partition that this broker leads, and what is known of its source.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use client::SessionKey;
 use mirror_api::Progress;
@@ -63,6 +64,12 @@ impl Cursor {
         if self.partition.log.log_end() >= source_end {
             state.caught_up_ms = Some(now_ms);
         }
+    }
+
+    /// Returns the source's high watermark, and the time since it was confirmed.
+    pub(super) fn source_end(&self, now_ms: i64) -> Option<(i64, Duration)> {
+        let (end, seen_ms) = self.state.lock().source_end?;
+        Some((end, Duration::from_millis((now_ms - seen_ms).try_into().unwrap_or(0))))
     }
 
     pub(super) fn set_last_timestamp(&self, timestamp: i64) {

@@ -74,6 +74,8 @@ async fn assign_partitions(service: &Arc<MirrorService>, link: &Arc<Link>) {
         link.meter.sample(|| {
             link.cursors.lock().values().filter_map(|cursor| cursor.active_lag()).fold(0, i64::saturating_add)
         });
+        let now_ms = node.env.stable_clock.now_ms();
+        service.partitions.beyond_copy.compare(|id| link.cursors.lock().get(&id)?.source_end(now_ms));
         sleep(ASSIGN_INTERVAL).await;
     }
 }

@@ -92,8 +92,8 @@ async fn try_answer(service: &MirrorService, request: Request) -> Result<Respons
                 verify::verify(service, &*link(&name)?, [vec![(topic, partition, from)], more].concat()).await?;
             Ok(if all.len() == 1 { Response::Compared(all.remove(0)) } else { Response::AllCompared(all) })
         }
-        Request::Resync { name, topics } => {
-            resync::resync(service, &*link(&name)?, &topics).await.map(Response::Resynced)
+        Request::Resync { name, topics, force } => {
+            resync::resync(service, &*link(&name)?, &topics, force).await.map(Response::Resynced)
         }
         Request::BeginRollback { name, topic, producer } => {
             require_level_2(node, "a rollback")?;

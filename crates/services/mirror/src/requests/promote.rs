@@ -298,6 +298,11 @@ impl<'a> Switch<'a> {
         let stale =
             || vec!["the last commits of groups were not copied, so consumers may read records again".to_owned()];
         let mut warnings = [shortened(missing.collect(), MAX_LINES), commits.unwrap_or_else(stale)].concat();
+        let stops = self.topics.iter().filter_map(|topic| Some((&topic.name, &topic.mirrored()?.stopped)));
+        let stops = stops.flat_map(|(name, stops)| {
+            stops.iter().map(move |(index, stop)| format!("{name}-{index} had stopped: {}", stop.reason))
+        });
+        warnings.extend(shortened(stops.collect(), MAX_LINES));
         let aborted = self.open_transactions(&report);
         if !aborted.is_empty() {
             warnings.extend(aborted);

@@ -4,13 +4,18 @@ use controller::MirrorChange;
 use mirror_api::choose_topics;
 use model::TopicId;
 
-use super::{not_changed, require_level_2};
+use super::{change, not_changed, require_level_2};
 use crate::link::Link;
 use crate::service::MirrorService;
 use crate::{report, sync};
 
 /// Returns the names of the topics.
-pub(super) async fn resync(service: &MirrorService, link: &Link, arguments: &[String]) -> Result<Vec<String>, String> {
+pub(super) async fn resync(
+    service: &MirrorService,
+    link: &Link,
+    arguments: &[String],
+    force: bool,
+) -> Result<Vec<String>, String> {
     require_level_2(service, "a resync")?;
     let (image, mirror) = (service.image(), &link.definition.name);
     let released = image.mirror(mirror).into_iter().flat_map(|it| &it.released).map(String::as_str);
@@ -30,13 +35,22 @@ pub(super) async fn resync(service: &MirrorService, link: &Link, arguments: &[St
         }
         match image.topic(name) {
             Some(topic) if topic.mirrored().is_some_and(|it| it.state.is_copy()) => copies.push(topic.id),
-            Some(_) => {
-                return Err(format!("{name} may have records that the source lacks; see `tidelog mirror rollback`"));
+            Some(_) if !force => {
+                return Err(format!(
+                    "{name} is not a copy, and may have records that the source lacks; --force drops them"
+                ));
             }
-            None => released.push(name.to_owned()),
+            _ => released.push(name.to_owned()),
         }
     }
-    change_and_copy(service, link, MirrorChange::Resync { copies, released }, &names).await?;
+    if force {
+        delete_originals(service, &released).await?;
+    }
+    change(service, link, MirrorChange::Resync { copies, released: released.clone() }).await?;
+    if force {
+        delete_originals(service, &released).await?; // a client may have created one before its name was kept
+    }
+    copy_again(service, link, &names).await?;
     Ok(names.into_iter().map(str::to_owned).collect())
 }
 
@@ -56,18 +70,24 @@ pub(super) async fn finish_rollback(
     if !current.eq(ends.iter().copied().map(Some)) {
         return Err(format!("the rollback of {} was cancelled, or a partition lacks a leader", topic.name));
     }
-    change_and_copy(service, link, MirrorChange::FinishRollback { topic: id, keeps_records }, &[topic.name.as_str()])
-        .await
+    change(service, link, MirrorChange::FinishRollback { topic: id, keeps_records }).await?;
+    copy_again(service, link, &[topic.name.as_str()]).await
 }
 
-/// Makes a change that deletes topics, and creates their new copies at once.
-async fn change_and_copy(
-    service: &MirrorService,
-    link: &Link,
-    change: MirrorChange,
-    names: &[&str],
-) -> Result<(), String> {
-    service.controller.change_mirror(&link.definition, change).await.map_err(not_changed)?;
+/// Deletes the topics with these names, except copies.
+async fn delete_originals(service: &MirrorService, names: &[String]) -> Result<(), String> {
+    let image = service.image();
+    let topics = names.iter().filter_map(|name| image.topic(name));
+    let ids: Vec<TopicId> =
+        topics.filter(|topic| topic.mirrored().is_none_or(|it| !it.state.is_copy())).map(|it| it.id).collect();
+    if !ids.is_empty() {
+        service.controller.delete_topics(ids).await.map_err(not_changed)?;
+    }
+    Ok(())
+}
+
+/// Creates the new copies of dropped topics at once.
+async fn copy_again(service: &MirrorService, link: &Link, names: &[&str]) -> Result<(), String> {
     let later =
         |problem: String| format!("the old records are dropped, and the mirror keeps trying to copy: {problem}");
     let problems = sync::copy_topics(service, link).await.map_err(later)?;

@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client::{Catalog, Client, OffsetAt, Options, Topic, TopicPartition};
-use mirror_api::{MirroredTopic, Source};
+use mirror_api::{MirroredTopic, Source, TopicState};
 use model::TopicId;
 use node::Node;
 
@@ -91,11 +91,12 @@ pub(crate) fn origin<'a>(catalog: &'a Catalog, name: &str, mirrored: &MirroredTo
         ));
     };
     if topic.id != mirrored.source_id && topic.id != TopicId::NIL && mirrored.source_id != TopicId::NIL {
-        return Err(format!(
-            "{name} was deleted and created again at the source; promote it with --force to keep the old records, or \
-             replace them with `tidelog mirror resync {} --topic {name}`",
-            mirrored.mirror
-        ));
+        let resync = format!("tidelog mirror resync {} --topic {name}", mirrored.mirror);
+        let fix = match mirrored.state {
+            TopicState::Promoted => format!("if you don't need the records here, `{resync} --force` replaces them"),
+            _ => format!("promote it with --force to keep the old records, or replace them with `{resync}`"),
+        };
+        return Err(format!("{name} was deleted and created again at the source; {fix}"));
     }
     Ok(topic)
 }

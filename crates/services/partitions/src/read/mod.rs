@@ -7,8 +7,10 @@
 //! | `wait` | waits until there are enough bytes for a response |
 //! | `remote` | reads tiered segments in the background |
 //! | `nearby` | lets consumers read from a follower in their own rack (KIP-392) |
+//! | `beyond_copy` | decides if a reader that is ahead of a mirror's copy must wait |
 //! | `failed_reads` | remembers the partitions that can't be read |
 
+pub(crate) mod beyond_copy;
 pub(crate) mod failed_reads;
 pub(crate) mod nearby;
 pub(crate) mod once;

@@ -137,7 +137,9 @@ fn read_one(
         return read;
     }
     // A mirror's copy may lag behind an offset that the client has stored at the source. The client waits for it.
-    let is_beyond_copy = requested.offset > read.high_watermark && replica.partition.mirror().is_some();
+    let is_beyond_copy = requested.offset > read.high_watermark
+        && replica.partition.mirror().is_some()
+        && service.beyond_copy.may_come(replica.partition.id, requested.offset);
     let has_offset = !read.is_ahead && !is_beyond_copy;
     if has_offset {
         read.diverging = match diverging(&replica, requested) {

@@ -96,7 +96,7 @@ impl MirrorWorkload {
             source.world.report(Rule::MirrorDiffers, "the copy has records of two histories");
         }
         source.world.count("truncated sources");
-        self.ask(Request::Resync { name: NAME.into(), topics: vec![NAME.into()] }).await?;
+        self.ask(Request::Resync { name: NAME.into(), topics: vec![NAME.into()], force: false }).await?;
         self.expect_copy().await
     }
 

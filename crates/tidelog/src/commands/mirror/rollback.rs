@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use admin::{RollbackError, RolledBack};
 use broker::Env;
 use clap::Args;
-use client::Client;
+use client::{Client, ClientError};
 use mirror_api::{SCHEMAS, TopicState, choose_topics};
 use model::ErrorCode;
 use serde_json::json;
@@ -30,7 +30,7 @@ pub(crate) struct Rollback {
     /// Only check both sides, and count what would be written
     #[arg(long)]
     dry_run: bool,
-    /// Write the records even if the source has got others since the promotion; they come behind those
+    /// Continue if the source has got other records since the promotion, or has deleted some that a group has not read
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -110,14 +110,14 @@ impl Rollback {
 
 fn explain(error: RollbackError) -> String {
     let RollbackError::Source(error) = error else { return error.to_string() };
-    let needs = |what: &str| format!("the source's user needs {what}; name such a user in --source-config");
-    match error.code() {
+    let needed = match error.code() {
         Some(ErrorCode::ClusterAuthorizationFailed) => {
-            needs("Write on the topic, and before Kafka 2.8 IdempotentWrite on the cluster")
+            "Write on the topic, and before Kafka 2.8 IdempotentWrite on the cluster"
         }
-        Some(ErrorCode::TopicAuthorizationFailed | ErrorCode::GroupAuthorizationFailed) => {
-            needs("Read and Write on the topic, and Read on its groups")
-        }
-        _ => mirror::explain(error),
-    }
+        Some(ErrorCode::TopicAuthorizationFailed) => "Read and Write on the topic",
+        Some(ErrorCode::GroupAuthorizationFailed) => "Read on the group",
+        _ => return mirror::explain(error),
+    };
+    let what = if let ClientError::Rejected { what, .. } = &error { what } else { "a request" };
+    format!("{what} at the source is not authorized; name a user with {needed} in --source-config")
 }
