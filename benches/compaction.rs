@@ -93,7 +93,13 @@ fn fill(dir: PathBuf, row: &Row) -> PartitionLog {
 /// Compacts the log once. Returns the report, the CPU time, and the longest step.
 fn compact(log: &PartitionLog) -> (CompactionReport, f64, f64) {
     let order = CompactionOrder {
-        rules: CompactionRules { min_lag_ms: 0, max_lag_ms: i64::MAX, min_dirty_ratio: 0.0, delete_retention_ms: 0 },
+        rules: CompactionRules {
+            min_lag_ms: 0,
+            max_lag_ms: i64::MAX,
+            min_dirty_ratio: 0.0,
+            delete_retention_ms: 0,
+            keeps_tombstones: false,
+        },
         below: i64::MAX,
         last_batches: [].into(),
         aborted: [].into(),

@@ -1,5 +1,6 @@
 //! Sources that no longer continue the copy. Nothing may be skipped or mixed silently.
 
+use support::LIMIT;
 use support::librdkafka::create_topic;
 
 use crate::common::*;
@@ -55,6 +56,10 @@ fn a_source_that_has_lost_its_end_is_noticed_even_if_it_has_grown_past_the_copy(
         "regrown-0: the batch at offset 1 has other records",
     );
 
+    let mut consumer = command(target, "consume regrown --group g --from-beginning").spawn();
+    consumer.wait_for_lines("lost too", 1, LIMIT).unwrap();
+    assert_fails(command(target, "mirror resync old --topic regr.*"), "the group g reads regrown");
+    consumer.terminate(LIMIT).unwrap();
     tidelog(target, "mirror resync old --topic regrown");
     wait_for_output(target, "mirror status old", "regrown\tcopying\t1\t100\t0\t");
     assert_eq!(values(target, "regrown"), ["0", "1", "2", "3"]);

@@ -10,7 +10,7 @@ use std::error::Error;
 
 use clap::{Args, Subcommand};
 use client::Client;
-use mirror_api::{Request, Response};
+use mirror_api::{Request, Response, choose_topics};
 use serde_json::json;
 
 use super::Failure;
@@ -72,7 +72,7 @@ pub(crate) struct Resume {
 #[derive(Args)]
 #[command(mut_arg("topics", |topics| topics.required(true)))]
 pub(crate) struct Resync {
-    /// Also drop promoted topics, with the records that only this cluster has
+    /// Also drop topics that a group reads, and promoted ones with their new records
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -134,6 +134,9 @@ impl Selected {
 impl Resync {
     async fn run(&self, client: Client) -> Result<(), Failure> {
         let Selected { name, topics, output, .. } = &self.selected;
+        if !self.force {
+            self.check_readers(&client).await?;
+        }
         self.confirm.ask(&format!(
             "This replaces the records and the committed offsets of {} by the source's",
             topics.join(", ")
@@ -146,6 +149,26 @@ impl Resync {
             report.step(&format!("copying {topic} again"), json!({ "topic": topic, "resynced": true }))?;
         }
         report.end(Ok(()))
+    }
+
+    /// Fails if a group reads one of the topics. Its members would keep their positions, and skip new records.
+    async fn check_readers(&self, client: &Client) -> Result<(), Failure> {
+        let Selected { name, topics: arguments, .. } = &self.selected;
+        let mirror = client.mirrors(Some(name)).await?.pop().unwrap_or_default();
+        let all: Vec<&str> = mirror.topics.iter().map(|topic| topic.name.as_str()).collect();
+        // The broker reports arguments that match no topic.
+        let topics: Vec<&str> = arguments.chunks(1).flat_map(|it| choose_topics(name, &all, it)).flatten().collect();
+        for group in client.groups().await?.into_iter().filter(|it| it.kind != "share" && it.state != "Empty") {
+            let mut assigned = client.group(&group.id).await?.members.into_iter().flat_map(|it| it.partitions);
+            if let Some((topic, _)) = assigned.find(|(topic, _)| topics.contains(&topic.as_str())) {
+                let problem = format!(
+                    "the group {} reads {topic}, and could skip records of the new copy; stop its consumers, or add --force",
+                    group.id
+                );
+                return Err(problem.into());
+            }
+        }
+        Ok(())
     }
 }
 

@@ -145,7 +145,10 @@ impl Rollback<'_> {
             return refuse(format!("{name} was deleted at the source, or its user lacks the Describe permission"));
         };
         if !is_origin(&source) {
-            return refuse(format!("{name} was deleted and created again at the source, so it has another history"));
+            return refuse(format!(
+                "{name} was deleted and created again at the source, so it has another history; save its records here, and \
+                 replace them with `tidelog mirror resync --force`"
+            ));
         }
         let count = status.partitions.len();
         if source.partitions.len() < count {
