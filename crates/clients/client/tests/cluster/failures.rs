@@ -89,7 +89,11 @@ async fn a_server_with_another_protocol_is_recognized() {
     for greeting in ["HTTP/1.1 400 Bad Request\r\n\r\n", "", "SSH-2.0-OpenSSH_9.6\r\n"] {
         let address = answering(greeting).await;
         let said = client_of(&address).topics().await.unwrap_err();
-        assert!(matches!(&said, ClientError::NotKafka { address: named, .. } if *named == address), "{said}");
+        match &said {
+            ClientError::Unanswered { address: named, .. } if greeting.is_empty() => assert_eq!(*named, address),
+            ClientError::NotKafka { address: named, .. } if !greeting.is_empty() => assert_eq!(*named, address),
+            _ => panic!("{greeting:?}: {said}"),
+        }
         assert!(said.to_string().contains("check the port"), "{said}");
     }
 }
