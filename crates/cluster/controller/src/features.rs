@@ -37,7 +37,7 @@ pub const FEATURES: &[Feature] = &[
 pub const AMQP_VERSION: &str = "amqp.version";
 
 /// The feature for mirrors, which level 1 enables. Level 2 has rollbacks and more kinds of credentials, and remembers
-/// what an administrator has deleted. Kafka does not have it.
+/// what an administrator has deleted. It is specific to Tidelog.
 pub const MIRROR_VERSION: &str = "mirror.version";
 
 /// The feature for queues. Level 1 stores the delayed records beyond a partition's limit, and lets the settings of a push

@@ -84,7 +84,7 @@ impl Mirrors {
         self.files.lock().get(path).cloned().unwrap_or_else(|| Err(format!("{path} has not been read yet")))
     }
 
-    /// Reads the files that mirrors name. A mirror starts anew if its settings have changed.
+    /// Reads the files that mirrors name. A mirror restarts if its settings have changed.
     pub(crate) async fn read_files(&self, node: &Node) {
         for mirror in node.image().mirrors() {
             let source = &mirror.definition.source;
