@@ -221,6 +221,12 @@ fn corrupt_batches_of_a_segment_are_replaced_by_another_replicas_when_they_are_r
         producer.send(BaseRecord::<(), _>::to(&topic).partition(0).payload("a batch of its own")).unwrap();
         acknowledged(&producer);
     }
+    // Segments are written behind, so they can be equal before they are complete.
+    wait_until(&cluster, "the segment is incomplete", || {
+        let dir = cluster.brokers()[0].data_dir().join("topics").join(&topic);
+        let files = entries(&dir).flat_map(|partition| files(&partition));
+        files.map(|file| positions(&file, "a batch of its own").len()).sum::<usize>() == RECORDS
+    });
     wait_until_alike(&cluster, &topic, [1, 2]);
     wait_until_alike(&cluster, &topic, [1, 3]);
 
@@ -239,7 +245,7 @@ fn corrupt_batches_of_a_segment_are_replaced_by_another_replicas_when_they_are_r
     }
     let whole = segments.iter().filter(|segment| fs::read(segment).unwrap() == good).count();
     assert_eq!(whole, 1, "the leader's\n{}", broker_output(&cluster));
-    assert!(broker_output(&cluster).contains("corrupt batches were replaced"), "{}", broker_output(&cluster));
+    wait_until(&cluster, "no repair is logged", || broker_output(&cluster).contains("corrupt batches were replaced"));
 }
 
 #[test]
@@ -262,9 +268,14 @@ fn a_flipped_bit_in_a_record_is_repaired_before_anybody_reads_it() {
     let segments: Vec<PathBuf> = (1..=3).map(|id| first(&cluster.broker(id).data_dir())).collect();
     let good = fs::read(&segments[2]).unwrap();
     segments[..2].iter().for_each(|segment| flip(segment, good.len() as u64 - 5));
+    wait_until(&cluster, "it is still corrupt", || segments.iter().all(|segment| fs::read(segment).unwrap() == good));
+}
+
+#[track_caller]
+fn wait_until(cluster: &Cluster, failure: &str, is_met: impl Fn() -> bool) {
     let deadline = Instant::now() + LIMIT;
-    while segments.iter().any(|segment| fs::read(segment).unwrap() != good) {
-        assert!(Instant::now() < deadline, "it is still damaged\n{}", broker_output(&cluster));
+    while !is_met() {
+        assert!(Instant::now() < deadline, "{failure}\n{}", broker_output(cluster));
         std::thread::sleep(Duration::from_millis(50));
     }
 }
@@ -332,9 +343,14 @@ fn flip(file: &Path, at: u64) {
 
 /// Flips a bit in the first byte of each occurrence of a text. Returns true if there was one.
 fn flip_in(file: &Path, text: &str) -> bool {
+    positions(file, text).into_iter().map(|at| flip(file, at)).count() > 0
+}
+
+/// Returns the positions of a text in a file.
+fn positions(file: &Path, text: &str) -> Vec<u64> {
     let bytes = fs::read(file).unwrap();
     let places = bytes.windows(text.len()).enumerate().filter(|(_, window)| *window == text.as_bytes());
-    places.map(|(at, _)| flip(file, at as u64)).count() > 0
+    places.map(|(at, _)| at as u64).collect()
 }
 
 /// Returns the text after [`flip_in`].

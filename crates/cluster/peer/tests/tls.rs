@@ -2,7 +2,7 @@
 
 use std::io::{self, ErrorKind};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
 use model::{BrokerId, Clock, HostPort, Mutex, SystemClock, SystemRandom};
@@ -301,8 +301,8 @@ async fn a_certificate_that_runs_out_later_is_rejected_from_then_on() {
         }
     }
     let authority = Ca::new();
-    let year = this_year();
-    let soon = |params: &mut CertificateParams| params.not_after = date_time_ymd(year + 1, 1, 1);
+    let tomorrow = SystemTime::now() + Duration::from_secs(86_400);
+    let soon = |params: &mut CertificateParams| params.not_after = tomorrow.into();
     let short = end(authority.credentials_with(HOST, soon)).await;
     let (wire, dialled) = mpsc::unbounded_channel();
     let files = Files(Arc::new(Mutex::new(authority.credentials(HOST))));
@@ -312,11 +312,6 @@ async fn a_certificate_that_runs_out_later_is_rejected_from_then_on() {
     let [dialled, accepted] = meet(&in_a_year, &short).await;
     rejected(&dialled, "its certificate has expired; renew it");
     rejected(&accepted, "it says that this broker's certificate has expired");
-}
-
-/// Returns the current year.
-fn this_year() -> i32 {
-    1970 + i32::try_from(SystemClock.now_ms() / (86_400_000 * 1461 / 4)).unwrap()
 }
 
 struct Echo;
