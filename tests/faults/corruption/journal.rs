@@ -49,12 +49,19 @@ fn a_flipped_bit_in_an_entry_takes_its_shard_out_of_service_and_no_other() {
         (1, 0),
         &[&file.display().to_string(), "is corrupt at byte", "has a wrong checksum"],
     );
+    create_topic(&broker.address(), "later", 2, &[]);
+    let mut later = KeptRecords::of("later");
+    for partition in [0, 1] {
+        later.produce(&broker.address(), partition, 1, 10);
+    }
 
     broker.kill().unwrap();
     flip(&file, at);
     broker.restart().unwrap();
-    kept.check(&broker.address(), 0);
-    kept.check(&broker.address(), 1);
+    for partition in [0, 1] {
+        kept.check(&broker.address(), partition);
+        later.check(&broker.address(), partition);
+    }
 }
 
 #[test]

@@ -11,7 +11,7 @@ use crate::MemberId;
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum RaftError {
     /// The journal or the state machine's files failed. The group does nothing more until a restart.
-    #[error("storage of raft group {group} failed: {}", with_advice(.reason))]
+    #[error("storage of raft group {group} failed (check its disk): {reason}")]
     Storage {
         /// The id of the group.
         group: RaftGroupId,
@@ -59,11 +59,6 @@ pub enum RaftError {
         /// The id of the group.
         group: RaftGroupId,
     },
-}
-
-/// Adds the usual advice to an error of the storage, unless it gives its own after a semicolon.
-fn with_advice(reason: &str) -> String {
-    if reason.contains("; ") { reason.to_owned() } else { format!("{reason}; repair the disk and restart the broker") }
 }
 
 /// The reason why a proposal was not applied, or is not known to be applied.
@@ -179,17 +174,5 @@ impl ProposeError {
             ProposeError::TooLarge { .. } => ErrorCode::MessageTooLarge,
             ProposeError::Storage { .. } | ProposeError::Waits { .. } => ErrorCode::KafkaStorageError,
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_storage_error_has_one_advice() {
-        let message = |reason: &str| RaftError::Storage { group: RaftGroupId(1), reason: reason.into() }.to_string();
-        assert!(message("I/O error").ends_with("failed: I/O error; repair the disk and restart the broker"));
-        assert!(message("it is corrupt; restore it").ends_with("failed: it is corrupt; restore it"));
     }
 }

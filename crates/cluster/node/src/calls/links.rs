@@ -1,6 +1,6 @@
 //! Connects this broker's Raft groups to other brokers, and dispatches their RPCs by kind.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -77,6 +77,8 @@ pub struct Links {
     pub became_leader: Notify,
     /// The replicas that have asked to be removed from groups that this broker leads.
     pub(crate) removal_requests: RemovalRequests,
+    /// The shards of a standalone broker that could not start, because they are corrupt.
+    pub(crate) corrupt_shards: Mutex<BTreeSet<RaftGroupId>>,
     /// The restored replicas here that have not started yet.
     pub(crate) restored: RestoredReplicas,
     /// The rate limits for copying shard snapshots and batches: inbound and outbound.
@@ -106,6 +108,7 @@ impl Links {
             shards: Shards::default(),
             has_readable_followers: AtomicBool::new(false),
             gossip: Mutex::default(),
+            corrupt_shards: Mutex::default(),
             node: OnceLock::new(),
             leaders: Leaders::default(),
             became_leader: Notify::new(),

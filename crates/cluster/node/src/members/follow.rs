@@ -125,6 +125,7 @@ impl Node {
             }
             match self.host(image, shard).await {
                 Ok(started) => {
+                    self.links.corrupt_shards.lock().remove(&shard.id);
                     self.links.register_member(shard.id, Arc::new(started.group().clone()));
                     // Stored after each start: if the next shard fails, this one must not be started twice.
                     let mut shards = BTreeMap::clone(&self.shards.load());

@@ -45,7 +45,8 @@ pub(crate) struct ReportedHealth(pub(crate) Weak<Links>);
 
 impl ShardHealth for ReportedHealth {
     fn leaderless_shards(&self, image: &ClusterImage) -> BTreeSet<RaftGroupId> {
-        self.0.upgrade().map(|links| links.leaderless_shards(image)).unwrap_or_default()
+        let Some(links) = self.0.upgrade() else { return BTreeSet::new() };
+        &links.leaderless_shards(image) | &links.corrupt_shards.lock()
     }
 }
 

@@ -77,6 +77,8 @@ impl Node {
         tracing::error!(raft_group = %group, %reason, "a shard is corrupt; its partitions are not served");
         if self.links.peers().is_some() {
             self.untrusted.add(group, Reason::Corrupt);
+        } else {
+            self.links.corrupt_shards.lock().insert(group);
         }
     }
 

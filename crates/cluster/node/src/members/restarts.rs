@@ -38,12 +38,12 @@ struct Failure {
     unreadable_since: Option<Instant>,
 }
 
-/// Restarts failed replicas until the broker stops. Only a standalone broker runs this task; in a cluster, the loop in
-/// `follow` restarts them.
+/// Restarts failed replicas, and starts new ones, until the broker stops. Only a standalone broker runs this task; in a
+/// cluster, the loop in `follow` does both.
 pub(crate) async fn run(node: Arc<Node>) {
     let (mut restarts, mut must_host, mut last_error) = (Restarts::default(), false, String::new());
     while node.tick(CHECK_INTERVAL).await {
-        must_host |= restarts.stop_failed(&node).await;
+        must_host |= restarts.stop_failed(&node).await || node.has_new_shard();
         if must_host {
             must_host = !node.try_to_host_shards(&node.image(), &mut last_error).await;
         }
@@ -86,6 +86,14 @@ impl Restarts {
 }
 
 impl Node {
+    /// Returns true if a shard was created since the start, to take new partitions in place of a corrupt one.
+    fn has_new_shard(&self) -> bool {
+        let running = self.shards.load();
+        let corrupt = self.links.corrupt_shards.lock();
+        let is_known = |id| running.contains_key(&id) || corrupt.contains(&id);
+        self.image().shards().any(|shard| self.is_member(shard) && !is_known(shard.id))
+    }
+
     /// Returns true if all entries of a group can be read from the journal. This is checked before a restart, because a
     /// failed replica still serves the data that it has, while a replica that can't start serves nothing.
     async fn can_replay(&self, group: RaftGroupId) -> bool {

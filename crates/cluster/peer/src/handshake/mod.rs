@@ -45,10 +45,11 @@ pub(crate) enum HandshakeError {
     TooSlow,
     #[error("{PROBE_LOST}, and whether that network is overloaded")]
     ProbeLost,
-    /// The dialled broker closed the connection without a response. Brokers do so if the secrets differ.
+    /// The dialled broker closed the connection without a response. Brokers do so if the secrets differ, and
+    /// proxies if the broker is down.
     #[error(
-        "it closed the connection without a response, as a broker with another cluster secret does; give all brokers \
-         of the cluster the same secret"
+        "it closed the connection without a response; either it is down behind a proxy, or it has another cluster secret: \
+         check that it runs, and give all brokers of the cluster the same secret"
     )]
     Unanswered,
     /// The dialling broker has another secret.
