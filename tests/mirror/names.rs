@@ -24,6 +24,9 @@ fn a_deleted_copy_comes_back_and_a_deleted_promoted_topic_does_not() {
     wait_for_copy(target, "old");
     assert_eq!(values(target, "t-copy"), ["old"]);
     assert!(!tidelog(target, "topic list").contains("t-moved"));
+    tidelog(target, "topic create t-moved");
+    assert!(status(target)["warnings"].to_string().contains("t-moved was deleted after its promotion"));
+    tidelog(target, "topic delete t-moved --yes");
 
     tidelog(target, "mirror resync old --topic t-moved");
     wait_for_copy(target, "old");
@@ -32,7 +35,8 @@ fn a_deleted_copy_comes_back_and_a_deleted_promoted_topic_does_not() {
     assert_fails(command(target, "mirror resync old --topic t-moved"), "may have records that the source lacks");
     tidelog(target, "topic create t-new");
     write(target, "t-moved", &["only here"]);
-    tidelog(target, "mirror resync old --topic t-moved --force");
+    let forced = command(target, "mirror resync old --topic t-moved --force").finish().success().unwrap();
+    assert!(forced.stderr.contains("t-moved loses up to 1 record"), "{forced:?}");
     wait_for_copy(target, "old");
     assert_eq!(values(target, "t-moved"), ["old"]);
 }

@@ -4,8 +4,8 @@ use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::message::{Header, OwnedHeaders};
 use rdkafka::producer::{BaseRecord, Producer};
 use rdkafka::{Offset, TopicPartitionList};
-use support::LIMIT;
 use support::librdkafka::{acknowledged, config, create_topic, producer};
+use support::{LIMIT, Tools};
 use testkit::process::Broker;
 
 use crate::common::*;
@@ -75,6 +75,29 @@ fn committed_records_and_groups_go_back_after_a_killed_run() {
     assert_eq!(assert_equal(source, target, "orders", 0), [5, 5]);
 }
 
+#[test]
+fn a_run_that_is_killed_between_two_batches_continues_with_batches_of_another_size() {
+    let (source, target) = start(&[("max.message.bytes", "2000")]);
+    let (source, target) = (&source.address(), &target.address());
+    let lines: String = (0..500).map(|number| format!("{number:0400}\n")).collect();
+    tidelog(target, "topic alter orders --unset max.message.bytes");
+    command(target, "produce orders --partition 0").input(lines).run();
+    let expected = without_offsets(target, 0);
+    // With this quota, the source would take minutes for all records.
+    let mut tools = Tools::at(source.clone());
+    let quota = "kafka.admin.ConfigCommand @ --alter --entity-type clients --entity-default";
+    tools.run(&format!("{quota} --add-config producer_byte_rate=1000"));
+    let mut killed = command(target, ROLLBACK).spawn();
+    tidelog(source, "consume orders --from-beginning --count 10");
+    killed.kill().unwrap();
+    assert!(values(source, "orders").len() < expected.len());
+
+    tools.run(&format!("{quota} --delete-config producer_byte_rate"));
+    tidelog(source, "topic alter orders --set max.message.bytes=50000");
+    eventually(|| command(target, ROLLBACK).finish().success().map(drop).map_err(|err| err.to_string()));
+    assert_eq!(without_offsets(source, 0), expected);
+}
+
 /// Runs a rollback that writes all records, and then fails because the group `g` commits an offset with metadata that the
 /// source rejects. Afterwards, that group has a valid offset again.
 fn fail_after_the_records(target: &str, offset: i64) {
@@ -106,7 +129,7 @@ fn a_failed_rollback_can_be_cancelled_and_continues_without_duplicates_behind_an
 
     tidelog(target, "mirror promote old --topic orders --force");
     write(target, "orders", &["same"]);
-    assert_eq!(tidelog(target, ROLLBACK), "rolled back orders: 1 record, 1 group\n");
+    assert_eq!(tidelog(target, ROLLBACK), "rolled back orders: 1 record, 1 group, after 2 records in earlier runs\n");
     assert_eq!(values(source, "orders"), ["old", "same", "same", "same"]);
     assert!(tidelog(source, "group describe g").contains("orders\t0\t2\t6\t"));
 }
@@ -176,13 +199,64 @@ fn nothing_changes_if_a_consumer_runs_a_record_is_too_large_or_the_source_has_gr
 }
 
 #[test]
+fn share_consumers_queues_and_offsets_in_open_transactions_are_readers_too() {
+    let (source, target) = start(&[]);
+    let (source, target) = (&source.address(), &target.address());
+    tidelog(target, "config set group shared share.auto.offset.reset=earliest");
+    let mut consumer = command(target, "consume orders --share shared").spawn();
+    consumer.wait_for_lines("old", 1, LIMIT).unwrap();
+    assert_fails(command(target, ROLLBACK), "the group shared reads orders here; stop its consumers");
+    consumer.terminate(LIMIT).unwrap();
+
+    tidelog(target, "queue create work --topic orders");
+    assert_fails(command(target, ROLLBACK), "the queue work would deliver all records of orders again");
+    tidelog(target, "queue delete work --yes");
+
+    let consumer: BaseConsumer = config(target).set("group.id", "g").create().unwrap();
+    let mut offsets = TopicPartitionList::new();
+    offsets.add_partition_offset("orders", 0, Offset::Offset(1)).unwrap();
+    let transactions = transactional(target, "app");
+    transactions.begin_transaction().unwrap();
+    transactions.send_offsets_to_transaction(&offsets, &consumer.group_metadata().unwrap(), LIMIT).unwrap();
+    assert_fails(command(target, ROLLBACK), "when its open transaction has ended");
+    transactions.commit_transaction(LIMIT).unwrap();
+    wait_for_output(target, ROLLBACK, "rolled back orders: 0 records, 1 group");
+    assert!(tidelog(source, "group describe g").contains("orders\t0\t1\t1\t"));
+}
+
+#[test]
+fn a_dry_run_finds_missing_permissions_and_records_without_keys() {
+    let (source, target) = (Secure::start(), launch().start().unwrap());
+    let target = &target.address();
+    source.admin("topic create orders").run();
+    let settings = source.admin("user add app --consume orders --group other --for java").run();
+    let file = source.file("source.properties", &settings);
+    let allow = |acl: &str| source.admin(&format!("acl add app --allow {acl}")).run();
+    allow("describe-configs --topic orders");
+    allow("describe --group g");
+    tidelog(target, &format!("mirror create old --source-config {file} --topics orders"));
+    promote(target, "orders");
+    command(target, "produce orders").input("no key\n").run();
+    tidelog(target, "consume orders --group g --from-beginning --count 1");
+
+    let dry_run = || command(target, &format!("{ROLLBACK} --source-config {file} --dry-run"));
+    assert_fails(dry_run(), "name a user with Read and Write on the topic");
+    allow("write --topic orders");
+    assert_fails(dry_run(), "name a user with Read on the group");
+    allow("read --group g");
+    assert_eq!(dry_run().run(), "would roll back orders: 1 record, 1 group\n");
+    source.admin("topic alter orders --set cleanup.policy=compact").run();
+    assert_fails(dry_run(), "has a record without a key");
+}
+
+#[test]
 fn unread_records_that_the_source_has_deleted_are_dropped_only_by_force() {
     let (source, target) = start(&[]);
     let (source, target) = (&source.address(), &target.address());
     tidelog(target, "consume orders --group g --from-beginning --count 1");
     tidelog(target, "group reset-offsets g --to earliest --topic orders --execute");
     tidelog(source, "topic delete-records orders --partition 0 --before 1");
-    assert_fails(command(target, ROLLBACK), "a group has not read orders-0 up to offset 1");
+    assert_fails(command(target, ROLLBACK), "the group g has not read orders-0 up to offset 1");
     let forced = command(target, &format!("{ROLLBACK} --force")).finish().success().unwrap();
     assert!(forced.stderr.contains("orders-0 has the offsets 0 to 0 only here"), "{forced:?}");
 }

@@ -24,7 +24,7 @@ pub(crate) fn read_or_create(configured: Option<PathBuf>) -> Result<String, Box<
 
 /// Generates a secret.
 pub(crate) fn random() -> String {
-    [SystemRandom.bytes(), SystemRandom.bytes()].concat().iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode([SystemRandom.bytes(), SystemRandom.bytes()].concat())
 }
 
 fn of_user() -> Result<PathBuf, Box<dyn Error>> {

@@ -43,7 +43,7 @@
 //! | `losses` | partitions that have lost all of their replicas |
 //! | `settings` | settings of topics, brokers and groups |
 //! | `groups`, `committed` | consumer groups, and the offsets of many at once |
-//! | `users`, `acls` | users, and what they may do |
+//! | `users`, `acls`, `permissions` | users, and what they may do |
 //! | `producer` | sending records in batches |
 //! | `append` | writing one batch, and its offset |
 //! | `reader`, `readers` | fetching records from one topic, or from several |
@@ -74,6 +74,7 @@ mod offsets;
 mod options;
 mod outcomes;
 mod partitions;
+mod permissions;
 mod problems;
 mod producer;
 mod queue_connection;

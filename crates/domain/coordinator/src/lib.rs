@@ -97,6 +97,7 @@ pub use context::Context;
 pub use effects::{CallerId, Effects, Write, WriteId};
 pub use group_type::GroupType;
 pub use groups::Groups;
+pub use offsets::Reading;
 pub use placement::partition_for;
 pub use reply::{
     CommitReply, CommittedPartition, CommittedTopic, ConsumerHeartbeatReply, DeleteOffsetsReply, JoinReply,

@@ -205,3 +205,21 @@ pub struct Stop {
     /// True if the source has deleted data, so that the copy can continue if the user accepts the loss.
     pub is_loss: bool,
 }
+
+/// Returns false if a topic of the source was deleted and created again. Before Kafka 2.8, all ids are nil.
+pub fn is_same_topic(before: TopicId, now: TopicId) -> bool {
+    before == now || before == TopicId::NIL || now == TopicId::NIL
+}
+
+/// Checks the source's cluster id. `before` is empty while a new mirror is checked.
+///
+/// # Errors
+/// Another cluster has the source's address.
+pub fn check_cluster_id(before: &str, now: &str) -> Result<(), String> {
+    if before.is_empty() || before == now {
+        return Ok(());
+    }
+    Err(format!(
+        "the source's address leads to the cluster {now}, not to {before}; use an address of that cluster as --source"
+    ))
+}

@@ -19,9 +19,10 @@ use serde::de::DeserializeOwned;
 
 pub use definition::{
     Definition, MirrorOptions, MirroredTopic, Secret, Source, SourceLogin, SourceTls, Stop, TokenService, TopicState,
+    check_cluster_id, is_same_topic,
 };
 pub use requests::{Comparison, MAX_COMPARED, Plan, PlannedTopic, Promotion, Request, Response};
-pub use selection::{SCHEMAS, Selection, choose_topics};
+pub use selection::{SCHEMAS, Selection, choose_topics, match_topics};
 pub use status::{PartitionStatus, Progress, Status, TopicStatus};
 
 /// The client id with which mirrors connect to their sources.

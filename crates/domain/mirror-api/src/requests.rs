@@ -1,5 +1,7 @@
 //! The requests of tools, and their responses. No response contains credentials.
 
+use std::collections::BTreeSet;
+
 use model::TopicId;
 use serde::{Deserialize, Serialize};
 
@@ -44,8 +46,10 @@ pub enum Request {
         more: Vec<(String, i32, i64)>,
     },
     /// Drops the copies of topics, and copies them again. That includes promoted topics that were deleted. With
-    /// `force`, it also drops topics that may have records of their own.
+    /// `force`, it also drops topics that have readers, or may have records of their own.
     Resync { name: String, topics: Vec<String>, force: bool },
+    /// Fails if a group or a queue still reads a topic. The response is [`Response::Groups`].
+    CheckReaders { name: String, topic: String },
     /// Makes a promoted topic read-only. `producer` is stored, unless an earlier rollback has stored one.
     BeginRollback { name: String, topic: TopicId, producer: i64 },
     /// Lets a topic follow the source again, which has its records up to the log end offsets `ends`. Without
@@ -59,7 +63,10 @@ impl Request {
     /// Describes the change for the audit log. Returns `None` if the request changes nothing.
     pub fn change(&self) -> Option<String> {
         let (verb, name, topics): (&str, &str, &[String]) = match self {
-            Request::Status { .. } | Request::Verify { .. } | Request::Create { dry_run: true, .. } => return None,
+            Request::Status { .. }
+            | Request::Verify { .. }
+            | Request::CheckReaders { .. }
+            | Request::Create { dry_run: true, .. } => return None,
             Request::Create { name, options, .. } => ("created", name, &options.topics),
             Request::Alter { name, options, .. } => ("altered", name, &options.topics),
             Request::Pause { name, topics } => ("paused", name, topics),
@@ -96,6 +103,8 @@ pub enum Response {
     AllCompared(Vec<Comparison>),
     /// The topics that are copied again.
     Resynced(Vec<String>),
+    /// The groups that have committed offsets in a topic.
+    Groups(BTreeSet<String>),
 }
 
 /// The result of checking a source.

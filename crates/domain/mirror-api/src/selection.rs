@@ -70,11 +70,28 @@ impl Selection {
 /// # Errors
 /// An argument selects no topic.
 pub fn choose_topics<'a>(mirror: &str, topics: &[&'a str], arguments: &[String]) -> Result<BTreeSet<&'a str>, String> {
+    match match_topics(topics, arguments)? {
+        (chosen, None) => Ok(chosen),
+        (_, Some(argument)) => {
+            Err(format!("the mirror has no topic '{argument}'; see `tidelog mirror status {mirror}`"))
+        }
+    }
+}
+
+/// Returns the topics that [`choose_topics`] does, and the first argument that selects none.
+///
+/// # Errors
+/// An argument is not a valid pattern.
+pub fn match_topics<'a, 'b>(
+    topics: &[&'a str],
+    arguments: &'b [String],
+) -> Result<(BTreeSet<&'a str>, Option<&'b String>), String> {
     let all: BTreeSet<&str> = topics.iter().copied().collect();
     if arguments.is_empty() {
-        return Ok(all);
+        return Ok((all, None));
     }
     let mut chosen = BTreeSet::new();
+    let mut unmatched = None;
     for argument in arguments {
         if let Some(name) = all.get(argument.as_str()) {
             chosen.insert(*name);
@@ -83,11 +100,11 @@ pub fn choose_topics<'a>(mirror: &str, topics: &[&'a str], arguments: &[String])
         let pattern = compile(std::slice::from_ref(argument))?;
         let mut matching = all.iter().filter(|name| matches(&pattern, name)).peekable();
         if matching.peek().is_none() {
-            return Err(format!("the mirror has no topic '{argument}'; see `tidelog mirror status {mirror}`"));
+            unmatched.get_or_insert(argument);
         }
         chosen.extend(matching);
     }
-    Ok(chosen)
+    Ok((chosen, unmatched))
 }
 
 fn compile(patterns: &[String]) -> Result<Vec<Regex>, String> {

@@ -21,8 +21,8 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use url::{Position, Url};
 
-/// The maximum size of a document. The largest ones are schemas, and the list of a registry's subjects.
-const MAX_BYTES: usize = 16 << 20;
+/// The default size limit of a document. Tokens and sets of keys have a few KiB.
+const DEFAULT_MAX_BYTES: usize = 1 << 20;
 
 /// The maximum number of redirects that are followed.
 const MAX_REDIRECTS: usize = 5;
@@ -56,12 +56,22 @@ pub struct Download<'a> {
     pub authorization: Option<String>,
     /// A URL-encoded form, which makes the request a POST. Redirects are then not followed.
     pub form: Option<String>,
+    /// The size limit of the document.
+    pub max_bytes: usize,
 }
 
 impl<'a> Download<'a> {
     /// Returns the settings for a public server.
     pub fn new(url: &'a str) -> Self {
-        Download { url, route: Route::Proxy, authorities: None, checks_host: true, authorization: None, form: None }
+        Download {
+            url,
+            route: Route::Proxy,
+            authorities: None,
+            checks_host: true,
+            authorization: None,
+            form: None,
+            max_bytes: DEFAULT_MAX_BYTES,
+        }
     }
 
     /// Adds HTTP's basic authentication. `credentials` are a user and a password, separated by a colon.
@@ -110,11 +120,11 @@ impl<'a> Download<'a> {
         }
         let request = request.body(self.form.clone().unwrap_or_default()).map_err(io::Error::other)?;
         if url.scheme() != "https" {
-            return send(TokioIo::new(stream), request).await;
+            return send(TokioIo::new(stream), request, self.max_bytes).await;
         }
         let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
         let tls = TlsConnector::from(tls(env, self.authorities.clone(), self.checks_host).await?);
-        send(TokioIo::new(tls.connect(name, stream).await?), request).await
+        send(TokioIo::new(tls.connect(name, stream).await?), request, self.max_bytes).await
     }
 }
 
@@ -127,7 +137,7 @@ fn redirect_target(from: &Url, location: &str) -> io::Result<Url> {
     }
 }
 
-async fn send<S>(stream: S, request: Request<String>) -> io::Result<Response>
+async fn send<S>(stream: S, request: Request<String>, max_bytes: usize) -> io::Result<Response>
 where
     S: hyper::rt::Read + hyper::rt::Write + Unpin,
 {
@@ -135,7 +145,7 @@ where
     let answer = async {
         let response = sender.send_request(request).await.map_err(io::Error::other)?;
         match response.status().as_u16() {
-            200 => read(response.into_body()).await.map(Response::Document),
+            200 => read(response.into_body(), max_bytes).await.map(Response::Document),
             301 | 302 | 303 | 307 | 308 => {
                 let location = response.headers().get(LOCATION).and_then(|location| location.to_str().ok());
                 let location = location.ok_or_else(|| io::Error::other("the server's redirect has no location"))?;
@@ -157,11 +167,11 @@ where
     }
 }
 
-async fn read(mut body: Incoming) -> io::Result<Vec<u8>> {
+async fn read(mut body: Incoming, max_bytes: usize) -> io::Result<Vec<u8>> {
     let mut text = Vec::new();
     while let Some(frame) = std::future::poll_fn(|context| std::pin::Pin::new(&mut body).poll_frame(context)).await {
         let data: Bytes = frame.map_err(io::Error::other)?.into_data().unwrap_or_default();
-        if text.len() + data.len() > MAX_BYTES {
+        if text.len() + data.len() > max_bytes {
             return Err(io::Error::other("the response is too large"));
         }
         text.extend(data);

@@ -1,11 +1,12 @@
 //! Starts the coordinators of groups, and sends requests to them.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use coordinator::{
     ConsumerHeartbeatReply, ConsumerHeartbeatRequest, DescribedConsumerGroup, DescribedGroup, HeartbeatRequest,
-    ListFilter, ListedGroup, Reply, Request,
+    ListFilter, ListedGroup, Reading, Reply, Request,
 };
 use model::{ErrorCode, PartitionId, TopicName};
 use tokio::sync::mpsc;
@@ -118,6 +119,16 @@ impl Groups {
         Ok(groups)
     }
 
+    /// Returns the [readers](coordinator::Groups::readers) of topics in one partition of `__consumer_offsets`.
+    pub fn readers(
+        self: &Arc<Self>,
+        partition: PartitionId,
+        topics: &BTreeSet<String>,
+    ) -> Result<BTreeMap<(String, String), Reading>, ErrorCode> {
+        let state = self.coordinator(partition)?.state;
+        state.consult(self, |groups, context| groups.readers(context.store, topics)).ok_or(ErrorCode::NotCoordinator)
+    }
+
     /// Starts the coordinators of all partitions that this broker leads, so that members' sessions expire even if no
     /// request arrives. Forgets those that have ended.
     pub(crate) fn start_coordinators(self: &Arc<Self>) {
@@ -128,7 +139,7 @@ impl Groups {
     }
 
     /// Returns the partitions of `__consumer_offsets`.
-    fn group_partitions(&self) -> Vec<PartitionId> {
+    pub fn group_partitions(&self) -> Vec<PartitionId> {
         self.image().topic(TopicName::CONSUMER_OFFSETS).map_or_else(Vec::new, |topic| topic.ids().collect())
     }
 

@@ -26,7 +26,9 @@ impl MetadataService {
         let client = quota.client;
         let checked: Results<TopicSpec> = specs.into_iter().map(|spec| self.check_new(quota, spec?)).collect();
         if validate_only {
-            return Ok(checked.into_iter().map(|spec| self.plan(&spec?)).collect());
+            let image = self.image();
+            let reserved = ReservedNames::of(&image);
+            return Ok(checked.into_iter().map(|spec| self.plan(&spec?, &reserved)).collect());
         }
         let create = async {
             let created = apply_valid(checked, |specs| self.create(specs)).await;
@@ -108,17 +110,17 @@ impl MetadataService {
 
     /// Checks the name, the settings and the layout of a new topic. Checks no ACL, and charges no quota.
     pub fn check_topic(&self, spec: &TopicSpec) -> Result<(), Rejection> {
-        self.plan(spec).and_then(|_| self.check_settings(spec))
+        self.plan(spec, &ReservedNames::of(&self.image())).and_then(|_| self.check_settings(spec))
     }
 
     fn check_settings(&self, spec: &TopicSpec) -> Result<(), Rejection> {
         Owner::Topic.check_new(&spec.configs, &self.config()).map_err(|err| Rejection::new(err.code(), err.to_string()))
     }
 
-    fn plan(&self, spec: &TopicSpec) -> Result<Arc<TopicImage>, Rejection> {
+    fn plan(&self, spec: &TopicSpec, reserved: &ReservedNames<'_>) -> Result<Arc<TopicImage>, Rejection> {
         let image = self.image();
         check_name(&image, &spec.name)?;
-        ReservedNames::of(&image).check(spec)?;
+        reserved.check(spec)?;
         let id = TopicId::from_random(self.env.random.bytes());
         let NewTopic { id, name, partitions, configs } = Planner::new(&image).plan_topic(spec, id)?;
         Ok(Arc::new(TopicImage { id, name, partitions, configs, mirror: None }))

@@ -1,6 +1,7 @@
 //! The calls between brokers. Brokers of different versions exchange them, so names can't change, and a new field needs
 //! a default.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
@@ -11,10 +12,10 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::link::Link;
-use crate::report;
 use crate::requests::compare;
 use crate::service::MirrorService;
 use crate::sync::copy_here;
+use crate::{readers, report};
 
 /// A call about one mirror.
 #[derive(Clone, Serialize, Deserialize)]
@@ -26,6 +27,8 @@ pub(crate) enum Call {
     CopyCommits(Vec<String>),
     /// Tells a partition's leader to compare it with the source, from an offset on.
     Compare(PartitionId, i64),
+    /// Asks the leader of these partitions of `__consumer_offsets` for the groups that read these topics.
+    Readers(Vec<PartitionId>, BTreeSet<String>),
 }
 
 /// Sends a call to a broker, which may be this one.
@@ -61,6 +64,7 @@ fn serve<'a>(service: &'a MirrorService, link: &'a Link, call: Call) -> BoxFutur
     Box::pin(async move {
         match call {
             Call::Report(topics) => encode(&Ok::<_, String>(report::local(service.node(), link, topics.as_deref()))),
+            Call::Readers(partitions, topics) => encode(&readers::local(service, &partitions, &topics)),
             Call::CopyCommits(groups) => encode(&copy_here(service, link, &groups).await),
             Call::Compare(partition, from) => encode(&compare(service.node(), link, partition, from).await),
         }

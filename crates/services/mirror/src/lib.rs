@@ -12,6 +12,7 @@
 //! | `comparison` | compares a partition with the source |
 //! | `copy` | copies records |
 //! | `sync` | copies topics, settings, committed offsets and ACLs |
+//! | `readers` | checks that nothing reads a topic whose records are about to be replaced |
 //! | `report` | the progress of this broker's partitions |
 //! | `requests`, `calls` | answers the requests of tools; the calls between brokers |
 
@@ -20,6 +21,7 @@ mod comparison;
 mod copy;
 mod link;
 mod local_commits;
+mod readers;
 mod report;
 mod requests;
 mod service;

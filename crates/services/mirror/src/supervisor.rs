@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::task::{AbortHandle, JoinSet};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep_until};
 
 use crate::link::Link;
 use crate::service::MirrorService;
@@ -17,9 +17,16 @@ const FILE_INTERVAL: Duration = Duration::from_secs(5);
 pub async fn run(service: Arc<MirrorService>) {
     let (node, mut images) = (service.node(), service.controller.watch());
     let (mut tasks, mut running) = (JoinSet::new(), Vec::<(Arc<Link>, AbortHandle)>::new());
+    let mut known_files = Vec::new();
+    let mut next_read = Instant::now();
     loop {
-        let has_files = images.borrow_and_update().mirrors().any(|mirror| mirror.definition.source.file.is_some());
-        service.mirrors.read_files(node).await;
+        let files: Vec<String> =
+            images.borrow_and_update().mirrors().filter_map(|mirror| mirror.definition.source.file.clone()).collect();
+        if files != known_files || Instant::now() >= next_read {
+            service.mirrors.read_files(node).await;
+            known_files = files;
+            next_read = Instant::now() + FILE_INTERVAL;
+        }
         let links = service.mirrors.links(node);
         for (_, task) in running.extract_if(.., |(link, _)| !links.iter().any(|current| Arc::ptr_eq(current, link))) {
             task.abort();
@@ -34,7 +41,7 @@ pub async fn run(service: Arc<MirrorService>) {
             () = node.stop.requested() => break,
             Some(ended) = tasks.join_next() => propagate_panic(ended),
             changed = images.changed() => if changed.is_err() { break },
-            () = sleep(FILE_INTERVAL), if has_files => {}
+            () = sleep_until(next_read), if !known_files.is_empty() => {}
         }
     }
     service.mirrors.clear();

@@ -206,7 +206,7 @@ fn sync_dir(dir: &Path) -> io::Result<()> {
 }
 
 fn version(content: &[u8]) -> Version {
-    let etag = digest(&SHA256, content).as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
+    let etag = hex::encode(digest(&SHA256, content));
     Version { etag: Some(etag), generation: None }
 }
 

@@ -10,13 +10,13 @@ use std::error::Error;
 
 use clap::{Args, Subcommand};
 use client::Client;
-use mirror_api::{Request, Response, choose_topics};
+use mirror_api::{PartitionStatus, Request, Response, match_topics};
 use serde_json::json;
 
 use super::Failure;
 use super::confirm::Confirm;
 use super::connect::Connect;
-use super::output::Output;
+use super::output::{Output, count};
 
 /// The subcommands of `tidelog mirror`.
 #[derive(Subcommand)]
@@ -72,7 +72,7 @@ pub(crate) struct Resume {
 #[derive(Args)]
 #[command(mut_arg("topics", |topics| topics.required(true)))]
 pub(crate) struct Resync {
-    /// Also drop topics that a group reads, and promoted ones with their new records
+    /// Also drop topics that a group or a queue reads, and promoted ones with their new records
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -134,8 +134,8 @@ impl Selected {
 impl Resync {
     async fn run(&self, client: Client) -> Result<(), Failure> {
         let Selected { name, topics, output, .. } = &self.selected;
-        if !self.force {
-            self.check_readers(&client).await?;
+        if self.force {
+            warn(&self.losses(&client).await?);
         }
         self.confirm.ask(&format!(
             "This replaces the records and the committed offsets of {} by the source's",
@@ -151,24 +151,20 @@ impl Resync {
         report.end(Ok(()))
     }
 
-    /// Fails if a group reads one of the topics. Its members would keep their positions, and skip new records.
-    async fn check_readers(&self, client: &Client) -> Result<(), Failure> {
-        let Selected { name, topics: arguments, .. } = &self.selected;
-        let mirror = client.mirrors(Some(name)).await?.pop().unwrap_or_default();
-        let all: Vec<&str> = mirror.topics.iter().map(|topic| topic.name.as_str()).collect();
-        // The broker reports arguments that match no topic.
-        let topics: Vec<&str> = arguments.chunks(1).flat_map(|it| choose_topics(name, &all, it)).flatten().collect();
-        for group in client.groups().await?.into_iter().filter(|it| it.kind != "share" && it.state != "Empty") {
-            let mut assigned = client.group(&group.id).await?.members.into_iter().flat_map(|it| it.partitions);
-            if let Some((topic, _)) = assigned.find(|(topic, _)| topics.contains(&topic.as_str())) {
-                let problem = format!(
-                    "the group {} reads {topic}, and could skip records of the new copy; stop its consumers, or add --force",
-                    group.id
-                );
-                return Err(problem.into());
-            }
-        }
-        Ok(())
+    /// Returns a warning for each topic that has got records since its promotion.
+    async fn losses(&self, client: &Client) -> Result<Vec<String>, Failure> {
+        let topics = describe(client, &self.selected.name).await?.topics;
+        let names: Vec<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
+        let (chosen, _) = match_topics(&names, &self.selected.topics)?;
+        let originals = topics.iter().filter(|topic| !topic.state.is_copy() && chosen.contains(topic.name.as_str()));
+        let new_offsets = |partition: &PartitionStatus| {
+            partition.progress.map_or(0, |it| it.end - partition.promoted_at.unwrap_or(0).max(it.start))
+        };
+        let warnings = originals.filter_map(|topic| {
+            let new: i64 = topic.partitions.iter().map(new_offsets).sum();
+            (new > 0).then(|| format!("{} loses up to {} that only this cluster has", topic.name, count(new, "record")))
+        });
+        Ok(warnings.collect())
     }
 }
 

@@ -216,3 +216,22 @@ fn a_session_with_a_client_certificate_is_never_resumed() {
         }
     }
 }
+
+#[test]
+fn a_client_file_may_have_its_key_and_certificates_inline() {
+    let all = Certificates::new();
+    all.issue("client", "client", "client", LEAF);
+    let broker = all.broker(&["client"]);
+    let settings = all.path("client.properties");
+    for line_end in [" \\\n  ", "\\n"] {
+        let inline = |name: &str| std::fs::read_to_string(all.path(name)).unwrap().trim().replace('\n', line_end);
+        let [key, chain, trusted] = ["key", "client.crt", "broker.crt"].map(inline);
+        let text = format!(
+            "security.protocol=SSL\nssl.endpoint.identification.algorithm=\nssl.keystore.type=PEM\nssl.truststore.type=PEM\n\
+             ssl.keystore.key={key}\nssl.keystore.certificate.chain={chain}\nssl.truststore.certificates={trusted}\n"
+        );
+        std::fs::write(&settings, text).unwrap();
+        let mut list = command(&broker.address(), &["topic", "list", "--command-config", &settings]);
+        Child::spawn(&mut list).unwrap().finish(LIMIT).unwrap().success().unwrap();
+    }
+}

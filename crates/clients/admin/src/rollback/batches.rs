@@ -1,13 +1,14 @@
 //! Packs records into batches for the source, and checks them against its limits.
 //!
-//! The batches depend only on the first record and its sequence number. So if an interrupted run has left a batch in
-//! flight, the next run sends the same one, and the source stores it once (KIP-98).
+//! If an interrupted run has left a batch in flight, the next run sends one with the same sequence number, and the source
+//! stores only one of them (KIP-98). The two differ if `max.message.bytes` has changed. The source then rejects the second,
+//! and a further run continues behind the first.
 
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
-use client::{Client, Resource, Setting};
-use model::{Clock, SystemClock};
+use client::{Client, ClientError, Resource};
+use model::{Clock, ErrorCode, SystemClock};
 use record::{BatchBuilder, Compression, Header, RecordView};
 
 /// The size limit of a batch with several records before compression, unless the source needs a smaller one.
@@ -17,14 +18,21 @@ const BATCH_BYTES: usize = 512 << 10;
 pub(super) struct Limits {
     max_batch_bytes: usize,
     timestamps: RangeInclusive<i64>,
+    /// True for a compacted topic.
+    needs_keys: bool,
+    /// True if the user may not read the settings.
+    pub(super) are_unknown: bool,
     /// True for `message.timestamp.type=LogAppendTime`.
     pub(super) replaces_timestamps: bool,
 }
 
 impl Limits {
     /// Reads the settings of a topic. If its user may not, there are no limits to check.
-    pub(super) async fn of(source: &Client, topic: &str) -> Self {
-        let settings: Vec<Setting> = source.settings(&Resource::Topic(topic.to_owned())).await.unwrap_or_default();
+    pub(super) async fn of(source: &Client, topic: &str) -> Result<Self, ClientError> {
+        let settings = match source.settings(&Resource::Topic(topic.to_owned())).await {
+            Err(err) if err.code() == Some(ErrorCode::TopicAuthorizationFailed) => Vec::new(),
+            settings => settings?,
+        };
         let value = |name: &str| settings.iter().find(|it| it.name == name).and_then(|it| it.value.as_deref());
         let number = |name: &str| value(name).and_then(|value| value.parse().ok()).unwrap_or(i64::MAX);
         let span = |side: &str| {
@@ -33,11 +41,13 @@ impl Limits {
         let replaces_timestamps = value("message.timestamp.type") == Some("LogAppendTime");
         let now_ms = SystemClock.now_ms();
         let timestamps = now_ms.saturating_sub(span("before"))..=now_ms.saturating_add(span("after"));
-        Limits {
+        Ok(Limits {
+            are_unknown: settings.is_empty(),
+            needs_keys: value("cleanup.policy").is_some_and(|policy| policy.contains("compact")),
             max_batch_bytes: usize::try_from(number("max.message.bytes")).unwrap_or(usize::MAX),
             timestamps: if replaces_timestamps { i64::MIN..=i64::MAX } else { timestamps },
             replaces_timestamps,
-        }
+        })
     }
 }
 
@@ -69,6 +79,13 @@ impl<'a> Batches<'a> {
         if record.timestamp != record::NONE && !self.limits.timestamps.contains(&record.timestamp) {
             let side = if record.timestamp < *self.limits.timestamps.start() { "before" } else { "after" };
             return Err(format!("a timestamp that the source rejects; raise message.timestamp.{side}.max.ms there"));
+        }
+        if record.key.is_none() && self.limits.needs_keys {
+            return Err(
+                "a record without a key, but is compacted at the source; give it this cluster's cleanup.policy \
+                        and retention there"
+                    .to_owned(),
+            );
         }
         let headers: Vec<Header<'_>> = record.headers.iter().collect();
         let parts =

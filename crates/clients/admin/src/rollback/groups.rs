@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use client::{Client, Committed, TopicPartition};
+use client::{Client, Committed, Topic, TopicPartition};
+use mirror_api::{Request, Response};
 use model::ErrorCode;
 
 use super::{Mode, RollbackError};
@@ -10,27 +11,25 @@ use super::{Mode, RollbackError};
 /// The offsets of a group in one topic, by partition.
 pub(super) type Offsets = BTreeMap<i32, Committed>;
 
-/// Returns the offsets of all groups in a topic. Fails if one of these groups has members.
-pub(super) async fn read(client: &Client, topic: &str) -> Result<BTreeMap<String, Offsets>, RollbackError> {
-    let mut groups = client.groups().await?;
-    groups.retain(|group| group.kind != "share");
-    let mut all = client.commits_of(&groups.iter().map(|group| group.id.clone()).collect::<Vec<_>>(), None).await?;
+/// Returns the offsets of all groups in a topic. Fails if something still reads it.
+pub(super) async fn read(
+    client: &Client,
+    mirror: &str,
+    topic: &Topic,
+) -> Result<BTreeMap<String, Offsets>, RollbackError> {
+    let request = Request::CheckReaders { name: mirror.to_owned(), topic: topic.name.clone() };
+    let Response::Groups(groups) = client.mirror(&request).await? else {
+        return Err(RollbackError::Refused("the broker's response does not fit the request".to_owned()));
+    };
+    let groups = Vec::from_iter(groups);
+    let mut all = client.commits_of(&groups, Some(topic)).await?;
     let mut found = BTreeMap::new();
     for group in groups {
-        let commits = match all.remove(&group.id) {
+        let commits = match all.remove(&group) {
             Some(commits) => commits,
-            None => client.committed_with_metadata(&group.id).await?, // this request has an error
+            None => client.committed_with_metadata(&group).await?, // this request has an error
         };
-        let offsets = in_topic(commits, topic);
-        let members = if group.state == "Empty" { Vec::new() } else { client.group(&group.id).await?.members };
-        let is_assigned = members.iter().flat_map(|member| &member.partitions).any(|(name, _)| name == topic);
-        if is_assigned || (!members.is_empty() && !offsets.is_empty()) {
-            let reason = format!("the group {} reads {topic} here; stop its consumers, and try again", group.id);
-            return Err(RollbackError::Refused(reason));
-        }
-        if !offsets.is_empty() {
-            found.insert(group.id, offsets);
-        }
+        found.insert(group, in_topic(commits, &topic.name));
     }
     Ok(found)
 }
@@ -63,7 +62,7 @@ pub(super) async fn advances(
     Ok(ahead.map(|(index, commit)| ((topic.to_owned(), index), commit)).collect())
 }
 
-/// Commits offsets at the source, or checks that the group has no members there.
+/// Commits offsets at the source, or checks that it would accept them.
 pub(super) async fn commit(
     source: &Client,
     group: &str,
@@ -71,7 +70,13 @@ pub(super) async fn commit(
     mode: Mode,
 ) -> Result<(), RollbackError> {
     let has_members = match mode {
-        Mode::Check => source.group(group).await.is_ok_and(|group| !group.members.is_empty()),
+        Mode::Check => {
+            source.check_may_commit(group).await.map_err(RollbackError::Source)?;
+            match source.group(group).await {
+                Err(err) if err.code() == Some(ErrorCode::GroupIdNotFound) => false,
+                described => !described.map_err(RollbackError::Source)?.members.is_empty(),
+            }
+        }
         Mode::Write => match source.commit_with_metadata(group, offsets).await {
             Err(err) if err.code() == Some(ErrorCode::UnknownMemberId) => true,
             committed => committed.map(|()| false).map_err(RollbackError::Source)?,

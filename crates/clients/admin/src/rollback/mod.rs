@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use client::{Client, ClientError, OffsetAt, Topic};
 use futures::{StreamExt, TryStreamExt, stream};
-use mirror_api::{Request, TopicState, TopicStatus};
+use mirror_api::{Request, TopicState, TopicStatus, check_cluster_id, is_same_topic};
 use model::TopicId;
 use tokio::time::{Instant, sleep};
 
@@ -50,7 +50,9 @@ pub struct Rollback<'a> {
 pub struct RolledBack {
     /// The number of records that this run has written.
     pub records: i64,
-    /// The groups whose offsets it has committed.
+    /// The number of records that interrupted runs have written.
+    pub earlier_records: i64,
+    /// The groups whose offsets this run has committed.
     pub groups: Vec<String>,
     /// Things that did not go back exactly.
     pub warnings: Vec<String>,
@@ -102,7 +104,15 @@ impl Rollback<'_> {
             );
             return Err(RollbackError::Refused(reason));
         }
-        Ok(Some(self.transfer(&sides, Mode::Check).await?.0))
+        self.source.check_may_read_and_write(topic).await.map_err(RollbackError::Source)?;
+        self.source.new_producer_id().await.map_err(RollbackError::Source)?; // it may need a permission of its own
+        let (mut plan, _) = self.transfer(&sides, Mode::Check).await?;
+        if sides.limits.are_unknown && plan.records > 0 {
+            plan.warnings.push(format!(
+                "the source may reject records of {topic}; to check that first, its user needs DescribeConfigs on the topic"
+            ));
+        }
+        Ok(Some(plan))
     }
 
     /// Rolls a topic back. Returns `None` if it is a copy already.
@@ -133,18 +143,11 @@ impl Rollback<'_> {
             Some(topic) => topic,
         };
         let mut catalog = self.source.catalog(Some(&[name])).await.map_err(RollbackError::Source)?;
-        if catalog.cluster_id != mirror.cluster_id {
-            let (found, expected) = (catalog.cluster_id, mirror.cluster_id);
-            return refuse(format!(
-                "the source's address leads to the cluster {found}, not to {expected}; check --source"
-            ));
-        }
-        let is_origin =
-            |topic: &Topic| [topic.id, TopicId::NIL].contains(&status.source_id) || topic.id == TopicId::NIL;
+        check_cluster_id(&mirror.cluster_id, &catalog.cluster_id).map_err(RollbackError::Refused)?;
         let Some(source) = catalog.topics.remove(name) else {
             return refuse(format!("{name} was deleted at the source, or its user lacks the Describe permission"));
         };
-        if !is_origin(&source) {
+        if !is_same_topic(status.source_id, source.id) {
             return refuse(format!(
                 "{name} was deleted and created again at the source, so it has another history; save its records here, and \
                  replace them with `tidelog mirror resync --force`"
@@ -158,7 +161,7 @@ impl Rollback<'_> {
             status,
             local: self.local.topic(name).await?,
             source,
-            limits: Limits::of(self.source, name).await,
+            limits: Limits::of(self.source, name).await.map_err(RollbackError::Source)?,
         }))
     }
 
@@ -186,17 +189,20 @@ impl Rollback<'_> {
     /// Writes the records, and commits the offsets.
     async fn transfer(&self, sides: &Sides, mode: Mode) -> Result<(RolledBack, Vec<Replayed>), RollbackError> {
         let topic = &sides.local.name;
-        let commits = groups::read(self.local, topic).await?;
+        let read_commits = || groups::read(self.local, self.mirror, &sides.local);
+        let commits = read_commits().await?;
         let replays = self.partitions(sides).await?.into_iter().map(async |partition| {
-            let offsets = commits.values().filter_map(|offsets| Some(offsets.get(&partition.index)?.offset));
+            let offsets =
+                commits.iter().filter_map(|(group, all)| Some((all.get(&partition.index)?.offset, group.as_str())));
             partition.replay(offsets.collect(), mode).await
         });
         let replayed: Vec<Replayed> = stream::iter(replays).buffered(CONCURRENT_PARTITIONS).try_collect().await?;
-        if mode == Mode::Write && groups::read(self.local, topic).await? != commits {
+        if mode == Mode::Write && read_commits().await? != commits {
             return Err(RollbackError::Refused(format!("a group has committed offsets of {topic} meanwhile; stop it")));
         }
         let mut result = RolledBack {
             records: replayed.iter().map(|partition| partition.records).sum(),
+            earlier_records: replayed.iter().map(|partition| partition.earlier_records).sum(),
             warnings: replayed.iter().flat_map(|partition| partition.warnings.clone()).collect(),
             groups: Vec::new(),
         };

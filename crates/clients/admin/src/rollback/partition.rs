@@ -27,6 +27,8 @@ pub(super) struct PartitionRollback<'a> {
 pub(super) struct Replayed {
     /// The number of records that this run has written.
     pub(super) records: i64,
+    /// The number of records that interrupted runs have written.
+    pub(super) earlier_records: i64,
     /// The source's offset for each requested local one.
     pub(super) offsets: BTreeMap<i64, i64>,
     /// The local log end offset.
@@ -37,12 +39,12 @@ pub(super) struct Replayed {
 }
 
 impl PartitionRollback<'_> {
-    /// Writes the records that the source lacks, and translates `offsets`.
-    pub(super) async fn replay(&self, offsets: BTreeSet<i64>, mode: Mode) -> Result<Replayed, RollbackError> {
-        let mut warnings = self.compare_starts(offsets.first().copied())?;
+    /// Writes the records that the source lacks, and translates `offsets`. Each has the name of a group.
+    pub(super) async fn replay(&self, offsets: BTreeMap<i64, &str>, mode: Mode) -> Result<Replayed, RollbackError> {
+        let mut warnings = self.compare_starts(&offsets)?;
         let mut written = self.find_written(&mut warnings).await?;
         let replayed = loop {
-            if let Some(replayed) = self.replay_after(&written, offsets.clone(), mode).await? {
+            if let Some(replayed) = self.replay_after(&written, offsets.keys().copied().collect(), mode).await? {
                 break replayed;
             }
             warnings.push("has lost records since an earlier run, so its new records are written again".to_owned());
@@ -57,15 +59,18 @@ impl PartitionRollback<'_> {
     }
 
     /// Returns warnings about the records that only one side has deleted. Fails if a group would lose unread ones.
-    fn compare_starts(&self, first_unread: Option<i64>) -> Result<Vec<String>, RollbackError> {
+    fn compare_starts(&self, offsets: &BTreeMap<i64, &str>) -> Result<Vec<String>, RollbackError> {
         let dropped = self.local.start..self.source.start.min(self.promoted_at);
         let returning = self.source.start..self.local.start.min(self.promoted_at);
         let unwritten = self.promoted_at..self.local.start;
-        if !dropped.is_empty() && first_unread.is_some_and(|offset| offset < dropped.end) && !self.clusters.force {
+        if let Some((_, group)) = offsets.range(..dropped.end).next()
+            && !dropped.is_empty()
+            && !self.clusters.force
+        {
             let (name, end) = (self.name(), dropped.end);
             return Err(RollbackError::Refused(format!(
-                "a group has not read {name} up to offset {end}, and the source has deleted those records; let it read them \
-                 here first, or add --force to drop them"
+                "the group {group} has not read {name} up to offset {end}, and the source has deleted those records; let it \
+                 read them here first, or add --force to drop them"
             )));
         }
         let cases = [
@@ -173,7 +178,12 @@ impl PartitionRollback<'_> {
         batches.finish().map_err(rejected)?;
         self.send(&mut batches, &mut source_end, mode).await?;
         offsets.extend(later.into_iter().map(|offset| (offset, source_end)));
-        Ok(Some(Replayed { records: count - written.count, offsets, ..Replayed::default() }))
+        Ok(Some(Replayed {
+            records: count - written.count,
+            earlier_records: written.count,
+            offsets,
+            ..Replayed::default()
+        }))
     }
 
     /// Sends the finished batches. Each must be stored at `source_end`.

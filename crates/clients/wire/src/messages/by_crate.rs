@@ -159,7 +159,7 @@ messages! {
     DeleteRecords DeleteRecordsRequest DeleteRecordsResponse;
     InitProducerId InitProducerIdRequest InitProducerIdResponse(converted);
     OffsetForLeaderEpoch OffsetForLeaderEpochRequest OffsetForLeaderEpochResponse;
-    DescribeConfigs DescribeConfigsRequest DescribeConfigsResponse(converted);
+    DescribeConfigs DescribeConfigsRequest(converted) DescribeConfigsResponse(converted);
     AlterConfigs AlterConfigsRequest AlterConfigsResponse;
     AlterReplicaLogDirs AlterReplicaLogDirsRequest AlterReplicaLogDirsResponse;
     CreatePartitions CreatePartitionsRequest CreatePartitionsResponse;

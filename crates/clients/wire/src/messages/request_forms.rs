@@ -33,6 +33,15 @@ impl Forms for MetadataRequest {
     }
 }
 
+/// A client can ask for the documentation of settings from version 3 (KIP-569).
+impl Forms for DescribeConfigsRequest {
+    const OLD_UP_TO: i16 = 2;
+
+    fn downgrade(&mut self, _version: i16) {
+        self.include_documentation = false;
+    }
+}
+
 /// The replica's id is in a struct from version 15 (KIP-903).
 impl Forms for FetchRequest {
     const OLD_UP_TO: i16 = 14;
@@ -172,5 +181,21 @@ impl Forms for ListConfigResourcesRequest {
 
     fn downgrade(&mut self, _version: i16) {
         self.resource_types.retain(|kind| *kind != CLIENT_METRICS);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::encode_request;
+
+    #[test]
+    fn a_broker_without_documentation_is_not_asked_for_it() {
+        let encode = |version, wanted| {
+            let request = DescribeConfigsRequest::default().with_include_documentation(wanted);
+            encode_request(version, 1, None, &request).unwrap().to_bytes()
+        };
+        assert_eq!(encode(2, true), encode(2, false));
+        assert_ne!(encode(3, true), encode(3, false));
     }
 }

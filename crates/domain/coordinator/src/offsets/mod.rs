@@ -5,6 +5,7 @@
 //! |---|---|
 //! | `commit` | OffsetCommit and TxnOffsetCommit |
 //! | `delete` | OffsetDelete, DeleteGroups, and the removal of deleted topics |
+//! | `readers` | finds the groups that have a position in a topic |
 //! | `retention` | removes offsets that have not been used for long |
 //!
 //! The [`GroupStore`] holds the offsets. A commit is answered when the store has applied it. An offset is deleted by a
@@ -12,6 +13,7 @@
 
 mod commit;
 mod delete;
+mod readers;
 mod retention;
 #[cfg(test)]
 mod tests;
@@ -25,6 +27,8 @@ use crate::groups::Groups;
 use crate::outbox::AfterWrite;
 use crate::schema::Key;
 use crate::store::GroupStore;
+
+pub use readers::Reading;
 
 /// The maximum number of records of one write. Each takes about 100 bytes, so the batch stays well below
 /// `max.message.bytes`.

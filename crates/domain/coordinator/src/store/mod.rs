@@ -238,7 +238,15 @@ impl GroupStore {
 
     /// Returns true if an open transaction has offsets of `group`.
     pub fn has_unstable_offsets(&self, group: &str) -> bool {
-        self.pending.records().any(|key| matches!(Key::decode(key), Ok(Key::Offset { group: of, .. }) if of == group))
+        self.unstable_topics().any(|(of, _)| of == group)
+    }
+
+    /// Returns the group and the topic of each offset in an open transaction.
+    pub(crate) fn unstable_topics(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.pending.records().filter_map(|key| match Key::decode(key) {
+            Ok(Key::Offset { group, topic, .. }) => Some((group, topic)),
+            _ => None,
+        })
     }
 
     /// Returns the topics with committed offsets, with the ids that they had at the commit.

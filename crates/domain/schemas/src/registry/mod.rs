@@ -223,7 +223,7 @@ fn hash(schema: &str, references: &[Reference], metadata: Option<&Json>, rules: 
 
 /// Formats a hash as a UUID.
 fn guid(hash: &[u8; 16]) -> String {
-    let hex: String = hash.iter().map(|byte| format!("{byte:02x}")).collect();
+    let hex = hex::encode(hash);
     [&hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..]].join("-")
 }
 

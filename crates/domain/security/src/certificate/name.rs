@@ -76,5 +76,5 @@ fn hex(value: &Any<'_>) -> String {
         _ => vec![0x84, length[0], length[1], length[2], length[3]],
     };
     let tag = [u8::try_from(tag).unwrap_or(0)];
-    tag.iter().chain(&length).chain(bytes).map(|byte| format!("{byte:02x}")).collect()
+    hex::encode([&tag[..], &length, bytes].concat())
 }

@@ -51,6 +51,9 @@ pub enum StoreError {
     /// The password is wrong, or the store is corrupt.
     #[error("the password is wrong, or the file is corrupt")]
     Password,
+    /// A PKCS12 file has a password, and none is given. Java finds no certificate in it either.
+    #[error("it is a PKCS12 file that needs a password; set ssl.truststore.password or ssl.keystore.password")]
+    NoPassword,
     /// The password of the private key is wrong. It may differ from the store's.
     #[error("the password of the private key is wrong")]
     KeyPassword,
@@ -99,7 +102,8 @@ fn open(file: &[u8], passwords: &StorePasswords, wants_key: bool) -> Result<Opti
 }
 
 fn pkcs12(file: &[u8], passwords: &StorePasswords) -> Result<Contents, StoreError> {
-    let archive = Pkcs12Archive::from_pkcs12(file, passwords.of_store()).map_err(|_| StoreError::Password)?;
+    let error = if passwords.store.is_some() { StoreError::Password } else { StoreError::NoPassword };
+    let archive = Pkcs12Archive::from_pkcs12(file, passwords.of_store()).map_err(|_| error)?;
     if archive.keys.is_empty() {
         // Java marks certificates as trusted, but other tools don't.
         let trusted = archive.certs.iter().map(|bag| bag.cert.as_der().to_vec()).collect();

@@ -56,6 +56,13 @@ fn a_trust_store_has_the_trusted_certificates_alone() {
 }
 
 #[test]
+fn a_trust_store_needs_its_password_only_if_it_is_encrypted() {
+    let read = |store: &[u8]| read_trust_store(store, &StorePasswords::default()).map(|pem| parts(&pem));
+    assert_eq!(read(include_bytes!("samples/trust.jks")), Ok(vec![("CERTIFICATE".to_owned(), CERTIFICATE.to_vec())]));
+    assert_eq!(read(include_bytes!("samples/trust.p12")), Err(StoreError::NoPassword));
+}
+
+#[test]
 fn a_wrong_password_is_an_error_and_so_is_a_corrupt_file() {
     let (jks, p12) = (include_bytes!("samples/key.jks"), include_bytes!("samples/key.p12"));
     assert_eq!(read_key_store(jks, &passwords("wrong", None)), Err(StoreError::Password));

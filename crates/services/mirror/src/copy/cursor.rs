@@ -7,9 +7,13 @@ use client::SessionKey;
 use mirror_api::Progress;
 use model::Mutex;
 use shard::{Partition, Shard};
+use tokio::time::Instant;
 
 /// The age up to which a known end of the source counts as current. Paused partitions get a new one every 5 s.
 const FRESH_MS: i64 = 10_000;
+
+/// The time in which a new cursor is expected to hear from the source.
+const FIRST_CONTACT: Duration = Duration::from_secs(5);
 
 /// A partition in one term of its shard.
 pub(crate) struct Cursor {
@@ -17,6 +21,7 @@ pub(crate) struct Cursor {
     pub(crate) partition: Arc<Partition>,
     pub(crate) shard: Shard,
     pub(crate) term: u64,
+    created: Instant,
     state: Mutex<State>,
 }
 
@@ -37,7 +42,7 @@ struct State {
 impl Cursor {
     pub(super) fn new(partition: Arc<Partition>, shard: Shard, term: u64) -> Self {
         let key = (partition.topic.as_str().into(), partition.id.index);
-        Cursor { key, partition, shard, term, state: Mutex::default() }
+        Cursor { key, partition, shard, term, created: Instant::now(), state: Mutex::default() }
     }
 
     pub(super) fn is_active(&self) -> bool {
@@ -102,7 +107,9 @@ impl Cursor {
 
     /// Adds what is known of the source to a report.
     pub(crate) fn describe(&self, progress: &mut Progress, now_ms: i64) {
-        let synced_ms = self.partition.mirror().and_then(|mirror| mirror.synced_ms);
+        // The stored time is that of the last copied record, so it overstates the lag of a quiet partition.
+        let stored = self.partition.mirror().filter(|_| self.created.elapsed() > FIRST_CONTACT);
+        let synced_ms = stored.and_then(|mirror| mirror.synced_ms);
         let state = self.state.lock();
         progress.source_end = state.source_end.map(|(end, _)| end);
         progress.source_end_age_ms = state.source_end.map(|(_, seen_ms)| (now_ms - seen_ms).max(0));

@@ -100,7 +100,8 @@ async fn check(
     let topics: Vec<Topic> = survey.topics.iter().map(|(topic, _)| topic.clone()).collect();
     problems.extend(probe::check_read(link, topics.iter().chain(unreadable).collect()).await);
     let new: Vec<Topic> = topics.iter().filter(|topic| image.topic(&topic.name).is_none()).cloned().collect();
-    problems.extend(probe::check_formats(link, &new).await);
+    let ranges = link.source.ranges(&topics).await;
+    problems.extend(probe::check_formats(link, &new, &ranges).await);
     let (replicas, brokers) = (sync::replication_factor(node, &image, link), image.brokers().count());
     if !(1..=brokers).contains(&replicas) {
         problems.push(format!("the replication factor must be between 1 and {brokers}, the number of brokers"));
@@ -110,7 +111,7 @@ async fn check(
     } else if options.acls {
         problems.extend(sync::source_acls(link).await.and_then(|acls| sync::check_principals(node, &acls)).err());
     }
-    let mut plan = plan(node, link, &survey, &topics).await;
+    let mut plan = plan(node, link, &survey, &topics, &ranges).await;
     problems.extend(check_groups(link, &mut plan).await.unwrap_or_else(|err| vec![err]));
     if !problems.is_empty() {
         return Err(shortened(problems, MAX_LINES).join("\n"));

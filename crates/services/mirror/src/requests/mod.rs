@@ -28,6 +28,7 @@ use node::Node;
 use security::Operation;
 
 use crate::link::Link;
+use crate::readers;
 use crate::service::MirrorService;
 
 pub(crate) use verify::compare;
@@ -94,6 +95,10 @@ async fn try_answer(service: &MirrorService, request: Request) -> Result<Respons
         }
         Request::Resync { name, topics, force } => {
             resync::resync(service, &*link(&name)?, &topics, force).await.map(Response::Resynced)
+        }
+        Request::CheckReaders { name, topic } => {
+            require_level_2(node, "a rollback")?;
+            readers::require_stopped(service, &*link(&name)?, &[&topic]).await.map(Response::Groups)
         }
         Request::BeginRollback { name, topic, producer } => {
             require_level_2(node, "a rollback")?;

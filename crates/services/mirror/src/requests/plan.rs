@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use client::{OffsetAt, SettingSource, Topic};
+use client::{SettingSource, Topic};
 use mirror_api::{Plan, PlannedTopic};
 use node::Node;
 
 use crate::link::Link;
+use crate::source::Ranges;
 use crate::sync::{self, COPIED_SETTINGS, Defaults, Survey, TIMESTAMP_DIFFERENCE};
 
 /// The start of the warning about a pattern without topics.
@@ -19,7 +20,7 @@ const REPARTITION: &str = "-repartition";
 const TOPICS_PER_REQUEST: usize = 200;
 
 /// Returns the plan without the groups.
-pub(super) async fn plan(node: &Node, link: &Link, survey: &Survey, topics: &[Topic]) -> Plan {
+pub(super) async fn plan(node: &Node, link: &Link, survey: &Survey, topics: &[Topic], ranges: &Ranges) -> Plan {
     let mut warnings = warnings(node, link, survey);
     let mut purged =
         topics.iter().filter(|it| it.name.ends_with(REPARTITION) && !link.selection.accepts_loss(&it.name));
@@ -32,17 +33,15 @@ pub(super) async fn plan(node: &Node, link: &Link, survey: &Survey, topics: &[To
     }
     warnings.extend(uncopied_settings(link, topics).await);
     let replication_factor = sync::replication_factor(node, &node.image(), link);
-    Plan { topics: sizes(link, topics).await, groups: 0, replication_factor, warnings }
+    Plan { topics: sizes(link, topics, ranges).await, groups: 0, replication_factor, warnings }
 }
 
-async fn sizes(link: &Link, topics: &[Topic]) -> Vec<PlannedTopic> {
-    let client = &link.source.client;
-    let starts = client.known_offsets(topics, OffsetAt::Start).await;
-    let ends = client.known_offsets(topics, OffsetAt::End).await;
-    let directories = client.log_dirs(topics).await.unwrap_or_default();
+async fn sizes(link: &Link, topics: &[Topic], ranges: &Ranges) -> Vec<PlannedTopic> {
+    let directories = link.source.client.log_dirs(topics).await.unwrap_or_default();
     let planned = |Topic { name, partitions, .. }: &Topic| {
         let keys = || partitions.iter().map(|partition| (name.clone(), partition.index));
-        let records = keys().filter_map(|key| Some(ends.get(&key)? - starts.get(&key)?)).fold(0, i64::saturating_add);
+        let records =
+            keys().filter_map(|key| ranges.get(&key)).map(|it| it.end - it.start).fold(0, i64::saturating_add);
         let mut sizes = keys().map(|key| directories.iter().filter_map(|it| it.replicas.get(&key)).max());
         let size_bytes = sizes.try_fold(0, |sum: i64, size| Some(sum.saturating_add(*size?)));
         PlannedTopic { name: name.clone(), partitions: partitions.len(), records, size_bytes }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::{FetchSession, OffsetAt, Position, Topic};
+use client::{FetchSession, Position, Topic};
 use futures::future::join_all;
 use model::{BrokerId, ErrorCode};
 use record::{BatchError, check_copied};
@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use crate::copy::describe_invalid;
 use crate::link::Link;
-use crate::source::explain;
+use crate::source::{Ranges, explain};
 
 /// The time for the search for old message formats. The copy reports those that it misses.
 const FORMAT_CHECK_TIME: Duration = Duration::from_secs(10);
@@ -52,16 +52,14 @@ pub(super) async fn check_read(link: &Link, topics: Vec<&Topic>) -> Vec<String> 
 }
 
 /// Reads the oldest batch of each topic. Returns a problem for each one whose format can't be copied.
-pub(super) async fn check_formats(link: &Link, topics: &[Topic]) -> Vec<String> {
+pub(super) async fn check_formats(link: &Link, topics: &[Topic], ranges: &Ranges) -> Vec<String> {
     let client = &link.source.client;
-    let starts = client.known_offsets(topics, OffsetAt::Start).await;
-    let ends = client.known_offsets(topics, OffsetAt::End).await;
     let mut sessions = BTreeMap::<BrokerId, FetchSession>::new();
     for topic in topics {
         // Partitions are added at the end, so the first one with records has the oldest.
         let first = topic.partitions.iter().find_map(|partition| {
             let key = (topic.name.clone(), partition.index);
-            Some((partition.index, partition.leader?, *starts.get(&key).filter(|start| ends.get(&key) > Some(start))?))
+            Some((partition.index, partition.leader?, ranges.get(&key).filter(|range| !range.is_empty())?.start))
         });
         if let Some((index, leader, offset)) = first {
             let session = sessions.entry(leader).or_insert_with(|| FetchSession::new(client.clone(), leader));

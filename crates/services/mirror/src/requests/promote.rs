@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use client::OffsetAt;
 use controller::{MirrorChange, TopicImage};
-use mirror_api::{Progress, Promotion, Response, TopicState, choose_topics};
+use mirror_api::{Progress, Promotion, Response, TopicState, match_topics};
 use model::PartitionId;
 use security::{Acl, Operation, Permission, ResourceType};
 use tokio::time::{Instant, sleep, timeout};
@@ -66,16 +66,16 @@ pub(super) async fn promote(
         before.check_states()?;
         problems = sync::copy_topics(service, link)
             .await
-            .map_err(|err| format!("{err}; if the source is gone, add --force"))?;
+            .map_err(|err| format!("{err}; if the source is gone, add --force"))?
+            .problems;
     }
-    let (all, switch) = (Switch::of(service, link, names)?, Switch::of(service, link, names)?.read_only());
-    problems.retain(|(topic, _)| is_chosen(topic, names));
-    fail_if_any(problems.into_iter().map(|(_, problem)| problem).collect())?;
+    let all = Switch::of(service, link, names)?;
+    let switch = all.read_only();
+    all.check_problems(&problems, names)?;
     let (mut warnings, mut ends) = (Vec::new(), None);
     if force {
         // A cancelled rollback gives up nothing.
-        let mut following = Switch::of(service, link, names)?;
-        following.topics.retain(|topic| topic.mirrored().is_some_and(|it| it.state != TopicState::RollingBack));
+        let following = all.in_states(|state| state != TopicState::RollingBack);
         warnings = following.prepare_forced().await;
         let cancelled = switch.topics.iter().filter(|topic| !following.topics.contains(topic));
         warnings.extend(cancelled.map(|topic| {
@@ -117,11 +117,6 @@ pub(super) async fn promote(
     }))
 }
 
-/// Returns true if a command's arguments select a topic, which need not exist here.
-fn is_chosen(topic: &str, arguments: &[String]) -> bool {
-    arguments.is_empty() || arguments.chunks(1).any(|argument| choose_topics("", &[topic], argument).is_ok())
-}
-
 /// Returns the offsets up to which a topic's partitions have the source's records. They are not known for a partition
 /// that has diverged.
 fn common_ends(topic: &TopicImage, report: &Report) -> BTreeMap<i32, i64> {
@@ -134,9 +129,23 @@ impl<'a> Switch<'a> {
         Ok(Switch { service, link, topics: find_topics(service, link, names)? })
     }
 
-    fn read_only(mut self) -> Self {
-        self.topics.retain(|topic| topic.mirrored().is_some());
-        self
+    fn read_only(&self) -> Self {
+        self.in_states(|_| true)
+    }
+
+    /// Returns the part with the read-only topics in some states.
+    fn in_states(&self, is_wanted: fn(TopicState) -> bool) -> Self {
+        let topics = self.topics.iter().filter(|topic| topic.mirrored().is_some_and(|it| is_wanted(it.state)));
+        Switch { topics: topics.cloned().collect(), ..*self }
+    }
+
+    /// Fails if a command's arguments select a topic with a problem. That topic need not exist here.
+    fn check_problems(&self, problems: &[(String, String)], arguments: &[String]) -> Result<(), String> {
+        let known = self.topics.iter().map(|topic| topic.name.as_str());
+        let names: Vec<&str> = known.chain(problems.iter().map(|(topic, _)| topic.as_str())).collect();
+        let (chosen, _) = match_topics(&names, arguments)?;
+        let problems = problems.iter().filter(|(topic, _)| chosen.contains(topic.as_str()));
+        fail_if_any(problems.map(|(_, problem)| problem.clone()).collect())
     }
 
     /// Returns each partition with its name.

@@ -7,7 +7,7 @@ use model::TopicId;
 use super::{change, not_changed, require_level_2};
 use crate::link::Link;
 use crate::service::MirrorService;
-use crate::{report, sync};
+use crate::{readers, report, sync};
 
 /// Returns the names of the topics.
 pub(super) async fn resync(
@@ -45,6 +45,10 @@ pub(super) async fn resync(
     }
     if force {
         delete_originals(service, &released).await?;
+    } else {
+        // A consumer may already wait for a topic that does not exist here. It has no position to keep.
+        let existing: Vec<&str> = names.iter().copied().filter(|name| image.topic(name).is_some()).collect();
+        readers::require_stopped(service, link, &existing).await?;
     }
     change(service, link, MirrorChange::Resync { copies, released: released.clone() }).await?;
     if force {
@@ -70,6 +74,7 @@ pub(super) async fn finish_rollback(
     if !current.eq(ends.iter().copied().map(Some)) {
         return Err(format!("the rollback of {} was cancelled, or a partition lacks a leader", topic.name));
     }
+    readers::require_stopped(service, link, &[topic.name.as_str()]).await?;
     change(service, link, MirrorChange::FinishRollback { topic: id, keeps_records }).await?;
     copy_again(service, link, &[topic.name.as_str()]).await
 }
@@ -90,7 +95,7 @@ async fn delete_originals(service: &MirrorService, names: &[String]) -> Result<(
 async fn copy_again(service: &MirrorService, link: &Link, names: &[&str]) -> Result<(), String> {
     let later =
         |problem: String| format!("the old records are dropped, and the mirror keeps trying to copy: {problem}");
-    let problems = sync::copy_topics(service, link).await.map_err(later)?;
+    let problems = sync::copy_topics(service, link).await.map_err(later)?.problems;
     match problems.into_iter().find(|(topic, _)| names.contains(&topic.as_str())) {
         Some((_, problem)) => Err(later(problem)),
         None => Ok(()),

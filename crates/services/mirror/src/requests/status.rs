@@ -1,9 +1,9 @@
 //! Describes a mirror, from the cluster image and the reports of all brokers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use client::OffsetAt;
-use controller::TopicImage;
+use controller::{ClusterImage, TopicImage};
 use mirror_api::{PartitionStatus, Status, Stop, TopicState, TopicStatus};
 use model::PartitionId;
 
@@ -51,24 +51,35 @@ pub(super) async fn status(service: &MirrorService, link: &Link, checks_source: 
         topics,
         bytes_per_second: report.bytes_per_second,
         remaining_ms: report.remaining_ms.filter(|remaining_ms| has_lag && *remaining_ms > 0),
-        warnings: report.warnings(),
+        warnings: [report.warnings(), recreated_topics(&image, &mirror.name)].concat(),
         problems: [shortened(stops, MAX_LISTED), report.problems].concat(),
         missing,
     })
 }
 
+/// Returns a warning for each promoted topic that was deleted, and whose name another topic has now.
+fn recreated_topics(image: &ClusterImage, mirror: &str) -> Vec<String> {
+    let released = image.mirror(mirror).into_iter().flat_map(|it| &it.released);
+    let warnings = released.filter(|name| image.topic(name).is_some()).map(|name| {
+        format!("{name} was deleted after its promotion, and created again; it has none of the source's records")
+    });
+    shortened(warnings.collect(), MAX_LISTED)
+}
+
 /// Copies new topics and partitions without waiting for the next round. Returns what is still missing afterwards.
 async fn find_missing(service: &MirrorService, link: &Link) -> Result<Vec<(String, String)>, String> {
-    let Survey { catalog, topics, problems, .. } = sync::survey(service, link).await?;
-    if !link.is_paused(service) && !link.is_finished(service) {
-        sync::copy_topics(service, link).await?;
-    }
+    let Survey { catalog, topics, problems, .. } = if link.is_paused(service) || link.is_finished(service) {
+        sync::survey(service, link).await?
+    } else {
+        sync::copy_topics(service, link).await?
+    };
     let (image, mirror) = (service.image(), &link.definition.name);
     let copied: BTreeMap<&str, &TopicImage> =
         image.mirrored_topics(mirror).map(|(it, _)| (it.name.as_str(), &**it)).collect();
     let matching = topics.iter().map(|(topic, _)| &topic.name).chain(problems.iter().map(|(name, _)| name));
-    let absent = matching.filter(|name| !copied.contains_key(name.as_str()));
-    let mut missing: Vec<_> = absent.map(|name| (name.clone(), format!("{name} matches, but has no copy"))).collect();
+    let absent: BTreeSet<&String> = matching.filter(|name| !copied.contains_key(name.as_str())).collect();
+    let mut missing: Vec<_> =
+        absent.into_iter().map(|name| (name.clone(), format!("{name} matches, but has no copy"))).collect();
 
     let is_absent = |name: &str, index| copied.get(name).is_some_and(|topic| topic.partition(index).is_none());
     let ends = link.source.offsets(&catalog, &is_absent, OffsetAt::End).await;

@@ -91,7 +91,7 @@ fn presigned_url(key: &Key<'_>, region: &str, now: Timestamp) -> String {
     let request = format!("GET\n/\n{query}\nhost:{host}\n\nhost\n{}", sha256(""));
     let signing_key = scope.split('/').fold(format!("AWS4{}", key.secret).into_bytes(), |key, part| sign(&key, part));
     let signature = sign(&signing_key, &format!("{ALGORITHM}\n{time}\n{scope}\n{}", sha256(&request)));
-    format!("https://{host}/?{query}&X-Amz-Signature={}", hex(&signature))
+    format!("https://{host}/?{query}&X-Amz-Signature={}", hex::encode(signature))
 }
 
 fn sign(key: &[u8], text: &str) -> Vec<u8> {
@@ -99,11 +99,7 @@ fn sign(key: &[u8], text: &str) -> Vec<u8> {
 }
 
 fn sha256(text: &str) -> String {
-    hex(digest::digest(&digest::SHA256, text.as_bytes()).as_ref())
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(digest::digest(&digest::SHA256, text.as_bytes()))
 }
 
 impl fmt::Debug for AwsIamTokens {

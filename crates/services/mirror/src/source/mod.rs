@@ -12,11 +12,11 @@ mod oauth;
 mod settings;
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::Duration;
 
 use client::{Catalog, Client, OffsetAt, Options, Topic, TopicPartition};
-use mirror_api::{MirroredTopic, Source, TopicState};
-use model::TopicId;
+use mirror_api::{MirroredTopic, Source, TopicState, check_cluster_id, is_same_topic};
 use node::Node;
 
 pub use errors::explain;
@@ -26,6 +26,9 @@ pub use settings::{login_options, source_client, source_login, source_of_file};
 
 /// The time for which an operation is retried. The tasks of a mirror retry later anyway, and report the error meanwhile.
 const RETRY_TIME: Duration = Duration::from_secs(3);
+
+/// The offsets of partitions, from the log start to the high watermark.
+pub(crate) type Ranges = BTreeMap<TopicPartition, Range<i64>>;
 
 /// A client that only reads.
 pub(crate) struct SourceClient {
@@ -53,14 +56,16 @@ impl SourceClient {
             return Err(fault.clone());
         }
         let catalog = self.client.catalog(names).await.map_err(explain)?;
-        if !self.cluster_id.is_empty() && catalog.cluster_id != self.cluster_id {
-            let (now, before) = (&catalog.cluster_id, &self.cluster_id);
-            return Err(format!(
-                "the source's address leads to the cluster {now}, not to {before}; use an address of that cluster as \
-                 --source, or create a new mirror"
-            ));
-        }
+        check_cluster_id(&self.cluster_id, &catalog.cluster_id)
+            .map_err(|err| format!("{err}, or create a new mirror"))?;
         Ok(catalog)
+    }
+
+    /// Returns the offsets that the partitions of these topics have, as far as their leaders respond.
+    pub(crate) async fn ranges(&self, topics: &[Topic]) -> Ranges {
+        let starts = self.client.known_offsets(topics, OffsetAt::Start).await;
+        let ends = self.client.known_offsets(topics, OffsetAt::End).await;
+        starts.into_iter().filter_map(|(key, start)| ends.get(&key).map(|end| (key, start..*end))).collect()
     }
 
     /// Returns an offset of one partition.
@@ -90,7 +95,7 @@ pub(crate) fn origin<'a>(catalog: &'a Catalog, name: &str, mirrored: &MirroredTo
              or promote the copy with --force, or delete it if you don't need it"
         ));
     };
-    if topic.id != mirrored.source_id && topic.id != TopicId::NIL && mirrored.source_id != TopicId::NIL {
+    if !is_same_topic(mirrored.source_id, topic.id) {
         let resync = format!("tidelog mirror resync {} --topic {name}", mirrored.mirror);
         let fix = match mirrored.state {
             TopicState::Promoted => format!("if you don't need the records here, `{resync} --force` replaces them"),

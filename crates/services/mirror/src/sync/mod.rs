@@ -74,7 +74,7 @@ fn is_in_charge(node: &Node, link: &Link) -> bool {
 /// Returns the problems.
 pub(crate) async fn copy_topics_and_acls(service: &MirrorService, link: &Link) -> Vec<String> {
     let mut problems: Vec<String> = match copy_topics(service, link).await {
-        Ok(problems) => problems.into_iter().map(|(_, problem)| problem).collect(),
+        Ok(survey) => survey.problems.into_iter().map(|(_, problem)| problem).collect(),
         Err(err) => return vec![err],
     };
     if link.definition.options.acls {

@@ -19,7 +19,7 @@ pub(crate) struct Survey {
     pub(crate) catalog: Catalog,
     /// The topics that match the mirror's patterns or belong to the mirror already, except promoted ones.
     pub(crate) topics: Vec<(Topic, Vec<Setting>)>,
-    /// The topics of that kind whose settings can't be read, each with the problem.
+    /// The topics of that kind that can't be copied, each with the problem.
     pub(crate) problems: Vec<(String, String)>,
     /// The matching topics that are queues.
     pub(crate) queues: Vec<String>,

@@ -28,12 +28,12 @@ const MAX_PARTITIONS: usize = 5_000;
 /// The name of a topic, and its problem.
 type Problems = Vec<(String, String)>;
 
-/// Copies the metadata of topics once. Returns the problems of single topics.
-pub(crate) async fn copy_topics(service: &MirrorService, link: &Link) -> Result<Problems, String> {
+/// Copies the metadata of topics once. Returns the survey of the source, with all problems of single topics.
+pub(crate) async fn copy_topics(service: &MirrorService, link: &Link) -> Result<Survey, String> {
     let (node, name) = (service.node(), &link.definition.name);
     super::reversal::finish(service, link).await?;
     let before = node.image();
-    let Survey { catalog, topics, mut problems, .. } = survey(node, link).await?;
+    let Survey { catalog, topics, mut problems, queues } = survey(node, link).await?;
     for (topic, mirrored) in before.mirrored_topics(name).filter(|(topic, _)| topic.mirrored().is_some()) {
         let name = topic.name.to_string();
         problems.extend(origin(&catalog, &name, mirrored).err().map(|err| (name, err)));
@@ -57,7 +57,7 @@ pub(crate) async fn copy_topics(service: &MirrorService, link: &Link) -> Result<
         Ok::<(), SubmitError>(())
     };
     changed.await.map_err(|err| format!("topics can't be changed: {err}"))?;
-    Ok(problems)
+    Ok(Survey { catalog, topics, problems, queues })
 }
 
 /// Describes a source topic whose name is taken.

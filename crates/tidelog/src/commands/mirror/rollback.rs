@@ -74,7 +74,7 @@ impl Rollback {
             let shown =
                 plan.iter().filter(|_| !self.dry_run).flat_map(|plan| plan.warnings.clone()).collect::<Vec<_>>();
             let result = if self.dry_run { Ok(plan) } else { rollback.run(topic).await };
-            let RolledBack { records, groups, mut warnings } = match result {
+            let RolledBack { records, earlier_records, groups, mut warnings } = match result {
                 Ok(Some(done)) => done,
                 Ok(None) => {
                     report
@@ -84,11 +84,16 @@ impl Rollback {
                 Err(err) => return report.end(Err(self.unfinished(&client, topic, explain(err)).await)),
             };
             let verb = if self.dry_run { "would roll back" } else { "rolled back" };
-            let line = format!("{verb} {topic}: {}, {}", count(records, "record"), count(groups.len() as i64, "group"));
-            report.step(
-                &line,
-                json!({ "topic": topic, "rolled_back": !self.dry_run, "records": records, "groups": groups }),
-            )?;
+            let mut line =
+                format!("{verb} {topic}: {}, {}", count(records, "record"), count(groups.len() as i64, "group"));
+            if earlier_records > 0 {
+                line += &format!(", after {} in earlier runs", count(earlier_records, "record"));
+            }
+            let result = json!({
+                "topic": topic, "rolled_back": !self.dry_run, "records": records, "earlier_records": earlier_records,
+                "groups": groups,
+            });
+            report.step(&line, result)?;
             warnings.retain(|warning| !shown.contains(warning));
             warn(&warnings);
         }
@@ -111,11 +116,12 @@ impl Rollback {
 fn explain(error: RollbackError) -> String {
     let RollbackError::Source(error) = error else { return error.to_string() };
     let needed = match error.code() {
-        Some(ErrorCode::ClusterAuthorizationFailed) => {
-            "Write on the topic, and before Kafka 2.8 IdempotentWrite on the cluster"
-        }
+        Some(ErrorCode::ClusterAuthorizationFailed) => "Write on the topic and IdempotentWrite on the cluster",
         Some(ErrorCode::TopicAuthorizationFailed) => "Read and Write on the topic",
         Some(ErrorCode::GroupAuthorizationFailed) => "Read on the group",
+        Some(ErrorCode::OutOfOrderSequenceNumber) => {
+            return "another run has written to the source meanwhile".to_owned();
+        }
         _ => return mirror::explain(error),
     };
     let what = if let ClientError::Rejected { what, .. } = &error { what } else { "a request" };

@@ -21,6 +21,9 @@ use super::super::Failure;
 use super::super::connect::{Connect, read_client_file};
 use super::super::output::{Output, count};
 
+/// The size limit of a response. The largest ones are schemas, and the list of subjects.
+const MAX_RESPONSE_BYTES: usize = 16 << 20;
+
 /// The number of subjects that are read at a time.
 const CONCURRENT_SUBJECTS: usize = 4;
 
@@ -214,7 +217,8 @@ impl Source {
         let credentials =
             ["basic.auth.user.info", "schema.registry.basic.auth.user.info"].map(|key| self.file.value(key));
         let download = Download::new(url).with_credentials(credentials.into_iter().flatten().next());
-        let download = Download { authorities: self.file.registry_trust_store(), ..download };
+        let download =
+            Download { authorities: self.file.registry_trust_store(), max_bytes: MAX_RESPONSE_BYTES, ..download };
         timeout(REQUEST_TIMEOUT, download.fetch(&self.env)).await?
     }
 }

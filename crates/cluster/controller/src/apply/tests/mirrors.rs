@@ -16,11 +16,15 @@ fn create() -> MirrorChange {
 impl Trial {
     /// Creates a cluster whose mirror `old` has the topic `orders`, with two partitions.
     fn with_mirror() -> Trial {
+        Trial::with_mirror_at(2)
+    }
+
+    fn with_mirror_at(mirror_version: i16) -> Trial {
         let mut trial = Trial::with_brokers(1);
         let level = |level| Command::SetFeatures(SetFeatures { levels: [(MIRROR_VERSION.to_owned(), level)].into() });
         trial.apply(level(0)).unwrap();
         assert_eq!(trial.change(create()), Err(ErrorCode::UnsupportedVersion));
-        trial.apply(level(2)).unwrap();
+        trial.apply(level(mirror_version)).unwrap();
         trial.change(create()).unwrap();
         let (name, partitions) = (TopicName::parse("orders").unwrap(), vec![PartitionImage::new(RaftGroupId(1)); 2]);
         let topic = NewTopic { id: ORDERS, name, partitions, configs: Settings::new() };
@@ -86,9 +90,8 @@ fn records_that_only_this_cluster_has_are_dropped_only_at_the_end_of_a_rollback(
     assert!(trial.image().topic("orders").is_none());
 }
 
-#[test]
-fn a_mirror_removes_only_the_acls_that_it_has_added() {
-    let acl = |user: &str| Acl {
+fn acl(user: &str) -> Acl {
+    Acl {
         resource: ResourceType::Topic,
         name: "orders".into(),
         pattern: Pattern::Literal,
@@ -96,7 +99,27 @@ fn a_mirror_removes_only_the_acls_that_it_has_added() {
         host: "*".into(),
         operation: Operation::Read,
         permission: Permission::Allow,
-    };
+    }
+}
+
+#[test]
+fn level_1_gives_the_image_that_older_brokers_compute() {
+    let mut trial = Trial::with_mirror_at(1);
+    let copy = || MirrorChange::CopyAcls { add: vec![acl("copied")], remove: Vec::new() };
+    trial.change(copy()).unwrap();
+    trial.apply(Command::ChangeAcls(ChangeAcls { add: Vec::new(), remove: vec![acl("copied")] })).unwrap();
+    trial.change(copy()).unwrap();
+    assert_eq!(trial.image().acls().iter().collect::<Vec<_>>(), [acl("copied")]);
+
+    assert!(trial.change(MirrorChange::Resync { copies: vec![ORDERS], released: Vec::new() }).is_err());
+    trial.change(MirrorChange::Promote(vec![(ORDERS, [(0, 7)].into())])).unwrap();
+    assert!(trial.change(MirrorChange::BeginRollback { topic: ORDERS, producer: 1 }).is_err());
+    trial.apply(Command::DeleteTopics(DeleteTopics { topics: vec![ORDERS] })).unwrap();
+    assert!(trial.image().topic("orders").is_none() && trial.image().mirror("old").unwrap().released.is_empty());
+}
+
+#[test]
+fn a_mirror_removes_only_the_acls_that_it_has_added() {
     let (mut trial, both) = (Trial::with_mirror(), vec![acl("local"), acl("copied")]);
     trial.apply(Command::ChangeAcls(ChangeAcls { add: vec![acl("local")], remove: Vec::new() })).unwrap();
     trial.change(MirrorChange::CopyAcls { add: both.clone(), remove: Vec::new() }).unwrap();

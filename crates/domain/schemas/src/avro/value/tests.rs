@@ -17,7 +17,7 @@ fn avro(schema: &str) -> Avro {
 
 fn encode(schema: &str, value: &str) -> Result<String, String> {
     let bytes = avro(schema).encode(&Json::parse(value).unwrap())?;
-    Ok(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
+    Ok(hex::encode(bytes))
 }
 
 fn decode(schema: &str, hex: &str) -> Result<String, String> {

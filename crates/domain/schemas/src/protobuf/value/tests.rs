@@ -24,7 +24,7 @@ fn encode(schema: &Protobuf, value: &str) -> Result<Vec<u8>, String> {
 }
 
 fn hex(bytes: &[u8]) -> String {
-    bytes[1..].iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(&bytes[1..])
 }
 
 #[test]
