@@ -1,5 +1,7 @@
 //! Apache Kafka, started by `tests/kafka/run.sh`.
 
+use std::env::temp_dir;
+use std::path::Path;
 use std::process::Command;
 
 use tempfile::TempDir;
@@ -26,12 +28,17 @@ pub(crate) struct Kafka {
 impl Kafka {
     /// Starts Kafka on an empty directory. With `fsync`, Kafka syncs every append before it answers.
     pub(crate) fn start(fsync: bool) -> Result<Self, ProcessError> {
+        Kafka::start_in(&temp_dir(), fsync)
+    }
+
+    /// Like [`start`](Self::start), with the data below `parent`.
+    pub(crate) fn start_in(parent: &Path, fsync: bool) -> Result<Self, ProcessError> {
         let (port, settings) = if fsync {
             (PORT_WITH_FSYNC, vec!["log.flush.interval.messages=1".to_owned()])
         } else {
             (PORT, Vec::new())
         };
-        let mut kafka = Kafka::launch(port, settings)?;
+        let mut kafka = Kafka::launch(parent, port, settings)?;
         kafka.wait_until_ready()?;
         Ok(kafka)
     }
@@ -42,7 +49,11 @@ impl Kafka {
         let voters: Vec<String> = (1..=nodes).map(|node| format!("{node}@127.0.0.1:{}", port(node) + 1)).collect();
         let start = |node| {
             let voters = format!("controller.quorum.voters={}", voters.join(","));
-            Kafka::launch(port(node), vec![format!("node.id={node}"), voters, "min.insync.replicas=2".to_owned()])
+            Kafka::launch(
+                &temp_dir(),
+                port(node),
+                vec![format!("node.id={node}"), voters, "min.insync.replicas=2".to_owned()],
+            )
         };
         let mut started = (1..=nodes).map(start).collect::<Result<Vec<Kafka>, ProcessError>>()?;
         // A node is ready when a majority runs, so all are started before the first is waited for.
@@ -68,8 +79,9 @@ impl Kafka {
         self.wait_until_ready()
     }
 
-    fn launch(port: u16, settings: Vec<String>) -> Result<Self, ProcessError> {
-        let directory = tempfile::Builder::new().prefix("kafka-").tempdir().map_err(ProcessError::Directory)?;
+    fn launch(parent: &Path, port: u16, settings: Vec<String>) -> Result<Self, ProcessError> {
+        let directory =
+            tempfile::Builder::new().prefix("kafka-").tempdir_in(parent).map_err(ProcessError::Directory)?;
         Ok(Kafka { port, server: run(port, &directory, &settings)?, settings, directory })
     }
 

@@ -41,6 +41,9 @@ pub(crate) struct Mirror {
     /// MiB that are written at full speed
     #[arg(long, default_value_t = 1024)]
     burst_mib: usize,
+    /// Directory for Kafka's data. On the copy's disk, its write-back would delay the copy's syncs
+    #[arg(long, value_name = "PATH", default_value = "/dev/shm")]
+    source_dir: PathBuf,
 }
 
 /// A topic that is being copied to a broker of its own.
@@ -54,7 +57,7 @@ struct Replication {
 impl Mirror {
     pub(crate) async fn measure(&self) -> Result<(), Failure> {
         let binary = binary_or_own(self.binary.as_deref())?;
-        let (kafka, folder) = (Kafka::start(false)?, tempfile::tempdir()?);
+        let (kafka, folder) = (Kafka::start_in(&self.source_dir, false)?, tempfile::tempdir()?);
         table::machine();
         println!(
             "\n{:<14} {:<7} MiB/s  MiB/CPU s  broker CPU s  other CPU s  lag p50 ms  lag p99 ms",

@@ -34,7 +34,7 @@ const STARVED_BYTES: i32 = 1 << 20;
 
 /// The minimum time between two fetches that reach the source's end. It adds to the lag, and saves a fetch and an
 /// fsync for each produce request.
-const LINGER: Duration = Duration::from_millis(12);
+const LINGER: Duration = Duration::from_millis(16);
 
 /// The backoff after an error.
 const BACKOFF: Duration = Duration::from_millis(250);
