@@ -4,6 +4,7 @@
 use std::process::{Command, Stdio};
 
 use support::LIMIT;
+use support::librdkafka::create_topic;
 use testkit::process::{Broker, Child, Finished, binary};
 
 use super::journal::place_of;
@@ -81,6 +82,22 @@ fn repair_reports_lost_records_before_it_gives_them_up() {
     broker.restart().unwrap();
     check(&broker, &kept);
     assert_eq!(bounds(&broker.address(), "kept", 0), (0, end + 40));
+}
+
+#[test]
+fn repair_reports_the_records_of_a_topic_that_was_created_after_the_corrupt_entry() {
+    let (mut broker, _) = killed_broker();
+    broker.restart().unwrap();
+    KeptRecords::of("kept").produce(&broker.address(), 0, 1000, 100);
+    create_topic(&broker.address(), "later", 2, &[]);
+    for partition in [0, 1] {
+        KeptRecords::of("later").produce(&broker.address(), partition, 30, 100);
+    }
+    broker.kill().unwrap();
+    let (file, at, _) = place_of(&broker, "kept-900.......");
+    flip(&file, at);
+    let found = repair(&broker, &[]);
+    assert!(found.stdout.lines().any(|row| row.contains("\tlater\t") && row.ends_with("\t0\t30")), "{found:?}");
 }
 
 #[test]

@@ -15,7 +15,8 @@ const MAX_NAMES: usize = 10;
 
 /// The fix if a shard has no leader although no broker is offline.
 const NO_MAJORITY: &str = "the replicas normally elect a leader within seconds; otherwise too few of them can be \
-                           trusted: see the brokers' logs and docs/troubleshooting.md; if most disks are lost, see \
+                           trusted, as after corruption, or round trips between brokers take over 200 ms: see the \
+                           brokers' logs and docs/troubleshooting.md; if most disks are lost, see \
                            `tidelog repair --help` for --lost-brokers";
 
 /// The fix if the brokers that are offline can't come back.
@@ -141,10 +142,11 @@ impl ClusterState {
     }
 
     fn leaderless_controller(&self) -> Option<Problem> {
+        let reach = if self.cluster.away.is_empty() { ", with round trips of at most 200 ms" } else { "" };
         self.controller.is_none().then(|| Problem {
             what: "the controller has no leader, so the cluster's metadata can't be changed".to_owned(),
             hint: format!(
-                "start the offline brokers{}: the controller needs a majority of its voters; {LOST_DISKS}",
+                "start the offline brokers{}: the controller needs a majority of its voters{reach}; {LOST_DISKS}",
                 self.ids_away()
             ),
         })

@@ -28,8 +28,8 @@ pub enum RaftError {
     },
     /// Entries are missing: the journal and the manifest are corrupt, or do not belong together.
     #[error(
-        "raft group {group} has lost entries: {what}; put back an intact copy of the file, see `tidelog repair`, \
-         or restore the data directory from a backup"
+        "raft group {group} has lost entries: {what}; see `tidelog repair`, or restore the data directory from a \
+         backup, as a whole"
     )]
     Lost {
         /// The id of the group.

@@ -4,12 +4,12 @@
 //! be restored, an operator accepts the loss: the shard then continues without the first unreadable entry and all later
 //! ones.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::ops::Range;
 
 use journal::{Entry, GroupLog, Journal};
-use model::{PartitionId, RaftGroupId, TopicName};
+use model::{PartitionId, RaftGroupId, TopicId, TopicName};
 use raft::{EntryId, StateMachine};
 use record::BatchView;
 use tokio::sync::oneshot;
@@ -44,8 +44,8 @@ pub struct Loss {
 /// The loss of one partition.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LostRecords {
-    /// The topic.
-    pub topic: TopicName,
+    /// The topic's name, or its id if no readable entry has the name.
+    pub topic: String,
     /// The partition.
     pub partition: i32,
     /// The offset after the last record that stays.
@@ -79,7 +79,11 @@ pub fn examine(options: Options, journal: &Journal) -> Result<Option<Loss>, Shar
             purged.index
         )));
     }
-    let Some(corruption) = log.corruption() else { return Ok(None) };
+    let Some(corruption) = log.corruption() else {
+        // A leader is elected before anything is applied, and votes are always synced.
+        let is_unknown = applied.is_some() && log.state().vote.is_none();
+        return if is_unknown { Err(beyond("the journal is older than its manifest")) } else { Ok(None) };
+    };
     let bad = log.corrupt_entries().ok_or_else(|| beyond(&corruption.to_string()))?;
     let checkpointed = machine.applied().map(|applied| applied.id);
     let first = EntryId::index_after(checkpointed);
@@ -98,17 +102,17 @@ pub fn examine(options: Options, journal: &Journal) -> Result<Option<Loss>, Shar
         checkpointed,
         from,
     };
-    let mut records: BTreeMap<PartitionId, u64> = BTreeMap::new();
+    let mut lost = LostContent::default();
     for index in from.unwrap_or(end)..end {
         match read(&log, index) {
             Ok(entry) => {
                 loss.readable_entries += 1;
-                count(&entry, &mut records);
+                lost.add(&entry);
             }
             Err(_) => loss.unreadable_entries += 1,
         }
     }
-    loss.partitions = partitions(&machine, &records);
+    loss.partitions = partitions(&machine, &lost);
     Ok(Some(loss))
 }
 
@@ -123,7 +127,7 @@ pub fn newest_state(options: Options, journal: &Journal) -> Result<(i64, Vec<Los
         (Machine::restore(group, ShardStorage { disk, files, dir, topics })?, journal.group(group));
     let first = EntryId::index_after(machine.applied().map(|applied| applied.id));
     replay(&mut machine, &log, first..EntryId::index_after(log.state().last))?;
-    Ok((machine.clock_ms, partitions(&machine, &BTreeMap::new())))
+    Ok((machine.clock_ms, partitions(&machine, &LostContent::default())))
 }
 
 fn replay(machine: &mut Machine, log: &GroupLog, indexes: Range<u64>) -> Result<(), ShardError> {
@@ -139,15 +143,20 @@ fn replay(machine: &mut Machine, log: &GroupLog, indexes: Range<u64>) -> Result<
     Ok(())
 }
 
-/// Returns the partitions of a shard, sorted by name. `records` are the numbers of their lost records.
-fn partitions(machine: &Machine, records: &BTreeMap<PartitionId, u64>) -> Vec<LostRecords> {
-    let lost = machine.partitions.values().map(|state| LostRecords {
-        topic: state.partition.topic.clone(),
-        partition: state.partition.id.index,
-        kept_below: state.partition.log.log_end(),
-        known_records: records.get(&state.partition.id).copied().unwrap_or(0),
-    });
-    let mut partitions: Vec<LostRecords> = lost.collect();
+/// Returns the partitions of a shard, sorted by name. They include those that only lost entries know.
+fn partitions(machine: &Machine, lost: &LostContent) -> Vec<LostRecords> {
+    let ids: BTreeSet<&PartitionId> = machine.partitions.keys().chain(lost.records.keys()).collect();
+    let describe = |id: &PartitionId| {
+        let kept = machine.partitions.get(id).map(|state| &state.partition);
+        let name = kept.map(|partition| &partition.topic).or(lost.names.get(&id.topic));
+        LostRecords {
+            topic: name.map_or_else(|| format!("(id {})", id.topic), TopicName::to_string),
+            partition: id.index,
+            kept_below: kept.map_or(0, |partition| partition.log.log_end()),
+            known_records: lost.records.get(id).copied().unwrap_or(0),
+        }
+    };
+    let mut partitions: Vec<LostRecords> = ids.into_iter().map(describe).collect();
     partitions.sort_by(|a, b| (&a.topic, a.partition).cmp(&(&b.topic, b.partition)));
     partitions
 }
@@ -179,18 +188,34 @@ fn read(log: &GroupLog, index: u64) -> io::Result<Entry> {
     log.read(index..index + 1, READ_BYTES)?.pop().ok_or_else(|| io::ErrorKind::NotFound.into())
 }
 
-/// Adds the number of records in an entry to the counts of their partitions. A coordinator's records do not count.
-fn count(entry: &Entry, records: &mut BTreeMap<PartitionId, u64>) {
-    if entry.kind != Entry::NORMAL {
-        return;
-    }
-    let mut add = |partition: PartitionId, batches: &[u8]| {
-        let counts = BatchView::all(batches).map(|batch| u64::try_from(batch.count()).unwrap_or(0));
-        *records.entry(partition).or_default() += counts.sum::<u64>();
-    };
-    match entry::decode(&entry.payload) {
-        Ok((_, Command::Append(appends))) => appends.for_each(|(partition, batch)| add(partition, &batch)),
-        Ok((_, Command::Copy(copies))) => copies.for_each(|(partition, _, batches)| add(partition, &batches)),
-        _ => {}
+/// The content of the lost entries that can be read.
+#[derive(Default)]
+struct LostContent {
+    /// The number of records of each partition. A coordinator's records do not count.
+    records: BTreeMap<PartitionId, u64>,
+    /// The names of the topics of which these entries open partitions.
+    names: BTreeMap<TopicId, TopicName>,
+}
+
+impl LostContent {
+    fn add(&mut self, entry: &Entry) {
+        if entry.kind != Entry::NORMAL {
+            return;
+        }
+        let mut count = |partition: PartitionId, batches: &[u8]| {
+            let counts = BatchView::all(batches).map(|batch| u64::try_from(batch.count()).unwrap_or(0));
+            *self.records.entry(partition).or_default() += counts.sum::<u64>();
+        };
+        match entry::decode(&entry.payload) {
+            Ok((_, Command::Append(appends))) => appends.for_each(|(partition, batch)| count(partition, &batch)),
+            Ok((_, Command::Copy(copies))) => copies.for_each(|(partition, _, batches)| count(partition, &batches)),
+            Ok((_, Command::Open(open))) => {
+                for partition in open.partitions {
+                    count(partition.id, &[]);
+                    self.names.insert(partition.id.topic, partition.topic);
+                }
+            }
+            _ => {}
+        }
     }
 }

@@ -68,7 +68,7 @@ impl Repair {
                     );
                     let partitions = newest.iter().flat_map(|(_, partitions)| partitions);
                     // The internal topics have a hundred partitions, and most of them are unused.
-                    for partition in partitions.filter(|it| it.kept_below > 0 || !it.topic.as_str().starts_with("__")) {
+                    for partition in partitions.filter(|it| it.kept_below > 0 || !it.topic.starts_with("__")) {
                         let (topic, unknown) = (partition.topic.to_string(), serde_json::Value::Null);
                         let (index, end) = (partition.partition.into(), partition.kept_below.into());
                         lost.row([group.to_string().into(), topic.into(), index, end, unknown]);

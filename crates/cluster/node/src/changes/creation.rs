@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use config::{QUEUE_OWNER, QUEUE_SEGMENT_BYTES, TopicConfig};
 use controller::placement::internal_replicas;
-use controller::{Defaults, Growth, Layout, Rejection, Settings, SubmitError, TopicImage, TopicSpec};
-use model::{ErrorCode, TopicName};
+use controller::{ClusterImage, Defaults, Growth, Layout, Rejection, Settings, SubmitError, TopicImage, TopicSpec};
+use model::{ErrorCode, PartitionId, TopicName};
 use tokio::time::{sleep, timeout};
 
 use super::reserved_names::ReservedNames;
@@ -29,7 +29,7 @@ impl Node {
         let result = |check: Result<(), Rejection>| check.map_or_else(|err| Some(Err(err)), |()| results.next());
         let created: Vec<_> = checks.into_iter().filter_map(result).collect();
         let topics: Vec<Arc<TopicImage>> = created.iter().flatten().cloned().collect();
-        if timeout(OPENING_TIMEOUT, self.wait_until_open(&topics)).await.is_err() {
+        if timeout(OPENING_TIMEOUT, self.wait_until_open(&topics, &image)).await.is_err() {
             tracing::warn!(topics = topics.len(), "new topics are not open yet");
         }
         Ok(created)
@@ -37,9 +37,10 @@ impl Node {
 
     /// Adds partitions to topics, and waits until these have leaders. Each topic succeeds or fails by itself.
     pub async fn grow(&self, growths: Vec<Growth>) -> Result<Vec<Result<Arc<TopicImage>, Rejection>>, SubmitError> {
+        let image = self.image();
         let grown = self.controller.create_partitions(growths).await?;
         let topics: Vec<Arc<TopicImage>> = grown.iter().flatten().cloned().collect();
-        if timeout(OPENING_TIMEOUT, self.wait_until_open(&topics)).await.is_err() {
+        if timeout(OPENING_TIMEOUT, self.wait_until_open(&topics, &image)).await.is_err() {
             tracing::warn!(topics = topics.len(), "new partitions are not open yet");
         }
         Ok(grown)
@@ -145,11 +146,16 @@ impl Node {
         TopicSpec { name, layout, configs }
     }
 
-    /// Waits until each partition has a leader. A partition that this broker leads must also be open here.
-    pub(crate) async fn wait_until_open(&self, topics: &[Arc<TopicImage>]) {
+    /// Waits until each partition that is new since the image `before` has a leader. A partition that this broker leads
+    /// must also be open here.
+    pub(crate) async fn wait_until_open(&self, topics: &[Arc<TopicImage>], before: &ClusterImage) {
         let mut leaders = self.links.leaders.changes(); // as other brokers report them
         for topic in topics {
             for (index, place) in topic.numbered() {
+                if before.partition(PartitionId { topic: topic.id, index }).is_some_and(|old| old.shard == place.shard)
+                {
+                    continue;
+                }
                 while self.leader_of(&self.image(), topic, index).is_none() {
                     let here = self.shards.load().get(&place.shard).cloned();
                     let changed_here = async {

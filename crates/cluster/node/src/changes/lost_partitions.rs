@@ -34,10 +34,10 @@ impl Node {
         let begins =
             |id: &PartitionId| LostPartition { id: *id, epoch: last_epoch(id).unwrap_or(0).saturating_add(EPOCH_STEP) };
         let results = self.controller.recreate_empty(&partitions.iter().map(begins).collect::<Vec<_>>()).await?;
-        let image = self.image();
+        let now = self.image();
         let topics: BTreeSet<_> = partitions.iter().map(|id| id.topic).collect();
-        let topics: Vec<Arc<_>> = topics.into_iter().filter_map(|id| image.topic_by_id(id).cloned()).collect();
-        if timeout(within, self.wait_until_open(&topics)).await.is_err() {
+        let topics: Vec<Arc<_>> = topics.into_iter().filter_map(|id| now.topic_by_id(id).cloned()).collect();
+        if timeout(within, self.wait_until_open(&topics, &image)).await.is_err() {
             tracing::warn!(partitions = partitions.len(), "recreated partitions are not open yet");
         }
         Ok(results)
