@@ -36,7 +36,7 @@ fn a_deleted_copy_comes_back_and_a_deleted_promoted_topic_does_not() {
     tidelog(target, "topic create t-new");
     write(target, "t-moved", &["only here"]);
     let forced = command(target, "mirror resync old --topic t-moved --force").finish().success().unwrap();
-    assert!(forced.stderr.contains("t-moved loses up to 1 record"), "{forced:?}");
+    assert!(forced.stderr.contains("t-moved loses up to 2 records: 1 from after"), "{forced:?}");
     wait_for_copy(target, "old");
     assert_eq!(values(target, "t-moved"), ["old"]);
 }
@@ -62,6 +62,7 @@ fn no_topic_becomes_writable_on_both_sides_of_a_planned_switch() {
     assert_fails(command(a, "produce t-three").input("no\n"), "t-three");
 
     assert_fails(command(b, "mirror rollback old --topic t-one"), "t-one is a read-only copy at the source");
+    assert_fails(command(b, "mirror resync old --topic t-one --force"), "the source copies t-one from this cluster");
     let again = command(b, &format!("mirror create old --source {a} --topics t-.* --reverse"));
     assert!(!assert_fails(again, "is from an earlier switch").contains("delete"));
 }

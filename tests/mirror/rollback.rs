@@ -55,6 +55,7 @@ fn committed_records_and_groups_go_back_after_a_killed_run() {
     wait_for_problem(target, "the rollback of orders has not finished");
     assert_fails(command(target, "produce orders").input("too late\n"), "read-only during a rollback");
     assert_fails(command(target, "mirror delete old --delete-topics"), "orders is the original");
+    assert_fails(command(target, "topic delete orders --yes"), "orders is the original");
     killed.kill().unwrap();
     transactions.commit_transaction(LIMIT).unwrap();
     broker.kill().unwrap();
@@ -247,6 +248,43 @@ fn a_dry_run_finds_missing_permissions_and_records_without_keys() {
     assert_eq!(dry_run().run(), "would roll back orders: 1 record, 1 group\n");
     source.admin("topic alter orders --set cleanup.policy=compact").run();
     assert_fails(dry_run(), "has a record without a key");
+    source.admin("acl remove app --allow read --topic orders").run();
+    assert_fails(dry_run(), "name a user with Read and Write on the topic");
+    assert_fails(command(target, "mirror resync old --topic orders --force"), "lacks Read on the topic orders");
+}
+
+#[test]
+fn a_source_with_other_records_before_the_promotion_is_refused_even_by_force() {
+    let (mut broker, target) = (launch().start().unwrap(), launch().start().unwrap());
+    let (source, target) = (&broker.address(), &target.address());
+    create_topic(source, "orders", 1, &[]);
+    write(source, "orders", &["old"]);
+    let restore = back_up(&mut broker);
+    write(source, "orders", &["paid"]);
+    mirror(target, source, "orders");
+    promote(target, "orders");
+    write(target, "orders", &["new"]);
+    restore(&mut broker);
+    for evidence in ["was truncated to offset 1", "has another record at offset 1", "has another record at offset 1"] {
+        assert_fails(command(target, &format!("{ROLLBACK} --force")), evidence);
+        write(source, "orders", &["other"]);
+    }
+    assert_eq!(values(target, "orders"), ["old", "paid", "new"]);
+}
+
+#[test]
+fn a_topic_must_stay_in_the_mirror_and_the_source_must_keep_its_new_records() {
+    let (source, target) = start(&[("cleanup.policy", "compact,delete"), ("retention.ms", "3600000")]);
+    let (source, target) = (&source.address(), &target.address());
+    tidelog(target, "topic alter orders --set retention.ms=7200000 --set cleanup.policy=delete");
+    write(target, "orders", &["new"]);
+    for setting in ["retention.ms=7200000", "cleanup.policy=delete"] {
+        assert_fails(command(target, ROLLBACK), &format!("{setting} there, or add --force"));
+        tidelog(source, &format!("topic alter orders --set {setting}"));
+    }
+    tidelog(target, &format!("{ROLLBACK} --dry-run"));
+    tidelog(target, "mirror alter old --exclude orders");
+    assert_fails(command(target, ROLLBACK), "orders no longer matches the mirror's patterns");
 }
 
 #[test]

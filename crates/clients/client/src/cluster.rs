@@ -75,7 +75,10 @@ impl Client {
     }
 
     /// Returns the live brokers, and stores their addresses. Kafka has DescribeCluster only since 2.8.
-    pub(crate) async fn live_brokers(&self) -> Result<Vec<BrokerId>, ClientError> {
+    ///
+    /// # Errors
+    /// If no broker can be reached.
+    pub async fn live_brokers(&self) -> Result<Vec<BrokerId>, ClientError> {
         Ok(match self.describe_cluster().await {
             Err(ClientError::Unsupported { .. }) => {
                 self.metadata(Some(&[]), false).await?.brokers.iter().map(|it| BrokerId(it.node_id.0)).collect()

@@ -37,12 +37,12 @@ impl Client {
             DescribableLogDirTopic::default().with_topic(TopicName(text(&topic.name))).with_partitions(partitions)
         });
         let request = &DescribeLogDirsRequest::default().with_topics(Some(asked.collect()));
-        let brokers = self.describe_cluster().await?.brokers;
-        let answers = join_all(brokers.iter().map(|broker| async move {
-            let response = self.broker(broker.id).await?.call(request).await?;
-            let what = || format!("describing the data directories of broker {}", broker.id);
+        let brokers = self.live_brokers().await?;
+        let answers = join_all(brokers.into_iter().map(|broker| async move {
+            let response = self.broker(broker).await?.call(request).await?;
+            let what = || format!("describing the data directories of broker {broker}");
             ClientError::check(response.error_code, what, None)?;
-            Ok::<_, ClientError>((broker.id, response.results))
+            Ok::<_, ClientError>((broker, response.results))
         }))
         .await;
         let known = |bytes: i64| Some(bytes).filter(|bytes| *bytes >= 0);

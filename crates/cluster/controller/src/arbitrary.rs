@@ -68,7 +68,7 @@ fn change_mirror() -> impl Strategy<Value = ChangeMirror> {
         several((partition(), stop)).prop_map(MirrorChange::Stop),
         several((partition(), 0..9_i32)).prop_map(MirrorChange::RaiseEpochs),
         (several(acl()), several(acl())).prop_map(|(add, remove)| MirrorChange::CopyAcls { add, remove }),
-        several(topic_id()).prop_map(|copies| MirrorChange::Resync { copies, released: Vec::new() }),
+        several(topic_id()).prop_map(|copies| MirrorChange::Resync { copies, released: Vec::new(), force: false }),
         topic_id().prop_map(|topic| MirrorChange::BeginRollback { topic, producer: 7 }),
         (topic_id(), any::<bool>())
             .prop_map(|(topic, keeps_records)| MirrorChange::FinishRollback { topic, keeps_records }),

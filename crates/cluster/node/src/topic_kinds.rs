@@ -1,8 +1,9 @@
 //! Recognizes the topics that clients may not write to: queues, and the copies of mirrors.
 
 use config::{QUEUE_PREFETCH, QUEUE_SOURCE};
-use controller::TopicImage;
+use controller::{Rejection, TopicImage};
 use mirror_api::{MirroredTopic, TopicState};
+use model::ErrorCode;
 
 /// Returns true if the partitions of a topic deliver the records of another one.
 pub fn is_queue(topic: &TopicImage) -> bool {
@@ -32,4 +33,18 @@ pub fn read_only_reason(topic: &TopicImage) -> Option<String> {
         "{name} is a read-only copy in the mirror '{mirror}'; use the source cluster, or run `tidelog mirror promote \
          {mirror} --topic {name}`"
     ))
+}
+
+/// Checks that a topic is not in a rollback. It looks like a copy then, but has records that the source lacks.
+///
+/// # Errors
+/// POLICY_VIOLATION.
+pub fn check_not_rolling_back(topic: &TopicImage) -> Result<(), Rejection> {
+    let Some(MirroredTopic { mirror, state: TopicState::RollingBack, .. }) = topic.mirrored() else { return Ok(()) };
+    let name = &topic.name;
+    let message = format!(
+        "{name} is the original, not a copy; first finish its rollback, or cancel it with `tidelog mirror promote {mirror} \
+         --topic {name} --force`"
+    );
+    Err(Rejection::new(ErrorCode::PolicyViolation, message))
 }

@@ -158,7 +158,10 @@ impl ClientFile {
 
     /// Returns the CAs of the brokers' certificates. `file` takes the place of those that the settings name.
     pub fn trust_store(&self, file: Option<&Path>) -> Option<TrustStore> {
-        self.values.trust_store(file.or(self.value("ssl.ca.location").map(Path::new))) // the name in librdkafka
+        let of_librdkafka = self.values.place(None, "ssl.ca.location", "ssl.ca.pem").filter(|_| file.is_none());
+        of_librdkafka
+            .map(|place| TrustStore { place, passwords: StorePasswords::default() })
+            .or_else(|| self.values.trust_store(file))
     }
 
     /// Returns the CAs of the OAuth server's certificate.
@@ -173,16 +176,15 @@ impl ClientFile {
 
     /// Returns the client's certificate. `file` takes the place of the one that the settings name.
     pub fn key_store(&self, file: Option<&Path>) -> Option<Certificate> {
-        let place = |name, of_librdkafka| {
-            self.values
-                .place(file, "ssl.keystore.location", name)
-                .or_else(|| self.values.place(None, of_librdkafka, name))
+        let place = |name, (location, inline)| {
+            self.values.place(file, "ssl.keystore.location", name).or_else(|| self.values.place(None, location, inline)) // the names in librdkafka
         };
         let password = |name| self.value(name).map(str::to_owned);
         let passwords = StorePasswords { store: password("ssl.keystore.password"), key: password("ssl.key.password") };
-        let key = place("ssl.keystore.key", "ssl.key.location")?;
+        let key = place("ssl.keystore.key", ("ssl.key.location", "ssl.key.pem"))?;
         Some(Certificate {
-            chain: place("ssl.keystore.certificate.chain", "ssl.certificate.location").unwrap_or_else(|| key.clone()),
+            chain: place("ssl.keystore.certificate.chain", ("ssl.certificate.location", "ssl.certificate.pem"))
+                .unwrap_or_else(|| key.clone()),
             key,
             passwords,
         })

@@ -66,11 +66,20 @@ impl Mirrors {
         let image = node.image(); // read under the lock, so that an older image can't undo a newer one
         let is_current =
             |link: &Link, mirror: &Definition| link.is_of(mirror) && link.source.settings == self.settings(mirror);
-        links.retain(|name, link| image.mirror(name).is_some_and(|mirror| is_current(link, &mirror.definition)));
+        let is_outdated = |name: &String, link: &mut Arc<Link>| {
+            image.mirror(name).is_none_or(|mirror| !is_current(link, &mirror.definition))
+        };
+        let outdated: BTreeMap<String, Arc<Link>> = links.extract_if(.., is_outdated).collect();
         for definition in image.mirrors().map(|mirror| &mirror.definition) {
             if !links.contains_key(&definition.name) {
                 match Link::new(node, definition.clone(), self.settings(definition)) {
-                    Ok(link) => drop(links.insert(definition.name.clone(), Arc::new(link))),
+                    Ok(link) => {
+                        // The cursors know when their partitions last had all records.
+                        if let Some(old) = outdated.get(&definition.name) {
+                            link.cursors.lock().clone_from(&old.cursors.lock());
+                        }
+                        links.insert(definition.name.clone(), Arc::new(link));
+                    }
                     Err(err) => tracing::error!(mirror = definition.name, err, "a mirror can't be started"),
                 }
             }

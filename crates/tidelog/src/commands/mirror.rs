@@ -138,7 +138,7 @@ impl Resync {
             warn(&self.losses(&client).await?);
         }
         self.confirm.ask(&format!(
-            "This replaces the records and the committed offsets of {} by the source's",
+            "This replaces the records and the committed offsets of {} by the source's, and loses all that the source lacks",
             topics.join(", ")
         ))?;
         let response =
@@ -151,7 +151,7 @@ impl Resync {
         report.end(Ok(()))
     }
 
-    /// Returns a warning for each topic that has got records since its promotion.
+    /// Returns a warning for each topic that is not a copy.
     async fn losses(&self, client: &Client) -> Result<Vec<String>, Failure> {
         let topics = describe(client, &self.selected.name).await?.topics;
         let names: Vec<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
@@ -160,9 +160,14 @@ impl Resync {
         let new_offsets = |partition: &PartitionStatus| {
             partition.progress.map_or(0, |it| it.end - partition.promoted_at.unwrap_or(0).max(it.start))
         };
-        let warnings = originals.filter_map(|topic| {
+        let warnings = originals.map(|topic| {
+            let all: i64 = topic.partitions.iter().filter_map(|it| it.progress).map(|it| it.end - it.start).sum();
             let new: i64 = topic.partitions.iter().map(new_offsets).sum();
-            (new > 0).then(|| format!("{} loses up to {} that only this cluster has", topic.name, count(new, "record")))
+            format!(
+                "{} loses up to {}: {new} from after its promotion, and all others that the source no longer has",
+                topic.name,
+                count(all, "record")
+            )
         });
         Ok(warnings.collect())
     }

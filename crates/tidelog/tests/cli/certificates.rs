@@ -223,12 +223,14 @@ fn a_client_file_may_have_its_key_and_certificates_inline() {
     all.issue("client", "client", "client", LEAF);
     let broker = all.broker(&["client"]);
     let settings = all.path("client.properties");
-    for line_end in [" \\\n  ", "\\n"] {
+    let java = ["ssl.keystore.key", "ssl.keystore.certificate.chain", "ssl.truststore.certificates"];
+    let librdkafka = ["ssl.key.pem", "ssl.certificate.pem", "ssl.ca.pem"];
+    for ([key_name, chain_name, trusted_name], line_end) in [(java, " \\\n  "), (java, "\\n"), (librdkafka, "\\n")] {
         let inline = |name: &str| std::fs::read_to_string(all.path(name)).unwrap().trim().replace('\n', line_end);
         let [key, chain, trusted] = ["key", "client.crt", "broker.crt"].map(inline);
         let text = format!(
             "security.protocol=SSL\nssl.endpoint.identification.algorithm=\nssl.keystore.type=PEM\nssl.truststore.type=PEM\n\
-             ssl.keystore.key={key}\nssl.keystore.certificate.chain={chain}\nssl.truststore.certificates={trusted}\n"
+             {key_name}={key}\n{chain_name}={chain}\n{trusted_name}={trusted}\n"
         );
         std::fs::write(&settings, text).unwrap();
         let mut list = command(&broker.address(), &["topic", "list", "--command-config", &settings]);

@@ -205,7 +205,7 @@ async fn topic(client: &Client) -> Result<Topic, ClientError> {
         found => return found,
     }
     // Records can't be decoded without their schemas, so schemas are replicated even if other topics are not.
-    let replicas = client.describe_cluster().await?.brokers.len().clamp(1, REPLICAS);
+    let replicas = client.live_brokers().await?.len().clamp(1, REPLICAS);
     let settings = vec![("cleanup.policy".to_owned(), "compact".to_owned())];
     let replication_factor = i16::try_from(replicas).ok();
     let new = NewTopic { name: TOPIC.to_owned(), partitions: Some(1), replication_factor, settings };

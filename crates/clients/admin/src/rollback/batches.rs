@@ -4,52 +4,13 @@
 //! stores only one of them (KIP-98). The two differ if `max.message.bytes` has changed. The source then rejects the second,
 //! and a further run continues behind the first.
 
-use std::ops::RangeInclusive;
-
 use bytes::Bytes;
-use client::{Client, ClientError, Resource};
-use model::{Clock, ErrorCode, SystemClock};
 use record::{BatchBuilder, Compression, Header, RecordView};
+
+use super::limits::Limits;
 
 /// The size limit of a batch with several records before compression, unless the source needs a smaller one.
 const BATCH_BYTES: usize = 512 << 10;
-
-/// The records that the source's topic accepts.
-pub(super) struct Limits {
-    max_batch_bytes: usize,
-    timestamps: RangeInclusive<i64>,
-    /// True for a compacted topic.
-    needs_keys: bool,
-    /// True if the user may not read the settings.
-    pub(super) are_unknown: bool,
-    /// True for `message.timestamp.type=LogAppendTime`.
-    pub(super) replaces_timestamps: bool,
-}
-
-impl Limits {
-    /// Reads the settings of a topic. If its user may not, there are no limits to check.
-    pub(super) async fn of(source: &Client, topic: &str) -> Result<Self, ClientError> {
-        let settings = match source.settings(&Resource::Topic(topic.to_owned())).await {
-            Err(err) if err.code() == Some(ErrorCode::TopicAuthorizationFailed) => Vec::new(),
-            settings => settings?,
-        };
-        let value = |name: &str| settings.iter().find(|it| it.name == name).and_then(|it| it.value.as_deref());
-        let number = |name: &str| value(name).and_then(|value| value.parse().ok()).unwrap_or(i64::MAX);
-        let span = |side: &str| {
-            number(&format!("message.timestamp.{side}.max.ms")).min(number("message.timestamp.difference.max.ms"))
-        };
-        let replaces_timestamps = value("message.timestamp.type") == Some("LogAppendTime");
-        let now_ms = SystemClock.now_ms();
-        let timestamps = now_ms.saturating_sub(span("before"))..=now_ms.saturating_add(span("after"));
-        Ok(Limits {
-            are_unknown: settings.is_empty(),
-            needs_keys: value("cleanup.policy").is_some_and(|policy| policy.contains("compact")),
-            max_batch_bytes: usize::try_from(number("max.message.bytes")).unwrap_or(usize::MAX),
-            timestamps: if replaces_timestamps { i64::MIN..=i64::MAX } else { timestamps },
-            replaces_timestamps,
-        })
-    }
-}
 
 /// The position of the rollback's producer in one partition.
 #[derive(Clone, Copy)]
@@ -76,23 +37,14 @@ impl<'a> Batches<'a> {
 
     /// Adds a record. It keeps its compression, without which it may be too large. The error has the fix.
     pub(super) fn push(&mut self, record: &RecordView<'_>, compression: Compression) -> Result<(), String> {
-        if record.timestamp != record::NONE && !self.limits.timestamps.contains(&record.timestamp) {
-            let side = if record.timestamp < *self.limits.timestamps.start() { "before" } else { "after" };
-            return Err(format!("a timestamp that the source rejects; raise message.timestamp.{side}.max.ms there"));
-        }
-        if record.key.is_none() && self.limits.needs_keys {
-            return Err(
-                "a record without a key, but is compacted at the source; give it this cluster's cleanup.policy \
-                        and retention there"
-                    .to_owned(),
-            );
-        }
+        self.limits.check(record)?;
         let headers: Vec<Header<'_>> = record.headers.iter().collect();
         let parts =
             headers.iter().flat_map(|header| [Some(header.key), header.value]).chain([record.key, record.value]);
         let size_bytes: usize = parts.flatten().map(<[u8]>::len).sum();
         let fits = |(batch, codec): &(BatchBuilder, Compression)| {
-            *codec == compression && batch.size_bytes() + size_bytes <= BATCH_BYTES.min(self.limits.max_batch_bytes / 2)
+            *codec == compression
+                && batch.size_bytes() + size_bytes <= BATCH_BYTES.min(self.limits.max_batch_bytes() / 2)
         };
         if !self.open.as_ref().is_some_and(fits) {
             self.finish()?;
@@ -111,7 +63,7 @@ impl<'a> Batches<'a> {
     pub(super) fn finish(&mut self) -> Result<(), String> {
         let Some((builder, _)) = self.open.take() else { return Ok(()) };
         let batch = builder.build().map_err(|err| format!("records that can't be written: {err}"))?;
-        if batch.len() > self.limits.max_batch_bytes {
+        if batch.len() > self.limits.max_batch_bytes() {
             return Err(format!("a record of {} bytes; raise max.message.bytes at the source", batch.len()));
         }
         self.finished.push((batch, builder.count().into()));

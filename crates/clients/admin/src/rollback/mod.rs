@@ -6,12 +6,16 @@
 //! | module | job |
 //! |---|---|
 //! | `partition` | finds what the source has of a partition, and writes the rest |
+//! | `history` | checks that the source still has the records from before the promotion |
+//! | `limits` | the records that a topic accepts and keeps |
 //! | `written` | the records that earlier runs have written |
 //! | `batches` | packs records into batches for the source |
 //! | `groups` | the offsets of the groups that read the topic |
 
 mod batches;
 mod groups;
+mod history;
+mod limits;
 mod partition;
 mod written;
 
@@ -20,11 +24,11 @@ use std::time::Duration;
 
 use client::{Client, ClientError, OffsetAt, Topic};
 use futures::{StreamExt, TryStreamExt, stream};
-use mirror_api::{Request, TopicState, TopicStatus, check_cluster_id, is_same_topic};
+use mirror_api::{Request, Selection, TopicState, TopicStatus, check_cluster_id, is_same_topic};
 use model::TopicId;
 use tokio::time::{Instant, sleep};
 
-use batches::Limits;
+use limits::Limits;
 use partition::{PartitionRollback, Replayed};
 
 /// The number of partitions that are written at a time.
@@ -41,7 +45,7 @@ pub struct Rollback<'a> {
     pub source: &'a Client,
     /// The mirror's name.
     pub mirror: &'a str,
-    /// True if the records are written even behind records that only the source has.
+    /// True if the rollback continues although the source has grown, or deletes records that this cluster has.
     pub force: bool,
 }
 
@@ -70,6 +74,15 @@ pub enum RollbackError {
     /// The rollback would lose or mix records. The message has the fix.
     #[error("{0}")]
     Refused(String),
+}
+
+impl RollbackError {
+    fn other_history(evidence: &str) -> Self {
+        RollbackError::Refused(format!(
+            "{evidence}, so a rollback would lose records that only this cluster has; keep the topic here, or save its \
+             records and replace them with `tidelog mirror resync --force`"
+        ))
+    }
 }
 
 /// A topic in both clusters.
@@ -107,9 +120,19 @@ impl Rollback<'_> {
         self.source.check_may_read_and_write(topic).await.map_err(RollbackError::Source)?;
         self.source.new_producer_id().await.map_err(RollbackError::Source)?; // it may need a permission of its own
         let (mut plan, _) = self.transfer(&sides, Mode::Check).await?;
-        if sides.limits.are_unknown && plan.records > 0 {
+        if plan.records == 0 {
+            return Ok(Some(plan));
+        }
+        if let Some(setting) = sides.limits.setting_to_keep_as_much_as(&Limits::of(self.local, topic).await?) {
+            let problem = format!("the source may delete records of {topic} that this cluster would keep");
+            if !self.force {
+                return Err(RollbackError::Refused(format!("{problem}; set {setting} there, or add --force")));
+            }
+            plan.warnings.push(problem);
+        }
+        if sides.limits.are_unknown() {
             plan.warnings.push(format!(
-                "the source may reject records of {topic}; to check that first, its user needs DescribeConfigs on the topic"
+                "the source may reject or delete records of {topic}; to check that first, its user needs DescribeConfigs on the topic"
             ));
         }
         Ok(Some(plan))
@@ -142,16 +165,20 @@ impl Rollback<'_> {
             Some(topic) if topic.state == TopicState::Reversing => return refuse(format!("{name} was not promoted")),
             Some(topic) => topic,
         };
+        if !Selection::new(&mirror.options).map_err(RollbackError::Refused)?.has_topic(name) {
+            return refuse(format!(
+                "{name} no longer matches the mirror's patterns; change them with `tidelog mirror alter`"
+            ));
+        }
         let mut catalog = self.source.catalog(Some(&[name])).await.map_err(RollbackError::Source)?;
         check_cluster_id(&mirror.cluster_id, &catalog.cluster_id).map_err(RollbackError::Refused)?;
         let Some(source) = catalog.topics.remove(name) else {
-            return refuse(format!("{name} was deleted at the source, or its user lacks the Describe permission"));
+            return refuse(format!(
+                "{name} was deleted at the source, or its user lacks Describe; grant it, or keep the topic here"
+            ));
         };
         if !is_same_topic(status.source_id, source.id) {
-            return refuse(format!(
-                "{name} was deleted and created again at the source, so it has another history; save its records here, and \
-                 replace them with `tidelog mirror resync --force`"
-            ));
+            return Err(RollbackError::other_history(&format!("{name} was deleted and created again at the source")));
         }
         let count = status.partitions.len();
         if source.partitions.len() < count {
@@ -206,7 +233,7 @@ impl Rollback<'_> {
             warnings: replayed.iter().flat_map(|partition| partition.warnings.clone()).collect(),
             groups: Vec::new(),
         };
-        if sides.limits.replaces_timestamps && result.records > 0 {
+        if sides.limits.replaces_timestamps() && result.records > 0 {
             result
                 .warnings
                 .push(format!("{topic} has LogAppendTime at the source, which gives the records new timestamps"));

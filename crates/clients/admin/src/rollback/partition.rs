@@ -41,6 +41,7 @@ pub(super) struct Replayed {
 impl PartitionRollback<'_> {
     /// Writes the records that the source lacks, and translates `offsets`. Each has the name of a group.
     pub(super) async fn replay(&self, offsets: BTreeMap<i64, &str>, mode: Mode) -> Result<Replayed, RollbackError> {
+        self.check_history().await?;
         let mut warnings = self.compare_starts(&offsets)?;
         let mut written = self.find_written(&mut warnings).await?;
         let replayed = loop {
@@ -86,12 +87,6 @@ impl PartitionRollback<'_> {
 
     /// Reads the source from the promotion on. Fails if it has other records than those of this rollback.
     async fn find_written(&self, warnings: &mut Vec<String>) -> Result<Written, RollbackError> {
-        if self.source.end < self.promoted_at {
-            let (name, end, expected) = (self.name(), self.source.end, self.promoted_at);
-            return Err(RollbackError::Refused(format!(
-                "{name} was truncated at the source, to offset {end} from {expected}"
-            )));
-        }
         let (mut written, mut rest) = (Written::default(), self.promoted_at.max(self.source.start)..self.source.end);
         let (mut first_foreign, mut has_commit) = (None, false);
         let (client, topic) = (self.clusters.source, &self.sides.source);
@@ -201,7 +196,7 @@ impl PartitionRollback<'_> {
     }
 
     /// Reads the next committed records of a range, and shortens it. Returns `None` at its end.
-    async fn fetch(
+    pub(super) async fn fetch(
         &self,
         client: &Client,
         topic: &Topic,
@@ -219,7 +214,7 @@ impl PartitionRollback<'_> {
         Ok(Some(fetched))
     }
 
-    fn name(&self) -> String {
+    pub(super) fn name(&self) -> String {
         format!("{}-{}", self.sides.local.name, self.index)
     }
 

@@ -47,7 +47,7 @@ impl Written {
         self.last = None;
         fetched.for_each_in(batch, &mut |record| {
             if record.offset == batch.last_offset() {
-                self.last = Some(self.hash(&record));
+                self.last = Some(hash(&record, self.keeps_timestamps));
             }
             Ok(())
         })
@@ -67,15 +67,16 @@ impl Written {
     /// local log, an equal key and value without a timestamp do not show that.
     pub(super) fn ends_with(&self, record: &RecordView<'_>, is_after_gaps: bool) -> bool {
         match self.last {
-            Some(last) => last == self.hash(record) && (self.keeps_timestamps || !is_after_gaps),
+            Some(last) => last == hash(record, self.keeps_timestamps) && (self.keeps_timestamps || !is_after_gaps),
             None => !is_after_gaps,
         }
     }
+}
 
-    fn hash(&self, record: &RecordView<'_>) -> u64 {
-        let mut hasher = DefaultHasher::new();
-        (self.keeps_timestamps.then_some(record.timestamp), record.key, record.value).hash(&mut hasher);
-        record.headers.iter().for_each(|header| (header.key, header.value).hash(&mut hasher));
-        hasher.finish()
-    }
+/// Returns a hash of a record's content.
+pub(super) fn hash(record: &RecordView<'_>, with_timestamp: bool) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    (with_timestamp.then_some(record.timestamp), record.key, record.value).hash(&mut hasher);
+    record.headers.iter().for_each(|header| (header.key, header.value).hash(&mut hasher));
+    hasher.finish()
 }

@@ -70,7 +70,7 @@ pub(super) fn change(draft: &mut Draft, command: ChangeMirror) -> Result<Outcome
             edit_partitions(draft, &name, epochs, |_, (_, it), epoch| it.base_epoch = it.base_epoch.max(*epoch));
         }
         MirrorChange::CopyAcls { add, remove } => copy_acls(draft, &mut mirror, add, remove)?,
-        MirrorChange::Resync { copies, released } => resync(draft, &mut mirror, &copies, &released)?,
+        MirrorChange::Resync { copies, released, force } => resync(draft, &mut mirror, &copies, &released, force)?,
         MirrorChange::BeginRollback { topic, producer } => begin_rollback(draft, &name, topic, producer)?,
         MirrorChange::FinishRollback { topic, keeps_records } => {
             finish_rollback(draft, &mut mirror, topic, keeps_records)?
@@ -163,11 +163,17 @@ fn resync(
     mirror: &mut MirrorImage,
     copies: &[TopicId],
     released: &[String],
+    force: bool,
 ) -> Result<(), Rejection> {
     for id in copies {
         topic_in_state(draft, &mirror.definition.name, *id, TopicState::is_copy)?;
     }
     copies.iter().for_each(|id| drop(topics::remove(draft, *id)));
+    for name in released.iter().filter(|_| force) {
+        if let Some(id) = draft.image().topic(name).map(|topic| topic.id) {
+            topics::delete_one(draft, id)?;
+        }
+    }
     mirror.released.retain(|name| !released.contains(name));
     mirror.has_deleted_copy = true;
     Ok(())

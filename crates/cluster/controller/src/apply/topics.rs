@@ -62,7 +62,7 @@ pub(super) fn delete(draft: &mut Draft, command: &DeleteTopics) -> Outcome {
     Outcome::TopicsDeleted(command.topics.iter().map(|id| delete_one(draft, *id)).collect())
 }
 
-fn delete_one(draft: &mut Draft, id: TopicId) -> Result<Arc<TopicImage>, Rejection> {
+pub(super) fn delete_one(draft: &mut Draft, id: TopicId) -> Result<Arc<TopicImage>, Rejection> {
     let deleted = remove(draft, id).ok_or_else(unknown_id)?;
     super::topology::forget_topic(draft, id);
     super::mirrors::note_deletion(draft, &deleted);

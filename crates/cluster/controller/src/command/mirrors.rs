@@ -50,8 +50,9 @@ pub enum MirrorChange {
     RaiseEpochs(Vec<(PartitionId, i32)>),
     /// Adds ACLs, and removes ACLs that this mirror has added.
     CopyAcls { add: Vec<Acl>, remove: Vec<Acl> },
-    /// Deletes copies, and forgets the names of deleted promoted topics, so that all are copied again. It needs level 2.
-    Resync { copies: Vec<TopicId>, released: Vec<String> },
+    /// Deletes copies, and forgets the names of deleted promoted topics, so that all are copied again. With `force`,
+    /// it also deletes the topics that have the `released` names. It needs level 2.
+    Resync { copies: Vec<TopicId>, released: Vec<String>, force: bool },
     /// Makes a promoted topic read-only. It needs level 2.
     BeginRollback { topic: TopicId, producer: i64 },
     /// Turns a topic that is rolling back into a copy. Without `keeps_records`, it is deleted instead, and copied again.

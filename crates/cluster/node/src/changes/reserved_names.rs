@@ -1,7 +1,7 @@
 //! The names that mirrors keep for their copies. A local topic with such a name would be writable in both clusters.
 
 use config::{QUEUE_OWNER, QUEUE_SOURCE};
-use controller::{ClusterImage, MirrorImage, Rejection, TopicSpec};
+use controller::{ClusterImage, MirrorImage, Rejection, TopicSpec, check_name};
 use mirror_api::Selection;
 use model::ErrorCode;
 
@@ -22,18 +22,19 @@ impl<'a> ReservedNames<'a> {
     /// Checks a new topic. Queues are exempt, since mirrors do not copy them.
     ///
     /// # Errors
-    /// POLICY_VIOLATION if the name is reserved.
+    /// POLICY_VIOLATION if the name is reserved, or TOPIC_ALREADY_EXISTS if a topic has that name.
     pub fn check(&self, TopicSpec { name, configs, .. }: &TopicSpec) -> Result<(), Rejection> {
-        let name = name.as_str();
         let is_queue = [QUEUE_OWNER, QUEUE_SOURCE].iter().any(|setting| configs.contains_key(*setting));
-        if is_queue || self.image.topic(name).is_some() {
+        if is_queue {
             return Ok(());
         }
         // `_schemas` is copied without being named. If the source has none, the local registry may create it.
         let reserves = |(mirror, selection): &&(&MirrorImage, Selection)| {
-            selection.names_topic(name) && !mirror.released.contains(name)
+            selection.names_topic(name.as_str()) && !mirror.released.contains(name.as_str())
         };
         let Some((mirror, _)) = self.mirrors.iter().find(reserves) else { return Ok(()) };
+        // This must not be left to the controller: a resync may have dropped the topic by then.
+        check_name(self.image, name)?;
         let mirror = &mirror.definition.name;
         let message = format!(
             "the mirror '{mirror}' keeps the name {name} for a copy; create the topic at its source, or add the name to \

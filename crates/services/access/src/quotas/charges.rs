@@ -140,6 +140,7 @@ impl Mutations<'_> {
             // Without `__consumer_offsets` every group would lose its committed offsets.
             return Err(Rejection::new(ErrorCode::InvalidTopicException, "Internal topics can't be deleted."));
         }
+        node::check_not_rolling_back(topic)?;
         if self.allow(topic.partitions.len()) { Ok(topic.id) } else { Err(over_quota()) }
     }
 }

@@ -1,10 +1,11 @@
 //! Drops topics and copies them again: on request, and at the end of a rollback. The mirror keeps their names meanwhile.
 
+use client::Catalog;
 use controller::MirrorChange;
-use mirror_api::choose_topics;
+use mirror_api::{TopicState, choose_topics};
 use model::TopicId;
 
-use super::{change, not_changed, require_level_2};
+use super::{change, probe, require_level_2};
 use crate::link::Link;
 use crate::service::MirrorService;
 use crate::{readers, report, sync};
@@ -43,17 +44,13 @@ pub(super) async fn resync(
             _ => released.push(name.to_owned()),
         }
     }
-    if force {
-        delete_originals(service, &released).await?;
-    } else {
+    check_source(service, link, &catalog).await?;
+    if !force {
         // A consumer may already wait for a topic that does not exist here. It has no position to keep.
         let existing: Vec<&str> = names.iter().copied().filter(|name| image.topic(name).is_some()).collect();
         readers::require_stopped(service, link, &existing).await?;
     }
-    change(service, link, MirrorChange::Resync { copies, released: released.clone() }).await?;
-    if force {
-        delete_originals(service, &released).await?; // a client may have created one before its name was kept
-    }
+    change(service, link, MirrorChange::Resync { copies, released, force }).await?;
     copy_again(service, link, &names).await?;
     Ok(names.into_iter().map(str::to_owned).collect())
 }
@@ -79,16 +76,19 @@ pub(super) async fn finish_rollback(
     copy_again(service, link, &[topic.name.as_str()]).await
 }
 
-/// Deletes the topics with these names, except copies.
-async fn delete_originals(service: &MirrorService, names: &[String]) -> Result<(), String> {
-    let image = service.image();
-    let topics = names.iter().filter_map(|name| image.topic(name));
-    let ids: Vec<TopicId> =
-        topics.filter(|topic| topic.mirrored().is_none_or(|it| !it.state.is_copy())).map(|it| it.id).collect();
-    if !ids.is_empty() {
-        service.controller.delete_topics(ids).await.map_err(not_changed)?;
+/// Fails if the source's topics can't be read, or are themselves copies of this cluster's.
+async fn check_source(service: &MirrorService, link: &Link, catalog: &Catalog) -> Result<(), String> {
+    if let Some(problem) = probe::check_read(link, catalog.topics.values().collect()).await.pop() {
+        return Err(problem);
     }
-    Ok(())
+    // Only Tidelog has mirrors, and the user need not be allowed to see them.
+    let mut mirrors = link.source.client.mirrors(None).await.unwrap_or_default();
+    mirrors.retain(|mirror| mirror.cluster_id == service.image().cluster_id());
+    let mut topics = mirrors.iter().flat_map(|mirror| &mirror.topics);
+    match topics.find(|topic| topic.state != TopicState::Promoted && catalog.topics.contains_key(&topic.name)) {
+        Some(topic) => Err(format!("the source copies {} from this cluster; resync it there instead", topic.name)),
+        None => Ok(()),
+    }
 }
 
 /// Creates the new copies of dropped topics at once.

@@ -5,7 +5,7 @@ use model::{ErrorCode, HostPort};
 
 /// Describes an error of the source. The client's own messages give advice for the command line, and name the user.
 pub fn explain(error: ClientError) -> String {
-    const CONFIG: &str = "--source-config";
+    const CONFIG: &str = "the source's client settings";
     let cause = |reason: &str| reason.split([';', ',']).next().unwrap_or_default().to_owned();
     match error {
         ClientError::GaveUp { last, .. } => explain(*last),

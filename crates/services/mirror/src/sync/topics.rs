@@ -95,7 +95,10 @@ async fn create(service: &MirrorService, link: &Link, new: &[(&Topic, &[Setting]
     for specs in chunks {
         for (spec, result) in specs.iter().zip(node.controller.add_mirrored_topics(&link.definition, &specs).await?) {
             let (name, rejection) = (spec.topic.name.to_string(), result.err());
-            // Another broker may have been faster. If a client was, the next round reports the conflict.
+            // Another broker may have been faster, or a client.
+            if node.image().topic(&name).is_some_and(|topic| topic.mirror.is_none()) {
+                problems.push((name.clone(), conflict(&name)));
+            }
             let rejection = rejection.filter(|rejection| rejection.code != ErrorCode::TopicAlreadyExists);
             problems
                 .extend(rejection.map(|reason| (name.clone(), format!("{name} can't be created: {}", reason.message))));

@@ -30,7 +30,7 @@ pub(crate) struct Rollback {
     /// Only check both sides, and count what would be written
     #[arg(long)]
     dry_run: bool,
-    /// Continue if the source has got other records since the promotion, or has deleted some that a group has not read
+    /// Continue if the source has got other records since the promotion, or deletes some that this cluster keeps
     #[arg(long)]
     force: bool,
     #[command(flatten)]

@@ -63,6 +63,7 @@ impl Verify {
             table.row([name.into(), result.into(), sum.equal.into(), sum.compacted.into(), sum.lag.into()]);
         }
         output.print_table(&table)?;
+        warn(&mirror.warnings);
         warn(&differences);
         match differences.len() {
             0 => Ok(()),

@@ -76,7 +76,7 @@ fn records_that_only_this_cluster_has_are_dropped_only_at_the_end_of_a_rollback(
     let promote = |end| MirrorChange::Promote(vec![(ORDERS, [(0, end)].into())]);
     let begin = |producer| MirrorChange::BeginRollback { topic: ORDERS, producer };
     let finish = || MirrorChange::FinishRollback { topic: ORDERS, keeps_records: false };
-    let resync = || MirrorChange::Resync { copies: vec![ORDERS], released: Vec::new() };
+    let resync = || MirrorChange::Resync { copies: vec![ORDERS], released: Vec::new(), force: false };
     assert!(trial.change(begin(1)).is_err());
     for change in [promote(7), begin(1), promote(9)] {
         trial.change(change).unwrap();
@@ -88,6 +88,17 @@ fn records_that_only_this_cluster_has_are_dropped_only_at_the_end_of_a_rollback(
     assert!(trial.change(resync()).is_err() && trial.change(MirrorChange::Delete { delete_topics: true }).is_err());
     trial.change(finish()).unwrap();
     assert!(trial.image().topic("orders").is_none());
+}
+
+#[test]
+fn a_forced_resync_never_frees_the_name_of_a_promoted_topic() {
+    let mut trial = Trial::with_mirror();
+    trial.change(MirrorChange::Promote(vec![(ORDERS, [(0, 7)].into())])).unwrap();
+    trial.change(MirrorChange::Resync { copies: Vec::new(), released: vec!["orders".into()], force: true }).unwrap();
+    let mirror = trial.image().mirror("old").unwrap();
+    assert!(
+        trial.image().topic("orders").is_none() && mirror.released.is_empty() && !trial.image().is_finished(mirror)
+    );
 }
 
 fn acl(user: &str) -> Acl {
@@ -111,7 +122,7 @@ fn level_1_gives_the_image_that_older_brokers_compute() {
     trial.change(copy()).unwrap();
     assert_eq!(trial.image().acls().iter().collect::<Vec<_>>(), [acl("copied")]);
 
-    assert!(trial.change(MirrorChange::Resync { copies: vec![ORDERS], released: Vec::new() }).is_err());
+    assert!(trial.change(MirrorChange::Resync { copies: vec![ORDERS], released: Vec::new(), force: false }).is_err());
     trial.change(MirrorChange::Promote(vec![(ORDERS, [(0, 7)].into())])).unwrap();
     assert!(trial.change(MirrorChange::BeginRollback { topic: ORDERS, producer: 1 }).is_err());
     trial.apply(Command::DeleteTopics(DeleteTopics { topics: vec![ORDERS] })).unwrap();
