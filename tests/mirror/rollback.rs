@@ -273,6 +273,31 @@ fn a_source_with_other_records_before_the_promotion_is_refused_even_by_force() {
 }
 
 #[test]
+fn a_source_that_has_compacted_its_last_records_must_have_later_ones_with_their_keys() {
+    let (mut broker, target) = (launch().set("log.cleaner.backoff.ms", 50).start().unwrap(), launch().start().unwrap());
+    let (source, target) = (&broker.address(), &target.address());
+    let compacted = [("cleanup.policy", "compact"), ("segment.ms", "1"), ("min.cleanable.dirty.ratio", "0")];
+    create_topic(source, "orders", 1, &compacted);
+    write(source, "orders", &["old"]);
+    let restore = back_up(&mut broker);
+    write(source, "orders", &["paid"]);
+    mirror(target, source, "orders");
+    promote(target, "orders");
+    let compact_offset_1 = |key: &str| {
+        eventually(|| {
+            write(source, "orders", &[key]);
+            let records = read(source, "orders", 0, "read_committed");
+            if records.iter().all(|record| record.offset != 1) { Ok(()) } else { Err(format!("{records:?}")) }
+        });
+    };
+    compact_offset_1("paid");
+    tidelog(target, &format!("{ROLLBACK} --force --dry-run"));
+    restore(&mut broker);
+    compact_offset_1("other");
+    assert_fails(command(target, &format!("{ROLLBACK} --force")), "lacks the record at offset 1");
+}
+
+#[test]
 fn a_topic_must_stay_in_the_mirror_and_the_source_must_keep_its_new_records() {
     let (source, target) = start(&[("cleanup.policy", "compact,delete"), ("retention.ms", "3600000")]);
     let (source, target) = (&source.address(), &target.address());

@@ -115,11 +115,9 @@ impl Repair {
                 eprintln!("the broker can be started");
                 Ok(())
             }
-            (0, _) => {
-                Err("nothing was removed: restore the listed files, start the brokers that a replica waits for, or \
-                     accept the loss with --accept-loss"
-                    .into())
-            }
+            (0, _) => Err("nothing was removed: restore the whole data directory from a backup, start the brokers \
+                     that a replica waits for, or accept the loss with --accept-loss"
+                .into()),
             (_, 1..) if self.accept_loss => {
                 Err(format!("{beyond_repair} Raft groups can't be repaired; all other problems are repaired").into())
             }

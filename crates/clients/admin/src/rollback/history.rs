@@ -2,9 +2,11 @@
 //! at the same offsets, and a rollback would drop the only copy of the right ones.
 
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::ops::Range;
 
 use client::{ClientError, Fetched};
+use record::RecordView;
 
 use super::RollbackError;
 use super::partition::PartitionRollback;
@@ -13,6 +15,9 @@ use super::written::hash;
 /// The number of offsets that are compared first, and its factor for each further step.
 const FIRST_WIDTH: i64 = 64;
 const WIDTH_FACTOR: i64 = 8;
+
+/// The maximum number of keys that wait for a later record. Further ones are not checked.
+const MAX_UNMATCHED: usize = 200_000;
 
 impl PartitionRollback<'_> {
     /// Compares the last records that both sides have. Two histories never meet again, so the earlier ones are equal too.
@@ -23,38 +28,72 @@ impl PartitionRollback<'_> {
             );
         }
         let start = self.local.start.max(self.source.start);
-        let mut end = self.promoted_at.min(self.local.end);
+        let end = self.promoted_at.min(self.local.end);
+        let mut unsearched = start..end;
         let mut width = FIRST_WIDTH;
-        while end > start {
-            let from = start.max(end - width);
-            if self.count_equal(from..end).await? > 0 {
-                break;
+        while !unsearched.is_empty() {
+            let from = start.max(unsearched.end - width);
+            if let Some(last) = self.last_equal(from..unsearched.end).await? {
+                return self.check_replaced(last + 1..end).await;
             }
-            // Compaction has removed all of them on one side.
-            end = from;
+            unsearched.end = from;
             width = width.saturating_mul(WIDTH_FACTOR);
         }
-        Ok(())
+        self.check_replaced(start..end).await
     }
 
-    /// Returns the number of records that both sides have in a range. Fails if two of them differ.
-    async fn count_equal(&self, mut rest: Range<i64>) -> Result<usize, RollbackError> {
-        let (source, topic) = (self.clusters.source, &self.sides.source);
-        let mut count = 0;
-        while let Some(ours) = self.fetch(self.clusters.local, &self.sides.local, &mut rest).await? {
+    /// Checks that compaction explains why the source lacks the local records in a range: a later record has each key.
+    async fn check_replaced(&self, range: Range<i64>) -> Result<(), RollbackError> {
+        let key = |record: &RecordView<'_>| BuildHasherDefault::<DefaultHasher>::new().hash_one(record.key);
+        let mut unmatched = BTreeMap::new();
+        let mut rest = range.start..self.local.end;
+        while (rest.start < range.end || !unmatched.is_empty())
+            && let Some(ours) = self.fetch_local(&mut rest).await?
+        {
+            ours.for_each(|record| {
+                unmatched.remove(&key(&record));
+                if record.offset < range.end && record.value.is_some() && unmatched.len() < MAX_UNMATCHED {
+                    unmatched.insert(key(&record), record.offset);
+                }
+                Ok::<(), ClientError>(())
+            })?;
+        }
+        // The record that has replaced one may also come from a forgotten producer.
+        let mut rest = range.end..self.source.end;
+        while !unmatched.is_empty()
+            && let Some(theirs) = self.fetch_source(&mut rest).await?
+        {
+            let matched = theirs.for_each(|record| {
+                unmatched.remove(&key(&record));
+                Ok(())
+            });
+            matched.map_err(RollbackError::Source)?;
+        }
+        match unmatched.values().min() {
+            Some(offset) => {
+                Err(self.diverged(&format!("lacks the record at offset {offset}, and any later one with its key")))
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Returns the offset of the last record that both sides have in a range. Fails if two records differ.
+    async fn last_equal(&self, mut rest: Range<i64>) -> Result<Option<i64>, RollbackError> {
+        let mut last = None;
+        while let Some(ours) = self.fetch_local(&mut rest).await? {
             let ours = hashes(&ours)?;
             let mut part = ours.keys().next().copied().unwrap_or(rest.start)..rest.start;
-            while let Some(theirs) = self.fetch(source, topic, &mut part).await.map_err(RollbackError::Source)? {
+            while let Some(theirs) = self.fetch_source(&mut part).await? {
                 for (offset, theirs) in hashes(&theirs).map_err(RollbackError::Source)? {
                     match ours.get(&offset) {
-                        Some(ours) if *ours == theirs => count += 1,
+                        Some(ours) if *ours == theirs => last = Some(offset),
                         Some(_) => return Err(self.diverged(&format!("has another record at offset {offset}"))),
                         None => {}
                     }
                 }
             }
         }
-        Ok(count)
+        Ok(last)
     }
 
     fn diverged(&self, how: &str) -> RollbackError {

@@ -66,14 +66,16 @@ impl Limits {
         if other.are_unknown() {
             return None;
         }
-        let retention = |of: &Limits, name| if of.has("cleanup.policy", "delete") { of.limit(name) } else { u64::MAX };
+        let compacts_alone = self.has("cleanup.policy", "compact") && !other.has("cleanup.policy", "compact");
+        // The retention is fixed first, since it begins to apply with the new policy.
+        let will_delete = compacts_alone || self.has("cleanup.policy", "delete");
         for name in ["retention.ms", "retention.bytes"] {
-            if retention(self, name) < retention(other, name) {
-                return Some(format!("{name}={}", i64::try_from(retention(other, name)).unwrap_or(-1)));
+            let needed = if other.has("cleanup.policy", "delete") { other.limit(name) } else { u64::MAX };
+            if will_delete && self.limit(name) < needed {
+                return Some(format!("{name}={}", i64::try_from(needed).unwrap_or(-1)));
             }
         }
-        let compacts_alone = self.has("cleanup.policy", "compact") && !other.has("cleanup.policy", "compact");
-        compacts_alone.then(|| KEEP_ALL.to_owned())
+        compacts_alone.then(|| "cleanup.policy=delete".to_owned())
     }
 
     /// Returns the value of a limit, or the maximum if there is none.

@@ -132,7 +132,8 @@ impl Rollback<'_> {
         }
         if sides.limits.are_unknown() {
             plan.warnings.push(format!(
-                "the source may reject or delete records of {topic}; to check that first, its user needs DescribeConfigs on the topic"
+                "the source may reject or delete records of {topic}; to check that first, its user needs \
+                 DescribeConfigs on the topic"
             ));
         }
         Ok(Some(plan))

@@ -89,8 +89,7 @@ impl PartitionRollback<'_> {
     async fn find_written(&self, warnings: &mut Vec<String>) -> Result<Written, RollbackError> {
         let (mut written, mut rest) = (Written::default(), self.promoted_at.max(self.source.start)..self.source.end);
         let (mut first_foreign, mut has_commit) = (None, false);
-        let (client, topic) = (self.clusters.source, &self.sides.source);
-        while let Some(fetched) = self.fetch(client, topic, &mut rest).await.map_err(RollbackError::Source)? {
+        while let Some(fetched) = self.fetch_source(&mut rest).await? {
             for batch in fetched.visible_batches() {
                 if Some(batch.producer_id()) == self.sides.status.rollback_producer {
                     written.note(&fetched, &batch).map_err(RollbackError::Source)?;
@@ -142,7 +141,7 @@ impl PartitionRollback<'_> {
         let (mut count, mut source_end, mut is_aligned) = (0, self.source.end, true);
         let (mut next_offset, mut is_after_gaps) = (self.promoted_at, false);
         let mut rest = self.promoted_at.max(self.local.start)..self.local.end;
-        while let Some(fetched) = self.fetch(self.clusters.local, &self.sides.local, &mut rest).await? {
+        while let Some(fetched) = self.fetch_local(&mut rest).await? {
             for batch in fetched.batches() {
                 is_after_gaps |= batch.base_offset() > next_offset || batch.count() <= batch.last_offset_delta();
                 next_offset = batch.last_offset() + 1;
@@ -195,8 +194,16 @@ impl PartitionRollback<'_> {
         Ok(())
     }
 
+    pub(super) async fn fetch_local(&self, rest: &mut Range<i64>) -> Result<Option<Fetched>, RollbackError> {
+        Ok(self.fetch(self.clusters.local, &self.sides.local, rest).await?)
+    }
+
+    pub(super) async fn fetch_source(&self, rest: &mut Range<i64>) -> Result<Option<Fetched>, RollbackError> {
+        self.fetch(self.clusters.source, &self.sides.source, rest).await.map_err(RollbackError::Source)
+    }
+
     /// Reads the next committed records of a range, and shortens it. Returns `None` at its end.
-    pub(super) async fn fetch(
+    async fn fetch(
         &self,
         client: &Client,
         topic: &Topic,
