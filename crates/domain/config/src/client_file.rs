@@ -176,8 +176,9 @@ impl ClientFile {
 
     /// Returns the client's certificate. `file` takes the place of the one that the settings name.
     pub fn key_store(&self, file: Option<&Path>) -> Option<Certificate> {
+        // The pair has librdkafka's names.
         let place = |name, (location, inline)| {
-            self.values.place(file, "ssl.keystore.location", name).or_else(|| self.values.place(None, location, inline)) // the names in librdkafka
+            self.values.place(file, "ssl.keystore.location", name).or_else(|| self.values.place(None, location, inline))
         };
         let password = |name| self.value(name).map(str::to_owned);
         let passwords = StorePasswords { store: password("ssl.keystore.password"), key: password("ssl.key.password") };
