@@ -21,6 +21,7 @@
 //! | `seams`, `network` | clock, randomness, threads and connections as traits |
 //! | `process` | several simulated processes in one thread |
 //! | `cadence`, `lateness` | common times for a broker's periodic work; the delay of its timers on a busy machine |
+//! | `mailbox` | requests to a task that may end at any time |
 //! | `lock` | locks that can't fail |
 //! | `histogram` | histograms of durations, for metrics |
 
@@ -33,6 +34,7 @@ mod ids;
 mod lateness;
 pub mod limits;
 mod lock;
+mod mailbox;
 mod network;
 mod process;
 mod seams;
@@ -48,6 +50,7 @@ pub use host_port::{DEFAULT_PORT, HostPort, InvalidAddress};
 pub use ids::{BrokerId, PartitionId, RaftGroupId, TopicId};
 pub use lateness::TimerDelay;
 pub use lock::{Mutex, RwLock};
+pub use mailbox::ask;
 pub use network::{Dialer, Stream};
 pub use process::{Process, Task, spawn, spawn_in, spawn_on};
 pub use seams::{BoxFuture, Clock, Executor, Inline, Random, SystemClock, SystemRandom, Threads};

@@ -228,11 +228,7 @@ impl Connection {
     /// Sends a request without a response, such as Produce with acks=0. Returns when the operating system has taken it.
     pub(crate) async fn post<R: Request>(&self, request: &R) -> Result<(), ClientError> {
         let frame = self.frame(request, self.version::<R>()?)?;
-        let (written_tx, written_rx) = oneshot::channel();
-        let posted = async {
-            self.requests.send(Outgoing { frame, reply: Reply::WrittenOnly(written_tx) }).await.ok()?;
-            written_rx.await.ok()
-        };
+        let posted = model::ask(&self.requests, |written_tx| Outgoing { frame, reply: Reply::WrittenOnly(written_tx) });
         match timeout(self.options.timeout, posted).await {
             Ok(Some(())) => Ok(()),
             Ok(None) => Err(self.failure().await),
@@ -272,11 +268,9 @@ impl Connection {
     }
 
     async fn exchange(&self, frame: Frame) -> Result<Bytes, ClientError> {
-        let (response_tx, response_rx) = oneshot::channel();
-        let sent = self.requests.send(Outgoing { frame, reply: Reply::Expected(response_tx) }).await;
-        match (sent, response_rx.await) {
-            (Ok(()), Ok(response)) => Ok(response),
-            _ => Err(self.failure().await),
+        match model::ask(&self.requests, |response_tx| Outgoing { frame, reply: Reply::Expected(response_tx) }).await {
+            Some(response) => Ok(response),
+            None => Err(self.failure().await),
         }
     }
 

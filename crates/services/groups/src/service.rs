@@ -64,9 +64,7 @@ impl Groups {
 
 impl Coordinator {
     pub(crate) async fn ask<T>(&self, ask: impl FnOnce(oneshot::Sender<T>) -> Command) -> Result<T, ErrorCode> {
-        let (answer, answered) = oneshot::channel();
-        self.inbox.send(ask(answer)).await.map_err(|_| ErrorCode::NotCoordinator)?;
-        answered.await.map_err(|_| ErrorCode::NotCoordinator)
+        model::ask(&self.inbox, ask).await.ok_or(ErrorCode::NotCoordinator)
     }
 }
 
