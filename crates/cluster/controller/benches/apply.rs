@@ -39,6 +39,7 @@ fn main() {
 fn create(number: u128) -> Command {
     let partitions = vec![PartitionImage::new(RaftGroupId((number % 4) as u32 + 1))];
     Command::CreateTopics(CreateTopics {
+        planned_at: None,
         topics: vec![NewTopic { id: id(number), name: name(number), partitions, configs: [].into() }],
     })
 }

@@ -193,7 +193,7 @@ mod tests {
         let (id, name) = (id(number), TopicName::parse(name).unwrap());
         let partitions = vec![PartitionImage::new(RaftGroupId(1))];
         let topics = vec![NewTopic { id, name, partitions, configs: Default::default() }];
-        apply(draft, Command::CreateTopics(CreateTopics { topics }), 1).unwrap();
+        apply(draft, Command::CreateTopics(CreateTopics { planned_at: None, topics }), 1).unwrap();
         Arc::new(draft.image().clone())
     }
 

@@ -16,7 +16,7 @@ use crate::image::{Draft, MirrorImage, PartitionImage, TopicImage};
 /// The maximum number of mirrors. Each one has connections and buffers on every broker.
 const MAX_MIRRORS: usize = 32;
 
-pub(super) fn change(draft: &mut Draft, command: ChangeMirror) -> Result<Outcome, Rejection> {
+pub(super) fn change(draft: &mut Draft, command: ChangeMirror, index: u64) -> Result<Outcome, Rejection> {
     let ChangeMirror { name, cluster_id, change } = command;
     let found = draft.image().mirror(&name).filter(|it| it.definition.cluster_id == cluster_id);
     let mut mirror = match (found, &change) {
@@ -25,6 +25,9 @@ pub(super) fn change(draft: &mut Draft, command: ChangeMirror) -> Result<Outcome
         (None, _) => return Err(Rejection::new(ErrorCode::ResourceNotFound, format!("there is no mirror '{name}'"))),
     };
     let all = |draft: &Draft| draft.image().mirrored_topics(&name).map(|(topic, _)| topic.id).collect::<Vec<_>>();
+    if change.reserves_names() && has_level_2(draft) {
+        mirror.reserved_at = Some(index);
+    }
     match change {
         MirrorChange::Create { source, options, reversed } => {
             mirror.definition =

@@ -127,7 +127,7 @@ pub fn apply(draft: &mut Draft, command: Command, index: u64) -> Result<Outcome,
         Command::ChangeQuotas(command) => users::change_quotas(draft, command),
         Command::ChangeTokens(command) => users::change_tokens(draft, command),
         Command::ChangeTopology(command) => topology::change(draft, command, index),
-        Command::ChangeMirror(command) => mirrors::change(draft, command),
+        Command::ChangeMirror(command) => mirrors::change(draft, command, index),
     }
 }
 

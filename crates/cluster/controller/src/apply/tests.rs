@@ -44,7 +44,7 @@ impl Trial {
     }
 
     fn create(&mut self, topics: Vec<NewTopic>) -> Vec<Result<TopicName, ErrorCode>> {
-        match self.apply(Command::CreateTopics(CreateTopics { topics })) {
+        match self.apply(Command::CreateTopics(CreateTopics { planned_at: None, topics })) {
             Ok(Outcome::TopicsCreated(created)) => {
                 created.into_iter().map(|it| it.map(|topic| topic.name.clone()).map_err(|no| no.code)).collect()
             }

@@ -14,6 +14,10 @@ use crate::image::{ClusterImage, Draft, PartitionImage, TopicImage};
 pub(super) const MAX_PARTITIONS_PER_TOPIC: usize = 100_000;
 
 pub(super) fn create(draft: &mut Draft, command: CreateTopics) -> Outcome {
+    let reserved_at = draft.image().mirrors().filter_map(|mirror| mirror.reserved_at).max();
+    if command.planned_at.is_some() && command.planned_at < reserved_at {
+        return Outcome::TopicsCreated(vec![Err(Rejection::stale("A mirror has changed.")); command.topics.len()]);
+    }
     Outcome::TopicsCreated(command.topics.into_iter().map(|topic| create_one(draft, topic)).collect())
 }
 

@@ -201,6 +201,9 @@ pub struct Arrival {
 pub struct CreateTopics {
     /// The topics, with the shards that the proposer chose.
     pub topics: Vec<NewTopic>,
+    /// Precondition: no mirror has reserved names since the image with this version, in which the proposer checked them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub planned_at: Option<u64>,
 }
 
 /// A topic to create.

@@ -59,6 +59,13 @@ pub enum MirrorChange {
     FinishRollback { topic: TopicId, keeps_records: bool },
 }
 
+impl MirrorChange {
+    /// Returns true if the mirror may keep more names of topics after this change than before.
+    pub(crate) fn reserves_names(&self) -> bool {
+        matches!(self, Self::Create { .. } | Self::Alter { .. } | Self::Resync { .. } | Self::BeginRollback { .. })
+    }
+}
+
 impl ChangeMirror {
     /// Creates the command for a change to a mirror.
     pub fn of(mirror: &Definition, change: MirrorChange) -> Self {

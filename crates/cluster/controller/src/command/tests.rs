@@ -94,7 +94,7 @@ fn golden() -> Vec<(Command, &'static [u8])> {
         (Command::FenceBroker(FenceBroker { id, epoch: 7, fenced: true, at_ms: Some(1000) }), FENCE_BROKER_WITH_TIME),
         (Command::CreateShards(CreateShards { wishes: vec![wish] }), CREATE_SHARDS),
         (Command::CreateShards(CreateShards { wishes: vec![pinned_wish] }), CREATE_PINNED_SHARDS),
-        (Command::CreateTopics(CreateTopics { topics: vec![new_topic] }), CREATE_TOPICS),
+        (Command::CreateTopics(CreateTopics { planned_at: None, topics: vec![new_topic] }), CREATE_TOPICS),
         (Command::DeleteTopics(DeleteTopics { topics: vec![topic] }), DELETE_TOPICS),
         (Command::CreatePartitions(CreatePartitions { topics: vec![growth] }), CREATE_PARTITIONS),
         (Command::SetSettings(SetSettings { resources: vec![change] }), SET_SETTINGS),
@@ -255,7 +255,9 @@ fn a_field_that_older_builds_did_not_write_has_its_default() {
         topics: Vec<Older>,
     }
     let entry = entry(5, &Body { topics: vec![Older { id: TopicId::NIL, name: "orders", partitions: vec![] }] });
-    let Ok(Command::CreateTopics(CreateTopics { topics })) = Command::decode(&entry) else { panic!("unreadable") };
+    let Ok(Command::CreateTopics(CreateTopics { planned_at: None, topics })) = Command::decode(&entry) else {
+        panic!("unreadable")
+    };
     assert!(topics[0].configs.is_empty());
 }
 

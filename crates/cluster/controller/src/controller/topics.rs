@@ -8,7 +8,7 @@ use model::{RaftGroupId, TopicId};
 use super::plans::Planning;
 use super::{Controller, unexpected};
 use crate::apply::{Outcome, Rejection};
-use crate::command::{Command, CreatePartitions, CreateTopics, DeleteTopics, ShardRequest};
+use crate::command::{Command, CreatePartitions, CreateTopics, DeleteTopics, NewTopic, ShardRequest};
 use crate::error::SubmitError;
 use crate::image::{ClusterImage, TopicImage};
 use crate::placement::{Growth, Layout, Planner, TopicSpec, missing_shards, replication_factor};
@@ -20,15 +20,32 @@ impl Controller {
     /// Creates topics. Any missing shards are created first, and the topics are then planned against the image that has
     /// these shards. Each topic succeeds or fails independently.
     pub async fn create_topics(&self, specs: Vec<TopicSpec>) -> Result<Vec<TopicResult>, SubmitError> {
+        self.create_checked_topics(specs, |_, specs| vec![Ok(()); specs.len()]).await
+    }
+
+    /// Creates the topics that pass a check. The check is repeated if a mirror reserves names meanwhile.
+    pub async fn create_checked_topics(
+        &self,
+        specs: Vec<TopicSpec>,
+        check: impl Fn(&ClusterImage, &[&TopicSpec]) -> Vec<Result<(), Rejection>>,
+    ) -> Result<Vec<TopicResult>, SubmitError> {
         let planning = Planning {
             missing_shards: |image: &ClusterImage, specs: &[&TopicSpec]| {
                 self.missing_shards(image, specs.iter().map(|spec| spec.layout.clone()).collect())
             },
             plan: |image: &ClusterImage, specs: &[&TopicSpec]| {
                 let mut planner = Planner::new(image).without(&self.leaderless_shards(image));
-                specs.iter().map(|spec| planner.plan_topic(spec, self.new_topic_id())).collect()
+                let plans = check(image, specs).into_iter().zip(specs).map(|(checked, spec)| {
+                    checked?;
+                    Ok((planner.plan_topic(spec, self.new_topic_id())?, image.version()))
+                });
+                plans.collect()
             },
-            command: |topics| Command::CreateTopics(CreateTopics { topics }),
+            command: |plans: Vec<(NewTopic, u64)>| {
+                let planned_at = plans.iter().map(|(_, version)| *version).min();
+                let topics = plans.into_iter().map(|(topic, _)| topic).collect();
+                Command::CreateTopics(CreateTopics { topics, planned_at })
+            },
             results: topics_changed,
         };
         self.plan_and_submit(&specs, planning).await

@@ -125,6 +125,9 @@ pub struct MirrorImage {
     /// True if a copy was deleted since the last promotion, and must be copied again.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_deleted_copy: bool,
+    /// The index of the last command that may have reserved further names of topics for this mirror.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reserved_at: Option<u64>,
 }
 
 impl TopicImage {

@@ -58,7 +58,7 @@ fn topic_id(number: u128) -> TopicId {
 fn create(draft: &mut Draft, name: &str, layout: Layout) {
     let id = topic_id(draft.image().topic_count() as u128 + 1);
     let topic = Planner::new(draft.image()).plan_topic(&spec(name, layout), id).unwrap();
-    apply(draft, Command::CreateTopics(CreateTopics { topics: vec![topic] }), 300).unwrap();
+    apply(draft, Command::CreateTopics(CreateTopics { planned_at: None, topics: vec![topic] }), 300).unwrap();
 }
 
 #[track_caller]
@@ -100,7 +100,7 @@ fn a_topic_grows_into_the_shards_that_have_least_of_it() {
         let partitions = shards.map(|shard| PartitionImage::new(RaftGroupId(shard))).to_vec();
         let name = TopicName::parse(name).unwrap();
         let topics = vec![NewTopic { id: topic_id(number), name, partitions, configs: Settings::new() }];
-        apply(&mut draft, Command::CreateTopics(CreateTopics { topics }), 300).unwrap();
+        apply(&mut draft, Command::CreateTopics(CreateTopics { planned_at: None, topics }), 300).unwrap();
     }
     let growth = Growth { topic: TopicName::parse("orders").unwrap(), count: 4, assignments: None };
     let plan = Planner::new(draft.image()).plan_growth(&growth).unwrap();

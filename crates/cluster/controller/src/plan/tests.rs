@@ -74,7 +74,7 @@ impl World {
         let spec = TopicSpec { name: model::TopicName::parse(name).unwrap(), layout, configs: Settings::new() };
         let id = model::TopicId(Uuid::from_u128(self.index as u128));
         let topics = vec![Planner::new(self.image()).plan_topic(&spec, id).unwrap()];
-        self.apply(Command::CreateTopics(CreateTopics { topics }));
+        self.apply(Command::CreateTopics(CreateTopics { planned_at: None, topics }));
     }
 
     /// Gives all groups the members of the image. The first live member leads, so the preferred leader if it is live.

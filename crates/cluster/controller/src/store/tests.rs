@@ -64,7 +64,7 @@ fn sample() -> Draft {
     let mut draft = Draft::default();
     let history = [
         Command::Bootstrap(Bootstrap { cluster_id: "kraken".into(), broker, shards: 1, features, founders: vec![] }),
-        Command::CreateTopics(CreateTopics { topics: vec![topic] }),
+        Command::CreateTopics(CreateTopics { planned_at: None, topics: vec![topic] }),
         Command::SetSettings(SetSettings { resources: vec![group] }),
         Command::AllocateProducerIds(AllocateProducerIds { broker: BrokerId(1), count: 1000 }),
     ];

@@ -22,12 +22,11 @@ impl Node {
     /// Creates topics, and waits until their partitions have leaders. Each topic succeeds or fails by itself.
     pub async fn create(&self, specs: Vec<TopicSpec>) -> Result<Vec<Result<Arc<TopicImage>, Rejection>>, SubmitError> {
         let image = self.image();
-        let reserved = ReservedNames::of(&image);
-        let checks: Vec<Result<(), Rejection>> = specs.iter().map(|spec| reserved.check(spec)).collect();
-        let allowed = specs.into_iter().zip(&checks).filter_map(|(spec, check)| check.is_ok().then_some(spec));
-        let mut results = self.controller.create_topics(allowed.collect()).await?.into_iter();
-        let result = |check: Result<(), Rejection>| check.map_or_else(|err| Some(Err(err)), |()| results.next());
-        let created: Vec<_> = checks.into_iter().filter_map(result).collect();
+        let check = |image: &ClusterImage, specs: &[&TopicSpec]| {
+            let reserved = ReservedNames::of(image);
+            specs.iter().map(|spec| reserved.check(spec)).collect()
+        };
+        let created = self.controller.create_checked_topics(specs, check).await?;
         let topics: Vec<Arc<TopicImage>> = created.iter().flatten().cloned().collect();
         if timeout(OPENING_TIMEOUT, self.wait_until_open(&topics, &image)).await.is_err() {
             tracing::warn!(topics = topics.len(), "new topics are not open yet");

@@ -33,7 +33,6 @@ impl<'a> ReservedNames<'a> {
             selection.names_topic(name.as_str()) && !mirror.released.contains(name.as_str())
         };
         let Some((mirror, _)) = self.mirrors.iter().find(reserves) else { return Ok(()) };
-        // This must not be left to the controller: a resync may have dropped the topic by then.
         check_name(self.image, name)?;
         let mirror = &mirror.definition.name;
         let message = format!(

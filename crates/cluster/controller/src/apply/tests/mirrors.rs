@@ -143,3 +143,21 @@ fn a_mirror_removes_only_the_acls_that_it_has_added() {
     trial.change(MirrorChange::CopyAcls { add: both, remove: Vec::new() }).unwrap();
     assert!(trial.image().acls().is_empty(), "what an administrator has removed stays removed");
 }
+
+#[test]
+fn a_topic_that_was_planned_before_a_resync_is_planned_again() {
+    let mut trial = Trial::with_mirror();
+    trial.change(MirrorChange::Promote(vec![(ORDERS, [(0, 7)].into())])).unwrap();
+    trial.apply(Command::DeleteTopics(DeleteTopics { topics: vec![ORDERS] })).unwrap();
+    let plan = |trial: &Trial| {
+        let (name, partitions) = (TopicName::parse("orders").unwrap(), vec![PartitionImage::new(RaftGroupId(1))]);
+        let topics = vec![NewTopic { id: ORDERS, name, partitions, configs: Settings::new() }];
+        Command::CreateTopics(CreateTopics { topics, planned_at: Some(trial.image().version()) })
+    };
+    let in_flight = plan(&trial);
+    trial.change(MirrorChange::Resync { copies: Vec::new(), released: vec!["orders".into()], force: true }).unwrap();
+    let Ok(Outcome::TopicsCreated(results)) = trial.apply(in_flight) else { panic!() };
+    assert!(results[0].as_ref().is_err_and(Rejection::is_stale));
+    trial.apply(plan(&trial)).unwrap();
+    assert!(trial.image().topic("orders").is_some(), "a current plan passes");
+}

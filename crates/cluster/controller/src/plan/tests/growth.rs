@@ -221,7 +221,7 @@ fn pinned_shards_keep_their_place_and_get_no_other_partitions() {
     let partitions = vec![PartitionImage::new(by_hand); 100];
     let (id, name) = (TopicId(Uuid::from_u128(7)), TopicName::parse("heavy").unwrap());
     let topics = vec![NewTopic { id, name, partitions, configs: Settings::new() }];
-    world.apply(Command::CreateTopics(CreateTopics { topics }));
+    world.apply(Command::CreateTopics(CreateTopics { planned_at: None, topics }));
     world.create_topic("light", 10, 1);
     world.run();
     let shard = world.image().shard(by_hand).unwrap();
