@@ -247,7 +247,8 @@ fn a_dry_run_finds_missing_permissions_and_records_without_keys() {
     allow("read --group g");
     assert_eq!(dry_run().run(), "would roll back orders: 1 record, 1 group\n");
     source.admin("topic alter orders --set cleanup.policy=compact").run();
-    assert_fails(dry_run(), "has a record without a key");
+    assert_fails(dry_run(), "set cleanup.policy=delete there");
+    assert_fails(dry_run().arg("--force"), "has a record without a key");
     source.admin("acl remove app --allow read --topic orders").run();
     assert_fails(dry_run(), "name a user with Read and Write on the topic");
     assert_fails(command(target, "mirror resync old --topic orders --force"), "lacks Read on the topic orders");

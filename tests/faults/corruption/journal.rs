@@ -104,7 +104,7 @@ fn a_flipped_bit_that_nobody_can_tell_whose_it_was_is_rejected() {
         flip(&file, at);
         let words = rejection(&broker.data_dir(), &[]);
         let expected = format!("{} is corrupt at byte {write} ", file.display());
-        assert!(words.contains(&expected) && words.contains("restore the file"), "{words}");
+        assert!(words.contains(&expected) && words.contains("restore a backup"), "{words}");
         flip(&file, at);
     }
     broker.restart().unwrap();

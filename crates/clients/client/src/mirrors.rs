@@ -1,8 +1,10 @@
 //! Requests about mirrors, which Tidelog answers on its Kafka port.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use mirror_api::{Request, Response, Status};
+use mirror_api::{Request, Response, Status, TopicState};
+use model::ErrorCode;
 use wire::messages::admin::{AdminRequest, payload_of};
 
 use crate::{Client, ClientError};
@@ -29,6 +31,24 @@ impl Client {
         let response =
             if name.is_some() { Some(self.mirror(&request).await?) } else { self.try_mirror(&request).await? };
         Ok(if let Some(Response::Status(mirrors)) = response { mirrors } else { Vec::new() })
+    }
+
+    /// Returns the topics that mirrors keep read-only, each with the id of its source cluster. A user who may not see the
+    /// mirrors gets none.
+    ///
+    /// # Errors
+    /// Fails if the broker does not respond.
+    pub async fn read_only_topics(&self) -> Result<BTreeMap<String, String>, ClientError> {
+        let mirrors = match self.mirrors(None).await {
+            Err(err) if err.code() == Some(ErrorCode::ClusterAuthorizationFailed) => Vec::new(),
+            mirrors => mirrors?,
+        };
+        let mut topics = BTreeMap::new();
+        for mirror in mirrors {
+            let read_only = mirror.topics.into_iter().filter(|topic| topic.state != TopicState::Promoted);
+            topics.extend(read_only.map(|topic| (topic.name, mirror.cluster_id.clone())));
+        }
+        Ok(topics)
     }
 
     async fn try_mirror(&self, request: &Request) -> Result<Option<Response>, ClientError> {

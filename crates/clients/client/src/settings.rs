@@ -292,9 +292,9 @@ impl Client {
     /// Sends a request to the broker that owns the resource, or to any broker.
     async fn call_owner<R: Request>(&self, resource: &Resource, request: &R) -> Result<R::Response, ClientError> {
         let Some(broker) = resource.broker() else { return self.call_any(request).await };
-        let brokers = self.describe_cluster().await?.brokers;
-        if !brokers.iter().any(|known| known.id == broker) {
-            let known: Vec<String> = brokers.iter().map(|broker| broker.id.to_string()).collect();
+        let brokers = self.live_brokers().await?;
+        if !brokers.contains(&broker) {
+            let known: Vec<String> = brokers.iter().map(ToString::to_string).collect();
             return Err(ClientError::Invalid(format!(
                 "there is no broker {broker}; the cluster has {}",
                 known.join(", ")

@@ -49,8 +49,8 @@ impl Client {
     /// # Errors
     /// Fails if no broker can be reached.
     pub async fn known_transactions(&self) -> Result<(Vec<Transaction>, Option<ClientError>), ClientError> {
-        let brokers = self.describe_cluster().await?.brokers;
-        let found = join_all(brokers.iter().map(|broker| self.transactions_of(broker.id))).await;
+        let brokers = self.live_brokers().await?;
+        let found = join_all(brokers.into_iter().map(|broker| self.transactions_of(broker))).await;
         let error = found.iter().find_map(|result| result.as_ref().err().cloned());
         let mut all: Vec<Transaction> = answered(found)?.into_iter().flatten().collect();
         all.sort_by_key(|transaction| transaction.started_ms.unwrap_or(i64::MAX));

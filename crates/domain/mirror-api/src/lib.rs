@@ -8,11 +8,13 @@
 //! | `requests` | the requests of tools, and their responses |
 //! | `selection` | the topics and groups that a mirror copies |
 //! | `status` | the progress of a mirror |
+//! | `unmatched` | the records that only one side has |
 
 mod definition;
 mod requests;
 mod selection;
 mod status;
+mod unmatched;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -24,6 +26,7 @@ pub use definition::{
 pub use requests::{Comparison, MAX_COMPARED, Plan, PlannedTopic, Promotion, Request, Response};
 pub use selection::{SCHEMAS, Selection, choose_topics, match_topics};
 pub use status::{PartitionStatus, Progress, Status, TopicStatus};
+pub use unmatched::UnmatchedKeys;
 
 /// The client id with which mirrors connect to their sources.
 pub const CLIENT_ID: &str = "tidelog-mirror";

@@ -43,6 +43,17 @@ impl Selection {
         self.names_topic(name) || (name == SCHEMAS && !matches(&self.exclude, name))
     }
 
+    /// Checks that the mirror would copy a topic again after dropping it.
+    ///
+    /// # Errors
+    /// The patterns have changed.
+    pub fn require_topic(&self, name: &str) -> Result<(), String> {
+        if self.has_topic(name) {
+            return Ok(());
+        }
+        Err(format!("{name} no longer matches the mirror's patterns; change them with `tidelog mirror alter`"))
+    }
+
     /// Returns true if the patterns themselves select a topic.
     pub fn names_topic(&self, name: &str) -> bool {
         matches(&self.topics, name) && !name.starts_with(INTERNAL) && !matches(&self.exclude, name)

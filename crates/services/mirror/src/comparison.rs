@@ -1,14 +1,10 @@
 //! Compares a partition with the source. Both sides are read, and the checksum of each batch is verified.
-//!
-//! Each side compacts by itself, so a record may exist on one side only. A later record must then have the same key.
-//! Otherwise the two sides have different histories, or one has missed a tombstone.
 
 use std::collections::BTreeMap;
-use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
 use client::{Fetched, OffsetAt, Topic};
-use mirror_api::Comparison;
+use mirror_api::{Comparison, UnmatchedKeys};
 use node::Node;
 use record::{BatchError, BatchView, MAX_DECOMPRESSED_BATCH_BYTES, Marker, RecordView, Records};
 use shard::Partition;
@@ -18,9 +14,6 @@ use crate::source::{SourceClient, explain};
 
 /// The bytes that are read from the copy at a time. A fetch from the source has as many.
 const READ_BYTES: usize = 1 << 20;
-
-/// The maximum number of keys that wait for a later record. Further ones are not checked.
-const MAX_UNMATCHED: usize = 200_000;
 
 /// A batch or a record in the copy, and at the source.
 type Pair<T> = [Option<T>; 2];
@@ -35,8 +28,7 @@ pub(crate) struct Comparer {
     pub(crate) at: i64,
     /// The end of the offsets that both sides have. Beyond it, the source is read only for the unmatched keys.
     common_end: i64,
-    /// The hashes of the keys whose last record so far exists on one side only, each with its offset.
-    unmatched: BTreeMap<u64, i64>,
+    unmatched: UnmatchedKeys,
     /// The result since the caller last took it.
     pub(crate) result: Comparison,
     /// True if the difference is an unmatched key.
@@ -51,7 +43,7 @@ impl Comparer {
             promoted_at: None,
             at,
             common_end: at,
-            unmatched: BTreeMap::new(),
+            unmatched: UnmatchedKeys::default(),
             result: Comparison::default(),
             is_unmatched: false,
         }
@@ -82,12 +74,12 @@ impl Comparer {
             }
             // Retention may have been faster.
             let start = source.offset(topic, index, OffsetAt::Start).await?;
-            self.unmatched.retain(|_, offset| *offset >= start);
+            self.unmatched.forget_before(start);
             if start > self.at {
                 self.at = start;
             } else if self.at < common_end {
                 return Err(format!("the source returns no records at offset {}", self.at));
-            } else if let Some(offset) = self.unmatched.values().min() {
+            } else if let Some(offset) = self.unmatched.first_offset() {
                 self.is_unmatched = true;
                 self.result.difference =
                     Some(format!("only one side has the record at offset {offset}, and no later record has its key"));
@@ -102,7 +94,7 @@ impl Comparer {
         let ours = match is_common.then(|| self.partition.log.read_checked(self.at, READ_BYTES)).transpose() {
             Err(log::LogError::OffsetOutOfRange { start, .. }) if start > self.at => {
                 self.at = start;
-                self.unmatched.clear();
+                self.unmatched.forget_before(start);
                 return Ok(());
             }
             ours => ours.map_err(|err| format!("the copy can't be read: {err}"))?.unwrap_or_default(),
@@ -166,10 +158,7 @@ impl Comparer {
         let is_promoted = self.partition.mirror().is_none();
         for (offset, [ours, theirs]) in pairs {
             let Some(record) = ours.or(theirs) else { continue };
-            let key = record.key.map(hash);
-            if let Some(key) = &key {
-                self.unmatched.remove(key);
-            }
+            self.unmatched.remove(record.key);
             match (ours, theirs) {
                 (Some(ours), Some(theirs)) if is_equal(&ours, &theirs) => self.result.equal += 1,
                 (Some(_), Some(_)) => return Ok(false),
@@ -178,8 +167,8 @@ impl Comparer {
                 _ => {
                     self.result.compacted += 1;
                     let is_explained = record.value.is_none() || may_be_aborted || (is_promoted && ours.is_none());
-                    if let Some(key) = key.filter(|_| !is_explained && self.unmatched.len() < MAX_UNMATCHED) {
-                        self.unmatched.insert(key, offset);
+                    if record.key.is_some() && !is_explained {
+                        self.unmatched.insert(record.key, offset);
                     }
                 }
             }
@@ -195,10 +184,4 @@ fn is_abort(batch: &BatchView<'_>) -> bool {
 fn is_equal(one: &RecordView<'_>, other: &RecordView<'_>) -> bool {
     (one.timestamp, one.key, one.value) == (other.timestamp, other.key, other.value)
         && one.headers.iter().eq(other.headers.iter())
-}
-
-fn hash(key: &[u8]) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    key.hash(&mut hasher);
-    hasher.finish()
 }

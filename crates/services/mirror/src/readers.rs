@@ -2,23 +2,18 @@
 //! and skip records of the new copy.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use coordinator::Reading;
 use futures::future::try_join_all;
 use model::PartitionId;
 use node::source_of;
 use serde::{Deserialize, Serialize};
-use tokio::time::timeout;
 
 use crate::calls::{Call, ask};
 use crate::link::Link;
 use crate::report::MAX_LISTED;
 use crate::service::MirrorService;
 use crate::shortened;
-
-/// The maximum wait for the coordinators on other brokers.
-const TIMEOUT: Duration = Duration::from_secs(10);
 
 const NO_COORDINATOR: &str = "some groups have no coordinator now; try again, or see `tidelog cluster status`";
 
@@ -42,7 +37,8 @@ pub(crate) async fn require_stopped(
     for queue in image.topics() {
         if let Some(topic) = source_of(queue).filter(|topic| topics.contains(*topic)) {
             return Err(format!(
-                "the queue {} would deliver all records of {topic} again; let its workers finish, and delete the queue",
+                "the queue {} would deliver all records of {topic} again; let its workers finish, redrive any dead \
+                 letters that must still run, and delete the queue",
                 queue.name
             ));
         }
@@ -56,7 +52,7 @@ pub(crate) async fn require_stopped(
         .into_iter()
         .map(|(broker, partitions)| ask::<Readers>(service, link, broker, Call::Readers(partitions, topics.clone())));
     let mut all = Readers::default();
-    for readers in timeout(TIMEOUT, try_join_all(calls)).await.map_err(|_| NO_COORDINATOR)?? {
+    for readers in try_join_all(calls).await? {
         all.stopped.extend(readers.stopped);
         all.active.extend(readers.active);
     }

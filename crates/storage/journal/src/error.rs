@@ -35,7 +35,7 @@ pub enum JournalError {
         file: PathBuf,
     },
     /// Synced bytes are corrupt, and the Raft group that they belong to is unknown.
-    #[error("{0}: restore the file or a backup; in a cluster, this broker can also rejoin with an empty directory")]
+    #[error("{0}: restore a backup; in a cluster, this broker can also rejoin with an empty directory")]
     Corrupt(Corruption),
 }
 

@@ -169,7 +169,13 @@ impl Resync {
                 count(all, "record")
             )
         });
-        Ok(warnings.collect())
+        let mut warnings: Vec<String> = warnings.collect();
+        // A promoted topic that was deleted and created again is not in the status.
+        let local = client.catalog(None).await?.topics;
+        for name in self.selected.topics.iter().filter(|it| local.contains_key(*it) && !names.contains(&it.as_str())) {
+            warnings.push(format!("{name} was created here, and loses all its records"));
+        }
+        Ok(warnings)
     }
 }
 

@@ -43,8 +43,7 @@ impl<'a> Batches<'a> {
             headers.iter().flat_map(|header| [Some(header.key), header.value]).chain([record.key, record.value]);
         let size_bytes: usize = parts.flatten().map(<[u8]>::len).sum();
         let fits = |(batch, codec): &(BatchBuilder, Compression)| {
-            *codec == compression
-                && batch.size_bytes() + size_bytes <= BATCH_BYTES.min(self.limits.max_batch_bytes() / 2)
+            *codec == compression && batch.size_bytes() + size_bytes <= BATCH_BYTES.min(self.limits.max_batch_bytes / 2)
         };
         if !self.open.as_ref().is_some_and(fits) {
             self.finish()?;
@@ -63,7 +62,7 @@ impl<'a> Batches<'a> {
     pub(super) fn finish(&mut self) -> Result<(), String> {
         let Some((builder, _)) = self.open.take() else { return Ok(()) };
         let batch = builder.build().map_err(|err| format!("records that can't be written: {err}"))?;
-        if batch.len() > self.limits.max_batch_bytes() {
+        if batch.len() > self.limits.max_batch_bytes {
             return Err(format!("a record of {} bytes; raise max.message.bytes at the source", batch.len()));
         }
         self.finished.push((batch, builder.count().into()));

@@ -2,11 +2,10 @@
 //! at the same offsets, and a rollback would drop the only copy of the right ones.
 
 use std::collections::BTreeMap;
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::ops::Range;
 
 use client::{ClientError, Fetched};
-use record::RecordView;
+use mirror_api::UnmatchedKeys;
 
 use super::RollbackError;
 use super::partition::PartitionRollback;
@@ -16,11 +15,9 @@ use super::written::hash;
 const FIRST_WIDTH: i64 = 64;
 const WIDTH_FACTOR: i64 = 8;
 
-/// The maximum number of keys that wait for a later record. Further ones are not checked.
-const MAX_UNMATCHED: usize = 200_000;
-
 impl PartitionRollback<'_> {
-    /// Compares the last records that both sides have. Two histories never meet again, so the earlier ones are equal too.
+    /// Compares the last records that both sides have. Earlier ones are not read: two histories end with equal records
+    /// and timestamps only if somebody has replayed them.
     pub(super) async fn check_history(&self) -> Result<(), RollbackError> {
         if self.source.end < self.promoted_at {
             return Err(
@@ -44,16 +41,15 @@ impl PartitionRollback<'_> {
 
     /// Checks that compaction explains why the source lacks the local records in a range: a later record has each key.
     async fn check_replaced(&self, range: Range<i64>) -> Result<(), RollbackError> {
-        let key = |record: &RecordView<'_>| BuildHasherDefault::<DefaultHasher>::new().hash_one(record.key);
-        let mut unmatched = BTreeMap::new();
+        let mut unmatched = UnmatchedKeys::default();
         let mut rest = range.start..self.local.end;
         while (rest.start < range.end || !unmatched.is_empty())
             && let Some(ours) = self.fetch_local(&mut rest).await?
         {
             ours.for_each(|record| {
-                unmatched.remove(&key(&record));
-                if record.offset < range.end && record.value.is_some() && unmatched.len() < MAX_UNMATCHED {
-                    unmatched.insert(key(&record), record.offset);
+                unmatched.remove(record.key);
+                if record.offset < range.end && record.value.is_some() {
+                    unmatched.insert(record.key, record.offset);
                 }
                 Ok::<(), ClientError>(())
             })?;
@@ -64,12 +60,12 @@ impl PartitionRollback<'_> {
             && let Some(theirs) = self.fetch_source(&mut rest).await?
         {
             let matched = theirs.for_each(|record| {
-                unmatched.remove(&key(&record));
+                unmatched.remove(record.key);
                 Ok(())
             });
             matched.map_err(RollbackError::Source)?;
         }
-        match unmatched.values().min() {
+        match unmatched.first_offset() {
             Some(offset) => {
                 Err(self.diverged(&format!("lacks the record at offset {offset}, and any later one with its key")))
             }

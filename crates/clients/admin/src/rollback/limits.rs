@@ -6,84 +6,100 @@ use client::{Client, ClientError, Resource};
 use model::{Clock, ErrorCode, SystemClock};
 use record::RecordView;
 
-/// The limit for timestamps in both directions. Kafka has one for each direction since 3.6.
-const DIFFERENCE: &str = "message.timestamp.difference.max.ms";
-const BEFORE: &str = "message.timestamp.before.max.ms";
-const AFTER: &str = "message.timestamp.after.max.ms";
-
-/// The settings that end compaction safely. With the last one alone, retention would delete old keys.
-const KEEP_ALL: &str = "retention.ms=-1, retention.bytes=-1 and cleanup.policy=delete";
+/// A setting's name, and its value. No limit is the maximum.
+type Limit = (&'static str, u64);
 
 /// The limits of one topic.
 pub(super) struct Limits {
-    settings: BTreeMap<String, String>,
+    /// False if the user may not read the settings. There are no limits to check then.
+    are_known: bool,
+    pub(super) max_batch_bytes: usize,
+    pub(super) min_in_sync: usize,
+    pub(super) replaces_timestamps: bool,
+    compacts: bool,
+    deletes: bool,
+    retention: [Limit; 2],
+    /// The distance of a timestamp from `now_ms`: in both directions, and since Kafka 3.6 in each.
+    difference: Limit,
+    before: Limit,
+    after: Limit,
     now_ms: i64,
 }
 
 impl Limits {
-    /// Reads the settings of a topic. If the user may not, there are no limits to check.
+    /// Reads the settings of a topic.
     pub(super) async fn of(client: &Client, topic: &str) -> Result<Self, ClientError> {
         let settings = match client.settings(&Resource::Topic(topic.to_owned())).await {
             Err(err) if err.code() == Some(ErrorCode::TopicAuthorizationFailed) => Vec::new(),
             settings => settings?,
         };
-        let settings = settings.into_iter().filter_map(|setting| Some((setting.name, setting.value?))).collect();
-        Ok(Limits { settings, now_ms: SystemClock.now_ms() })
+        Ok(Limits::parse(&settings.iter().filter_map(|it| Some((it.name.as_str(), it.value.as_deref()?))).collect()))
     }
 
-    /// Returns true if the user may not read the settings.
-    pub(super) fn are_unknown(&self) -> bool {
-        self.settings.is_empty()
-    }
-
-    pub(super) fn max_batch_bytes(&self) -> usize {
-        usize::try_from(self.limit("max.message.bytes")).unwrap_or(usize::MAX)
-    }
-
-    pub(super) fn replaces_timestamps(&self) -> bool {
-        self.has("message.timestamp.type", "LogAppendTime")
+    fn parse(settings: &BTreeMap<&str, &str>) -> Self {
+        let count = |name| settings.get(name).and_then(|value| value.parse().ok());
+        let limit = |name| (name, settings.get(name).and_then(|value| value.parse().ok()).unwrap_or(u64::MAX));
+        let has = |name, word| settings.get(name).is_some_and(|value| value.contains(word));
+        Limits {
+            are_known: !settings.is_empty(),
+            max_batch_bytes: count("max.message.bytes").unwrap_or(usize::MAX),
+            min_in_sync: count("min.insync.replicas").unwrap_or(0),
+            replaces_timestamps: has("message.timestamp.type", "LogAppendTime"),
+            compacts: has("cleanup.policy", "compact"),
+            deletes: has("cleanup.policy", "delete"),
+            retention: ["retention.ms", "retention.bytes"].map(limit),
+            difference: limit("message.timestamp.difference.max.ms"),
+            before: limit("message.timestamp.before.max.ms"),
+            after: limit("message.timestamp.after.max.ms"),
+            now_ms: SystemClock.now_ms(),
+        }
     }
 
     /// Checks the key and the timestamp of a record for the source. The error has the fix.
     pub(super) fn check(&self, RecordView { offset, timestamp, key, .. }: &RecordView<'_>) -> Result<(), String> {
-        if key.is_none() && self.has("cleanup.policy", "compact") {
+        if key.is_none() && self.compacts {
             return Err(format!(
-                "a record without a key at offset {offset}, but is compacted at the source; set {KEEP_ALL} there"
+                "a record without a key at offset {offset}, but is compacted at the source; give it a retention there \
+                 that keeps its oldest keys, and then set cleanup.policy=delete"
             ));
         }
-        if *timestamp == record::NONE || self.replaces_timestamps() {
+        if *timestamp == record::NONE || self.replaces_timestamps {
             return Ok(());
         }
-        let side = if *timestamp < self.now_ms { BEFORE } else { AFTER };
-        match [DIFFERENCE, side].into_iter().find(|name| timestamp.abs_diff(self.now_ms) > self.limit(name)) {
-            Some(name) => Err(format!("a timestamp that the source rejects; raise {name} there")),
+        let side = if *timestamp < self.now_ms { self.before } else { self.after };
+        match [self.difference, side].into_iter().find(|(_, limit)| timestamp.abs_diff(self.now_ms) > *limit) {
+            Some((name, _)) => Err(format!("a timestamp that the source rejects; raise {name} there")),
             None => Ok(()),
         }
     }
 
-    /// Returns a setting, with its value, that this topic needs to keep all records that another one keeps.
-    pub(super) fn setting_to_keep_as_much_as(&self, other: &Limits) -> Option<String> {
-        if other.are_unknown() {
-            return None;
+    /// Checks that the source keeps all records that the local topic keeps. The error is the fix.
+    pub(super) fn check_keeps_as_much_as(&self, local: &Limits) -> Result<(), String> {
+        if !self.are_known || !local.are_known {
+            let side = if self.are_known { "here" } else { "there" };
+            return Err(format!("grant DescribeConfigs on the topic {side} to check that"));
         }
-        let compacts_alone = self.has("cleanup.policy", "compact") && !other.has("cleanup.policy", "compact");
+        let compacts_alone = self.compacts && !local.compacts;
         // The retention is fixed first, since it begins to apply with the new policy.
-        let will_delete = compacts_alone || self.has("cleanup.policy", "delete");
-        for name in ["retention.ms", "retention.bytes"] {
-            let needed = if other.has("cleanup.policy", "delete") { other.limit(name) } else { u64::MAX };
-            if will_delete && self.limit(name) < needed {
-                return Some(format!("{name}={}", i64::try_from(needed).unwrap_or(-1)));
+        for ((name, limit), (_, local_limit)) in self.retention.into_iter().zip(local.retention) {
+            let needed = if local.deletes { local_limit } else { u64::MAX };
+            if (compacts_alone || self.deletes) && limit < needed {
+                return Err(format!("set {name}={} there", i64::try_from(needed).unwrap_or(-1)));
             }
         }
-        compacts_alone.then(|| "cleanup.policy=delete".to_owned())
+        if compacts_alone { Err("set cleanup.policy=delete there".to_owned()) } else { Ok(()) }
     }
+}
 
-    /// Returns the value of a limit, or the maximum if there is none.
-    fn limit(&self, name: &str) -> u64 {
-        self.settings.get(name).and_then(|value| value.parse().ok()).unwrap_or(u64::MAX)
-    }
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-    fn has(&self, name: &str, word: &str) -> bool {
-        self.settings.get(name).is_some_and(|value| value.contains(word))
+    #[test]
+    fn unreadable_settings_of_either_side_fail_the_check() {
+        let (known, unknown) = (Limits::parse(&[("cleanup.policy", "delete")].into()), Limits::parse(&[].into()));
+        assert_eq!(known.check_keeps_as_much_as(&known), Ok(()));
+        assert!(known.check_keeps_as_much_as(&unknown).unwrap_err().contains("on the topic here"));
+        assert!(unknown.check_keeps_as_much_as(&known).unwrap_err().contains("on the topic there"));
     }
 }

@@ -108,10 +108,7 @@ impl Rollback<'_> {
     /// A cluster fails, the source has grown or would reject a record, or a group has members.
     pub async fn dry_run(&self, topic: &str) -> Result<Option<RolledBack>, RollbackError> {
         let Some(sides) = self.sides(topic).await? else { return Ok(None) };
-        // Only Tidelog has mirrors, and the user need not be allowed to see them.
-        let mut copies =
-            self.source.mirrors(None).await.unwrap_or_default().into_iter().flat_map(|mirror| mirror.topics);
-        if copies.any(|copy| copy.name == topic && copy.state != TopicState::Promoted) {
+        if self.source.read_only_topics().await.map_err(RollbackError::Source)?.contains_key(topic) {
             let reason = format!(
                 "{topic} is a read-only copy at the source; switch back with `tidelog mirror create --reverse` here"
             );
@@ -119,23 +116,7 @@ impl Rollback<'_> {
         }
         self.source.check_may_read_and_write(topic).await.map_err(RollbackError::Source)?;
         self.source.new_producer_id().await.map_err(RollbackError::Source)?; // it may need a permission of its own
-        let (mut plan, _) = self.transfer(&sides, Mode::Check).await?;
-        if plan.records == 0 {
-            return Ok(Some(plan));
-        }
-        if let Some(setting) = sides.limits.setting_to_keep_as_much_as(&Limits::of(self.local, topic).await?) {
-            let problem = format!("the source may delete records of {topic} that this cluster would keep");
-            if !self.force {
-                return Err(RollbackError::Refused(format!("{problem}; set {setting} there, or add --force")));
-            }
-            plan.warnings.push(problem);
-        }
-        if sides.limits.are_unknown() {
-            plan.warnings.push(format!(
-                "the source may reject or delete records of {topic}; to check that first, its user needs \
-                 DescribeConfigs on the topic"
-            ));
-        }
+        let (plan, _) = self.transfer(&sides, Mode::Check).await?;
         Ok(Some(plan))
     }
 
@@ -166,11 +147,7 @@ impl Rollback<'_> {
             Some(topic) if topic.state == TopicState::Reversing => return refuse(format!("{name} was not promoted")),
             Some(topic) => topic,
         };
-        if !Selection::new(&mirror.options).map_err(RollbackError::Refused)?.has_topic(name) {
-            return refuse(format!(
-                "{name} no longer matches the mirror's patterns; change them with `tidelog mirror alter`"
-            ));
-        }
+        Selection::new(&mirror.options).and_then(|it| it.require_topic(name)).map_err(RollbackError::Refused)?;
         let mut catalog = self.source.catalog(Some(&[name])).await.map_err(RollbackError::Source)?;
         check_cluster_id(&mirror.cluster_id, &catalog.cluster_id).map_err(RollbackError::Refused)?;
         let Some(source) = catalog.topics.remove(name) else {
@@ -219,7 +196,10 @@ impl Rollback<'_> {
         let topic = &sides.local.name;
         let read_commits = || groups::read(self.local, self.mirror, &sides.local);
         let commits = read_commits().await?;
-        let replays = self.partitions(sides).await?.into_iter().map(async |partition| {
+        let partitions = self.partitions(sides).await?;
+        let has_new_records = partitions.iter().any(|partition| partition.local.end > partition.promoted_at);
+        let mut warnings = if has_new_records { self.compare_settings(sides).await? } else { Vec::new() };
+        let replays = partitions.into_iter().map(async |partition| {
             let offsets =
                 commits.iter().filter_map(|(group, all)| Some((all.get(&partition.index)?.offset, group.as_str())));
             partition.replay(offsets.collect(), mode).await
@@ -228,17 +208,13 @@ impl Rollback<'_> {
         if mode == Mode::Write && read_commits().await? != commits {
             return Err(RollbackError::Refused(format!("a group has committed offsets of {topic} meanwhile; stop it")));
         }
+        warnings.extend(replayed.iter().flat_map(|partition| partition.warnings.clone()));
         let mut result = RolledBack {
             records: replayed.iter().map(|partition| partition.records).sum(),
             earlier_records: replayed.iter().map(|partition| partition.earlier_records).sum(),
-            warnings: replayed.iter().flat_map(|partition| partition.warnings.clone()).collect(),
+            warnings,
             groups: Vec::new(),
         };
-        if sides.limits.replaces_timestamps() && result.records > 0 {
-            result
-                .warnings
-                .push(format!("{topic} has LogAppendTime at the source, which gives the records new timestamps"));
-        }
         for (group, mut offsets) in commits {
             for (index, replayed) in (0..).zip(&replayed) {
                 offsets.entry(index).and_modify(|commit| commit.offset = replayed.offsets[&commit.offset]);
@@ -250,6 +226,26 @@ impl Rollback<'_> {
             }
         }
         Ok((result, replayed))
+    }
+
+    /// Returns warnings about the source's settings. Fails unless the source is known to keep the new records.
+    async fn compare_settings(&self, sides: &Sides) -> Result<Vec<String>, RollbackError> {
+        let topic = &sides.local.name;
+        let mut warnings = Vec::new();
+        if let Err(fix) = sides.limits.check_keeps_as_much_as(&Limits::of(self.local, topic).await?) {
+            let problem = format!("the source may delete records of {topic} that this cluster would keep");
+            if !self.force {
+                return Err(RollbackError::Refused(format!("{problem}; {fix}, or add --force")));
+            }
+            warnings.push(problem);
+        }
+        if sides.limits.replaces_timestamps {
+            warnings.push(format!("{topic} has LogAppendTime at the source, which gives the records new timestamps"));
+        }
+        if sides.source.partitions.iter().any(|partition| partition.in_sync.len() < sides.limits.min_in_sync) {
+            warnings.push(format!("{topic} is below its min.insync.replicas at the source, which may reject writes"));
+        }
+        Ok(warnings)
     }
 
     /// Returns all partitions, with the offsets that both sides have now.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use client::{Client, ClientError, Fetched, Topic};
+use model::ErrorCode;
 use record::Marker;
 
 use super::batches::{Batches, Producer};
@@ -45,10 +46,18 @@ impl PartitionRollback<'_> {
         let mut warnings = self.compare_starts(&offsets)?;
         let mut written = self.find_written(&mut warnings).await?;
         let replayed = loop {
-            if let Some(replayed) = self.replay_after(&written, offsets.keys().copied().collect(), mode).await? {
-                break replayed;
-            }
-            warnings.push("has lost records since an earlier run, so its new records are written again".to_owned());
+            let reason = match self.replay_after(&written, offsets.keys().copied().collect(), mode).await {
+                Ok(Some(replayed)) => break replayed,
+                Ok(None) => "has lost records since an earlier run",
+                // Before KIP-360, a producer that the source has forgotten must start at the sequence number 0.
+                Err(RollbackError::Source(err))
+                    if err.code() == Some(ErrorCode::UnknownProducerId) && written.count > 0 =>
+                {
+                    "has a source that has forgotten an earlier run"
+                }
+                Err(err) => return Err(err),
+            };
+            warnings.push(format!("{reason}, so its new records are written again"));
             written = Written::none_in(written.epoch.saturating_add(1));
         };
         Ok(Replayed {

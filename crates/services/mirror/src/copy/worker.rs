@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{FetchSession, OffsetAt, Position, RawFetched, SessionKey};
+use client::{FetchSession, Position, RawFetched, SessionKey};
 use controller::MirrorChange;
 use futures::future::join_all;
 use mirror_api::Stop;
@@ -19,7 +19,7 @@ use super::meter::Window;
 use super::{Cursor, checks, is_copied};
 use crate::link::{Activity, Link};
 use crate::service::MirrorService;
-use crate::source::{explain, missing_permission};
+use crate::source::{explain, missing_permission, partitions_of};
 
 /// The time for which the source holds a fetch without records. New partitions wait for it.
 const MAX_WAIT: Duration = Duration::from_millis(300);
@@ -284,13 +284,9 @@ impl Worker {
         if keys.is_empty() {
             return BTreeMap::new();
         }
-        let (catalog, is_wanted) =
-            (self.link.catalog.lock().clone(), |topic: &str, index| keys.contains(&(topic, index)));
-        let starts = self.link.source.offsets(&catalog, &is_wanted, OffsetAt::Start).await;
-        let ends = self.link.source.offsets(&catalog, &is_wanted, OffsetAt::End).await;
-        let range =
-            |(key, start): (&(String, i32), &i64)| Some(((key.0.as_str().into(), key.1), (*start, *ends.get(key)?)));
-        starts.iter().filter_map(range).collect()
+        let topics = partitions_of(&self.link.catalog.lock(), &|topic, index| keys.contains(&(topic, index)));
+        let ranges = self.link.source.ranges(&topics).await.into_iter();
+        ranges.map(|((topic, index), range)| ((topic.into(), index), (range.start, range.end))).collect()
     }
 
     /// Handles the partitions that a fetch session omits: they are up to date, or the source has no records for them.

@@ -2,12 +2,13 @@
 
 use client::Catalog;
 use controller::MirrorChange;
-use mirror_api::{TopicState, choose_topics};
+use mirror_api::choose_topics;
 use model::TopicId;
 
 use super::{change, probe, require_level_2};
 use crate::link::Link;
 use crate::service::MirrorService;
+use crate::source::explain;
 use crate::{readers, report, sync};
 
 /// Returns the names of the topics.
@@ -29,11 +30,7 @@ pub(super) async fn resync(
         if !catalog.topics.contains_key(name) {
             return Err(format!("the source has no topic {name}, so it can't be copied again"));
         }
-        if !link.selection.has_topic(name) {
-            return Err(format!(
-                "{name} no longer matches the mirror's patterns; change them with `tidelog mirror alter`"
-            ));
-        }
+        link.selection.require_topic(name)?;
         match image.topic(name) {
             Some(topic) if topic.mirrored().is_some_and(|it| it.state.is_copy()) => copies.push(topic.id),
             Some(_) if !force => {
@@ -81,12 +78,9 @@ async fn check_source(service: &MirrorService, link: &Link, catalog: &Catalog) -
     if let Some(problem) = probe::check_read(link, catalog.topics.values().collect()).await.pop() {
         return Err(problem);
     }
-    // Only Tidelog has mirrors, and the user need not be allowed to see them.
-    let mut mirrors = link.source.client.mirrors(None).await.unwrap_or_default();
-    mirrors.retain(|mirror| mirror.cluster_id == service.image().cluster_id());
-    let mut topics = mirrors.iter().flat_map(|mirror| &mirror.topics);
-    match topics.find(|topic| topic.state != TopicState::Promoted && catalog.topics.contains_key(&topic.name)) {
-        Some(topic) => Err(format!("the source copies {} from this cluster; resync it there instead", topic.name)),
+    let mut copies = link.source.client.read_only_topics().await.map_err(explain)?.into_iter();
+    match copies.find(|(topic, from)| from == service.image().cluster_id() && catalog.topics.contains_key(topic)) {
+        Some((topic, _)) => Err(format!("the source copies {topic} from this cluster; resync it there instead")),
         None => Ok(()),
     }
 }

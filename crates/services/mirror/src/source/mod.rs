@@ -81,10 +81,15 @@ impl SourceClient {
         is_wanted: &(dyn Fn(&str, i32) -> bool + Sync),
         at: OffsetAt,
     ) -> BTreeMap<TopicPartition, i64> {
-        let mut topics: Vec<Topic> = catalog.topics.values().cloned().collect();
-        topics.iter_mut().for_each(|topic| topic.partitions.retain(|it| is_wanted(&topic.name, it.index)));
-        self.client.known_offsets(&topics, at).await
+        self.client.known_offsets(&partitions_of(catalog, is_wanted), at).await
     }
+}
+
+/// Returns the topics of a catalog, with only the partitions that `is_wanted` selects.
+pub(crate) fn partitions_of(catalog: &Catalog, is_wanted: &dyn Fn(&str, i32) -> bool) -> Vec<Topic> {
+    let mut topics: Vec<Topic> = catalog.topics.values().cloned().collect();
+    topics.iter_mut().for_each(|topic| topic.partitions.retain(|it| is_wanted(&topic.name, it.index)));
+    topics
 }
 
 /// Returns the source's topic from which a local topic is copied, or the reason why there is none.

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use client::Client;
-use mirror_api::{Comparison, MAX_COMPARED, Request, Response, TopicStatus, choose_topics};
+use mirror_api::{Comparison, MAX_COMPARED, Request, Response, TopicState, TopicStatus, choose_topics};
 
 use super::super::Failure;
 use super::super::output::{Table, count};
@@ -56,6 +56,7 @@ impl Verify {
             }
             let result = match sum.lag {
                 _ if !topics.contains_key(name) => "missing",
+                _ if differences.len() > known && topics[name].state == TopicState::RollingBack => "rolling-back",
                 _ if differences.len() > known => "different",
                 0 => "equal",
                 _ => "behind",
