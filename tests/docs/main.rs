@@ -11,7 +11,7 @@
 //! | `console` | only shown, because it never ends or needs another machine |
 //! | `js before`, `py before` | only shown: a program for another broker, beside the one that replaces it |
 //!
-//! `localhost:9092` and `localhost:5672` are replaced by the addresses of the test's broker, and `kafka-1:9092` by
+//! `localhost:9092`, `:5672` and `:9324` are replaced by the addresses of the test's broker, and `kafka-1:9092` by
 //! that of Apache Kafka.
 #![expect(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
 
@@ -36,13 +36,17 @@ fn run(page: &str, least: usize) {
 #[track_caller]
 fn run_beside(page: &str, least: usize, kafka: Option<&Kafka>) {
     let text = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(page)).unwrap();
-    let mut broker = Broker::launch().set("amqp", "127.0.0.1:0").start().unwrap();
+    let mut broker = Broker::launch().set("amqp", "127.0.0.1:0").set("sqs", "127.0.0.1:0").start().unwrap();
+    let sqs = broker.sqs_address().unwrap();
     let amqp = broker.amqp_address().unwrap();
     let broker = TestBroker::Own(Box::new(broker));
     let commands = Commands::new(&broker);
     let (mut printed, mut run) = (None, 0);
     for Block { language, line, text } in blocks(&text) {
-        let text = text.replace("localhost:9092", &broker.address()).replace("localhost:5672", &amqp);
+        let text = text
+            .replace("localhost:9092", &broker.address())
+            .replace("localhost:5672", &amqp)
+            .replace("localhost:9324", &sqs);
         let text = kafka.map_or(text.clone(), |kafka| text.replace("kafka-1:9092", &kafka.address()));
         match language {
             "js" | "py" => commands.write(&text),

@@ -7,14 +7,15 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use access::{Bound, Listener, bind_listener, unbound_listener};
-use amqp::{Amqp, AmqpPort};
+use access::{Bound, Listener, ProtocolPort, bind_listener, unbound_listener};
+use amqp::Amqp;
 use broker_core::Broker;
 use config::BrokerConfig;
 use kafka::{ClientThreads, Kafka, Management};
 use model::Stream;
 use node::{AnswerCall, Env, Incoming, Lock, Node, Port, StartError, Workers, kinds};
-use wire::messages::admin::ManagementResponse;
+use sqs::Sqs;
+use wire::messages::admin::{ManagementResponse, SQS_METHOD};
 
 /// A running broker with the lock on its data directory.
 pub struct Running {
@@ -23,6 +24,8 @@ pub struct Running {
     kafka: Arc<Kafka>,
     amqp: Arc<Amqp>,
     amqp_url: Option<String>,
+    sqs: Arc<Sqs>,
+    sqs_url: Option<String>,
     /// No other broker may open the directory while this one runs.
     _lock: Lock,
 }
@@ -35,7 +38,8 @@ impl Running {
         for listener in config.listeners() {
             bound.push(bind_listener(listener, backlog, &env).await?);
         }
-        let amqp_port = AmqpPort::bind(&config, backlog).await?;
+        let amqp_port = ProtocolPort::bind(&config, config.amqp(), "--amqp", "amqp").await?;
+        let sqs_port = ProtocolPort::bind(&config, config.sqs(), "--sqs", "http").await?;
         let listeners = bound.iter().map(|bound| bound.listener.clone()).collect();
         let port = match config.cluster_config() {
             Some(cluster) => Some(Port::bind(cluster).await?),
@@ -53,8 +57,12 @@ impl Running {
             }
         }
         if let Some(port) = amqp_port {
-            running.amqp_url = Some(port.url().to_owned());
-            port.open(&running.amqp);
+            running.amqp_url = Some(port.url.clone());
+            running.amqp.listen(port);
+        }
+        if let Some(port) = sqs_port {
+            running.sqs_url = Some(port.url.clone());
+            running.sqs.listen(port);
         }
         Ok(running)
     }
@@ -94,16 +102,22 @@ impl Running {
         let (node, _lock) = Node::open(config, env, workers, advertised, port, other_pods).await?;
         let broker = Broker::new(node.clone(), listeners);
         let amqp = Amqp::new(broker.clone());
-        let kafka = Kafka::new(broker.clone(), management(amqp.clone()));
+        let sqs = Sqs::new(broker.clone());
+        let kafka = Kafka::new(broker.clone(), management(amqp.clone(), sqs.clone()));
         node.set_clients(answer_calls(&broker, &kafka, &amqp));
         node.start_shards().await?;
         broker.start_tasks();
-        Ok(Running { broker, kafka, amqp, amqp_url: None, _lock })
+        Ok(Running { broker, kafka, amqp, amqp_url: None, sqs, sqs_url: None, _lock })
     }
 
     /// Returns the URL for AMQP clients, or `None` if they are not served.
     pub fn amqp_url(&self) -> Option<&str> {
         self.amqp_url.as_deref()
+    }
+
+    /// Returns the URL for the clients of SQS and SNS, or `None` if they are not served.
+    pub fn sqs_url(&self) -> Option<&str> {
+        self.sqs_url.as_deref()
     }
 
     /// Serves a client that connects by `stream`, as if it came from `address` to the first listener. Returns at once;
@@ -126,15 +140,27 @@ impl Running {
         self.amqp.attach(Box::new(stream), address);
     }
 
+    /// Serves an SQS client like [`attach`](Self::attach). Does nothing if the setting `sqs` is off.
+    pub fn attach_sqs(&self, stream: impl Stream, address: SocketAddr) {
+        self.sqs.attach(Box::new(stream), address);
+    }
+
     /// Stops the broker, and releases its data directory.
     pub async fn stop(self) {
         self.broker.stop_services().await;
     }
 }
 
-/// Passes the management requests that arrive on the Kafka port to the AMQP front end.
-fn management(amqp: Arc<Amqp>) -> Management {
+/// Passes the management requests that arrive on the Kafka port to their front end.
+fn management(amqp: Arc<Amqp>, sqs: Arc<Sqs>) -> Management {
     Box::new(move |peer, client_id, request| {
+        if request.method == SQS_METHOD {
+            let sqs = sqs.clone();
+            return Box::pin(async move {
+                let (status, body) = sqs.answer_tool(peer, &request.target, &request.body).await;
+                ManagementResponse { status, body: body.into() }
+            });
+        }
         let request =
             amqp::ManagementRequest { method: request.method, target: request.target, body: request.body.into() };
         let response = amqp.clone().manage(peer, client_id, request);

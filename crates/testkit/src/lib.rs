@@ -16,6 +16,7 @@
 //! |---|---|
 //! | [`process`] | broker processes, and programs in any language |
 //! | [`amqp`] | a small AMQP client |
+//! | [`sqs`] | a small SQS client |
 //! | [`sim`] | brokers, clients and faults in one thread, from one seed |
 //! | [`history`] | checks of sends and polls against Tidelog's promises |
 
@@ -23,3 +24,4 @@ pub mod amqp;
 pub mod history;
 pub mod process;
 pub mod sim;
+pub mod sqs;

@@ -9,7 +9,7 @@ use clap::{Args, Parser, Subcommand};
 use rustix::time::{ClockId, clock_gettime};
 use testkit::sim::{
     Step, Summary, run_cluster, run_large_cluster, run_with_all_clients, run_with_amqp, run_with_bucket,
-    run_with_mirror,
+    run_with_mirror, run_with_sqs,
 };
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::fmt::format::Writer;
@@ -63,6 +63,9 @@ struct Simulate {
     /// Add AMQP publishers and consumers.
     #[arg(long, conflicts_with_all = ["all_clients", "bucket"])]
     amqp: bool,
+    /// Add SQS clients.
+    #[arg(long, conflicts_with_all = ["all_clients", "bucket", "amqp", "mirror"])]
+    sqs: bool,
     /// Add a second cluster that mirrors the first.
     #[arg(long, conflicts_with_all = ["all_clients", "bucket", "amqp"])]
     mirror: bool,
@@ -128,7 +131,9 @@ fn large_cluster(brokers: u16, partitions: u32) -> ExitCode {
     }
 }
 
-fn simulate(Simulate { seeds, from, seed, brokers, all_clients, bucket, amqp, mirror, verbose }: Simulate) -> ExitCode {
+fn simulate(
+    Simulate { seeds, from, seed, brokers, all_clients, bucket, amqp, sqs, mirror, verbose }: Simulate,
+) -> ExitCode {
     if verbose {
         let usual = || Targets::new().with_default(LevelFilter::INFO).with_target("openraft", LevelFilter::WARN);
         let from_env = std::env::var("RUST_LOG").ok().and_then(|filter| filter.parse().ok());
@@ -143,6 +148,7 @@ fn simulate(Simulate { seeds, from, seed, brokers, all_clients, bucket, amqp, mi
             (true, _) => run_with_all_clients,
             (false, true) => run_with_bucket,
             (false, false) if amqp => run_with_amqp,
+            (false, false) if sqs => run_with_sqs,
             (false, false) if mirror => run_with_mirror,
             (false, false) => run_cluster,
         };

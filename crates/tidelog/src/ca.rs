@@ -46,6 +46,11 @@ pub(crate) fn certificate_pem() -> Result<String, Box<dyn Error>> {
     Ok(certificate_and_key()?.0)
 }
 
+/// Returns a secret that all brokers with this CA share. Access keys depend on it, so the rule can't change.
+pub(crate) fn derived_secret() -> Result<String, Box<dyn Error>> {
+    Ok(security::sha256(&[b"access keys", certificate_and_key()?.1.serialized_der()].concat()))
+}
+
 fn sign(
     name: &str,
     mut params: CertificateParams,

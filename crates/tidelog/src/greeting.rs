@@ -44,6 +44,10 @@ pub(crate) fn greet(
         let scheme = if port.has_tls() { "https" } else { "http" };
         writeln!(out, "  console     {scheme}://{} ({what})", port.address())?;
     }
+    // After the console, since scripts take the first HTTP URL for the console's.
+    if let Some(url) = running.sqs_url() {
+        writeln!(out, "  sqs         {url}")?;
+    }
     let none = ListenerSecurity::NONE;
     let security = |name: &str| config.listener(name).map_or(&none, |listener| &listener.security);
     let listeners = running.broker.listeners();

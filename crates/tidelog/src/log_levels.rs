@@ -57,6 +57,7 @@ const SHARED_LOGGERS: [(&str, &[&str]); 2] = [
             "partitions",
             "queues",
             "settings",
+            "sqs",
             "stateful_set",
             "transactions",
             "broker_core",

@@ -14,7 +14,7 @@ use crate::{ca, password};
 pub(crate) const PASSWORD: &str = "TIDELOG_ADMIN_PASSWORD";
 
 /// Returns the settings that a secure broker needs but the configuration lacks, each as `key=value`: the broker's
-/// certificate, and the CA that verifies client certificates. Creates both if necessary.
+/// certificate, the CA that verifies client certificates, and the secret for access keys. Creates them if necessary.
 pub(crate) fn missing_settings(config: &BrokerConfig, host_name: &str) -> Result<Vec<String>, Box<dyn Error>> {
     let all = || config.listeners().iter().map(|listener| &listener.security);
     let mut created = Vec::new();
@@ -32,6 +32,9 @@ pub(crate) fn missing_settings(config: &BrokerConfig, host_name: &str) -> Result
     hosts.dedup();
     let (chain, key) = ca::issue(&hosts)?;
     created.extend([format!("ssl.keystore.certificate.chain={chain}"), format!("ssl.keystore.key={key}")]);
+    if config.access_key_secret().is_none() {
+        created.push(format!("access.key.secret={}", ca::derived_secret()?));
+    }
     Ok(created)
 }
 

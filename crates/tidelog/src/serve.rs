@@ -75,6 +75,9 @@ pub(crate) struct Settings {
     /// Address on which RabbitMQ's clients connect, or off [default: localhost:5672, or off with --listen or in a cluster]
     #[arg(long, value_name = "HOST:PORT")]
     amqp: Option<String>,
+    /// Address on which the clients of Amazon SQS connect, or off [default: localhost:9324, or off with --listen or in a cluster]
+    #[arg(long, value_name = "HOST:PORT")]
+    sqs: Option<String>,
     /// Enable TLS, authentication and ACLs; a certificate and an administrator are created if they are missing
     #[arg(long)]
     secure: bool,
@@ -136,6 +139,7 @@ impl Settings {
                 cluster_listen: self.cluster_listen.clone(),
                 http: self.http.clone(),
                 amqp: self.amqp.clone(),
+                sqs: self.sqs.clone(),
                 listen: self.listen.clone(),
                 advertise: self.advertise.clone(),
                 secure: self.secure,

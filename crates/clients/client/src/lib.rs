@@ -101,7 +101,7 @@ pub use features::FeatureUpgrade;
 pub use groups::{Committed, Group, GroupListing, GroupMember, TopicPartition};
 pub use log_dirs::LogDir;
 pub use login::{Login, TokenSource};
-pub use management::{ManagementRequest, ManagementResponse, NO_AMQP};
+pub use management::{ManagementRequest, ManagementResponse, NO_AMQP, SQS_METHOD};
 pub use member::{Member, MemberOptions};
 pub use offsets::OffsetAt;
 pub use options::Options;

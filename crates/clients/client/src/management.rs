@@ -1,7 +1,7 @@
 //! Requests of RabbitMQ's management API, which Tidelog answers on its Kafka port.
 
 use wire::messages::admin::AdminRequest;
-pub use wire::messages::admin::{ManagementRequest, ManagementResponse};
+pub use wire::messages::admin::{ManagementRequest, ManagementResponse, SQS_METHOD};
 
 use crate::{Client, ClientError};
 

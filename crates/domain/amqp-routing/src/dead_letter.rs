@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use push_queue::{DeadLetter, DeadReason, Message, QueueId};
 
-use crate::definitions::{Name, QueueDefinition};
+use crate::definitions::QueueDefinition;
+use crate::identity::with_identity;
 use crate::properties::Property;
 use crate::record::{Content, Route, Stored, keys_in, without};
 use crate::routing::DELAY_HEADER;
@@ -33,10 +34,15 @@ pub fn route_dead_letter(
     let blind_keys = stored.blind_keys();
     let (properties, body, is_dead_letter) = (stored.properties(), letter.message.body(), stored.is_dead_letter());
     let mut content = Content { route: stored.route, blind_keys: &blind_keys, properties, body, is_dead_letter };
+    let build = |content: Content<'_>, delay_ms| with_identity(content.to_message(now_ms, delay_ms), queue.id, letter);
+    let copies = |content: Content<'_>| {
+        let keys: Vec<Arc<str>> = content.keys().map(Arc::from).collect();
+        topology.copies(&exchange, &keys, content.properties.headers(), |delay_ms| build(content, delay_ms))
+    };
     if topology.exchange_delayed_by(queue).is_some() {
         let headers = after_delay(&letter.message, properties.headers());
         content.properties.set_headers(headers.fields());
-        return copies(topology, &exchange, content, now_ms);
+        return copies(content);
     }
     let headers = with_death(queue, letter.reason, &content, now_ms);
     content.properties.set_headers(headers.fields());
@@ -47,16 +53,14 @@ pub fn route_dead_letter(
         (content.route.key, content.blind_keys) = (key, &[]);
     }
     if let Some(outside) = outside {
-        return vec![(outside, content.to_message(now_ms, None))];
+        return vec![(outside, build(content, None))];
     }
-    let mut copies = copies(topology, &exchange, content, now_ms);
+    let mut copies = copies(content);
+    if letter.reason == DeadReason::ReleasedTooOften && letter.message.id().is_some() {
+        return copies; // it circles only as fast as clients receive it
+    }
     copies.retain(|(id, _)| topology.queue_by_id(*id).is_some_and(|to| !is_cycle(headers.fields(), &to.name.name)));
     copies
-}
-
-fn copies(topology: &Topology, exchange: &Name, content: Content<'_>, now_ms: i64) -> Vec<(QueueId, Message)> {
-    let keys: Vec<Arc<str>> = content.keys().map(Arc::from).collect();
-    topology.copies(exchange, &keys, content.properties.headers(), |delay_ms| content.to_message(now_ms, delay_ms))
 }
 
 /// Negates the delay, as RabbitMQ's plug-in does, so that the exchange now routes the message.

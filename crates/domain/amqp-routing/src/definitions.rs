@@ -1,6 +1,7 @@
 //! An exchange, a queue and a binding. They are stored in the cluster image, so fields and variants must keep their
 //! names, and a new field needs a default.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
@@ -9,6 +10,9 @@ use push_queue::{Options, QueueId};
 use serde::{Deserialize, Serialize};
 
 use crate::table::Table;
+
+/// Texts by their names. Each front end has a prefix for its names.
+pub type Attributes = BTreeMap<String, String>;
 
 /// The name of an exchange or a queue.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -56,9 +60,17 @@ pub struct Exchange {
     pub delay_queue: Option<QueueId>,
     /// The arguments of the declaration.
     pub arguments: Table,
+    /// Settings and labels that only a front end interprets. They need `queue.version` 3.
+    #[serde(default, skip_serializing_if = "Attributes::is_empty")]
+    pub attributes: Attributes,
 }
 
 impl Exchange {
+    /// Returns true if a front end routes by rules of its own, which no other publisher may bypass.
+    pub fn has_own_routing(&self) -> bool {
+        !self.attributes.is_empty()
+    }
+
     /// Returns a durable exchange without options.
     pub const fn plain(kind: ExchangeKind) -> Self {
         Exchange {
@@ -68,6 +80,7 @@ impl Exchange {
             is_internal: false,
             alternate: None,
             delay_queue: None,
+            attributes: Attributes::new(),
             arguments: Table::EMPTY,
         }
     }
@@ -108,6 +121,9 @@ pub struct QueueDefinition {
     pub dead_letter_key: Option<Arc<str>>,
     /// The arguments of the declaration.
     pub arguments: Table,
+    /// Settings and labels that only a front end interprets. They need `queue.version` 3.
+    #[serde(default, skip_serializing_if = "Attributes::is_empty")]
+    pub attributes: Attributes,
 }
 
 impl QueueDefinition {
@@ -122,6 +138,7 @@ impl QueueDefinition {
             options: Options::default(),
             dead_letter_exchange: None,
             dead_letter_key: None,
+            attributes: Attributes::new(),
             arguments: Table::EMPTY,
         }
     }
@@ -131,10 +148,17 @@ impl QueueDefinition {
         Self::plain(name, Storage::Topic { id: TopicId::NIL, is_owned: true })
     }
 
-    /// Returns this queue with the options, the dead-letter route and the arguments of another.
+    /// Returns this queue with the options, the dead-letter route, the arguments and the attributes of another.
     pub fn with_settings_of(&self, other: &QueueDefinition) -> Self {
-        let QueueDefinition { options, dead_letter_exchange, dead_letter_key, arguments, .. } = other.clone();
-        QueueDefinition { options, dead_letter_exchange, dead_letter_key, arguments, ..self.clone() }
+        let QueueDefinition { options, dead_letter_exchange, dead_letter_key, arguments, attributes, .. } =
+            other.clone();
+        QueueDefinition { options, dead_letter_exchange, dead_letter_key, arguments, attributes, ..self.clone() }
+    }
+
+    /// Returns the queue that gets the dead letters, if they pass no exchange.
+    pub fn dead_letter_queue(&self) -> Option<Name> {
+        let key = self.dead_letter_key.clone().filter(|_| self.dead_letter_exchange.as_deref() == Some(""))?;
+        Some(self.name.sibling(key))
     }
 
     /// Returns the partition with the queue's messages, or `None` if they are in memory.
@@ -199,6 +223,17 @@ pub enum Definition {
     Queue(Arc<QueueDefinition>),
     /// A binding.
     Binding(Binding),
+}
+
+impl Definition {
+    /// Returns the definition's identity.
+    pub fn key(&self) -> Key {
+        match self {
+            Definition::Exchange(name, _) => Key::Exchange(name.clone()),
+            Definition::Queue(queue) => Key::Queue(queue.id),
+            Definition::Binding(binding) => Key::Binding(binding.clone()),
+        }
+    }
 }
 
 /// The identity of a [`Definition`].

@@ -10,10 +10,12 @@
 //! | `routing` | finds the queues for a message |
 //! | `properties`, `record` | the properties of a message; its form as a Kafka record |
 //! | `dead_letter`, `redrive` | routes discarded and delayed messages; finds and restores dead letters |
+//! | `identity` | the id, the key and the history that a dead letter keeps |
 //! | `topic_names` | the name of a queue's topic |
 
 mod dead_letter;
 mod definitions;
+mod identity;
 mod properties;
 mod record;
 mod redrive;
@@ -25,9 +27,14 @@ mod topic_names;
 mod topology;
 
 pub use dead_letter::{name_of_reason, route_dead_letter};
-pub use definitions::{Binding, Definition, Destination, Exchange, ExchangeKind, Key, Name, QueueDefinition, Storage};
+pub use definitions::{
+    Attributes, Binding, Definition, Destination, Exchange, ExchangeKind, Key, Name, QueueDefinition, Storage,
+};
+pub use identity::{History, is_broker_header, resent, transfer_id};
 pub use properties::{MalformedProperties, Properties, Property};
-pub use record::{Content, Route, Stored, is_encoded_header, is_from_broker, keys_in, to_json, to_text, without};
+pub use record::{
+    Content, Route, Stored, is_encoded_header, is_from_broker, keys_in, to_json, to_text, typed_headers, without,
+};
 pub use redrive::restore_dead_letter;
 pub use routing::{DELAY_HEADER, Target};
 pub use table::{Field, Fields, MalformedTable, Table, TableBuilder, Value, Values};

@@ -7,7 +7,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use push_queue::{Message, PRIORITY_HEADER, TTL_HEADER};
+use push_queue::{DEDUPLICATION_HEADER, DUE_HEADER, ID_HEADER, Message, PRIORITY_HEADER, TTL_HEADER};
 
 use crate::properties::{Properties, Property};
 use crate::table::{Fields, Table, TableBuilder, Value};
@@ -23,7 +23,11 @@ const PROPERTIES: &[u8] = b"amqp.properties";
 const BLIND_KEY: &[u8] = b"amqp.bcc";
 
 /// Marks a message whose `x-death` header comes from the broker.
-const DEAD_LETTER: &[u8] = b"amqp.dead-letter";
+pub(crate) const DEAD_LETTER: &[u8] = b"amqp.dead-letter";
+
+/// The headers of a dead letter with the timestamp of the original, and with the number of its failed deliveries.
+pub(crate) const SENT_HEADER: &[u8] = b"queue.sent.ms";
+pub(crate) const DELIVERIES_HEADER: &[u8] = b"queue.deliveries";
 
 /// The properties that Kafka's clients can read and write as headers.
 const TEXT_PROPERTIES: [(Property, &[u8]); 7] = [
@@ -37,10 +41,10 @@ const TEXT_PROPERTIES: [(Property, &[u8]); 7] = [
 ];
 
 /// The header in which AMQP's clients get the key of a record.
-const KEY_HEADER: &str = "x-kafka-key";
+pub(crate) const KEY_HEADER: &str = "x-kafka-key";
 
 /// The header with the number of a record's headers that did not fit into a frame.
-const OMITTED_HEADER: &str = "x-omitted-headers";
+pub(crate) const OMITTED_HEADER: &str = "x-omitted-headers";
 
 /// The part of a frame that is kept for other properties than the headers, and the size of a header without content.
 const RESERVED_BYTES: usize = 4096;
@@ -156,9 +160,14 @@ pub fn is_encoded_header(name: &[u8]) -> bool {
     name == PROPERTIES || name == BLIND_KEY
 }
 
+/// Returns the headers with their types, if an AMQP client has sent the message.
+pub fn typed_headers(message: &Message) -> Fields<'_> {
+    message.header(PROPERTIES).and_then(|encoded| Properties::decode(encoded).ok()).unwrap_or_default().headers()
+}
+
 /// Returns true if a broker has built the message, and so has set its timestamp.
 pub fn is_from_broker(message: &Message) -> bool {
-    message.header(PROPERTIES).is_some()
+    message.headers().any(|(name, _)| name == PROPERTIES || name == ID_HEADER)
 }
 
 /// Returns a builder with all headers except some.
@@ -173,8 +182,10 @@ pub fn keys_in<'a>(headers: Fields<'a>, name: &str) -> impl Iterator<Item = &'a 
 }
 
 /// Returns true for the headers of records that the broker interprets.
-fn is_reserved(name: &[u8]) -> bool {
-    name.starts_with(b"amqp.") || name == PRIORITY_HEADER || name == TTL_HEADER
+pub(crate) fn is_reserved(name: &[u8]) -> bool {
+    let of_queues =
+        [PRIORITY_HEADER, TTL_HEADER, DUE_HEADER, ID_HEADER, DEDUPLICATION_HEADER, SENT_HEADER, DELIVERIES_HEADER];
+    name.starts_with(b"amqp.") || of_queues.contains(&name)
 }
 
 fn properties_of_record(message: &Message) -> Vec<u8> {
@@ -199,6 +210,7 @@ fn properties_of_record(message: &Message) -> Vec<u8> {
     properties.set(Property::Timestamp, Some(&seconds));
     properties.set(Property::Priority, priority.as_ref().map(std::slice::from_ref));
     TEXT_PROPERTIES.into_iter().for_each(|(property, name)| properties.set(property, message.header(name)));
+    properties.set(Property::MessageId, properties.get(Property::MessageId).or(message.header(ID_HEADER)));
     properties.encode()
 }
 

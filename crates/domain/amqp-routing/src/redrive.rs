@@ -6,6 +6,7 @@ use push_queue::Message;
 
 use crate::dead_letter::{deaths, text};
 use crate::definitions::{Destination, Name, QueueDefinition};
+use crate::identity::resent;
 use crate::record::{Content, Route, Stored, keys_in};
 use crate::table::Fields;
 use crate::topology::Topology;
@@ -28,13 +29,15 @@ impl Topology {
     }
 }
 
-/// Returns a dead letter with the route that it had in `queue`, or `None` if it has come from elsewhere. It keeps the
-/// header `x-death`, which its next death replaces.
+/// Returns a dead letter with the route that it had in `queue`, or `None` if it has come from elsewhere. Unless it has an
+/// id, it keeps the header `x-death`, which its next death replaces.
 pub fn restore_dead_letter(letter: &Message, queue: &str, now_ms: i64) -> Option<Message> {
     let stored = Stored::read(letter, queue);
     let properties = stored.properties();
     let death = deaths(properties.headers()).next().filter(|death| text(*death, "queue") == Some(queue))?;
     let route = Route { exchange: text(death, "exchange")?, key: keys_in(death, "routing-keys").next()? };
     let content = Content { route, blind_keys: &[], properties, body: letter.body(), is_dead_letter: false };
-    stored.is_dead_letter().then(|| content.to_message(now_ms, None))
+    stored
+        .is_dead_letter()
+        .then(|| if letter.id().is_some() { resent(letter, None, now_ms) } else { content.to_message(now_ms, None) })
 }

@@ -67,7 +67,7 @@ impl Topology {
             return targets
                 .extend(keys.iter().filter_map(|key| self.queue_id(&name.sibling(key.clone()))).map(immediate));
         }
-        let Some(exchange) = self.exchange(name) else { return };
+        let Some(exchange) = self.exchange(name).filter(|exchange| !exchange.has_own_routing()) else { return };
         if let Some((queue, delay_ms)) = exchange.delay_queue.and_then(|queue| Some((queue, delay_of(headers)?))) {
             return targets.push(Target { queue, delay_ms: Some(delay_ms) });
         }

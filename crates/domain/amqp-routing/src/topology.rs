@@ -69,6 +69,9 @@ pub enum Change {
     AlterQueue(Arc<QueueDefinition>),
     /// Makes a queue's own topic stay when the queue is deleted. Needs `queue.version` 1.
     KeepTopic(QueueId),
+    /// Replaces the first definition by the second, unless it has changed. Only the settings and arguments may differ. Needs
+    /// `queue.version` 3.
+    Replace(Box<[Definition; 2]>),
 }
 
 /// The reason why a change was rejected.
@@ -84,6 +87,9 @@ pub enum ChangeError {
     /// An exchange has bindings.
     #[error("exchange {0} in use")]
     InUse(Name),
+    /// The definition to replace has changed.
+    #[error("other clients keep changing the same definition; try again")]
+    Conflict,
     /// The cluster has reached the limit of these things.
     #[error("the cluster has its maximum of {1} {0}; delete some")]
     TooMany(String, usize),
@@ -151,6 +157,11 @@ impl Topology {
         .map(|binding| &binding.source)
     }
 
+    /// Returns the bindings of an exchange.
+    pub fn bindings_of<'a>(&'a self, source: &'a Name) -> impl Iterator<Item = &'a Binding> {
+        self.routes_of(source, false).flat_map(|(_, bindings)| bindings.iter().map(Arc::as_ref))
+    }
+
     /// Returns the bindings to a destination.
     pub(crate) fn bindings_to(&self, destination: &Destination) -> impl Iterator<Item = &Binding> + use<'_> {
         self.by_destination.get(destination).into_iter().flat_map(|bindings| bindings.iter().map(Arc::as_ref))
@@ -189,17 +200,16 @@ impl Topology {
 
     /// Adds a new definition without any check, such as one that was stored. Returns its key.
     pub fn insert(&mut self, definition: Definition) -> Key {
+        let key = definition.key();
         match definition {
             Definition::Exchange(name, exchange) => {
-                self.exchanges.insert(name.clone(), exchange);
-                Key::Exchange(name)
+                self.exchanges.insert(name, exchange);
             }
             Definition::Queue(queue) => {
                 let id = queue.id;
                 self.queue_ids.insert(queue.name.clone(), id);
                 self.by_topic.extend(queue.partition().map(|partition| (partition.topic, id)));
                 self.queues.insert(id, queue);
-                Key::Queue(id)
             }
             Definition::Binding(binding) => {
                 let shared = Arc::new(binding.clone());
@@ -207,9 +217,9 @@ impl Topology {
                 Arc::make_mut(route).insert(shared.clone());
                 Arc::make_mut(self.by_destination.entry(binding.destination.clone()).or_default()).insert(shared);
                 self.binding_count += 1;
-                Key::Binding(binding)
             }
         }
+        key
     }
 
     /// Applies a change, or changes nothing.
@@ -228,6 +238,18 @@ impl Topology {
             Change::DeleteExchange { name, .. } => vec![Key::Exchange(name)],
             Change::DeleteQueues(ids) => ids.into_iter().map(Key::Queue).collect(),
             Change::Unbind(binding) => vec![Key::Binding(binding)],
+            Change::Replace(both) => {
+                let [old, new] = *both;
+                if self.definition(&old.key()).as_ref() != Some(&old) {
+                    return Err(ChangeError::Conflict);
+                }
+                // The arguments of a binding are a part of its key.
+                let replaced = if old.key() == new.key() { Vec::new() } else { vec![old.key()] };
+                if self.definition(&new.key()).as_ref() != Some(&new) {
+                    effects.changed.push(self.insert(new));
+                }
+                replaced
+            }
             Change::KeepTopic(id) => {
                 let mut queue = QueueDefinition::clone(self.queue_by_id(id).ok_or(ChangeError::NoQueue)?);
                 if let Storage::Topic { is_owned, .. } = &mut queue.storage {

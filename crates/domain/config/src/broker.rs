@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use model::{BrokerId, HostPort};
 
-use crate::amqp::{self, AmqpListener};
 use crate::cluster::{self, ClusterConfig};
 use crate::error::ConfigError;
 use crate::http;
 use crate::layers::{Given, Layers};
 use crate::listeners::{self, Listener};
 use crate::origin::Origin;
+use crate::protocol_ports::{self, ProtocolListener};
 use crate::security::Authorizer;
 use crate::setting::Setting;
 use crate::topic::TopicConfig;
@@ -37,7 +37,8 @@ pub struct BrokerConfig {
     values: Values,
     listeners: Vec<Listener>,
     http: Option<HostPort>,
-    pub(crate) amqp: Option<AmqpListener>,
+    pub(crate) amqp: Option<ProtocolListener>,
+    pub(crate) sqs: Option<ProtocolListener>,
     cluster_config: Option<ClusterConfig>,
     /// The limits of connections for single addresses.
     per_ip: BTreeMap<String, i32>,
@@ -196,7 +197,8 @@ impl BrokerConfig {
         let topic_defaults = TopicConfig::read(|name| layers.topic_default(name));
         let listeners = listeners::from_settings(&layers, &host_name)?;
         let http = http::from_settings(&layers)?;
-        let amqp = amqp::from_settings(&layers, &listeners)?;
+        let amqp = protocol_ports::from_settings(protocol_ports::AMQP, &layers, &listeners)?;
+        let sqs = protocol_ports::from_settings(protocol_ports::SQS, &layers, &listeners)?;
         let (per_ip, authorizer) = (listeners::limits_per_address(&layers)?, Authorizer::read(&layers)?);
         let mut config = BrokerConfig {
             brokers,
@@ -204,6 +206,7 @@ impl BrokerConfig {
             listeners,
             http,
             amqp,
+            sqs,
             cluster_config: None,
             per_ip,
             authorizer,
@@ -262,6 +265,11 @@ impl BrokerConfig {
     /// everybody may do everything.
     pub fn authorizer(&self) -> Option<&Authorizer> {
         self.authorizer.as_ref()
+    }
+
+    /// The value of `access.key.secret`, if it is set.
+    pub fn access_key_secret(&self) -> Option<&str> {
+        self.value("access.key.secret").filter(|secret| !secret.is_empty())
     }
 
     /// The value of `delegation.token.secret.key`, if it is set.

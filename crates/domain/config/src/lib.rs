@@ -30,7 +30,7 @@
 //! | `broker`, `topic`, `group` | typed values |
 //! | `effective` | lists the values in effect, and the settings without effect |
 //! | `topic_overrides` | the settings that a topic overrides |
-//! | `listeners`, `amqp`, `cluster`, `http` | the addresses for clients, for other brokers, and for metrics |
+//! | `listeners`, `protocol_ports`, `cluster`, `http` | the addresses for clients, for other brokers, and for metrics |
 //! | `security`, `tls`, `tokens`, `jaas` | certificates, logins, and who may do what |
 //! | `queue` | names and settings of queues that brokers and tools agree on |
 //! | `client_file` | the properties file of a client |
@@ -42,7 +42,6 @@
 //! | `duration`, `error` | ISO 8601 durations; errors |
 //! | `reference` | the page `docs/reference/configuration.md`, made from the tables |
 
-mod amqp;
 mod broker;
 mod change;
 mod client_file;
@@ -61,6 +60,7 @@ mod layers;
 mod listeners;
 mod load;
 mod origin;
+mod protocol_ports;
 mod queue;
 mod reference;
 mod rule;
@@ -75,7 +75,6 @@ mod topic_overrides;
 mod value;
 
 pub use self::security::{Authorizer, Certificate, ClientCertificates, ListenerSecurity, MECHANISMS, Pem, Protocol};
-pub use amqp::AmqpListener;
 pub use broker::{BrokerConfig, Durability};
 pub use change::{MAX_SETTINGS_BYTES, Owner};
 pub use client_file::{ClientFile, ClientMechanism, ReadFile};
@@ -95,6 +94,7 @@ pub use listeners::{Listener, is_secret};
 pub use load::{Flags, Property, Sources, environment_name, is_reserved, parse_properties};
 pub use model::{DEFAULT_PORT, HostPort};
 pub use origin::Origin;
+pub use protocol_ports::ProtocolListener;
 pub use queue::{
     ALLOWS_DEAD_LETTERS, AMQP_GROUP_PREFIX, ATTEMPTS_SETTING, BACKOFF_SETTING, DEAD_LETTER_TOPIC, DEAD_LETTERS_SETTING,
     LOCK_SETTING, ORDER_SETTING, QUEUE_OWNER, QUEUE_PREFETCH, QUEUE_SEGMENT_BYTES, QUEUE_SOURCE, own_topic_name,

@@ -48,6 +48,7 @@ const OF_ONE_BROKER: &[&str] = &[
     "queued.max.request.bytes",
     "shards.per.broker",
     "socket.listen.backlog.size",
+    "sqs",
     "ssl.keystore.location",
     "ssl.truststore.location",
 ];

@@ -12,18 +12,22 @@
 //! The gateway remembers its consumers, the messages that they hold, and unconfirmed publishes. A new owner asks all
 //! gateways for this state, so consumers do not notice a change of the owner.
 //!
+//! A client without a connection takes a *lease* instead, which is stored, and ends at its deadline.
+//!
 //! The crate does no I/O and has no clock. `crates/services/queues/src/push` provides storage, timers and the transport.
 //!
 //! | module | job |
 //! |---|---|
 //! | `message`, `options` | a message; the settings of a queue |
 //! | `protocol` | the commands and events between gateways and owners |
+//! | `lease` | the requests that begin and end leases |
 //! | `gateway` | [`Gateway`], the side of the clients' broker |
 //! | `engine` | [`Queue`], the owner's side |
 //! | `progress` | the unfinished messages of a queue, in the form that is stored |
 
 mod engine;
 mod gateway;
+mod lease;
 mod message;
 mod options;
 mod progress;
@@ -31,9 +35,10 @@ mod protocol;
 
 pub use engine::{Batch, DeadLetter, DeadReason, Drops, Queue, Stats, Stored};
 pub use gateway::{Gateway, Held, Inbox, Notice, Pending, Transport};
-pub use message::{Message, PRIORITY_HEADER, TTL_HEADER};
-pub use options::{Options, Order, Overflow};
+pub use lease::{LeaseAction, LeaseError, LeaseRequest, Leased, MAX_LEASE_MS, Receipt};
+pub use message::{DEDUPLICATION_HEADER, DUE_HEADER, ID_HEADER, Message, PRIORITY_HEADER, TTL_HEADER};
+pub use options::{Deduplication, Options, Order, Overflow};
 pub use progress::{Progress, Snapshot};
 pub use protocol::{
-    Command, Consumer, ConsumerId, Credit, Delivery, Envelope, Event, QueueError, QueueId, Reply, Request,
+    Command, Consumer, ConsumerId, Credit, Delivery, Envelope, Event, Position, QueueError, QueueId, Reply, Request,
 };

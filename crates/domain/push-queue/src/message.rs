@@ -3,12 +3,22 @@
 use bytes::{BufMut, Bytes};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use serde_bytes::ByteBuf;
+use uuid::Uuid;
 
 /// The header with a message's priority, as a decimal number. Higher priorities are delivered first.
 pub const PRIORITY_HEADER: &[u8] = b"queue.priority";
 
 /// The header with the milliseconds after its arrival at which a message expires, as a decimal number.
 pub const TTL_HEADER: &[u8] = b"queue.ttl.ms";
+
+/// The header with the time before which a message is not delivered, in milliseconds since 1970.
+pub const DUE_HEADER: &[u8] = b"queue.due.ms";
+
+/// The header with the UUID that a gateway has given to a message. A dead letter keeps it.
+pub const ID_HEADER: &[u8] = b"queue.message.id";
+
+/// The header by which a queue with [`Deduplication`](crate::Deduplication) recognizes a repeated message.
+pub const DEDUPLICATION_HEADER: &[u8] = b"queue.deduplication.id";
 
 const TIMESTAMP_BYTES: usize = 8;
 const LENGTH_BYTES: usize = 4;
@@ -80,8 +90,13 @@ impl Message {
         self.0.len()
     }
 
+    /// Returns the value of [`ID_HEADER`].
+    pub fn id(&self) -> Option<Uuid> {
+        Uuid::try_parse_ascii(self.header(ID_HEADER)?).ok()
+    }
+
     /// Returns the value of a header that holds a decimal number.
-    pub(crate) fn number(&self, name: &[u8]) -> Option<i64> {
+    pub fn number(&self, name: &[u8]) -> Option<i64> {
         std::str::from_utf8(self.header(name)?).ok()?.trim().parse().ok()
     }
 

@@ -26,6 +26,21 @@ pub struct Options {
     pub is_auto_delete: bool,
     /// The time without consumers and requests after which the queue is deleted.
     pub idle_timeout_ms: Option<i64>,
+    /// True if expired messages don't become dead letters.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub drops_expired: bool,
+    /// The rule for repeated messages.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub deduplication: Option<Deduplication>,
+}
+
+/// A publish with the [id](crate::DEDUPLICATION_HEADER) of a recent one is confirmed, but not stored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Deduplication {
+    /// The time for which an id is remembered.
+    pub window_ms: i64,
+    /// True if messages with different keys are never duplicates.
+    pub is_per_key: bool,
 }
 
 /// The order in which ready messages are delivered or expire.
@@ -39,6 +54,8 @@ pub enum Order {
     Priority(u8),
     /// The earliest expiry first. With dead letters and without consumers, such a queue delays messages.
     Expiry,
+    /// The order of arrival, but a message waits until the earlier ones with its key are finished.
+    Key,
 }
 
 /// The action of a full queue.

@@ -5,7 +5,9 @@
 
 use model::Verdict;
 use serde::{Deserialize, Serialize};
+use uuid::Uuid;
 
+use crate::lease::{LeaseAction, LeaseError, LeaseRequest, Leased, Receipt};
 use crate::message::Message;
 
 /// Identifies a queue. A queue that is deleted and declared again gets a new id.
@@ -76,7 +78,12 @@ pub enum Event {
     /// A message for a consumer.
     Deliver { consumer: ConsumerId, delivery: Delivery },
     /// The result of a publish.
-    Published { id: u64, result: Result<(), QueueError> },
+    Published {
+        id: u64,
+        result: Result<(), QueueError>,
+        #[serde(default)]
+        position: Position,
+    },
     /// All settlements up to this id are durable.
     Saved { through: u64 },
     /// Publishes wait for free disk space (true), or continue (false).
@@ -97,7 +104,7 @@ pub enum Request {
     Take,
     /// Counts messages and consumers. With `is_use`, it restarts the queue's idle timeout.
     Count { is_use: bool },
-    /// Discards all ready messages.
+    /// Discards all messages that no consumer holds, and forgets the ids of recent ones.
     Purge,
     /// Makes the messages from this offset on ready, and finishes all earlier ones. Held messages stay held.
     Seek(i64),
@@ -107,10 +114,27 @@ pub enum Request {
     Flush,
     /// Restarts the lock of a held message. It is sent only to owners with locks, which run at the gateway.
     Extend(i64),
+    /// Leases the next messages. This request and the next two need `queue.version` 3.
+    Lease(LeaseRequest),
+    /// Cancels the [`Request::Lease`] with this token, whose client has left. Its deliveries don't count.
+    Withdraw(u64),
+    /// Changes leases, and returns when that is durable.
+    ChangeLeases(Vec<(Receipt, LeaseAction)>),
+}
+
+/// The position of a published message in a push queue. Owners of earlier versions don't report it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Position {
+    /// The offset of the message, or of the earlier one that it repeats.
+    pub offset: i64,
+    /// The [id](Message::id) of that earlier message.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub duplicate_of: Option<Uuid>,
 }
 
 /// The response to any request.
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Reply {
     /// The number of ready messages: after [`Request::Take`], and before any other request.
     pub ready: u64,
@@ -120,6 +144,14 @@ pub struct Reply {
     pub delivery: Option<Delivery>,
     /// The [`Consumer::seniority`] after [`Request::Subscribe`].
     pub seniority: u64,
+    /// The number of messages that are held or leased.
+    pub held: u64,
+    /// The number of messages that are not due yet.
+    pub delayed: u64,
+    /// The messages of [`Request::Lease`].
+    pub leased: Vec<Leased>,
+    /// The results of [`Request::ChangeLeases`].
+    pub changes: Vec<Result<(), LeaseError>>,
 }
 
 /// A consumer of a queue.

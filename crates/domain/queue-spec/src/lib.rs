@@ -53,7 +53,7 @@ pub enum Order {
     Arrival,
     /// The highest priority first. Priorities above this maximum count as the maximum.
     Priority(u8),
-    /// The messages of a key one at a time. Only for a share group.
+    /// The messages of a key one at a time.
     Key,
     /// The earliest expiry first. Only for a push queue.
     Expiry,

@@ -1,7 +1,7 @@
 //! The rules of a push queue, and its stored form.
 
-use amqp_routing::{QueueDefinition, Table};
-use push_queue::{Options, Overflow};
+use amqp_routing::{Attributes, QueueDefinition, Table};
+use push_queue::{Deduplication, Options, Overflow};
 
 use crate::{DeadLetterRoute, Kind, Order, QueueSpec};
 
@@ -26,6 +26,12 @@ pub struct PushSpec {
     pub overflow: Overflow,
     /// True if only the oldest consumer gets messages.
     pub has_single_active_consumer: bool,
+    /// True if expired messages don't become dead letters.
+    pub drops_expired: bool,
+    /// The rule for repeated messages.
+    pub deduplication: Option<Deduplication>,
+    /// Settings and labels that only a front end interprets.
+    pub attributes: Attributes,
     /// The definition in the front end's own terms. It is stored for that front end, and has no effect.
     pub arguments: Table,
 }
@@ -43,7 +49,7 @@ impl QueueSpec {
             Order::Arrival => push_queue::Order::Arrival,
             Order::Priority(max) => push_queue::Order::Priority(max),
             Order::Expiry => push_queue::Order::Expiry,
-            Order::Key => return Err("a push queue has no order by key".to_owned()),
+            Order::Key => push_queue::Order::Key,
         };
         let (dead_letter_exchange, dead_letter_key) = match self.dead_letters.clone() {
             None => (None, None),
@@ -65,6 +71,8 @@ impl QueueSpec {
             has_single_active_consumer: push.has_single_active_consumer,
             is_auto_delete: push.is_auto_delete,
             idle_timeout_ms: push.idle_timeout_ms,
+            drops_expired: push.drops_expired,
+            deduplication: push.deduplication,
         };
         Ok(QueueDefinition {
             is_durable: push.is_durable,
@@ -73,6 +81,7 @@ impl QueueSpec {
             dead_letter_exchange,
             dead_letter_key,
             arguments: push.arguments.clone(),
+            attributes: push.attributes.clone(),
             ..QueueDefinition::durable(self.name.clone())
         })
     }
@@ -88,6 +97,7 @@ impl From<&QueueDefinition> for QueueSpec {
                 push_queue::Order::Arrival => Order::Arrival,
                 push_queue::Order::Priority(max) => Order::Priority(max),
                 push_queue::Order::Expiry => Order::Expiry,
+                push_queue::Order::Key => Order::Key,
             },
             max_attempts: options.max_releases.map(|releases| u64::from(releases) + 1),
             dead_letters: queue.dead_letter_exchange.clone().map(through),
@@ -102,6 +112,9 @@ impl From<&QueueDefinition> for QueueSpec {
                 overflow: options.overflow,
                 has_single_active_consumer: options.has_single_active_consumer,
                 arguments: queue.arguments.clone(),
+                drops_expired: options.drops_expired,
+                deduplication: options.deduplication,
+                attributes: queue.attributes.clone(),
             }),
         }
     }

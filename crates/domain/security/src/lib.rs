@@ -26,12 +26,14 @@
 //! | `sasl` | SCRAM, PLAIN and OAUTHBEARER, as a server and as a client |
 //! | `token` | JWTs from identity providers |
 //! | `delegation` | delegation tokens |
+//! | `access_key` | access keys, and Amazon's Signature Version 4 |
 //! | `certificate` | mapping a client certificate to a user, and certificate validity periods |
 //! | `store` | key stores in the formats PEM, PKCS12 and JKS |
 //! | `tls` | certificate verification for TLS clients and servers |
 //! | `acl` | ACLs as in Kafka's StandardAuthorizer |
 //! | `quota` | quotas and throttle times |
 
+mod access_key;
 mod acl;
 mod certificate;
 mod delegation;
@@ -41,6 +43,7 @@ mod store;
 mod tls;
 mod token;
 
+pub use access_key::{SIGV4, SignedRequest, access_key_id, access_key_secret, sha256};
 pub use acl::{
     Acl, AclFilter, Operation, Pattern, PatternFilter, Permission, Requester, ResourceType, Rules, Verdict, is_host,
 };

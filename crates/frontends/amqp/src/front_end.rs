@@ -39,9 +39,7 @@ pub(crate) struct Listed {
 impl Amqp {
     /// Creates the front end. It has the security settings of one of the broker's listeners.
     pub fn new(broker: Arc<Broker>) -> Arc<Self> {
-        let config = broker.config();
-        let like = config.amqp().and_then(|amqp| broker.listeners().iter().find(|listener| listener.name == amqp.like));
-        let listener = like.map(|listener| listener.for_protocol("AMQP"));
+        let listener = broker.access.listener_for("AMQP", broker.config().amqp());
         Arc::new(Amqp { broker, listener, connections: Mutex::default() })
     }
 

@@ -6,7 +6,7 @@
 //!
 //! | module | job |
 //! |---|---|
-//! | `front_end`, `listener` | the state of all connections; binds the port, and serves connections |
+//! | `front_end`, `listener` | the state of all connections; serves connections |
 //! | `connection`, `handshake` | reads and writes the socket; authentication and negotiation |
 //! | `session` | passes frames and notices to channels, and closes the connection |
 //! | `channel` | publishing, consuming, acknowledgements and transactions |
@@ -31,5 +31,4 @@ mod reports;
 mod session;
 
 pub use front_end::Amqp;
-pub use listener::AmqpPort;
 pub use management::{Request as ManagementRequest, Response as ManagementResponse};

@@ -63,7 +63,7 @@ impl Access {
 
     /// Returns true for a host name that an outsider can't point at this machine (DNS rebinding). Names without a dot
     /// belong to the local network.
-    pub(crate) fn knows_host(&self, name: &str) -> bool {
+    pub fn knows_host(&self, name: &str) -> bool {
         is_local_or_address(name)
             || !name.is_empty() && !name.contains('.')
             || self.advertised_hosts.iter().any(|host| host.eq_ignore_ascii_case(name))

@@ -24,6 +24,8 @@ pub struct Peer {
     pub(crate) principal: Option<Arc<str>>,
     /// True if the client has logged in by a delegation token.
     pub(crate) is_by_token: bool,
+    /// The id of the key that has signed the current request.
+    pub(crate) access_key: Option<Arc<str>>,
     pub(crate) renewal: Option<Arc<Renewal>>,
     /// The client's id, library and traffic.
     pub stats: Arc<ConnectionStats>,
@@ -41,6 +43,7 @@ impl Peer {
             listener: listener.clone(),
             principal: None,
             is_by_token: false,
+            access_key: None,
             renewal: None,
             stats: Arc::new(ConnectionStats::new(address, listener)),
             disconnected: Arc::default(),

@@ -10,8 +10,10 @@
 //! | `topics` | creates, grows and deletes topics |
 //! | `permissions` | users, ACLs and quotas |
 //! | `tokens` | delegation tokens |
+//! | `access_keys` | the keys with which clients sign requests |
 //! | `replicas` | reassignments, elections, and the removal of brokers |
 
+mod access_keys;
 mod permissions;
 mod replicas;
 mod service;

@@ -37,6 +37,7 @@ mod topics;
 pub use client::buffers::{BufferLimits, Buffers, FREE_INPUT_BYTES, Reading};
 pub use client::error::ClientError;
 pub use client::exchanges::Bindable;
+pub use client::leases::Poll;
 pub use client::queues::{DeleteIf, Queue, QueueCounts};
 pub use client::quotas::Traffic;
 pub use client::receive::Readable;

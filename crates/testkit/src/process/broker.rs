@@ -85,6 +85,15 @@ impl Broker {
         Ok(self.url("amqp")?.rsplit('/').next().unwrap_or_default().to_owned())
     }
 
+    /// The host and the port of the SQS listener.
+    ///
+    /// # Errors
+    /// The errors of [`Child::wait_for_line`].
+    pub fn sqs_address(&mut self) -> Result<String, ProcessError> {
+        let address = |line: &str| Some(line.strip_prefix("  sqs ")?.rsplit('/').next()?.to_owned());
+        self.child.wait_for_line("print a URL for SQS", READY_LIMIT, address)
+    }
+
     /// The broker's data directory.
     pub fn data_dir(&self) -> PathBuf {
         self.directory.path().join("data")

@@ -15,6 +15,7 @@
 mod broker;
 mod child;
 mod cluster;
+mod elasticmq;
 mod error;
 mod network;
 pub mod require;
@@ -25,6 +26,7 @@ mod usage;
 pub use broker::{Broker, Launch, READY_LIMIT, STOP_LIMIT, binary};
 pub use child::{Child, Finished, Stream};
 pub use cluster::Cluster;
+pub use elasticmq::start_elasticmq;
 pub use error::ProcessError;
 pub use network::Network;
 pub use usage::Usage;

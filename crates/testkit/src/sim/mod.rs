@@ -29,6 +29,7 @@
 //! | `fleet`, `node`, `network` | the brokers and their connections |
 //! | `client`, `topics` | producers, readers, group members, administrators |
 //! | `amqp` | AMQP publishers and consumers, with their checks |
+//! | `sqs` | the same for SQS |
 //! | `mirror` | a second cluster that mirrors the first, with its checks |
 //! | `admin_tasks` | topics created and deleted, records deleted, partitions moved, brokers drained |
 //! | `backups` | the failures of an object store; the restore of all brokers at the end |
@@ -61,6 +62,7 @@ mod report;
 mod rng;
 mod run;
 mod scenario;
+mod sqs;
 mod tampering;
 #[cfg(test)]
 mod tests;
@@ -71,4 +73,6 @@ mod world;
 pub use large_cluster::{Metadata, Step, run_large_cluster};
 pub use promises::{Finding, Rule};
 pub use report::{Report, Summary};
-pub use run::{elapsed, run, run_cluster, run_with_all_clients, run_with_amqp, run_with_bucket, run_with_mirror};
+pub use run::{
+    elapsed, run, run_cluster, run_with_all_clients, run_with_amqp, run_with_bucket, run_with_mirror, run_with_sqs,
+};

@@ -325,6 +325,11 @@ impl Node {
         self.connect_with(Running::attach)
     }
 
+    /// Opens an SQS client's connection, if the broker runs.
+    pub(crate) fn connect_sqs(&self) -> Option<DuplexStream> {
+        self.connect_with(Running::attach_sqs).map(|(stream, _)| stream)
+    }
+
     /// Opens an AMQP client's connection, if the broker runs.
     pub(crate) fn connect_amqp(&self) -> Option<DuplexStream> {
         self.connect_with(Running::attach_amqp).map(|(stream, _)| stream)

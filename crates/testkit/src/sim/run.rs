@@ -27,6 +27,7 @@ use super::promises::{Finding, MAX_DELIVERIES, Rule};
 use super::replicas;
 use super::report::Report;
 use super::scenario::Scenario;
+use super::sqs::SqsWorkload;
 use super::tampering::{BucketOfAll, Tampering};
 use super::topics::{SimPartition, Topic, Topics};
 use super::world::{Phase, World};
@@ -52,6 +53,11 @@ pub fn run_cluster(seed: u64, brokers: u8) -> Report {
 /// Runs a seed that may also have transactional producers, groups of the new protocol, share groups, and permissions.
 pub fn run_with_all_clients(seed: u64, brokers: u8) -> Report {
     run_with(seed, brokers, &Tampering { has_all_clients: true, ..Tampering::default() })
+}
+
+/// Runs a seed with SQS clients.
+pub fn run_with_sqs(seed: u64, brokers: u8) -> Report {
+    run_with(seed, brokers, &Tampering { has_sqs: true, ..Tampering::default() })
 }
 
 /// Runs a seed with AMQP publishers and consumers.
@@ -95,6 +101,7 @@ pub(crate) fn run_with(seed: u64, brokers: u8, tampering: &Tampering) -> Report 
         (true, _) => " --all-clients",
         (false, Some(_)) => " --bucket",
         (false, None) if tampering.has_amqp => " --amqp",
+        (false, None) if tampering.has_sqs => " --sqs",
         (false, None) if tampering.is_mirrored => " --mirror",
         (false, None) => "",
     };
@@ -161,6 +168,7 @@ async fn simulate(world: &Arc<World>, fleet: &Arc<Fleet>, scenario: &Scenario, t
         0 => None,
         _ => Some(start_share_group(&context, &mut admin, scenario, &topics[0], &mut until_over).await),
     };
+    let sqs = if tampering.has_sqs { Some(SqsWorkload::start(&context, &mut until_over).await) } else { None };
     let amqp = if tampering.has_amqp {
         Some(AmqpWorkload::start(&context, &mut admin, scenario, (&mut until_calm, &mut until_over)).await)
     } else {
@@ -218,6 +226,9 @@ async fn simulate(world: &Arc<World>, fleet: &Arc<Fleet>, scenario: &Scenario, t
     }
     if let Some(dead_letters) = dead_letters {
         handled::expect_all_handled(&context, &topics[0], dead_letters.place(0)).await;
+    }
+    if let Some(sqs) = sqs {
+        sqs.check().await;
     }
     if let Some(amqp) = amqp {
         amqp.check().await;

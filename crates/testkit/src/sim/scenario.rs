@@ -120,7 +120,10 @@ impl Scenario {
         if tampering.bucket.is_some() {
             scenario.draw_bucket(rng);
         }
-        if tampering.has_amqp {
+        if tampering.has_sqs {
+            scenario.settings.push("sqs=localhost".to_owned());
+        }
+        if tampering.has_amqp || tampering.has_sqs {
             let partitions = format!("share.coordinator.state.topic.num.partitions={}", 1 + rng.index(2));
             scenario.settings.extend(["amqp=localhost".to_owned(), partitions]);
         }

@@ -75,6 +75,8 @@ pub(crate) struct Tampering {
     pub(crate) has_all_clients: bool,
     /// True if there are AMQP clients too.
     pub(crate) has_amqp: bool,
+    /// True if there are SQS clients too.
+    pub(crate) has_sqs: bool,
     /// True if a second cluster mirrors this one.
     pub(crate) is_mirrored: bool,
     /// The network to the cluster that this one mirrors.

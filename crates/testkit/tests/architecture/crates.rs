@@ -150,6 +150,7 @@ fn libraries_are_used_only_by_the_crates_that_may() {
             &[
                 "model",
                 "amqp",
+                "sqs",
                 "push-queue", // only for channels
                 "bucket",
                 "peer",
@@ -183,7 +184,7 @@ fn libraries_are_used_only_by_the_crates_that_may() {
             ],
             "what computes or blocks on files is not asynchronous",
         ),
-        ("hyper", &["httpd", "access", "bucket", "tidelog"], "one crate serves HTTP; the others are its clients"),
+        ("hyper", &["httpd", "sqs", "access", "bucket", "tidelog"], "two crates serve HTTP; the others are clients"),
         (
             "axum",
             &["console", "http-common", "http-records", "schema-registry", "httpd", "tidelog"],

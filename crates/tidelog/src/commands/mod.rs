@@ -34,6 +34,7 @@ mod remote;
 mod repair;
 mod schema;
 mod shell;
+mod sqs;
 mod stop;
 mod topic;
 mod user;

@@ -1,5 +1,7 @@
 //! `tidelog user`: users who can log in, and what they may do.
 
+mod key;
+
 use std::error::Error;
 use std::fs::OpenOptions;
 use std::io::Write;
@@ -41,7 +43,10 @@ Examples:
   tidelog serve --secure --set listeners=SSL://localhost:9092 --set ssl.client.auth=required"
     )]
     Certificate(Certificate),
-    /// Remove users and their ACLs
+    /// Create, list and revoke access keys for the clients of Amazon SQS
+    #[command(subcommand)]
+    Key(key::Key),
+    /// Remove users with their ACLs and access keys
     #[command(alias = "rm")]
     Remove(Remove),
 }
@@ -181,6 +186,7 @@ impl User {
             User::List(list) => list.connect.run(|client| list.print(client)),
             User::Show(show) => show.connect.run(|client| show.print(client)),
             User::Certificate(certificate) => certificate.create(),
+            User::Key(key) => key.run(),
             User::Passwd(passwd) => passwd.connect.run(|client| passwd.change(client)),
             User::Remove(remove) => remove.connect.run(|client| remove.remove(client)),
         }

@@ -40,7 +40,7 @@ async fn both_engines_apply_an_altered_limit_of_attempts_and_route_dead_letters_
         client.declare(&plain).await.unwrap();
         let queue = plain.name.name.clone();
         client.send(client.route(&name(""), std::slice::from_ref(&queue), Fields::default(), message).unwrap(), 0);
-        assert!(matches!(notices.recv().await, Some(Notice::Published(_, Ok(())))));
+        assert!(matches!(notices.recv().await, Some(Notice::Published(_, Ok(_)))));
         let dead_letters = Some(DeadLetterRoute::Queue(dead.name.name.clone()));
         let limited = QueueSpec { max_attempts: Some(3), dead_letters, ..plain };
         client.alter(&limited).await.unwrap();
@@ -72,7 +72,7 @@ async fn no_dead_letter_reaches_the_existing_topic_that_a_queue_reads() {
     assert!(client.declare(&routed(share_queue("shared"))).await.is_err());
     client.declare(&routed(QueueSpec::durable(name("pushed")))).await.unwrap();
     client.send(client.route(&name(""), &["pushed".into()], Fields::default(), message).unwrap(), 0);
-    assert!(matches!(notices.recv().await, Some(Notice::Published(_, Ok(())))));
+    assert!(matches!(notices.recv().await, Some(Notice::Published(_, Ok(_)))));
     let pushed = client.find_readable(&name("pushed")).unwrap();
     let offset = client.take(&pushed).await.unwrap().delivery.unwrap().offset;
     client.settle(&pushed, vec![offset], Verdict::Reject).unwrap();
@@ -160,7 +160,6 @@ async fn a_rule_that_the_engine_does_not_have_is_rejected_and_changes_nothing() 
     let routed = |route| QueueSpec { dead_letters: Some(route), ..shared.clone() };
     let version = running.broker.image().version();
     for (wrong, reason) in [
-        (QueueSpec { order: Order::Key, ..pushed.clone() }, "no order by key"),
         (QueueSpec { max_attempts: Some(0), ..pushed.clone() }, "needs an attempt"),
         (QueueSpec { dead_letters: letters.clone(), ..pushed.clone() }, "to a queue or an exchange"),
         (QueueSpec { order: Order::Priority(3), ..shared.clone() }, "from 0 to 9"),

@@ -296,7 +296,7 @@ async fn a_client_that_has_lost_its_acl_cannot_discard_the_message_that_it_holds
     let (owner, mut notices) = broker.queues.connect(peer(broker, 0), None).await.unwrap();
     broker.metadata.add_acls(owner.client(), vec![read_acl("jobs")]).await.unwrap().unwrap();
     owner.send(owner.route(&name(""), &["jobs".into()], Fields::default(), message).unwrap(), 0);
-    assert!(matches!(notices.recv().await, Some(Notice::Published(0, Ok(())))));
+    assert!(matches!(notices.recv().await, Some(Notice::Published(0, Ok(_)))));
     let (worker, _notices) = broker.queues.connect(stranger(broker).await, None).await.unwrap();
     let jobs = worker.find_readable(&name("jobs")).unwrap();
     let offset = worker.take(&jobs).await.unwrap().delivery.unwrap().offset;
@@ -319,7 +319,7 @@ async fn an_altered_queue_applies_its_new_limit_to_old_messages_and_keeps_it_aft
     for (queue, dead_letters) in [("jobs", 2), ("mine", 4)] {
         for ticket in 0..3 {
             client.send(client.route(&name(""), &[queue.into()], Fields::default(), message).unwrap(), ticket);
-            assert!(matches!(notices.recv().await, Some(Notice::Published(_, Ok(())))));
+            assert!(matches!(notices.recv().await, Some(Notice::Published(_, Ok(_)))));
         }
         let limits = PushSpec { max_messages: options.max_messages, ttl_ms: options.ttl_ms, ..PushSpec::default() };
         let dead_letters_to = Some(DeadLetterRoute::Queue("unused".into()));

@@ -111,8 +111,8 @@ impl MessageCounts {
             left: figure("messages"),
             ready: figure("messages_ready"),
             in_work: figure("messages_unacknowledged"),
-            // A delayed message waits at its exchange, and reaches the queue when it is due.
-            delayed: figure("messages").map(|_| 0),
+            // Earlier versions don't report this figure.
+            delayed: figure("messages").map(|_| figure("messages_delayed").unwrap_or(0)),
             failed: figure("messages_dlx"),
         }
     }

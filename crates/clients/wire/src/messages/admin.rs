@@ -93,6 +93,10 @@ pub struct ManagementRequest {
     pub body: Bytes,
 }
 
+/// The method of a [`ManagementRequest`] in the JSON protocol of SQS, whose target is the action. It is no valid method in
+/// HTTP, so the console can't pass it on.
+pub const SQS_METHOD: &str = "(sqs)";
+
 /// A response, in HTTP's terms.
 pub struct ManagementResponse {
     /// The status code.

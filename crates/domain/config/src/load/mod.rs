@@ -71,6 +71,8 @@ pub struct Flags {
     pub http: Option<String>,
     /// `--amqp`
     pub amqp: Option<String>,
+    /// `--sqs`
+    pub sqs: Option<String>,
     /// `--secure`
     pub secure: bool,
 }
@@ -139,6 +141,7 @@ impl Flags {
             ("cluster.listen", "--cluster-listen", &self.cluster_listen),
             ("http", "--http", &self.http),
             ("amqp", "--amqp", &self.amqp),
+            ("sqs", "--sqs", &self.sqs),
         ];
         for (name, flag, value) in plain {
             if let Some(value) = value {

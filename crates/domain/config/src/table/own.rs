@@ -6,6 +6,8 @@ use crate::setting::{Setting, boolean, int, list, long, password, string};
 /// Sorted by name, since look-ups rely on it.
 #[rustfmt::skip]
 pub(super) const SETTINGS: &[Setting] = &[
+    password("access.key.secret")
+        .works("Secret from which the secrets of all access keys for SQS are derived, the same on all brokers. Changing it ends all keys. If unset, a broker that creates its certificate with `--secure` derives it from the key of its CA."),
     string("advertised.cluster.id").rule(Rule::NotEmpty)
         .works("Cluster id that clients are told; the same as `CLUSTER_ID` in a container. If unset, the random id by which the brokers recognize their cluster and its bucket."),
     boolean("allow.everyone.if.no.acl.found").default("false")
@@ -96,6 +98,8 @@ pub(super) const SETTINGS: &[Setting] = &[
         .works("Enables TLS, authentication and ACLs, by changing the defaults of listeners, sasl.enabled.mechanisms, authorizer.class.name, super.users and cluster.ssl.enable; the same as `--secure`."),
     int("shards.per.broker").between(1, 64)
         .works("Number of Raft groups that this broker leads. If unset, the number of its cores, but at most 4. It has an effect only when the data directory is created."),
+    string("sqs").rule(Rule::NotEmpty)
+        .works("`host:port` on which the clients of Amazon SQS and SNS connect, or `off`; the same as `--sqs`. It has the TLS of the most secure listener, and needs access keys if that listener has SASL. If unset, a standalone broker without `listeners` uses localhost:9324, if the port is free. Otherwise it is off."),
     string("super.users").default("")
         .works("With an authorizer, principals that may do everything, such as `User:admin;User:ops`. Kafka's authorizer has the same setting."),
 ];

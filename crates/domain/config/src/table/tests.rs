@@ -8,7 +8,9 @@ use crate::{BrokerConfig, TopicConfig, environment_name, is_reserved};
 
 /// Settings that accessors of their own read, instead of the tables of numbers and switches.
 const READ_BY_HAND: &[&str] = &[
+    "access.key.secret",
     "amqp",
+    "sqs",
     "advertised.cluster.id",
     "advertised.listeners",
     "allow.everyone.if.no.acl.found",

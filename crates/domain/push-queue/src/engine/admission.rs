@@ -4,13 +4,15 @@ use super::dispatch::MAX_LETTERS;
 use super::{DeadLetter, DeadReason, Origin, Queue};
 use crate::message::Message;
 use crate::options::Overflow;
-use crate::protocol::{Event, QueueError};
+use crate::progress::Fingerprint;
+use crate::protocol::{Event, Position, QueueError};
 
 /// Messages to append to the log together.
 #[derive(Debug, Default)]
 pub struct Batch {
     origins: Vec<Origin>,
     messages: Vec<Message>,
+    ids: Vec<Fingerprint>,
 }
 
 impl Batch {
@@ -26,17 +28,22 @@ impl Queue {
         // The length is not known until all gateways have reported what they hold.
         let needs_length = self.options.overflow != Overflow::DiscardNext;
         let next = self.incoming.front().filter(|_| !(needs_length && self.is_recovering()));
-        next.map(|(_, message)| message.size_bytes())
+        next.filter(|(_, message)| self.can_deduplicate(message)).map(|(_, message)| message.size_bytes())
     }
 
     /// Returns the next messages to append: at least one, and otherwise at most `max_bytes`. Rejects the messages that
     /// exceed a length limit. The caller must pass the results of batches to [`Queue::appended`] in order.
-    pub fn take_batch(&mut self, max_bytes: usize) -> Option<Batch> {
+    pub fn take_batch(&mut self, max_bytes: usize, now_ms: i64) -> Option<Batch> {
         let (mut batch, mut bytes) = (Batch::default(), 0);
         let length = self.length();
         while self.next_append_bytes().is_some_and(|next| bytes == 0 || bytes + next <= max_bytes)
             && let Some((origin, message)) = self.incoming.pop_front()
         {
+            let id = self.fingerprint(&message);
+            if let Some(result) = id.and_then(|id| self.deduplicate(id, now_ms)) {
+                self.confirm(origin, result);
+                continue;
+            }
             let body_bytes = message.body().len() as u64;
             if self.rejects(length, body_bytes) {
                 self.reject(origin, message);
@@ -44,6 +51,10 @@ impl Queue {
             }
             self.appending = (self.appending.0 + 1, self.appending.1 + body_bytes);
             bytes += message.size_bytes();
+            if let Some(id) = id {
+                self.appending_ids.insert(id);
+                batch.ids.push(id);
+            }
             batch.origins.push(origin);
             batch.messages.push(message);
         }
@@ -53,7 +64,7 @@ impl Queue {
     fn rejects(&self, length: u64, body_bytes: u64) -> bool {
         // A message that a consumer gets immediately does not count.
         let Some(waiting) = (length + self.appending.0).checked_sub(self.spare_credit()) else { return false };
-        let bytes = self.ready_bytes + self.appending.1 + body_bytes;
+        let bytes = self.ready.body_bytes() + self.appending.1 + body_bytes;
         self.options.overflow != Overflow::DiscardNext && self.exceeds_limits(waiting + 1, bytes)
     }
 
@@ -62,13 +73,24 @@ impl Queue {
             || self.options.max_bytes.is_some_and(|max| bytes > max)
     }
 
+    fn confirm(&mut self, origin: Origin, result: Result<Position, QueueError>) {
+        let position = result.as_ref().copied().unwrap_or_default();
+        self.send(origin, Event::Published { id: origin.id, result: result.map(drop), position });
+    }
+
     fn reject(&mut self, origin: Origin, message: Message) {
         self.totals.discarded += 1;
-        self.send(origin, Event::Published { id: origin.id, result: Err(QueueError::Full) });
+        self.confirm(origin, Err(QueueError::Full));
         // The publisher learns of the rejection, so nothing is lost silently if there are too many dead letters.
         let is_wanted = self.options.overflow == Overflow::RejectToDeadLetters && self.options.has_dead_letters;
         if is_wanted && self.letters.len() < MAX_LETTERS {
-            self.letters.push(DeadLetter { offset: None, reason: DeadReason::Overflow, message });
+            self.letters.push(DeadLetter {
+                offset: None,
+                reason: DeadReason::Overflow,
+                releases: 0,
+                first_leased_ms: None,
+                message,
+            });
         } else {
             *self.drops.discarded.entry(DeadReason::Overflow).or_default() += 1;
         }
@@ -76,14 +98,24 @@ impl Queue {
 
     /// Takes the result of appending a batch: the offset of its first message, or the reason why it was not stored.
     pub fn appended(&mut self, batch: Batch, result: Result<i64, QueueError>, now_ms: i64) {
-        let Batch { origins, messages } = batch;
+        let Batch { origins, messages, ids } = batch;
+        for id in &ids {
+            self.appending_ids.remove(id);
+        }
         let (count, body_bytes) =
             (messages.len() as u64, messages.iter().map(|it| it.body().len() as u64).sum::<u64>());
         self.appending = (self.appending.0 - count, self.appending.1 - body_bytes);
-        for origin in origins {
-            self.send(origin, Event::Published { id: origin.id, result: result.clone().map(drop) });
+        for (index, origin) in (0..).zip(origins) {
+            self.confirm(origin, result.clone().map(|first| Position { offset: first + index, duplicate_of: None }));
         }
-        let Ok(first) = result else { return };
+        let Ok(first) = result else {
+            self.may_miss_ids |= self.is_stored && !ids.is_empty();
+            return;
+        };
+        for (offset, message) in (first..).zip(&messages) {
+            self.remember_id(offset, message, now_ms);
+            self.note_delay(message);
+        }
         let end = first + messages.len() as i64;
         self.totals.published += messages.len() as u64;
         self.note_other_writers(first, now_ms);
@@ -95,8 +127,11 @@ impl Queue {
         self.log_end = self.log_end.max(end);
     }
 
-    /// Sets the offset after the last message that can be read.
+    /// Sets the offset after the last message that can be read. No append may be in flight.
     pub fn set_log_end(&mut self, log_end: i64, now_ms: i64) {
+        if std::mem::take(&mut self.may_miss_ids) {
+            self.unknown_ids_end = log_end;
+        }
         self.note_other_writers(log_end, now_ms);
         self.log_end = self.log_end.max(log_end);
     }

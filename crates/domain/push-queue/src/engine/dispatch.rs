@@ -1,11 +1,11 @@
 //! Delivers, expires or discards the next message of a queue.
 
-use std::cmp::Reverse;
 use std::ops::Range;
 
 use model::BrokerId;
 
-use super::index::{Cache, Entry};
+use super::index::Cache;
+use super::ready::Entry;
 use super::{DeadLetter, DeadReason, Queue};
 use crate::options::Overflow;
 use crate::protocol::{Delivery, Event};
@@ -36,7 +36,11 @@ impl Queue {
             return None;
         }
         self.forget_finished_ranges();
-        match self.dispatch(now_ms).and_then(|()| self.answer_requests(now_ms)) {
+        if let Some(offset) = self.next_unknown_id() {
+            return Some(self.readable_from(offset));
+        }
+        self.expire_ids(now_ms);
+        match self.serve(now_ms).and_then(|()| self.answer_requests(now_ms)) {
             Ok(()) => self.fresh_from = i64::MAX,
             Err(Pause::Read(offset)) => return Some(self.readable_from(offset)),
             Err(Pause::Write) => {}
@@ -50,20 +54,27 @@ impl Queue {
         let is_abandoned = self.options.is_auto_delete && self.had_consumer && self.consumers.is_empty();
         self.must_be_deleted |= is_abandoned || self.idle_until_ms().is_some_and(|until_ms| until_ms <= now_ms);
         self.prepare_save();
-        None
+        self.needs_reading_ahead().map(|offset| self.readable_from(offset))
     }
 
     /// Returns the time at which [`Queue::step`] has work to do, even without a command.
     pub fn next_step_ms(&self) -> Option<i64> {
-        let expires_ms = self.ready.peek().map(|Reverse(entry)| entry.expires_ms);
+        let expires_ms = self.ready.peek().map(|entry| entry.expires_ms);
         let may_discard = self.dead.len() < MAX_DEAD && !self.waits_for_unreadable();
         let expires_ms = expires_ms.filter(|expires_ms| *expires_ms < i64::MAX && may_discard);
-        let times = [expires_ms, self.cache.until_ms, self.idle_until_ms()];
+        let times = [
+            expires_ms,
+            self.cache.until_ms,
+            self.idle_until_ms(),
+            self.next_wake_ms(),
+            self.next_poll_end_ms(),
+            self.next_id_expiry_ms(),
+        ];
         times.into_iter().flatten().min().filter(|_| !self.is_recovering())
     }
 
     fn idle_until_ms(&self) -> Option<i64> {
-        let timeout_ms = self.options.idle_timeout_ms.filter(|_| self.consumers.is_empty());
+        let timeout_ms = self.options.idle_timeout_ms.filter(|_| self.consumers.is_empty() && self.polls.is_empty());
         timeout_ms.map(|timeout_ms| self.last_use_ms.saturating_add(timeout_ms))
     }
 
@@ -76,9 +87,9 @@ impl Queue {
             if let Some(offset) = self.needs_reading() {
                 return Err(Pause::Read(offset));
             }
-            let Some(&Reverse(entry)) = self.ready.peek() else { return Ok(()) };
+            let Some(entry) = self.ready.peek() else { return Ok(()) };
             if self.cache.get(entry.offset).is_none() && !self.progress.is_unfinished(entry.offset) {
-                self.pop_ready(); // its dead letter was stored after a seek had made it ready again
+                self.ready.remove(entry); // its dead letter was stored after a seek had made it ready again
                 continue;
             }
             let is_expired = entry.expires_ms <= now_ms;
@@ -90,17 +101,23 @@ impl Queue {
                 self.events.push((gateway, self.sessions[&gateway].number, Event::Deliver { consumer, delivery }));
                 continue;
             }
-            let overflows =
-                self.options.overflow == Overflow::DiscardNext && self.exceeds_limits(self.length(), self.ready_bytes);
+            let overflows = self.options.overflow == Overflow::DiscardNext
+                && self.exceeds_limits(self.length(), self.ready.body_bytes());
             if !is_expired && !overflows {
                 return Ok(());
             }
-            if self.dead.len() >= MAX_DEAD {
-                return Err(Pause::Write);
-            }
-            self.pop_ready();
-            self.discard(entry.offset, if is_expired { DeadReason::Expired } else { DeadReason::Overflow });
+            self.discard_ready(entry, if is_expired { DeadReason::Expired } else { DeadReason::Overflow })?;
         }
+    }
+
+    /// Discards the next ready message, which is `entry`.
+    pub(super) fn discard_ready(&mut self, entry: Entry, reason: DeadReason) -> Result<(), Pause> {
+        if self.dead.len() >= MAX_DEAD {
+            return Err(Pause::Write);
+        }
+        self.ready.remove(entry);
+        self.discard(entry.offset, reason);
+        Ok(())
     }
 
     /// Gives the next ready message, which is `entry`, to a gateway.
@@ -110,7 +127,7 @@ impl Queue {
             return Err(Pause::Write);
         }
         let message = self.cache.get(offset).ok_or(Pause::Read(offset))?.clone();
-        self.pop_ready();
+        self.ready.remove(entry);
         self.held.insert(offset, (gateway, Some(entry)));
         self.progress.extend_to(offset + 1);
         self.totals.delivered += 1;
@@ -121,7 +138,7 @@ impl Queue {
 
     pub(super) fn discard(&mut self, offset: i64, reason: DeadReason) {
         self.totals.discarded += 1;
-        if !self.options.has_dead_letters {
+        if !self.options.has_dead_letters || (reason == DeadReason::Expired && self.options.drops_expired) {
             *self.drops.discarded.entry(reason).or_default() += 1;
             return self.finish(offset);
         }
@@ -143,7 +160,13 @@ impl Queue {
                 Some(message) => {
                     bytes += message.size_bytes();
                     self.forwarding.insert(offset);
-                    self.letters.push(DeadLetter { offset: Some(offset), reason, message });
+                    self.letters.push(DeadLetter {
+                        offset: Some(offset),
+                        reason,
+                        releases: self.progress.releases(offset),
+                        first_leased_ms: self.progress.leases.get(offset).map(|lease| lease.first_ms),
+                        message,
+                    });
                 }
                 // It is ready again once it can be read, as after a restart.
                 None if self.unreadable_range(offset).is_some() => drop(self.unread_dead.remove(&offset)),
@@ -158,6 +181,19 @@ impl Queue {
     pub fn take_dead_letters(&mut self) -> Vec<DeadLetter> {
         self.totals.dead += self.letters.len() as u64;
         std::mem::take(&mut self.letters)
+    }
+
+    /// Makes messages ready again whose dead letters have lost their destination.
+    pub fn take_back_letters(&mut self, letters: &[DeadLetter]) {
+        self.totals.dead -= letters.len() as u64;
+        let offsets = letters.iter().filter_map(|letter| letter.offset);
+        for offset in offsets.clone() {
+            self.forwarding.remove(&offset);
+            self.unread_dead.remove(&offset);
+        }
+        if let Some(first) = offsets.min() {
+            self.read_again(first.min(self.read_to));
+        }
     }
 
     /// Finishes messages whose dead letters are stored.

@@ -1,16 +1,19 @@
-//! The ready messages of a queue, and the cache of their bodies.
+//! The messages that a queue has read, and the cache of their bodies.
 
-use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use super::Queue;
-use crate::message::{Message, PRIORITY_HEADER, TTL_HEADER};
+use super::ready::Entry;
+use crate::message::{DUE_HEADER, Message, PRIORITY_HEADER, TTL_HEADER};
 use crate::options::Order;
 
 /// The maximum number of ready messages in the index, at 32 bytes each. Priorities, delays and the limit of bytes
 /// ignore the messages behind them.
 pub(super) const MAX_INDEXED: usize = 10_000_000;
+
+/// The same limit with order by key, at about 150 bytes each.
+const MAX_INDEXED_BY_KEY: usize = 1_000_000;
 
 /// New messages enter the index of a queue in arrival order only while it has fewer than this.
 const READ_AHEAD: usize = 1024;
@@ -20,15 +23,6 @@ const CACHE_BYTES: usize = 1 << 20;
 
 /// The cache is emptied after this long without a new message in it.
 const CACHE_MS: i64 = 1000;
-
-/// A ready or held message, without its content. The smallest entry is delivered first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Entry {
-    rank: i64,
-    pub(super) offset: i64,
-    pub(super) expires_ms: i64,
-    body_bytes: u32,
-}
 
 /// The content of unfinished messages, by offset.
 #[derive(Default)]
@@ -49,8 +43,8 @@ impl Cache {
         self.bytes -= self.messages.insert(offset, message).map_or(0, |old| old.size_bytes());
     }
 
-    fn remove(&mut self, offset: i64) {
-        self.bytes -= self.messages.remove(&offset).map_or(0, |old| old.size_bytes());
+    pub(super) fn remove(&mut self, offset: i64) -> Option<Message> {
+        self.messages.remove(&offset).inspect(|old| self.bytes -= old.size_bytes())
     }
 }
 
@@ -58,9 +52,10 @@ impl Queue {
     /// Takes the result of a read that [`Queue::step`] has asked for: all messages in a range of offsets, in order.
     /// Other offsets in the range have no message, for example because they are transaction markers.
     pub fn load(&mut self, offsets: Range<i64>, messages: Vec<(i64, Message)>, now_ms: i64) {
+        self.recover_ids(&offsets, &messages, now_ms);
         let is_next = offsets.start <= self.read_to; // otherwise they are read ahead for a dead letter
         let has_just_committed = self.remove_uncommitted(&offsets);
-        let is_needed = offsets.start != self.read_to || self.ready.is_empty();
+        let is_needed = offsets.start != self.read_to || self.ready.peek().is_none() || self.polls.is_taking();
         if is_needed && self.cache.bytes > CACHE_BYTES {
             self.cache = Cache::default();
         }
@@ -74,9 +69,9 @@ impl Queue {
                 continue;
             }
             if has_just_committed {
-                self.index(offset, &message, Some(now_ms));
+                self.index(offset, &message, Some(now_ms), now_ms);
             } else if is_next && offset >= self.read_to {
-                self.index(offset, &message, None);
+                self.index(offset, &message, None, now_ms);
             }
             if is_needed || self.cache.bytes < CACHE_BYTES {
                 self.cache.insert(offset, message);
@@ -100,39 +95,40 @@ impl Queue {
 
     pub(super) fn remove_from_index(&mut self, offsets: &Range<i64>) {
         if offsets.start < self.read_to {
-            self.ready.retain(|Reverse(entry)| !offsets.contains(&entry.offset));
-            self.ready_bytes = self.ready.iter().map(|Reverse(entry)| u64::from(entry.body_bytes)).sum();
+            self.ready.remove_range(offsets);
+            self.delayed.retain(|(_, entry)| !offsets.contains(&entry.offset));
+            self.leased.extract_if(offsets.clone(), |_, _| true).for_each(drop);
         }
     }
 
-    fn index(&mut self, offset: i64, message: &Message, committed_ms: Option<i64>) {
+    fn index(&mut self, offset: i64, message: &Message, committed_ms: Option<i64>, now_ms: i64) {
         let ttl_ms = message.number(TTL_HEADER).into_iter().chain(self.options.ttl_ms).min();
         let arrived_ms = || committed_ms.unwrap_or_else(|| self.arrivals.time_of(offset, message));
         let expires_ms = ttl_ms.map_or(i64::MAX, |ms| arrived_ms().saturating_add(ms));
         let rank = match self.options.order {
-            Order::Arrival => 0,
+            Order::Arrival | Order::Key => 0,
             Order::Priority(max) => -message.number(PRIORITY_HEADER).unwrap_or(0).clamp(0, i64::from(max)),
             Order::Expiry => expires_ms,
         };
         let entry = Entry { rank, offset, expires_ms, body_bytes: message.body().len() as u32 };
-        match self.held.get_mut(&offset) {
-            Some((_, unread)) => *unread = Some(entry),
-            None if self.unread_dead.remove(&offset) => {}
-            None => self.make_ready(entry),
+        if self.options.order == Order::Key {
+            self.ready.note_key(offset, message.key());
+        }
+        let was_leased = self.progress.leases.get(offset).is_some();
+        if was_leased {
+            self.leased.insert(offset, entry);
+        }
+        let due_ms = message.number(DUE_HEADER).filter(|due_ms| *due_ms > now_ms && !was_leased);
+        match (self.held.get_mut(&offset), due_ms) {
+            (Some((_, unread)), _) => *unread = Some(entry),
+            _ if self.unread_dead.remove(&offset) || self.progress.leases.is_running(offset) => {}
+            (None, Some(due_ms)) => self.has_delays |= self.delayed.insert((due_ms, entry)),
+            (None, None) => self.make_ready(entry),
         }
     }
 
     pub(super) fn make_ready(&mut self, entry: Entry) {
-        self.ready_bytes += u64::from(entry.body_bytes);
-        self.ready.push(Reverse(entry));
-    }
-
-    /// Removes the next ready message from the index.
-    pub(super) fn pop_ready(&mut self) {
-        self.ready_bytes -= self.ready.pop().map_or(0, |Reverse(entry)| u64::from(entry.body_bytes));
-        if self.ready.capacity() > 4 * self.ready.len().max(READ_AHEAD) {
-            self.ready.shrink_to(2 * self.ready.len());
-        }
+        self.ready.push(entry, self.leased.contains_key(&entry.offset));
     }
 
     pub(super) fn finish(&mut self, offset: i64) {
@@ -145,6 +141,8 @@ impl Queue {
             return;
         }
         self.unread_dead.extract_if(offsets.clone(), |_| true).for_each(drop);
+        self.leased.extract_if(offsets.clone(), |_, _| true).for_each(drop);
+        self.ready.forget_keys(&offsets);
         self.progress.finish(offsets.clone());
         self.saving.note_change();
         if !self.is_stored {
@@ -152,7 +150,7 @@ impl Queue {
         }
     }
 
-    /// Finishes all ready and unread messages.
+    /// Finishes all messages that are neither held nor dead.
     pub(super) fn purge(&mut self) {
         let unreadable = std::mem::take(&mut self.unreadable).into_iter().map(|(start, end)| start..end);
         let mut unread: Vec<Range<i64>> = unreadable.filter(|offsets| offsets.start < self.read_to).collect();
@@ -166,10 +164,11 @@ impl Queue {
                 from = to + 1;
             }
         }
-        for Reverse(entry) in std::mem::take(&mut self.ready) {
-            self.finish(entry.offset);
+        let leased: Vec<i64> = self.progress.leases.running().map(|(_, offset)| offset).collect();
+        let delayed = std::mem::take(&mut self.delayed).into_iter().map(|(_, entry)| entry.offset);
+        for offset in self.ready.take_all().into_iter().chain(delayed).chain(leased) {
+            self.finish(offset);
         }
-        self.ready_bytes = 0;
         self.read_to = self.next_to_read(self.read_to);
     }
 
@@ -196,7 +195,7 @@ impl Queue {
     /// Finishes the messages that were deleted from the start of the log.
     pub fn set_log_start(&mut self, log_start: i64) {
         if std::mem::replace(&mut self.log_start, log_start) < log_start {
-            self.drops.deleted += self.count_unread(0..log_start);
+            self.drops.deleted += self.count_unread(0..log_start) + self.progress.leases.count_running(&(0..log_start));
             self.skip(0..log_start);
             self.read_to = self.next_to_read(self.read_to.max(log_start));
             self.log_end = self.log_end.max(log_start);
@@ -205,9 +204,19 @@ impl Queue {
 
     /// Returns the offset from which more messages must be read, before the next one to deliver is known.
     pub(super) fn needs_reading(&self) -> Option<i64> {
-        let looks_for_gaps = self.has_other_writers && self.has_room_to_read_ahead();
-        let is_needed = self.ready.is_empty() || self.indexes_all() || looks_for_gaps;
+        let looks_for_gaps = self.has_other_writers && self.is_within_read_ahead();
+        let is_needed =
+            (self.ready.peek().is_none() || self.indexes_all() || looks_for_gaps) && self.has_room_in_index();
         self.first_ended().or((self.read_to < self.log_end && is_needed).then_some(self.read_to))
+    }
+
+    /// Returns the offset from which messages are read while deliveries continue: to count the delayed ones, or to find other
+    /// keys than one whose message has failed.
+    pub(super) fn needs_reading_ahead(&self) -> Option<i64> {
+        let has_failed = |next: Entry| self.progress.releases(next.offset) > 0;
+        let looks_for_keys = self.options.order == Order::Key && self.ready.peek().is_some_and(has_failed);
+        ((self.has_delays || looks_for_keys) && self.read_to < self.log_end && self.has_room_in_index())
+            .then_some(self.read_to)
     }
 
     /// Returns true if a message enters the index only when it is read.
@@ -218,11 +227,20 @@ impl Queue {
     /// Returns true if the order or the length of the queue can't be known from offsets alone.
     fn indexes_all(&self) -> bool {
         let has_limit = self.options.max_bytes.is_some() || self.options.max_messages.is_some();
-        (self.options.order != Order::Arrival || has_limit || self.has_gaps) && self.ready.len() < MAX_INDEXED
+        matches!(self.options.order, Order::Priority(_) | Order::Expiry) || has_limit || self.has_gaps
+    }
+
+    fn has_room_in_index(&self) -> bool {
+        let max = if self.options.order == Order::Key { MAX_INDEXED_BY_KEY } else { MAX_INDEXED };
+        self.ready.len() + self.delayed.len() < max
+    }
+
+    fn is_within_read_ahead(&self) -> bool {
+        self.ready.peek().is_none() || (self.ready.len() < READ_AHEAD && self.cache.bytes < CACHE_BYTES)
     }
 
     pub(super) fn has_room_to_read_ahead(&self) -> bool {
-        self.indexes_all() || self.ready.is_empty() || (self.ready.len() < READ_AHEAD && self.cache.bytes < CACHE_BYTES)
+        (self.indexes_all() || self.has_delays || self.is_within_read_ahead()) && self.has_room_in_index()
     }
 
     /// Returns the number of ready and unread messages, without those that are set aside. Unread transaction markers count
@@ -231,14 +249,15 @@ impl Queue {
         self.ready.len() as u64 + self.count_unread(self.read_to..self.log_end) - self.count_unreadable(self.read_to)
     }
 
-    /// Returns the number of unfinished messages in a range that are neither held nor among the unread dead ones.
+    /// Returns the number of unfinished messages in a range that are not held, leased, or among the unread dead ones.
     pub(super) fn count_unread(&self, offsets: Range<i64>) -> u64 {
         if offsets.is_empty() {
             return 0;
         }
         let held = self.held.range(offsets.clone()).map(|(offset, _)| offset);
         let taken = held.chain(self.unread_dead.range(offsets.clone())).filter(|it| self.progress.is_unfinished(**it));
-        self.progress.count_unfinished(offsets).unsigned_abs() - taken.count() as u64
+        let leased = self.progress.leases.count_running(&offsets);
+        self.progress.count_unfinished(offsets).unsigned_abs() - taken.count() as u64 - leased
     }
 
     /// Returns the size of the cached messages.
@@ -248,7 +267,7 @@ impl Queue {
 
     /// Empties the cache, unless a consumer or a request waits for a message.
     pub fn trim_cache(&mut self) {
-        if self.spare_credit() == 0 && self.requests.is_empty() && self.dead.is_empty() {
+        if self.spare_credit() == 0 && self.requests.is_empty() && !self.polls.is_taking() && self.dead.is_empty() {
             self.cache = Cache::default();
         }
     }

@@ -1,7 +1,8 @@
 //! A queue at its owner, as a state machine.
 //!
-//! A message is *unread* (only in the log), *ready*, *held* by a gateway, *dead* (waiting to become a dead letter), or
-//! *finished*. A queue in arrival order reads only as far as it delivers, so its backlog takes no memory.
+//! A message is *unread* (only in the log), *delayed*, *ready*, *held* by a gateway, *leased*, *dead* (waiting to become a
+//! dead letter), or *finished*. A queue in arrival order reads only as far as it delivers, so its backlog
+//! takes no memory.
 //!
 //! The caller passes commands to [`Queue::handle`], and then calls [`Queue::step`] until it needs no more messages. It
 //! stores [`Queue::take_batch`] and [`Queue::take_snapshot`], forwards [`Queue::take_dead_letters`], and sends
@@ -11,7 +12,9 @@
 //! |---|---|
 //! | `sessions` | commands of gateways: attaching, and settling messages |
 //! | `admission` | new messages, and the length limits that reject them |
-//! | `index` | the ready messages, and the cache of their bodies |
+//! | `duplicates` | recognizes repeated publishes |
+//! | `index`, `ready` | the messages that were read, and the cache of their bodies; the order of the ready ones |
+//! | `polls`, `hidden` | begins leases; ends leases and delays |
 //! | `arrivals` | the times from which TTLs count |
 //! | `unreadable` | sets messages aside that can't be read |
 //! | `uncommitted` | reads past the records of open transactions |
@@ -24,7 +27,11 @@ mod admission;
 mod arrivals;
 mod consumers;
 mod dispatch;
+mod duplicates;
+mod hidden;
 mod index;
+mod polls;
+mod ready;
 mod requests;
 mod saving;
 mod sessions;
@@ -33,8 +40,7 @@ mod tests;
 mod uncommitted;
 mod unreadable;
 
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, BinaryHeap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
 
 use model::BrokerId;
@@ -43,13 +49,15 @@ use serde::{Deserialize, Serialize};
 pub use admission::Batch;
 use arrivals::Arrivals;
 use consumers::Consumers;
-use index::{Cache, Entry};
+use index::Cache;
+use polls::Polls;
+use ready::{Entry, Ready};
 use saving::Saving;
 use sessions::Session;
 
 use crate::message::Message;
 use crate::options::Options;
-use crate::progress::Progress;
+use crate::progress::{Fingerprint, Progress};
 use crate::protocol::{Event, Request};
 
 /// A queue at its owner.
@@ -63,6 +71,10 @@ pub struct Queue {
     saving: Saving,
     /// The messages below this offset may have been delivered by an earlier owner.
     inherited_to: i64,
+    /// The offset before which the log may have deduplication ids that this owner does not know.
+    unknown_ids_end: i64,
+    /// True after a failed append, whose messages may be in the log all the same, until that offset covers them.
+    may_miss_ids: bool,
     /// The first unread offset.
     read_to: i64,
     /// The offset of the first message that can be read, and the offset after the last one.
@@ -83,9 +95,14 @@ pub struct Queue {
     uncommitted: BTreeMap<i64, i64>,
     /// The offset before which all transactions have ended.
     last_stable: i64,
-    ready: BinaryHeap<Reverse<Entry>>,
-    /// The size of the bodies in `ready`.
-    ready_bytes: u64,
+    ready: Ready,
+    /// The delayed messages that were read, each with its due time.
+    delayed: BTreeSet<(i64, Entry)>,
+    /// True once a message was delayed. Others can then only be counted by reading them.
+    has_delays: bool,
+    /// The messages that were read and have a lease, which may have ended.
+    leased: BTreeMap<i64, Entry>,
+    polls: Polls,
     /// The gateway that holds each message. The entry is missing if the message is held since an earlier owner, and is
     /// still unread.
     held: BTreeMap<i64, (BrokerId, Option<Entry>)>,
@@ -101,6 +118,7 @@ pub struct Queue {
     incoming: VecDeque<(Origin, Message)>,
     /// The number and the body bytes of the messages that are being appended.
     appending: (u64, u64),
+    appending_ids: BTreeSet<Fingerprint>,
     is_blocked: bool,
     consumers: Consumers,
     had_consumer: bool,
@@ -151,6 +169,10 @@ pub struct DeadLetter {
     pub offset: Option<i64>,
     /// The reason why the message was discarded.
     pub reason: DeadReason,
+    /// The number of its releases and leases.
+    pub releases: u32,
+    /// The start of its first lease.
+    pub first_leased_ms: Option<i64>,
     /// The message.
     pub message: Message,
 }
@@ -176,8 +198,10 @@ pub struct Stats {
     pub ready: u64,
     /// The number of these that can't be read now.
     pub unreadable: u64,
-    /// The number of messages that consumers hold.
+    /// The number of messages that are held or leased.
     pub held: u64,
+    /// The number of messages that are not due yet.
+    pub delayed: u64,
     /// The number of messages whose dead letters are not stored yet.
     pub dead: u64,
     /// The number of consumers.
@@ -195,7 +219,7 @@ pub struct Stats {
 impl Stats {
     /// Returns the number of messages in the queue, in any state.
     pub fn messages(&self) -> u64 {
-        self.ready + self.held + self.dead
+        self.ready + self.held + self.delayed + self.dead
     }
 }
 
@@ -216,7 +240,10 @@ impl Queue {
             finished: Vec::new(),
             saving: Saving::new(horizon),
             inherited_to: horizon.min(log_end),
+            unknown_ids_end: log_end,
+            may_miss_ids: false,
             read_to: progress.next_unfinished(0),
+            has_delays: progress.last_due_ms > now_ms,
             progress,
             log_start: 0,
             log_end,
@@ -229,8 +256,10 @@ impl Queue {
             read_error: String::new(),
             uncommitted: BTreeMap::new(),
             last_stable: 0,
-            ready: BinaryHeap::new(),
-            ready_bytes: 0,
+            ready: Ready::default(),
+            delayed: BTreeSet::new(),
+            leased: BTreeMap::new(),
+            polls: Polls::default(),
             held: BTreeMap::new(),
             dead: VecDeque::new(),
             unread_dead: BTreeSet::new(),
@@ -239,6 +268,7 @@ impl Queue {
             cache: Cache::default(),
             incoming: VecDeque::new(),
             appending: (0, 0),
+            appending_ids: BTreeSet::new(),
             is_blocked: false,
             consumers: Consumers::default(),
             had_consumer: false,
@@ -267,11 +297,16 @@ impl Queue {
         Stats {
             ready: self.length() + unreadable,
             unreadable,
-            held: self.held.len() as u64,
-            dead: (self.dead.len() + self.letters.len()) as u64 + self.totals.dead,
+            held: (self.held.len() + self.progress.leases.running().len()) as u64,
+            delayed: self.delayed.len() as u64,
+            dead: self.count_dead(),
             consumers: self.consumers.len() as u64,
             ..self.totals
         }
+    }
+
+    fn count_dead(&self) -> u64 {
+        (self.dead.len() + self.letters.len()) as u64 + self.totals.dead
     }
 
     /// Returns the number of messages that the consumers could get immediately.

@@ -1,36 +1,39 @@
 //! Answers the requests of gateways, in order.
 
-use std::cmp::Reverse;
-
 use super::dispatch::Pause;
-use super::{Origin, Queue};
-use crate::protocol::{Event, QueueError, Reply, Request};
+use super::{Origin, Queue, Stats};
+use crate::protocol::{QueueError, Reply, Request};
 
 impl Queue {
-    /// Answers requests. Call it after [`Queue::dispatch`], so that counts omit expired messages.
+    /// Answers requests. Call it after [`Queue::serve`], so that counts omit expired messages.
     pub(super) fn answer_requests(&mut self, now_ms: i64) -> Result<(), Pause> {
         while !self.must_be_deleted
             && let Some((origin, request)) = self.requests.front().cloned()
         {
             match request {
-                Request::Flush => self.saving.flush(origin),
+                Request::Flush => self.saving.reply_when_saved(origin, Reply::default()),
+                Request::Lease(request) => self.add_poll(origin, request, now_ms),
+                Request::ChangeLeases(changes) => {
+                    let changes = changes
+                        .into_iter()
+                        .map(|(receipt, action)| self.change_lease(receipt, action, now_ms))
+                        .collect();
+                    self.saving.reply_when_saved(origin, Reply { changes, ..Reply::default() });
+                }
                 request => {
                     let result = self.answer(origin, request, now_ms)?;
-                    self.send(origin, Event::Reply { id: origin.id, result });
+                    self.reply(origin, result);
                 }
             }
             self.requests.pop_front();
-            self.dispatch(now_ms)?;
+            self.serve(now_ms)?;
         }
         Ok(())
     }
 
     fn answer(&mut self, origin: Origin, request: Request, now_ms: i64) -> Result<Result<Reply, QueueError>, Pause> {
-        let mut reply = Reply {
-            ready: self.length() + self.count_unreadable(0),
-            consumers: self.consumers.len() as u64,
-            ..Reply::default()
-        };
+        let Stats { ready, held, delayed, consumers, .. } = self.stats();
+        let mut reply = Reply { ready, held, delayed, consumers, ..Reply::default() };
         match request {
             Request::Subscribe(consumer) => match self.consumers.subscribe(origin.gateway, consumer) {
                 Ok(seniority) => (reply.seniority, self.had_consumer) = (seniority, true),
@@ -38,26 +41,32 @@ impl Queue {
             },
             Request::Take => {
                 self.last_use_ms = now_ms;
-                if let Some(&Reverse(entry)) = self.ready.peek().filter(|_| !self.waits_for_unreadable()) {
+                if let Some(entry) = self.ready.peek().filter(|_| !self.waits_for_unreadable()) {
                     reply.delivery = Some(self.hold(entry, origin.gateway)?);
                     reply.ready -= 1;
-                } else if reply.ready > 0 {
-                    let reason = format!("its next message can't be read: {}", self.read_error);
-                    return Ok(Err(QueueError::NotStored(reason)));
+                } else if let Err(error) = self.check_readable() {
+                    return Ok(Err(error));
                 }
             }
             Request::Count { is_use: true } => self.last_use_ms = now_ms,
             Request::Purge => {
                 self.purge();
+                self.expire_ids(i64::MAX);
                 self.saving.hurry();
             }
             Request::Seek(offset) => self.seek(offset, now_ms),
             Request::Delete { if_unused: true, .. } if reply.consumers > 0 => return Ok(Err(QueueError::InUse)),
-            Request::Delete { if_empty: true, .. } if reply.ready + self.stats().dead > 0 => {
+            Request::Delete { if_empty: true, .. } if self.stats().messages() > self.held.len() as u64 => {
                 return Ok(Err(QueueError::NotEmpty));
             }
             Request::Delete { .. } => self.must_be_deleted = true,
-            Request::Count { .. } | Request::Unsubscribe(_) | Request::Flush | Request::Extend(_) => {}
+            Request::Withdraw(token) => self.withdraw(token),
+            Request::Lease(_)
+            | Request::ChangeLeases(_)
+            | Request::Count { .. }
+            | Request::Unsubscribe(_)
+            | Request::Flush
+            | Request::Extend(_) => {}
         }
         Ok(Ok(reply))
     }

@@ -18,6 +18,9 @@ const SAVE_DELAY_MS: i64 = 20;
 const MIN_LOOKAHEAD: i64 = 16;
 const MAX_LOOKAHEAD: i64 = 16_384;
 
+/// The size of the leased messages that may wait for the next snapshot.
+const MAX_REPLY_BYTES: usize = 16 << 20;
+
 /// The state of a queue's snapshots.
 pub(super) struct Saving {
     /// True if the progress has changed since the last snapshot.
@@ -30,8 +33,9 @@ pub(super) struct Saving {
     horizon: i64,
     stored_horizon: i64,
     lookahead: i64,
-    /// The flush requests that wait for the next snapshot.
-    flushes: Vec<Origin>,
+    /// The replies that wait for the next snapshot.
+    replies: Vec<(Origin, Reply)>,
+    reply_bytes: usize,
     /// The horizon of the snapshot that is being stored, and the events to send afterwards.
     in_flight: Option<(i64, Vec<(Origin, Event)>)>,
 }
@@ -45,7 +49,8 @@ impl Saving {
             horizon,
             stored_horizon: horizon,
             lookahead: MIN_LOOKAHEAD,
-            flushes: Vec::new(),
+            replies: Vec::new(),
+            reply_bytes: 0,
             in_flight: None,
         }
     }
@@ -58,9 +63,14 @@ impl Saving {
         self.is_urgent = true;
     }
 
-    pub(super) fn flush(&mut self, origin: Origin) {
-        self.flushes.push(origin);
+    pub(super) fn reply_when_saved(&mut self, origin: Origin, reply: Reply) {
+        self.reply_bytes += reply.leased.iter().map(|leased| leased.message.size_bytes()).sum::<usize>();
+        self.replies.push((origin, reply));
         self.hurry();
+    }
+
+    pub(super) fn has_room_for_replies(&self) -> bool {
+        self.reply_bytes < MAX_REPLY_BYTES
     }
 
     /// Returns true if an offset is below the stored horizon. Moves the horizon before deliveries reach it.
@@ -76,7 +86,7 @@ impl Saving {
 }
 
 impl Queue {
-    /// Confirms settlements and flushes immediately if there is nothing to store.
+    /// Confirms settlements and requests immediately if there is nothing to store.
     pub(super) fn prepare_save(&mut self) {
         if !self.is_stored {
             self.progress.forget_changes();
@@ -133,13 +143,14 @@ impl Queue {
         events.into_iter().for_each(|(origin, event)| self.send(origin, event));
     }
 
-    /// Returns the events that confirm all settlements and flushes so far.
+    /// Returns the events that confirm all settlements and requests so far.
     fn take_confirmations(&mut self) -> Vec<(Origin, Event)> {
+        self.saving.reply_bytes = 0;
         let settled = self.sessions.iter_mut().filter_map(|(gateway, session)| {
             let through = session.unsaved.take()?;
             Some((Origin { gateway: *gateway, session: session.number, id: through }, Event::Saved { through }))
         });
-        let flushed = |origin: Origin| (origin, Event::Reply { id: origin.id, result: Ok(Reply::default()) });
-        settled.chain(self.saving.flushes.drain(..).map(flushed)).collect()
+        let reply = |(origin, reply): (Origin, Reply)| (origin, Event::Reply { id: origin.id, result: Ok(reply) });
+        settled.chain(self.saving.replies.drain(..).map(reply)).collect()
     }
 }

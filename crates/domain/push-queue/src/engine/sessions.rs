@@ -62,6 +62,7 @@ impl Queue {
                 // Its acknowledgement was saved, or an administrator has moved the queue past it.
                 None if !self.progress.is_unfinished(offset) => {}
                 None if self.is_recovering() && offset < self.log_end => {
+                    self.progress.leases.stop(offset); // it has ended, or no gateway could hold the message
                     self.held.insert(offset, (gateway, None));
                 }
                 _ => lost.push(offset),
@@ -81,6 +82,7 @@ impl Queue {
     fn forget(&mut self, gateway: BrokerId, kept: &BTreeSet<i64>) {
         self.awaited.remove(&gateway);
         self.consumers.remove_all_of(gateway);
+        self.polls.remove_all_of(gateway);
         self.incoming.retain(|(origin, _)| origin.gateway != gateway);
         self.requests.retain(|(origin, _)| origin.gateway != gateway);
         let released = self.held.iter().filter(|(offset, (holder, _))| *holder == gateway && !kept.contains(offset));

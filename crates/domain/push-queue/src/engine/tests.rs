@@ -1,5 +1,7 @@
 //! A queue on a log in memory, with owners that change.
 
+mod leases;
+
 use bytes::Bytes;
 use model::Verdict;
 

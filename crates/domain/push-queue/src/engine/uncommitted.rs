@@ -9,6 +9,7 @@ impl Queue {
     /// Takes the result of a read that [`Queue::step`] has asked for: the first offsets belong to transactions that may be open.
     pub fn pass_uncommitted(&mut self, offsets: Range<i64>) {
         self.has_gaps = true;
+        self.recover_ids(&offsets, &[], 0);
         if offsets.start == self.read_to {
             self.read_to = self.next_to_read(offsets.end);
             self.uncommitted.insert(offsets.start, offsets.end);

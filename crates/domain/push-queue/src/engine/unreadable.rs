@@ -6,6 +6,8 @@ use std::ops::Range;
 
 use super::Queue;
 use super::index::MAX_INDEXED;
+use crate::options::Order;
+use crate::protocol::QueueError;
 
 impl Queue {
     /// Takes the failure of a read that [`Queue::step`] has asked for. `offsets` is the first part of that range.
@@ -61,9 +63,20 @@ impl Queue {
         self.unreadable.range(from..).map(|(start, end)| self.count_unread(*start..*end)).sum()
     }
 
-    /// Returns true if no message may overtake those that are set aside. A single active consumer relies on the order, and
-    /// the progress has no room for a gap of any size.
+    /// Fails if messages are set aside, so that the queue does not seem to be empty.
+    pub(super) fn check_readable(&self) -> Result<(), QueueError> {
+        if self.count_unreadable(0) == 0 {
+            return Ok(());
+        }
+        Err(QueueError::NotStored(format!("its next message can't be read: {}", self.read_error)))
+    }
+
+    /// Returns true if no message may overtake those that are set aside. A single active consumer relies on the order, their
+    /// keys are unknown, and the progress has no room for a gap of any size.
     pub(super) fn waits_for_unreadable(&self) -> bool {
+        if self.options.order == Order::Key {
+            return !self.unreadable.is_empty();
+        }
         let max = if self.options.has_single_active_consumer { 0 } else { MAX_INDEXED as u64 };
         self.count_unreadable(0) > max
     }

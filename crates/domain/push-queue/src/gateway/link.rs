@@ -7,9 +7,10 @@ use model::{BrokerId, Verdict};
 use tokio::sync::oneshot;
 
 use super::{Gateway, Held, Inbox, Notice};
+use crate::lease::LeaseRequest;
 use crate::message::Message;
 use crate::protocol::{
-    Command, Consumer, ConsumerId, Credit, Delivery, Envelope, Event, QueueError, QueueId, Reply, Request,
+    Command, Consumer, ConsumerId, Credit, Delivery, Envelope, Event, Position, QueueError, QueueId, Reply, Request,
 };
 
 /// The time after which an operation fails. An election takes about a second, and a new owner waits a few seconds for
@@ -86,9 +87,14 @@ enum OperationKind {
 }
 
 impl Operation {
-    fn command(&self, id: u64) -> Command {
+    fn command(&self, id: u64, now_ms: i64) -> Command {
         match &self.kind {
             OperationKind::Publish(message, _) => Command::Publish { id, message: message.clone() },
+            OperationKind::Request(Request::Lease(request), _) => {
+                // A new owner waits only for the rest of the time.
+                let request = LeaseRequest { wait_ms: (self.deadline_ms - TIMEOUT_MS - now_ms).max(0), ..*request };
+                Command::Request { id, request: Request::Lease(request), client: self.inbox.client }
+            }
             OperationKind::Request(request, _) => {
                 Command::Request { id, request: request.clone(), client: self.inbox.client }
             }
@@ -138,7 +144,12 @@ impl Link {
         }
     }
 
-    fn confirm(&self, gateway: &Gateway, inbox: &Inbox, ticket: u64, result: Result<(), QueueError>) {
+    fn free(&mut self, gateway: &Gateway, published: &Message) {
+        self.publish_bytes -= published.size_bytes();
+        gateway.publish_bytes.fetch_sub(published.size_bytes() + OPERATION_BYTES, Ordering::Relaxed);
+    }
+
+    fn confirm(&self, gateway: &Gateway, inbox: &Inbox, ticket: u64, result: Result<Position, QueueError>) {
         // The broker retries its own messages, and a queue counts those that exceed its limit.
         if inbox.client.is_some() && matches!(result, Err(QueueError::NotStored(_) | QueueError::Unavailable)) {
             gateway.transport.count_unstored(self.queue);
@@ -152,9 +163,10 @@ impl Link {
 
     fn begin(&mut self, gateway: &Gateway, kind: OperationKind, inbox: &Inbox) {
         self.last_id += 1;
-        let operation =
-            Operation { kind, inbox: inbox.clone(), deadline_ms: gateway.transport.steady_ms() + TIMEOUT_MS };
-        let command = operation.command(self.last_id);
+        let now_ms = gateway.transport.steady_ms();
+        let wait_ms = if let OperationKind::Request(Request::Lease(request), _) = &kind { request.wait_ms } else { 0 };
+        let operation = Operation { kind, inbox: inbox.clone(), deadline_ms: now_ms + wait_ms + TIMEOUT_MS };
+        let command = operation.command(self.last_id, now_ms);
         self.operations.insert(self.last_id, operation);
         match self.session {
             Some(_) => self.send(gateway, command),
@@ -223,7 +235,8 @@ impl Link {
         let mut commands =
             vec![Command::Attach { consumers, held: self.held.keys().chain(unsaved).copied().collect() }];
         commands.extend(self.unsaved.iter().cloned().map(Settlement::into_command));
-        commands.extend(self.operations.iter().map(|(id, operation)| operation.command(*id)));
+        let now_ms = gateway.transport.steady_ms();
+        commands.extend(self.operations.iter().map(|(id, operation)| operation.command(*id, now_ms)));
         commands.into_iter().for_each(|command| self.send(gateway, command));
     }
 
@@ -250,7 +263,14 @@ impl Link {
             Event::Detached => self.lose_owner(owner),
             Event::Deleted => self.is_deleted = true,
             Event::Deliver { consumer, delivery } => self.deliver(gateway, consumer, delivery),
-            Event::Published { id, result } => self.complete(gateway, id, result.map(|()| Reply::default())),
+            Event::Published { id, result, position } => {
+                if let Some(Operation { kind: OperationKind::Publish(message, ticket), inbox, .. }) =
+                    self.operations.remove(&id)
+                {
+                    self.free(gateway, &message);
+                    self.confirm(gateway, &inbox, ticket, result.map(|()| position));
+                }
+            }
             Event::Reply { id, result } => self.complete(gateway, id, result),
             Event::Saved { through } => while self.unsaved.pop_front_if(|it| it.id <= through).is_some() {},
             Event::Blocked(is_blocked) => {
@@ -288,9 +308,8 @@ impl Link {
         let Operation { kind, inbox, .. } = operation;
         match kind {
             OperationKind::Publish(message, ticket) => {
-                self.publish_bytes -= message.size_bytes();
-                gateway.publish_bytes.fetch_sub(message.size_bytes() + OPERATION_BYTES, Ordering::Relaxed);
-                self.confirm(gateway, &inbox, ticket, result.map(drop));
+                self.free(gateway, &message);
+                self.confirm(gateway, &inbox, ticket, result.map(|_| Position::default()));
                 None
             }
             OperationKind::Request(request, replier) => {

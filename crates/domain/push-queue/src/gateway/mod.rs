@@ -15,7 +15,9 @@ use model::{BoxFuture, BrokerId, Mutex, RwLock, Verdict};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::message::Message;
-use crate::protocol::{Command, ConsumerId, Credit, Delivery, Envelope, Event, QueueError, QueueId, Reply, Request};
+use crate::protocol::{
+    Command, ConsumerId, Credit, Delivery, Envelope, Event, Position, QueueError, QueueId, Reply, Request,
+};
 
 /// The services that a [`Gateway`] needs from its broker.
 pub trait Transport: Send + Sync {
@@ -65,7 +67,7 @@ pub enum Notice {
     /// A message for a consumer. The connection must settle it, even if the consumer has left.
     Delivery(ConsumerId, Held),
     /// The result of the publish with this ticket.
-    Published(u64, Result<(), QueueError>),
+    Published(u64, Result<Position, QueueError>),
     /// A publish waits for free disk space.
     Blocked,
     /// The queue of this consumer was deleted.

@@ -281,7 +281,7 @@ impl Channel {
     /// Takes a notice for this channel.
     pub(crate) fn notice(&mut self, shared: &mut Shared, notice: Notice) {
         match notice {
-            Notice::Published(ticket, result) => self.confirms.note(ticket, result),
+            Notice::Published(ticket, result) => self.confirms.note(ticket, result.map(drop)),
             Notice::Delivery(consumer, held) => self.waiting.push_back((consumer, held)),
             Notice::Cancelled(consumer) => self.note_cancellation(consumer),
             Notice::Direct(_, message) => self.deliver_reply(shared, &message),

@@ -69,7 +69,9 @@ pub(super) async fn declare(context: &Context, declare: DeclareQueue) -> Result<
             check_equivalent(declared, &queue)?;
         }
         match context.queues.describe(&queue).await {
-            Ok(QueueCounts { ready, consumers }) => return Ok(Defined::Queue { name: name.name, ready, consumers }),
+            Ok(QueueCounts { ready, consumers, .. }) => {
+                return Ok(Defined::Queue { name: name.name, ready, consumers });
+            }
             Err(ClientError::NoQueue(_)) => {}
             Err(error) => return Err(error.into()),
         }
@@ -111,6 +113,7 @@ fn define(context: &Context, name: &Name, declare: &DeclareQueue) -> Result<Queu
         has_single_active_consumer: arguments.flag("x-single-active-consumer")?,
         idle_timeout_ms: arguments.integer("x-expires", 1..=i64::MAX)?,
         arguments: declare.arguments.clone(),
+        ..PushSpec::default()
     };
     Ok(QueueSpec {
         name: name.clone(),

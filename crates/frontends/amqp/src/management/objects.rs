@@ -29,6 +29,7 @@ pub(crate) fn live_queue(definition: &QueueDefinition, topic: Option<String>, re
         object["node"] = node(*broker).into();
         object["consumers"] = stats.consumers.into();
         object["messages"] = stats.messages().into();
+        object["messages_delayed"] = stats.delayed.into();
         object["messages_dlx"] = stats.dead.into();
         object["messages_ready"] = stats.ready.into();
         object["messages_unreadable"] = stats.unreadable.into();

@@ -49,7 +49,10 @@ pub(crate) async fn handle(
                     &token.owner,
                 ))
     };
-    let tokens = image.tokens().filter(|token| is_visible(token)).map(|token| described(&secret, token));
+    let tokens = image
+        .tokens()
+        .filter(|token| !token.is_access_key() && is_visible(token))
+        .map(|token| described(&secret, token));
     DescribeDelegationTokenResponse::default().with_error_code(ErrorCode::None.code()).with_tokens(tokens.collect())
 }
 

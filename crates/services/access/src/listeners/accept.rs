@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use model::Stream;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::server::TlsStream;
@@ -108,6 +109,18 @@ impl Accepted {
             self.peer.set_principal(principal);
         }
         Ok(stream)
+    }
+
+    /// Does the TLS handshake if the listener has TLS. Logs a failure, with the URL scheme that the client must use.
+    pub async fn encrypt_if_required(&mut self, stream: Box<dyn Stream>, scheme: &str) -> Option<Box<dyn Stream>> {
+        if !self.peer.listener.has_tls() {
+            return Some(stream);
+        }
+        let encrypted = Box::pin(self.encrypt(stream)).await;
+        let log = |err: &io::Error| {
+            self.log_rejection(&format!("TLS failed with a client, which must use {scheme}://: {err}"))
+        };
+        Some(Box::new(encrypted.inspect_err(log).ok()?))
     }
 
     /// Writes to the audit log that the client could not connect or log in.

@@ -5,9 +5,11 @@
 //! | module | job |
 //! |---|---|
 //! | `token_keys` | the keys that signed tokens are checked with |
+//! | `access_keys` | signed requests |
 //! | `delegation` | delegation tokens |
 //! | `passwords` | checks passwords, and sets the administrator's |
 
+pub(crate) mod access_keys;
 pub(crate) mod delegation;
 pub(crate) mod passwords;
 pub(crate) mod token_keys;
@@ -91,6 +93,7 @@ pub struct LoggedIn {
     /// The time after which the client must log in again.
     pub lifetime_ms: Option<u64>,
     renewal: Option<Arc<Renewal>>,
+    access_key: Option<Arc<str>>,
 }
 
 /// The means to renew a login for a client whose protocol can't. So it stays connected exactly as long as a client that
@@ -106,6 +109,7 @@ impl Peer {
         self.set_principal(Some(login.principal));
         self.is_by_token = login.is_by_token;
         self.renewal = login.renewal;
+        self.access_key = login.access_key;
     }
 }
 
@@ -139,7 +143,10 @@ impl<'a> Login<'a> {
             Ok(Step::Done(user, last)) => {
                 let lifetime_ms = self.lifetime_ms(&user);
                 let principal = format!("User:{}", user.name).into();
-                Ok(Step::Done(LoggedIn { principal, is_by_token: user.is_by_token, lifetime_ms, renewal: None }, last))
+                Ok(Step::Done(
+                    LoggedIn { principal, is_by_token: user.is_by_token, lifetime_ms, renewal: None, access_key: None },
+                    last,
+                ))
             }
             // This says nothing about the client's credentials.
             Err(err @ LoginError::Token(TokenError::KeysUnavailable)) => Err(err),
@@ -176,7 +183,7 @@ impl<'a> Login<'a> {
         let nonce = env.random.bytes();
         let find = move |name: &str, is_token: bool| {
             let known = image.user(name).and_then(|credentials| credentials.get(&scram));
-            let token = image.token(name).filter(|token| token.is_valid(now_ms));
+            let token = image.token(name).filter(|token| token.is_valid(now_ms) && !token.is_access_key());
             let credential = match token.zip(config.delegation_token_secret_key()).filter(|_| is_token) {
                 Some((token, key)) => {
                     let password = token_password(key, &token.id);
@@ -272,7 +279,7 @@ impl AccessControl {
         let renewal =
             lifetime_ms.map(|ms| Renewal { password: password.to_owned(), interval: Duration::from_millis(ms) });
         let principal = format!("User:{user}").into();
-        Some(LoggedIn { principal, is_by_token: false, lifetime_ms, renewal: renewal.map(Arc::new) })
+        Some(LoggedIn { principal, is_by_token: false, lifetime_ms, renewal: renewal.map(Arc::new), access_key: None })
     }
 
     /// Returns when a login by [`log_in_with_password`](Self::log_in_with_password) has expired, and can't be renewed.

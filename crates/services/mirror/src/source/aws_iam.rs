@@ -13,10 +13,7 @@ use jiff::Timestamp;
 use model::{Clock, HostPort};
 use node::{Env, public_authorities};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use ring::{digest, hmac};
-use security::{bearer_message, tls_provider};
-
-const ALGORITHM: &str = "AWS4-HMAC-SHA256";
+use security::{SIGV4, SignedRequest, bearer_message, tls_provider};
 
 /// The seconds for which a token is valid, as in Amazon's libraries.
 const LIFETIME_S: &str = "900";
@@ -77,7 +74,7 @@ fn presigned_url(key: &Key<'_>, region: &str, now: Timestamp) -> String {
     // The parameters are signed in the order of their names.
     let parameters = [
         ("Action", Some("kafka-cluster:Connect")),
-        ("X-Amz-Algorithm", Some(ALGORITHM)),
+        ("X-Amz-Algorithm", Some(SIGV4)),
         ("X-Amz-Credential", Some(&credential)),
         ("X-Amz-Date", Some(&time)),
         ("X-Amz-Expires", Some(LIFETIME_S)),
@@ -88,18 +85,9 @@ fn presigned_url(key: &Key<'_>, region: &str, now: Timestamp) -> String {
         |(name, value): (&str, Option<&str>)| Some(format!("{name}={}", utf8_percent_encode(value?, RESERVED)));
     let query = parameters.into_iter().filter_map(encode).collect::<Vec<_>>().join("&");
 
-    let request = format!("GET\n/\n{query}\nhost:{host}\n\nhost\n{}", sha256(""));
-    let signing_key = scope.split('/').fold(format!("AWS4{}", key.secret).into_bytes(), |key, part| sign(&key, part));
-    let signature = sign(&signing_key, &format!("{ALGORITHM}\n{time}\n{scope}\n{}", sha256(&request)));
-    format!("https://{host}/?{query}&X-Amz-Signature={}", hex::encode(signature))
-}
-
-fn sign(key: &[u8], text: &str) -> Vec<u8> {
-    hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), text.as_bytes()).as_ref().to_vec()
-}
-
-fn sha256(text: &str) -> String {
-    hex::encode(digest::digest(&digest::SHA256, text.as_bytes()))
+    let head = format!("GET\n/\n{query}\nhost:{host}\n\nhost");
+    let signature = SignedRequest { time: &time, scope: &scope, head: &head, body: &[] }.signature(key.secret);
+    format!("https://{host}/?{query}&X-Amz-Signature={signature}")
 }
 
 impl fmt::Debug for AwsIamTokens {

@@ -61,6 +61,12 @@ impl QueueClient {
         if is_needed { self.apply(change, None).await } else { self.confirm_applied(&change).await }
     }
 
+    /// Replaces a definition. Fails with [`ChangeError::Conflict`](amqp_routing::ChangeError) if it has changed.
+    pub(super) async fn replace(&self, old: Definition, new: Definition) -> Result<(), ClientError> {
+        self.check_has_leases()?;
+        self.apply_if(old != new, Change::Replace(Box::new([old, new]))).await
+    }
+
     /// Confirms a change that is applied already. Other brokers may not know it yet.
     async fn confirm_applied(&self, change: &Change) -> Result<(), ClientError> {
         self.service.spread_to_present().await;
@@ -83,6 +89,7 @@ impl QueueClient {
                 Destination::Queue(id) => self.scope_of_queue(id),
                 Destination::Exchange(_) => Scope::Backup,
             },
+            Change::Replace(both) => self.scope_of(&Change::Declare(both[1].clone())),
             _ => Scope::Backup,
         }
     }
@@ -174,6 +181,11 @@ impl QueueClient {
             Change::Declare(Definition::Exchange(name, _)) => return format!("declared exchange {name}"),
             Change::Declare(Definition::Queue(queue)) => return format!("declared queue {}", queue.name),
             Change::AlterQueue(queue) => return format!("altered queue {}", queue.name),
+            Change::Replace(both) => match &both[1] {
+                Definition::Exchange(name, _) => return format!("altered exchange {name}"),
+                Definition::Queue(queue) => return format!("altered queue {}", queue.name),
+                Definition::Binding(binding) => ("rebound", binding),
+            },
             Change::KeepTopic(_) => return "kept the topic of a queue".to_owned(),
             Change::DeleteExchange { name, .. } => return format!("deleted exchange {name}"),
             Change::DeleteQueues(ids) => return format!("deleted {} queues", ids.len()),

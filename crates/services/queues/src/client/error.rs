@@ -24,6 +24,8 @@ pub enum ClientError {
     TopicDenied(Name, TopicName),
     #[error("the login has expired (connections.max.reauth.ms), and its password is no longer valid")]
     LoginExpired,
+    #[error("the access key was revoked")]
+    KeyRevoked,
     #[error("cannot publish to internal exchange {0}")]
     InternalExchange(Name),
     #[error(

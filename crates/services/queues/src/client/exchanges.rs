@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use amqp_routing::{Binding, Change, ChangeError, Definition, Destination, Exchange, Name, QueueDefinition, Table};
+use amqp_routing::{
+    Attributes, Binding, Change, ChangeError, Definition, Destination, Exchange, Name, QueueDefinition, Table,
+};
 use push_queue::{Options, Order, QueueId};
 use security::Operation;
 
@@ -30,6 +32,9 @@ impl QueueClient {
             return self.confirm_existing(Scope::Backup).await;
         }
         self.check_exchange(Operation::Create, &name)?;
+        if !exchange.attributes.is_empty() {
+            self.check_has_leases()?;
+        }
         if let Some(alternate) = &exchange.alternate {
             self.check_exchange(Operation::Read, &name)?;
             self.check_exchange(Operation::Write, &name.sibling(alternate.clone()))?;
@@ -37,6 +42,14 @@ impl QueueClient {
         let delay_queue = if is_delayed { Some(self.create_delay_queue(&name).await?) } else { None };
         let exchange = Arc::new(Exchange { delay_queue, ..exchange });
         self.apply(Change::Declare(Definition::Exchange(name, exchange)), None).await
+    }
+
+    /// Replaces the attributes of an exchange. Fails with a conflict if it has changed since it was looked up.
+    pub async fn alter_exchange(&self, name: &Name, old: Exchange, attributes: Attributes) -> Result<(), ClientError> {
+        self.check_exchange(Operation::AlterConfigs, name)?;
+        let new = Exchange { attributes, ..old.clone() };
+        let [old, new] = [old, new].map(|exchange| Definition::Exchange(name.clone(), Arc::new(exchange)));
+        self.replace(old, new).await
     }
 
     /// Creates the queue in which the messages of a delayed exchange wait. They expire when they are due, and return to
@@ -72,6 +85,9 @@ impl QueueClient {
     pub fn bindable_exchange(&self, source: Name, exchange: Name) -> Result<Bindable, ClientError> {
         self.check_exchange(Operation::Read, &source)?;
         self.check_exchange(Operation::Write, &exchange)?;
+        if self.topology().exchange(&exchange).is_some_and(Exchange::has_own_routing) {
+            return Err(ClientError::InternalExchange(exchange));
+        }
         Ok(Bindable { source, destination: Destination::Exchange(exchange) })
     }
 
@@ -79,6 +95,13 @@ impl QueueClient {
     pub async fn bind(&self, ends: Bindable, key: Arc<str>, arguments: &Table) -> Result<(), ClientError> {
         let binding = ends.binding(key, arguments);
         self.apply_if(!self.topology().has_binding(&binding), Change::Declare(Definition::Binding(binding))).await
+    }
+
+    /// Replaces the arguments of a binding in one step. Fails with a conflict if it no longer has the `old` ones.
+    pub async fn rebind(&self, ends: Bindable, key: Arc<str>, old: &Table, new: &Table) -> Result<(), ClientError> {
+        let old = ends.binding(key, old);
+        let new = Binding { arguments: new.sorted(), ..old.clone() };
+        self.replace(Definition::Binding(old), Definition::Binding(new)).await
     }
 
     /// Removes a binding, if it exists.

@@ -14,6 +14,7 @@
 //! | `exchanges` | declares and deletes exchanges and bindings |
 //! | `send` | routes and sends messages |
 //! | `receive` | consumers, their messages, and verdicts |
+//! | `leases` | receives and settles messages without a connection |
 //! | `permissions`, `changes` | the ACLs of each operation; applies a change of the definitions |
 //! | `quotas` | the client's usage, and its throttle times |
 //! | `buffers` | the memory that the client's connection may use |
@@ -23,6 +24,7 @@ pub(crate) mod buffers;
 mod changes;
 pub(crate) mod error;
 pub(crate) mod exchanges;
+pub(crate) mod leases;
 mod permissions;
 pub(crate) mod queues;
 pub(crate) mod quotas;

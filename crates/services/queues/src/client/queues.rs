@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use amqp_routing::{Change, Name, QueueDefinition, Storage};
+use amqp_routing::{Change, Definition, Name, QueueDefinition, Storage};
 use controller::Rejection;
 use node::source_of;
-use push_queue::{QueueError, QueueId, Request};
+use push_queue::{Options, Order, QueueError, QueueId, Reply, Request};
 use queue_spec::{Kind, QueueSpec};
 use security::Operation;
 
@@ -34,6 +34,10 @@ pub(super) enum Engine {
 pub struct QueueCounts {
     /// The number of messages that wait for a consumer.
     pub ready: u64,
+    /// The number of messages in flight, in a push queue.
+    pub held: u64,
+    /// The number of messages that are not due yet, in a push queue.
+    pub delayed: u64,
     /// The number of consumers.
     pub consumers: u64,
 }
@@ -86,7 +90,7 @@ impl QueueClient {
     }
 
     async fn create(&self, spec: &QueueSpec) -> Result<(), ClientError> {
-        let Kind::Share(_) = spec.kind else { return self.create_push_queue(definition_of(spec)?).await };
+        let Kind::Share(_) = spec.kind else { return self.create_push_queue(self.definition_of(spec)?).await };
         // Boxed, because every declaration of a push queue would otherwise be as large.
         let created = Box::pin(self.service.create_share_queue(self.client(), spec)).await;
         created.map(drop).map_err(|failed| failed.of_queue(&spec.name))
@@ -124,13 +128,35 @@ impl QueueClient {
             return altered.map_err(|failed| failed.of_queue(name));
         }
         let queue = self.push_queue(name, Operation::AlterConfigs)?;
-        let wanted = definition_of(wanted)?;
+        let wanted = self.definition_of(wanted)?;
         self.check_dead_letter_route(&wanted)?;
         self.check_upgraded()?;
         let current = queue.definition().ok_or_else(|| ClientError::NotPushQueue(name.clone()))?;
         self.apply(Change::AlterQueue(Arc::new(current.with_settings_of(&wanted))), None).await?;
         drop(self.request(queue.id, Request::Count { is_use: false })); // wakes an idle owner
         Ok(())
+    }
+
+    /// Like [`alter`](Self::alter) for a push queue, but fails with a conflict if it has changed since it was looked up.
+    pub async fn alter_unchanged(&self, queue: &Queue, wanted: &QueueSpec) -> Result<(), ClientError> {
+        self.check_queue(Operation::AlterConfigs, &queue.name)?;
+        let Engine::Push(old) = &queue.engine else { return Err(ClientError::NotPushQueue(queue.name.clone())) };
+        let new = old.with_settings_of(&self.definition_of(wanted)?);
+        if (&old.dead_letter_exchange, &old.dead_letter_key) != (&new.dead_letter_exchange, &new.dead_letter_key) {
+            self.check_dead_letter_route(&new)?;
+        }
+        self.replace(Definition::Queue(old.clone()), Definition::Queue(Arc::new(new))).await?;
+        drop(self.request(queue.id, Request::Count { is_use: false })); // wakes an idle owner
+        Ok(())
+    }
+
+    fn definition_of(&self, spec: &QueueSpec) -> Result<QueueDefinition, ClientError> {
+        let queue = spec.to_definition().map_err(Rejection::invalid_request).map_err(rejected(&spec.name))?;
+        let Options { order, drops_expired, deduplication, .. } = queue.options;
+        if order == Order::Key || drops_expired || deduplication.is_some() || !queue.attributes.is_empty() {
+            self.check_has_leases()?;
+        }
+        Ok(queue)
     }
 
     fn check_dead_letter_route(&self, queue: &QueueDefinition) -> Result<(), ClientError> {
@@ -145,8 +171,9 @@ impl QueueClient {
     /// Counts the messages and consumers of a queue. This restarts its idle timeout.
     pub async fn describe(&self, queue: &Queue) -> Result<QueueCounts, ClientError> {
         let reply = self.request(queue.id, Request::Count { is_use: true }).await;
-        let reply = reply.map_err(|error| ClientError::of_queue(&queue.name, error))?;
-        Ok(QueueCounts { ready: reply.ready, consumers: reply.consumers })
+        let Reply { ready, held, delayed, consumers, .. } =
+            reply.map_err(|error| ClientError::of_queue(&queue.name, error))?;
+        Ok(QueueCounts { ready, held, delayed, consumers })
     }
 
     /// Discards the waiting messages of a queue, and returns their number. A share group also forgets the held ones.
@@ -208,11 +235,6 @@ impl QueueClient {
         Ok(sum_of_ready(&described))
     }
 
-    /// Returns the id of a queue of any kind. Checks no ACL.
-    pub(crate) fn id_of(&self, name: &Name) -> Option<QueueId> {
-        self.topology().queue(name).map(|queue| queue.id).or_else(|| Some(self.share_queue(name)?.id))
-    }
-
     /// Returns a push queue on which the client may do an operation.
     pub(super) fn push_queue(&self, name: &Name, operation: Operation) -> Result<Queue, ClientError> {
         self.check_queue(operation, name)?;
@@ -233,10 +255,6 @@ impl QueueClient {
         let engine = Engine::ShareGroup(source_of(topic)?.to_owned());
         Some(Queue { id: relay_id(topic.id), name: name.clone(), engine })
     }
-}
-
-fn definition_of(spec: &QueueSpec) -> Result<QueueDefinition, ClientError> {
-    spec.to_definition().map_err(Rejection::invalid_request).map_err(rejected(&spec.name))
 }
 
 fn rejected(name: &Name) -> impl FnOnce(Rejection) -> ClientError {

@@ -135,7 +135,7 @@ impl QueueClient {
         })
     }
 
-    fn check_readable(&self, readable: &Readable) -> Result<(), ClientError> {
+    pub(super) fn check_readable(&self, readable: &Readable) -> Result<(), ClientError> {
         let Readable { queue, connection, permitted_version } = readable;
         assert_eq!(*connection, self.peer.connection, "a permission covers only its own client");
         self.check_lease()?;

@@ -1,18 +1,23 @@
 //! Routes and sends messages. The default exchange, whose name is empty, routes a message to the queues that its keys name.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
-use amqp_routing::{ChangeError, Fields, Name, Topology};
+use amqp_routing::{Binding, ChangeError, Destination, Fields, Name, Topology};
 use model::BrokerId;
-use push_queue::{Message, QueueId};
+use push_queue::{Message, Notice, Position, QueueError, QueueId};
 use security::Operation;
+use tokio::time::timeout;
 
-use super::QueueClient;
 use super::error::ClientError;
 use super::queues::{Engine, Queue};
 use super::quotas::Traffic;
+use super::{Notices, QueueClient};
 use crate::push::drops::DropReason;
+
+/// The time after which messages fail that wait for free space.
+const MAX_BLOCKED: Duration = Duration::from_secs(3);
 
 /// The copies of a message that the client may send, one for each queue.
 pub struct Routed(Vec<(QueueId, Message)>);
@@ -47,6 +52,40 @@ impl QueueClient {
         let size_bytes = copies.first().map_or_else(|| build(None).size_bytes(), |(_, message)| message.size_bytes());
         self.charge(Traffic::Sent, size_bytes);
         Ok(Routed(copies))
+    }
+
+    /// Routes a message to one queue, and charges it.
+    pub fn route_to(&self, queue: &Name, message: &Message) -> Result<Routed, ClientError> {
+        let routed =
+            self.route(&queue.sibling(""), std::slice::from_ref(&queue.name), Fields::default(), |_| message.clone())?;
+        if routed.copies() == 0 { Err(ClientError::NoQueue(queue.clone())) } else { Ok(routed) }
+    }
+
+    /// Routes a message by a front end's own rules, and charges it. `copy_for` returns the form in which a binding gets it, if
+    /// at all. The exchange must have [its own routing](amqp_routing::Exchange::has_own_routing).
+    pub fn fan_out(
+        &self,
+        exchange: &Name,
+        message: &Message,
+        mut copy_for: impl FnMut(&Binding) -> Option<Message>,
+    ) -> Result<Routed, ClientError> {
+        self.check_exchange(Operation::Write, exchange)?;
+        let topology = self.topology();
+        if topology.exchange(exchange).is_none_or(|found| !found.has_own_routing()) {
+            return Err(ChangeError::NoExchange(exchange.clone()).into());
+        }
+        let mut copies = BTreeMap::new();
+        for binding in topology.bindings_of(exchange) {
+            let Some(copy) = copy_for(binding) else { continue };
+            match &binding.destination {
+                Destination::Queue(queue) => drop(copies.insert(*queue, copy)),
+                Destination::Exchange(next) => {
+                    copies.extend(topology.copies(next, &[Arc::default()], Fields::default(), |_| copy.clone()));
+                }
+            }
+        }
+        self.charge(Traffic::Sent, message.size_bytes());
+        Ok(Routed(copies.into_iter().collect()))
     }
 
     /// Returns the share groups among the queues that the default exchange routes to. Their messages go to their source topics.
@@ -84,9 +123,29 @@ impl QueueClient {
         }
     }
 
-    /// Fails the sends to a queue that wait for free space. Otherwise they are stored later, even if the client has left.
-    pub fn withdraw_blocked(&self, queue: QueueId) {
-        self.service.push.gateway.withdraw_blocked(queue, &self.inbox);
+    /// Sends messages, and returns the result of each one when all copies are durable or have failed. The client must expect
+    /// no other notices.
+    pub async fn store(&self, notices: &mut Notices, messages: Vec<Routed>) -> Vec<Result<Position, QueueError>> {
+        let queues: Vec<QueueId> = messages.iter().flat_map(|routed| &routed.0).map(|(queue, _)| *queue).collect();
+        let mut results = vec![Ok(Position::default()); messages.len()];
+        (0..).zip(messages).for_each(|(ticket, routed)| self.send(routed, ticket));
+        let mut remaining = queues.len();
+        while remaining > 0 {
+            match timeout(MAX_BLOCKED, notices.recv()).await {
+                Ok(Some(Notice::Published(ticket, result))) => {
+                    remaining -= 1;
+                    if let Some(so_far @ Ok(_)) = results.get_mut(ticket as usize) {
+                        *so_far = result;
+                    }
+                }
+                Ok(_) => {}
+                // Otherwise they would be stored later, even if the client has left.
+                Err(_) => {
+                    queues.iter().for_each(|queue| self.service.push.gateway.withdraw_blocked(*queue, &self.inbox))
+                }
+            }
+        }
+        results
     }
 
     /// Counts and logs a message without copies, which the front end does not return to the client.

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use amqp_routing::{Name, QueueDefinition, route_dead_letter};
 use controller::{ClusterImage, QUEUE_VERSION};
-use push_queue::{DeadLetter, Inbox, Message, Notice, QueueError, QueueId};
+use push_queue::{DeadLetter, DeadReason, Inbox, Message, Notice, Options, QueueError, QueueId};
 use tokio::time::sleep;
 
 use crate::push::drops::DropReason;
@@ -35,6 +35,8 @@ pub(super) struct Failed {
     pause_ms: i64,
     /// The time of the next attempt.
     pub(super) retry_ms: Option<i64>,
+    /// The letters that the queue must take back, because it [no longer has a limit](options_of).
+    pub(super) returned: Vec<DeadLetter>,
 }
 
 impl Failed {
@@ -51,7 +53,7 @@ impl Failed {
 pub(super) async fn forward(
     service: Arc<Queues>,
     queue: Arc<QueueDefinition>,
-    letters: Vec<DeadLetter>,
+    mut letters: Vec<DeadLetter>,
     mut failed: Failed,
 ) -> (Vec<DeadLetter>, Failed) {
     // A message that no binding matches is dropped, so the bindings must not be outdated.
@@ -64,6 +66,10 @@ pub(super) async fn forward(
     if failed.is_due(now_ms) {
         (attempt, failed.bytes, failed.retry_ms) = (std::mem::take(&mut failed.letters), 0, None);
     }
+    let has_no_limit = !queue.attributes.is_empty() && options_of(&image, &queue).max_releases.is_none();
+    let must_return = |letter: &DeadLetter| has_no_limit && letter.reason == DeadReason::ReleasedTooOften;
+    let mut returned: Vec<DeadLetter> = letters.extract_if(.., |letter| must_return(letter)).collect();
+    returned.extend(attempt.extract_if(.., |(letter, _)| must_return(letter)).map(|(letter, _)| letter));
     let share_queue = share_queue_for(&image, &queue);
     for letter in letters {
         let copies = route_dead_letter(image.topology(), &queue, share_queue, &letter, now_ms);
@@ -87,14 +93,21 @@ pub(super) async fn forward(
         (None, None) => failed = Failed::default(),
         (_, Some(_)) => {}
     }
-    (stored, failed)
+    (stored, Failed { returned, ..failed })
+}
+
+/// Returns the options that apply to a queue now. As in SQS, a queue with attributes has no limit of attempts while its
+/// dead-letter queue is missing. Any other queue drops such messages, as in RabbitMQ.
+pub(super) fn options_of(image: &ClusterImage, queue: &QueueDefinition) -> Options {
+    let is_missing = |target| image.topology().queue(&target).is_none() && share_queue_for(image, queue).is_none();
+    let keeps_messages = !queue.attributes.is_empty() && queue.dead_letter_queue().is_some_and(is_missing);
+    Options { max_releases: queue.options.max_releases.filter(|_| !keeps_messages), ..queue.options.clone() }
 }
 
 /// Returns the share group's queue that a route names. The queue's declarer had Write on that name, which covers a topic
 /// that was created for it, and no other.
 fn share_queue_for(image: &ClusterImage, queue: &QueueDefinition) -> Option<QueueId> {
-    let key = queue.dead_letter_key.clone().filter(|_| queue.dead_letter_exchange.as_deref() == Some(""))?;
-    let topic = share_queue_topic(image, &queue.name.sibling(key))?;
+    let topic = share_queue_topic(image, &queue.dead_letter_queue()?)?;
     own_topic_of(image, topic).filter(|_| image.features().level(QUEUE_VERSION) >= 1).map(|_| relay_id(topic.id))
 }
 

@@ -199,6 +199,7 @@ impl Owner {
                 Some((letters, failed)) = OptionFuture::from(self.forwarding.as_mut()) => {
                     (self.forwarding, self.failed_letters) = (None, failed);
                     self.queue.forwarded(&letters);
+                    self.queue.take_back_letters(&std::mem::take(&mut self.failed_letters.returned));
                 }
                 Some(read) = self.reads.next() => self.reads.complete(&mut self.queue, read, self.service.shares.now().wall_ms),
                 _ = inputs.recv_many(&mut received, MAX_INPUTS) => {}
@@ -228,7 +229,7 @@ impl Owner {
         if std::mem::replace(&mut self.image_version, image.version()) != image.version()
             && let Some(definition) = image.topology().queue_by_id(self.definition.id)
         {
-            self.queue.set_options(definition.options.clone());
+            self.queue.set_options(dead_letters::options_of(&image, definition));
             self.definition = definition.clone();
         }
     }

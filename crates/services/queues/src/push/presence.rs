@@ -77,7 +77,8 @@ impl Queues {
 
     /// Returns true if this broker has to notice a pause or a lost majority, because it may serve queues in a cluster.
     pub(super) fn watches_cluster(&self) -> bool {
-        self.links.peers().is_some() && (self.config().amqp().is_some() || self.uses_push_queues())
+        self.links.peers().is_some()
+            && (self.config().amqp().is_some() || self.config().sqs().is_some() || self.uses_push_queues())
     }
 
     pub(super) fn uses_push_queues(&self) -> bool {

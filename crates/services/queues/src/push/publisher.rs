@@ -11,7 +11,7 @@ use model::PartitionId;
 use node::{PeerRequest, kinds};
 use partitions::wait_for_disk;
 use peer::{BoxFuture, CALL_TIMEOUT};
-use push_queue::{Event, Message, QueueError};
+use push_queue::{Event, Message, Position, QueueError};
 use record::partition_for_key;
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinHandle;
@@ -106,7 +106,11 @@ impl Publisher {
             Ok(Err(AppendError::Rejected(reason))) => Err(QueueError::NotStored(reason)),
             _ => return events,
         };
-        events.extend(self.waiting.drain(..count).map(|(id, _)| Event::Published { id, result: result.clone() }));
+        events.extend(self.waiting.drain(..count).map(|(id, _)| Event::Published {
+            id,
+            result: result.clone(),
+            position: Position::default(),
+        }));
         events
     }
 

@@ -208,6 +208,9 @@ impl Relay {
                 self.flushes.insert(id, client);
                 return Ok(None);
             }
+            Request::Lease(_) | Request::Withdraw(_) | Request::ChangeLeases(_) => {
+                return Err(QueueError::NotStored("a share group has no leases".to_owned()));
+            }
             Request::Purge | Request::Seek(_) | Request::Delete { .. } => {
                 return Err(QueueError::NotStored("only its coordinator can change a share group".to_owned()));
             }

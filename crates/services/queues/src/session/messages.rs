@@ -1,11 +1,10 @@
 //! Sends, receives and settles messages for one connection.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use access::Client;
-use amqp_routing::{Fields, Name};
+use amqp_routing::Name;
 use model::{ErrorCode, Verdict};
 use push_queue::{Consumer, ConsumerId, Credit, Delivery, Message, Notice};
 use queue_api::{ByteBuf, Outcome, QueueName, Received, Request, Response, SESSION_TIMEOUT};
@@ -23,9 +22,6 @@ use crate::shares::workers::SessionConsumer;
 
 /// The longest wait for a message.
 const MAX_WAIT: Duration = Duration::from_secs(20);
-
-/// The time after which messages fail that wait for free space.
-const MAX_BLOCKED: Duration = Duration::from_secs(3);
 
 /// The state of a connection that has used a queue.
 pub(super) struct Open {
@@ -107,23 +103,9 @@ impl Open {
         if self.source.is_some() {
             return Err(invalid("a connection that receives can't send"));
         }
-        let (exchange, keys) = (queue.sibling(""), std::slice::from_ref(&queue.name));
-        let route = |message: &Message| self.client.route(&exchange, keys, Fields::default(), |_| message.clone());
-        let all: Vec<_> = messages.iter().map(route).collect::<Result<_, _>>()?;
-        let id = self.client.id_of(queue).filter(|_| all.iter().all(|routed| routed.copies() > 0));
-        let id = id.ok_or_else(|| ClientError::NoQueue(queue.clone()))?;
-        (0..).zip(all).for_each(|(ticket, routed)| self.client.send(routed, ticket));
-        let mut results = BTreeMap::new();
-        while results.len() < messages.len() {
-            match timeout(MAX_BLOCKED, self.notices.recv()).await {
-                Ok(Some(Notice::Published(ticket, result))) => {
-                    results.insert(ticket, result.map_err(|error| ClientError::of_queue(queue, error).into()));
-                }
-                Ok(_) => {}
-                Err(_) => self.client.withdraw_blocked(id),
-            }
-        }
-        Ok(results.into_values().collect())
+        let routed = messages.iter().map(|message| self.client.route_to(queue, message)).collect::<Result<_, _>>()?;
+        let results = self.client.store(&mut self.notices, routed).await.into_iter();
+        Ok(results.map(|result| result.map(drop).map_err(|error| ClientError::of_queue(queue, error).into())).collect())
     }
 
     async fn receive(&mut self, queue: Name, wait: Duration) -> Result<Option<Received>, Failure> {

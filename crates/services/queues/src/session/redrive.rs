@@ -81,8 +81,17 @@ impl Open {
                     break;
                 }
             };
-            redrive.remaining = reply.ready.min(redrive.remaining - 1);
-            let Some(delivery) = reply.delivery else { break };
+            redrive.remaining = reply.ready.min(redrive.remaining - u64::from(reply.delivery.is_some()));
+            let Some(delivery) = reply.delivery else {
+                if redrive.remaining > 0 && offsets.is_empty() {
+                    return Err(invalid(format!(
+                        "{} dead letters wait behind others of their groups, which are in flight or from other queues; \
+                         move all with StartMessageMoveTask",
+                        redrive.remaining
+                    )));
+                }
+                break;
+            };
             redrive.held.push(delivery.offset);
             if let Some(message) = restore_dead_letter(&delivery.message, &queue.name, self.client.now_ms()) {
                 bytes += message.size_bytes();

@@ -147,7 +147,7 @@ impl Queues {
     /// Describes an AMQP queue as a share group. May wait for the disk.
     fn describe_queue(&self, OwnedShare { group, partition, start, stats }: OwnedShare) -> Option<(String, Described)> {
         let led = self.led_at(partition).ok()?;
-        let count = [stats.ready, stats.held, 0, stats.dead].map(u64::cast_signed);
+        let count = [stats.ready, stats.held, stats.delayed, stats.dead].map(u64::cast_signed);
         let oldest_ms = if count != [0; 4] { timestamp_at(&led, start).unwrap_or(-1) } else { -1 };
         Some((
             group,

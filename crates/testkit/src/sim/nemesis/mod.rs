@@ -45,7 +45,10 @@ impl Nemesis {
     pub(crate) fn new(context: &Context, scenario: &Scenario, tampering: &Tampering) -> Nemesis {
         let mut rng = context.world.rng();
         let drawn = Fault::draw(scenario, &mut rng); // always drawn, because each draw changes the rest of the run
-        let faults = tampering.faults.clone().unwrap_or(drawn);
+        let mut faults = tampering.faults.clone().unwrap_or(drawn);
+        if tampering.has_sqs {
+            faults.iter_mut().filter(|fault| **fault == Fault::ClockJump).for_each(|fault| *fault = Fault::Pause);
+        }
         let may_restore = scenario.backup_trial == Some(BackupTrial::Restore);
         Nemesis { context: context.clone(), rng, faults, fsync: scenario.fsync, may_restore }
     }

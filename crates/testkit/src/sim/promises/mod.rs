@@ -45,9 +45,9 @@ pub enum Rule {
     TwoOwners,
     /// A member committed an offset of a partition that another member has got.
     CommitNotFenced,
-    /// A share group or an AMQP queue got a record again that it had accepted.
+    /// A share group or a push queue got a record again that it had accepted.
     AcceptedAgain,
-    /// Two members of a share group, or two AMQP consumers, have one record.
+    /// Two members of a share group, or two consumers of a push queue, have one record.
     TwoHolders,
     /// A share group got a record more often than it allows.
     DeliveredTooOften,
@@ -55,7 +55,7 @@ pub enum Rule {
     NotHandled,
     /// An AMQP message was delivered twice without the flag `redelivered`.
     NotMarkedRedelivered,
-    /// The only consumer of an AMQP queue got the messages of a publisher out of order.
+    /// The only consumer of an AMQP queue got the messages of a publisher out of order, or a FIFO group is out of order.
     OutOfOrder,
     /// A broker allows something although the right to it was revoked.
     RightNotRevoked,

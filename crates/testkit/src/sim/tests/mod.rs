@@ -20,7 +20,7 @@ use super::fault::{Down, Fault};
 use super::promises::Rule;
 use super::run::{run_with, run_with_all_clients};
 use super::tampering::{DiskWrapper, Interceptor, Tampering};
-use super::{Summary, run, run_cluster, run_with_amqp, run_with_bucket, run_with_mirror};
+use super::{Summary, run, run_cluster, run_with_amqp, run_with_bucket, run_with_mirror, run_with_sqs};
 use crate::history::Check;
 
 /// The number of runs within which a broken promise must be found. Not every run has the right fault at the right time.
@@ -123,6 +123,15 @@ fn brokers_with_a_bucket_survive_all_faults_and_then_the_loss_of_all_disks() {
     (0..16).for_each(|seed| summary.add(run_with_bucket(seed, 1)));
     (0..4).for_each(|seed| summary.add(run_with_bucket(seed, 3)));
     assert!(summary.failed.is_empty(), "{summary}");
+}
+
+#[test]
+fn sqs_clients_keep_their_messages_timeouts_and_order_under_faults() {
+    let mut summary = Summary::default();
+    (0..8).for_each(|seed| summary.add(run_with_sqs(seed, 1)));
+    (0..8).for_each(|seed| summary.add(run_with_sqs(seed, 3)));
+    assert!(summary.failed.is_empty() && summary.counts["SQS messages confirmed"] > 500, "{summary}");
+    assert!(summary.counts["SQS messages left to time out"] > 50, "{summary}");
 }
 
 #[test]

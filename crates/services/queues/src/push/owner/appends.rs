@@ -34,7 +34,7 @@ impl Owner {
             return false;
         }
         let max_bytes = if fits { free.min(TEMPORARY_BATCH_BYTES) } else { TEMPORARY_BATCH_BYTES };
-        let Some(batch) = self.queue.take_batch(max_bytes) else { return false };
+        let Some(batch) = self.queue.take_batch(max_bytes, now_ms) else { return false };
         let first = self.queue.log_end();
         if fits {
             temporary.keep(first, batch.messages());
@@ -60,7 +60,7 @@ impl Owner {
                 self.retry_ms.get_or_insert(now_ms + FAILURE_BACKOFF_MS);
                 return;
             }
-            let Some(batch) = self.queue.take_batch(service.batch_bytes(led.id.topic)) else { return };
+            let Some(batch) = self.queue.take_batch(service.batch_bytes(led.id.topic), now_ms) else { return };
             // The rest of the batch is small enough for the disk's reserve.
             admit(batch.messages().iter().skip(1).map(|message| message.size_bytes()).sum()).ok();
             match service.append_messages(led, batch.messages()).await {

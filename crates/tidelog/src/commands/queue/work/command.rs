@@ -6,12 +6,11 @@ use std::os::unix::ffi::OsStrExt;
 use std::process::Stdio;
 
 use client::os_error_message;
-use queue_api::Received;
 use rustix::process::{Pid, Signal, kill_process_group};
-use tokio::io::AsyncWriteExt;
-use tokio::process::{Child, Command};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, stdout};
+use tokio::process::{Child, ChildStdout, Command};
 
-use super::JobError;
+use super::{Job, JobError, MAX_RESPONSE_BYTES};
 
 /// The longest key that the environment gets. Linux starts no program with a variable of 128 KiB.
 const MAX_KEY_BYTES: usize = 4096;
@@ -20,15 +19,16 @@ const MAX_KEY_BYTES: usize = 4096;
 struct Running(Child);
 
 /// Runs a command with the body on its standard input.
-pub(super) async fn run(command: &[OsString], queue: &str, received: &Received) -> Result<(), JobError> {
+pub(super) async fn run(command: &[OsString], queue: &str, job: Job<'_>) -> Result<Vec<u8>, JobError> {
     let (program, arguments) = command.split_first().ok_or_else(|| JobError::Fatal("no command".to_owned()))?;
-    let key = Some(&received.message.key[..]).filter(|key| key.len() <= MAX_KEY_BYTES && !key.contains(&0));
+    let key = Some(&job.message.key[..]).filter(|key| key.len() <= MAX_KEY_BYTES && !key.contains(&0));
     let spawned = Command::new(program)
         .args(arguments)
         .env("QUEUE_NAME", queue)
-        .env("QUEUE_ATTEMPT", received.attempt.to_string())
+        .env("QUEUE_ATTEMPT", job.attempt.to_string())
         .env("QUEUE_KEY", OsStr::from_bytes(key.unwrap_or_default()))
         .stdin(Stdio::piped())
+        .stdout(if job.has_response { Stdio::piped() } else { Stdio::inherit() })
         .process_group(0) // so that Ctrl-C in the terminal lets the job finish
         .spawn();
     let mut running = Running(spawned.map_err(|error| {
@@ -39,15 +39,31 @@ pub(super) async fn run(command: &[OsString], queue: &str, received: &Received) 
     let input = running.0.stdin.take();
     let write = async {
         if let Some(mut input) = input {
-            input.write_all(&received.message.body).await.ok(); // the command need not read it
+            input.write_all(&job.message.body).await.ok(); // the command need not read it
         }
         std::future::pending().await
     };
-    let status = tokio::select! {
-        status = running.0.wait() => status.map_err(|error| JobError::Failed(error.to_string()))?,
+    let end = async { Ok((pass_on(running.0.stdout.take()).await?, running.0.wait().await?)) };
+    let (response, status) = tokio::select! {
+        ended = end => ended.map_err(|error: std::io::Error| JobError::Failed(error.to_string()))?,
         never = write => never,
     };
-    if status.success() { Ok(()) } else { Err(JobError::Failed(status.to_string())) }
+    if status.success() { Ok(response) } else { Err(JobError::Failed(status.to_string())) }
+}
+
+/// Prints a command's output, and returns its end.
+async fn pass_on(output: Option<ChildStdout>) -> std::io::Result<Vec<u8>> {
+    let mut kept = Vec::new();
+    let Some(mut output) = output else { return Ok(kept) };
+    let mut terminal = stdout();
+    while let count @ 1.. = output.read_buf(&mut kept).await? {
+        terminal.write_all(&kept[kept.len() - count..]).await?;
+        terminal.flush().await?;
+        if kept.len() > 2 * MAX_RESPONSE_BYTES {
+            kept.drain(..kept.len() - MAX_RESPONSE_BYTES);
+        }
+    }
+    Ok(kept)
 }
 
 impl Drop for Running {

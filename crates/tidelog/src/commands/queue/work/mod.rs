@@ -5,18 +5,20 @@
 //! | module | job |
 //! |---|---|
 //! | `command`, `webhook` | the two kinds of jobs |
+//! | `lambda` | batches in the format of AWS Lambda |
 
 mod command;
+mod lambda;
 mod webhook;
 
 use std::ffi::OsString;
 use std::time::Duration;
 
 use admin::parse_duration;
-use clap::Args;
+use clap::{Args, ValueEnum};
 use client::{Client, ClientError, QueueConnection};
 use futures::future::join_all;
-use queue_api::{Outcome, Received};
+use queue_api::{Message, Outcome, Received};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -29,6 +31,7 @@ use super::super::stop::{Stop, terminal_closed};
 use super::POLL_TIME;
 use super::amqp::Vhost;
 use super::hold::while_held;
+use lambda::Lambda;
 use webhook::Webhook;
 
 /// The first and the longest backoff for a queue that has none.
@@ -40,6 +43,9 @@ const MAX_BACKOFFS: usize = 200;
 
 /// The pause before the next message while the URL can't be reached.
 const UNREACHABLE_BACKOFF: Duration = Duration::from_secs(2);
+
+/// The size of the end of a job's output that is kept as its response.
+const MAX_RESPONSE_BYTES: usize = 6 << 20;
 
 /// Arguments of `tidelog queue work`.
 #[derive(Args)]
@@ -61,10 +67,32 @@ pub(crate) struct Work {
     /// End a job that takes longer than this, and count it as failed [default: no limit]
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     job_timeout: Option<Duration>,
+    /// Input of a job [default: the body of one message]
+    #[arg(long, value_name = "FORMAT", conflicts_with = "vhost")]
+    format: Option<Format>,
+    /// Maximum number of messages in an event, up to 10 [default: 1]
+    #[arg(long, value_name = "N", requires = "format", value_parser = clap::value_parser!(u8).range(1..=10))]
+    batch_size: Option<u8>,
     #[command(flatten)]
     vhost: Vhost,
     #[command(flatten)]
     pub(super) connect: Connect,
+}
+
+/// Another input of a job than a body.
+#[derive(Clone, Copy, ValueEnum)]
+enum Format {
+    /// The SQS event of AWS Lambda; the job may respond with batchItemFailures
+    Lambda,
+}
+
+/// The input of one run of the command, or of one request to the URL.
+#[derive(Clone, Copy)]
+struct Job<'a> {
+    message: &'a Message,
+    attempt: u64,
+    /// True if the job's output is needed.
+    has_response: bool,
 }
 
 /// The reason why a job has not succeeded.
@@ -95,8 +123,7 @@ impl Work {
             print_if_terminal("waiting for the running jobs; press Ctrl-C again to end them");
             stop.next_signal().await;
         };
-        let slots = (0..self.concurrency)
-            .map(|_| worker.run_slot(QueueConnection::new(&client, self.vhost.name_of(&self.queue))));
+        let slots = (0..self.concurrency).map(|_| worker.run_slot(&client));
         print_if_terminal(&format!("waiting for the messages of {}; stop with Ctrl-C", self.queue));
         tokio::select! {
             results = join_all(slots) => results.into_iter().collect(),
@@ -107,9 +134,13 @@ impl Work {
 }
 
 impl Worker<'_> {
-    async fn run_slot(&self, connection: QueueConnection) -> Result<(), Failure> {
+    async fn run_slot(&self, client: &Client) -> Result<(), Failure> {
+        let Work { queue, vhost, format, .. } = self.arguments;
         let mut backoffs = JoinSet::new();
-        let result = self.run_jobs(connection, &mut backoffs).await;
+        let result = match format {
+            None => self.run_jobs(QueueConnection::new(client, vhost.name_of(queue)), &mut backoffs).await,
+            Some(Format::Lambda) => Lambda { worker: self, client: client.another() }.run().await,
+        };
         self.is_stopping.send_replace(true);
         backoffs.join_all().await;
         result
@@ -140,8 +171,9 @@ impl Worker<'_> {
         received: &Received,
         backoffs: &mut JoinSet<()>,
     ) -> Result<(), Failure> {
-        match while_held(connection, received.lock_ms, self.run_job(received)).await {
-            Ok(()) => settle(connection, Outcome::Done).await,
+        let job = Job { message: &received.message, attempt: received.attempt.into(), has_response: false };
+        match while_held(connection, received.lock_ms, self.run_job(job)).await {
+            Ok(_) => settle(connection, Outcome::Done).await,
             Err(JobError::Failed(reason)) => {
                 if received.lock_ms.is_some() {
                     settle(connection, Outcome::Failed).await;
@@ -178,12 +210,13 @@ impl Worker<'_> {
         }
     }
 
-    async fn run_job(&self, received: &Received) -> Result<(), JobError> {
+    /// Runs a job, and returns its response.
+    async fn run_job(&self, job: Job<'_>) -> Result<Vec<u8>, JobError> {
         let Work { queue, command, job_timeout, .. } = self.arguments;
         let job = async {
             match &self.webhook {
-                Some(webhook) => webhook.post(queue, received).await,
-                None => command::run(command, queue, received).await,
+                Some(webhook) => webhook.post(queue, job).await,
+                None => command::run(command, queue, job).await,
             }
         };
         let too_long = |_| Err(JobError::Failed("it took longer than --job-timeout".to_owned()));

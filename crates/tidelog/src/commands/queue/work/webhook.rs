@@ -4,7 +4,7 @@ use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
 
-use http_body_util::Full;
+use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Bytes;
 use hyper::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
 use hyper::{Request, Uri};
@@ -12,12 +12,11 @@ use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
-use queue_api::Received;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use rustls::{ClientConfig, RootCertStore};
 
-use super::JobError;
+use super::{Job, JobError, MAX_RESPONSE_BYTES};
 use crate::commands::Failure;
 use crate::commands::login::known_authorities;
 
@@ -61,15 +60,15 @@ impl Webhook {
     }
 
     /// Succeeds for a status of 2xx.
-    pub(super) async fn post(&self, queue: &str, received: &Received) -> Result<(), JobError> {
-        let message = &received.message;
+    pub(super) async fn post(&self, queue: &str, job: Job<'_>) -> Result<Vec<u8>, JobError> {
+        let message = job.message;
         let mut request = Request::new(Full::from(message.body.to_vec()));
         *request.method_mut() = hyper::Method::POST;
         *request.uri_mut() = self.url.clone();
         request.headers_mut().insert(CONTENT_LENGTH, message.body.len().into()); // also for an empty body
         let is_type = |name: &[u8]| name.eq_ignore_ascii_case(b"content-type") || name == b"amqp.content-type";
         let content_type = message.headers.iter().find(|(name, _)| is_type(name)).map(|(_, value)| &value[..]);
-        let attempt = received.attempt.to_string();
+        let attempt = job.attempt.to_string();
         for (name, value) in [
             (CONTENT_TYPE, content_type.unwrap_or(b"application/octet-stream")),
             (HeaderName::from_static("queue-name"), queue.as_bytes()),
@@ -86,7 +85,12 @@ impl Webhook {
 
         let server = self.url.authority().map(ToString::to_string).unwrap_or_default();
         match self.client.request(request).await {
-            Ok(response) if response.status().is_success() => Ok(()),
+            Ok(response) if response.status().is_success() && job.has_response => {
+                let body = Limited::new(response.into_body(), MAX_RESPONSE_BYTES).collect().await;
+                let unreadable = |error| JobError::Failed(format!("the response of {server} can't be read: {error}"));
+                Ok(body.map_err(unreadable)?.to_bytes().into())
+            }
+            Ok(response) if response.status().is_success() => Ok(Vec::new()),
             Ok(response) => Err(JobError::Failed(format!("{server} has responded with {}", response.status()))),
             Err(error) if error.is_connect() => {
                 Err(JobError::Unreachable(format!("cannot reach {server}: {}", cause(&error))))

@@ -6,11 +6,33 @@
 //!
 //! A stored block is [`WORDS`] words of 64 bits, followed by a pair for each message that was released: its position in
 //! the block (2 bytes) and the number of releases (4 bytes). Numbers are big-endian.
+//!
+//! | module | job |
+//! |---|---|
+//! | `leases` | the last lease of each message |
+//! | `recent` | the deduplication ids of recent messages |
+//! | `table` | the stored form of both |
+
+mod leases;
+mod recent;
+mod table;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use bytes::{Buf, BufMut, Bytes};
+pub(crate) use leases::Lease;
+use leases::Leases;
+use recent::RecentIds;
+pub(crate) use recent::{Fingerprint, Recent};
+use table::Table;
+
+/// The first keys of the tables, which are beyond any offset, and the keys of two numbers of 8 bytes. Versions without
+/// `queue.version` 3 can't read these blocks.
+const LEASES: i64 = 1 << 60;
+const RECENT_IDS: i64 = 2 << 60;
+const RECENT_END: i64 = 3 << 60;
+const LAST_DUE: i64 = 4 << 60;
 
 const WORDS: usize = 8;
 
@@ -30,6 +52,10 @@ pub struct Progress {
     returns: BTreeMap<i64, u32>,
     /// The blocks that differ from the last snapshot.
     changed: BTreeSet<i64>,
+    pub(crate) leases: Leases,
+    pub(crate) recent: RecentIds,
+    /// The latest due time of a published message, or 0. Until then, a new owner looks for delayed messages.
+    pub(crate) last_due_ms: i64,
 }
 
 /// The state to store.
@@ -57,16 +83,33 @@ impl Progress {
     pub fn restore(end: i64, blocks: &[(i64, Bytes)]) -> Option<Self> {
         let mut progress = Progress::new(end);
         for (key, block) in blocks {
-            let (mut words, pairs) = block.split_at_checked(8 * WORDS)?;
-            if *key != key_of(*key) || !pairs.len().is_multiple_of(PAIR_BYTES) {
-                return None;
-            }
-            progress.blocks.insert(*key, std::array::from_fn(|_| words.get_u64()));
-            for mut pair in pairs.chunks_exact(PAIR_BYTES) {
-                progress.releases.insert(key + i64::from(pair.get_u16()), pair.get_u32());
+            match *key {
+                ..LEASES => progress.restore_bitmap(*key, block)?,
+                LEASES..RECENT_IDS => {
+                    Table::decode(block)?.into_iter().for_each(|(at, it)| progress.leases.start(at, it))
+                }
+                RECENT_IDS..RECENT_END => {
+                    Table::decode(block)?.into_iter().for_each(|(at, it)| progress.recent.insert(at, it))
+                }
+                RECENT_END => progress.recent.end = block.clone().try_get_i64().ok()?,
+                LAST_DUE => progress.last_due_ms = block.clone().try_get_i64().ok()?,
+                _ => return None,
             }
         }
+        progress.forget_changes();
         Some(progress)
+    }
+
+    fn restore_bitmap(&mut self, key: i64, block: &[u8]) -> Option<()> {
+        let (mut words, pairs) = block.split_at_checked(8 * WORDS)?;
+        if key != key_of(key) || !pairs.len().is_multiple_of(PAIR_BYTES) {
+            return None;
+        }
+        self.blocks.insert(key, std::array::from_fn(|_| words.get_u64()));
+        for mut pair in pairs.chunks_exact(PAIR_BYTES) {
+            self.releases.insert(key + i64::from(pair.get_u16()), pair.get_u32());
+        }
+        Some(())
     }
 
     pub(crate) fn end(&self) -> i64 {
@@ -126,6 +169,7 @@ impl Progress {
             self.changed.insert(key);
             from = key + BLOCK_OFFSETS;
         }
+        self.leases.remove(&offsets);
         for counts in [&mut self.releases, &mut self.returns] {
             while let Some((&offset, _)) = counts.range(offsets.clone()).next() {
                 counts.remove(&offset);
@@ -141,8 +185,10 @@ impl Progress {
         }
     }
 
+    /// Returns the number of a message's releases. A lease counts as one from its start.
     pub(crate) fn releases(&self, offset: i64) -> u32 {
-        self.releases.get(&offset).copied().unwrap_or(0)
+        let leases = self.leases.get(offset).map_or(0, |lease| lease.number);
+        self.releases.get(&offset).copied().unwrap_or(0).saturating_add(leases)
     }
 
     /// Counts a release of an unfinished message, and returns the total.
@@ -151,7 +197,7 @@ impl Progress {
         self.changed.insert(key_of(offset));
         let releases = self.releases.entry(offset).or_default();
         *releases = releases.saturating_add(1);
-        *releases
+        self.releases(offset)
     }
 
     pub(crate) fn returns(&self, offset: i64) -> u32 {
@@ -163,14 +209,24 @@ impl Progress {
         *returns = returns.saturating_add(1);
     }
 
-    /// Forgets which blocks have changed, for a queue that is never stored.
+    /// Forgets which blocks have changed.
     pub(crate) fn forget_changes(&mut self) {
         self.changed.clear();
+        self.leases.table.forget_changes();
+        self.recent.table.forget_changes();
     }
 
     /// Returns the state to store, with the blocks that have changed since the last call.
     pub(crate) fn snapshot(&mut self, horizon: i64) -> Snapshot {
-        let blocks = std::mem::take(&mut self.changed).into_iter().map(|key| (key, self.encode(key))).collect();
+        let mut blocks: Vec<_> =
+            std::mem::take(&mut self.changed).into_iter().map(|key| (key, self.encode(key))).collect();
+        blocks.extend(self.leases.table.take_blocks(LEASES));
+        blocks.extend(self.recent.table.take_blocks(RECENT_IDS));
+        for (key, number) in [(RECENT_END, self.recent.end), (LAST_DUE, self.last_due_ms)] {
+            if number > 0 {
+                blocks.push((key, Some(Bytes::copy_from_slice(&number.to_be_bytes()))));
+            }
+        }
         let (start, end) = (self.next_unfinished(0), self.end);
         let finished = end - start - self.count_unfinished(start..end);
         Snapshot { start, end, horizon: horizon.max(end), finished, blocks }

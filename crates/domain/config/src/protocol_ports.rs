@@ -1,4 +1,4 @@
-//! `amqp`: the address at which the broker accepts AMQP clients.
+//! `amqp` and `sqs`: the addresses for the clients of other protocols than Kafka's.
 
 use model::HostPort;
 
@@ -9,16 +9,17 @@ use crate::listeners::Listener;
 use crate::origin::Origin;
 use crate::security::ListenerSecurity;
 
-/// The standard ports, without and with TLS.
-const PORT: u16 = 5672;
-const TLS_PORT: u16 = 5671;
+/// A protocol's setting, and its usual ports without and with TLS.
+pub(crate) type Ports = (&'static str, u16, u16);
+pub(crate) const AMQP: Ports = ("amqp", 5672, 5671);
+pub(crate) const SQS: Ports = ("sqs", 9324, 9324);
 
-/// The value that turns AMQP off.
+/// The value that turns a protocol off.
 const OFF: &str = "off";
 
-/// The listener for AMQP clients.
+/// The listener for the clients of one protocol.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AmqpListener {
+pub struct ProtocolListener {
     /// The address to bind to.
     pub bind: HostPort,
     /// True if no setting has asked for the listener, so that the broker may run without it.
@@ -29,33 +30,42 @@ pub struct AmqpListener {
 
 impl BrokerConfig {
     /// Returns the listener for AMQP clients (`amqp`), or `None` if it is off.
-    pub fn amqp(&self) -> Option<&AmqpListener> {
+    pub fn amqp(&self) -> Option<&ProtocolListener> {
         self.amqp.as_ref()
+    }
+
+    /// Returns the listener for the clients of SQS and SNS (`sqs`), or `None` if it is off.
+    pub fn sqs(&self) -> Option<&ProtocolListener> {
+        self.sqs.as_ref()
     }
 }
 
-/// Reads the listener, or returns `None` if AMQP is off. By default it is on only if no other address is configured, so
+/// Reads the listener, or returns `None` if it is off. By default it is on only if no other address is configured, so
 /// that an upgrade opens no port on a server.
-pub(crate) fn from_settings(layers: &Layers<'_>, listeners: &[Listener]) -> Result<Option<AmqpListener>, ConfigError> {
-    // AMQP must not be a way around the authentication of any listener.
+pub(crate) fn from_settings(
+    (setting, plain_port, tls_port): Ports,
+    layers: &Layers<'_>,
+    listeners: &[Listener],
+) -> Result<Option<ProtocolListener>, ConfigError> {
+    // The protocol must not be a way around the authentication of any listener.
     let strength = |ListenerSecurity { protocol, .. }: &ListenerSecurity| (protocol.has_login(), protocol.has_tls());
     let like = listeners.iter().rev().max_by_key(|listener| strength(&listener.security));
     let Some(Listener { name, security, .. }) = like else { return Ok(None) };
-    let port = if security.protocol.has_tls() { TLS_PORT } else { PORT };
+    let port = if security.protocol.has_tls() { tls_port } else { plain_port };
     let is_given = |name: &str| layers.at_start.get(name).is_some_and(|given| given.origin != Origin::Secure);
     let is_bare = !["listeners", "cluster.nodes", "cluster.join", "cluster.listen"].into_iter().any(is_given);
-    let given = layers.value("amqp");
+    let given = layers.value(setting);
     let text = given.unwrap_or(if is_bare { "localhost" } else { OFF });
     if text.eq_ignore_ascii_case(OFF) {
         return Ok(None);
     }
     let bind = HostPort::parse_with(text, port).map_err(|_| {
         layers.bad_value(
-            "amqp",
+            setting,
             format!("must be HOST:PORT, e.g. localhost:{port}, or :{port} for every interface, or off"),
         )
     })?;
-    Ok(Some(AmqpListener { bind, is_optional: given.is_none(), like: name.clone() }))
+    Ok(Some(ProtocolListener { bind, is_optional: given.is_none(), like: name.clone() }))
 }
 
 #[cfg(test)]

@@ -1,0 +1,102 @@
+//! Receives and settles messages without a connection. Any client with the permission and the receipt can end a lease.
+
+use std::hash::Hasher;
+
+use access::FREE_BYTES;
+use push_queue::{LeaseAction, LeaseError, LeaseRequest, Leased, QueueError, QueueId, Receipt, Request};
+use siphasher::sip::SipHasher24;
+
+use super::QueueClient;
+use super::error::ClientError;
+use super::quotas::Traffic;
+use super::receive::Readable;
+
+/// The size after which a poll takes no further message.
+const MAX_POLL_BYTES: usize = 10 << 20;
+
+/// A client's request for leases.
+pub struct Poll<'a> {
+    /// The maximum number of messages, at least 1.
+    pub max_messages: usize,
+    /// The length of the leases.
+    pub duration_ms: i64,
+    /// The maximum wait for the first message.
+    pub wait_ms: i64,
+    /// An id with which the same user can repeat the request, and get the same messages.
+    pub attempt: Option<&'a str>,
+}
+
+/// A poll whose messages no client has seen. Dropping it returns them to their queue.
+struct Unanswered<'a> {
+    client: &'a QueueClient,
+    queue: QueueId,
+    token: Option<u64>,
+}
+
+impl QueueClient {
+    /// Leases the next messages, and returns when that is durable. It can be cancelled.
+    pub async fn lease(&self, from: &Readable, poll: Poll<'_>) -> Result<Vec<Leased>, ClientError> {
+        self.wait_for_receive_quota().await;
+        self.check_readable(from)?;
+        self.check_has_leases()?;
+        let queue = from.queue();
+        let token = self.service.env.random.number();
+        let request = LeaseRequest {
+            token,
+            attempt: poll.attempt.map_or(token, |attempt| self.hash_of_attempt(attempt)),
+            max_messages: poll.max_messages,
+            max_bytes: if self.output.is_exhausted() { 0 } else { MAX_POLL_BYTES },
+            duration_ms: poll.duration_ms,
+            wait_ms: poll.wait_ms,
+        };
+        let mut unanswered = Unanswered { client: self, queue: queue.id, token: Some(token) };
+        let reply = self.request(queue.id, Request::Lease(request)).await;
+        let leased = reply.map_err(|error| ClientError::of_queue(&queue.name, error))?.leased;
+        // The permission may have ended during the wait.
+        self.check_readable(from)?;
+        if self.service.access.is_key_revoked(&self.peer) {
+            return Err(ClientError::KeyRevoked);
+        }
+        let bytes: usize = leased.iter().map(|leased| leased.message.size_bytes()).sum();
+        if bytes > FREE_BYTES && self.output.is_far_exceeded() {
+            let reason = "the broker's memory is full of responses that other clients read slowly".to_owned();
+            return Err(ClientError::of_queue(&queue.name, QueueError::NotStored(reason)));
+        }
+        unanswered.token = None;
+        leased.iter().for_each(|leased| self.charge(Traffic::Received, leased.message.size_bytes()));
+        Ok(leased)
+    }
+
+    /// Finishes messages or renews their leases, and returns when that may be confirmed to the client.
+    pub async fn change_leases(
+        &self,
+        from: &Readable,
+        changes: Vec<(Receipt, LeaseAction)>,
+    ) -> Result<Vec<Result<(), LeaseError>>, ClientError> {
+        self.check_readable(from)?;
+        self.check_has_leases()?;
+        let queue = from.queue();
+        let change = async { self.request(queue.id, Request::ChangeLeases(changes)).await };
+        let reply = self.scope_of_queue(queue.id).confirmed(&self.service.backups, change).await?;
+        Ok(reply.map_err(|error| ClientError::of_queue(&queue.name, error))?.changes)
+    }
+
+    /// Returns an error if some brokers may be too old for leases, delays, order by key, deduplication and attributes.
+    pub fn check_has_leases(&self) -> Result<(), ClientError> {
+        if self.service.has_queue_level(3) { Ok(()) } else { Err(ClientError::NotUpgraded) }
+    }
+
+    fn hash_of_attempt(&self, attempt: &str) -> u64 {
+        let mut hasher = SipHasher24::new();
+        [self.peer.principal(), "\0", attempt].iter().for_each(|part| hasher.write(part.as_bytes()));
+        hasher.finish()
+    }
+}
+
+impl Drop for Unanswered<'_> {
+    fn drop(&mut self) {
+        if let Some(token) = self.token {
+            drop(self.client.request(self.queue, Request::Withdraw(token)));
+        }
+    }
+}

@@ -1,0 +1,43 @@
+//! Sends requests in the JSON protocol of SQS over the Kafka port, so that they need no access key and no further address.
+
+use client::{Client, ClientError, ManagementRequest, SQS_METHOD};
+use serde_json::Value;
+
+/// The reason why a request has failed.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum SqsError {
+    /// A later attempt may succeed.
+    #[error("{0}")]
+    Unavailable(String),
+    #[error(transparent)]
+    Lasting(ClientError),
+}
+
+/// Runs an action, and returns the members of its result.
+pub(super) async fn call(client: &Client, action: &str, members: Value) -> Result<Value, SqsError> {
+    let request = ManagementRequest {
+        method: SQS_METHOD.to_owned(),
+        target: action.to_owned(),
+        body: members.to_string().into(),
+    };
+    let response = client.management(request).await.map_err(|error| match error {
+        ClientError::GaveUp { .. } => SqsError::Unavailable(error.to_string()),
+        _ => SqsError::Lasting(error),
+    })?;
+    let (status, body) = response.map(|response| (response.status, response.body)).unwrap_or_default();
+    let result: Value = serde_json::from_slice(&body).unwrap_or_default();
+    let message =
+        result["message"].as_str().unwrap_or("this broker has no SQS: it is Apache Kafka, or an older Tidelog");
+    match status {
+        200 => Ok(result),
+        _ if status == 503 || result["__type"] == "com.amazonaws.sqs#RequestThrottled" => {
+            Err(SqsError::Unavailable(message.to_owned()))
+        }
+        _ => Err(SqsError::Lasting(ClientError::Invalid(message.to_owned()))),
+    }
+}
+
+/// Returns the items of a list in a result, which omits an empty one.
+pub(super) fn items(list: &Value) -> &[Value] {
+    list.as_array().map_or(&[], Vec::as_slice)
+}
