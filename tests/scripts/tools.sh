@@ -23,7 +23,7 @@ install_core_tools() {
 # The tools of ./test.sh --extended. Call install_core_tools first.
 install_extended_tools() {
   install_programs
-  install_node_libraries platformatic confluent_javascript console schemas amqplib
+  install_node_libraries platformatic confluent_javascript console schemas amqplib aws_sdk
   if provide go go go; then install go build_go tests/clients/go; else needs go go; fi
   if provide python python=3.12 python3; then
     install python install_python tests/clients/python/requirements.txt
@@ -275,6 +275,8 @@ build_amqp091_tests() {
 install_python() {
   local requirements=tests/clients/python/requirements.txt
   python3 -m venv "$1" && "$1/bin/pip" install --no-compile -r $requirements || return
+  # The last boto3 that speaks the query protocol of SQS.
+  "$1/bin/pip" install --no-compile --no-deps --target "$1/query" boto3==1.28.80 botocore==1.31.80 || return
   # Only kombu's source package has its tests.
   "$1/bin/pip" download --no-deps --no-binary kombu --dest "$1" "$(grep ^kombu== $requirements)" &&
     mkdir "$1/kombu" && tar --extract --file "$1"/kombu-*.tar.gz --directory "$1/kombu" --strip-components=1

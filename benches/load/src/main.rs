@@ -19,6 +19,7 @@
 //! | `memory` | brokers under a memory limit |
 //! | `messages` | single messages, written and worked on, beside message brokers that are not Kafka |
 //! | `amqp_scale` | AMQP queues that are long, or many |
+//! | `sqs` | SQS beside ElasticMQ |
 
 mod amqp_scale;
 mod bare;
@@ -36,6 +37,7 @@ mod requests;
 mod rows;
 mod scale;
 mod server;
+mod sqs;
 mod stolen;
 mod table;
 
@@ -92,6 +94,8 @@ enum Command {
     Messages(Messages),
     /// Measures the memory of a long AMQP queue, and the CPU time of many idle ones
     AmqpScale(AmqpScale),
+    /// Compares SQS with ElasticMQ, and measures many long polls and hidden messages
+    Sqs(sqs::Sqs),
     /// Measures the HTTP port beside the Kafka port: single records, and schema lookups
     Http(Http),
     /// Measures the peak memory of overloaded brokers in cgroups with a memory limit
@@ -109,6 +113,7 @@ fn main() -> Result<(), Failure> {
         Some(Command::Scale(scale)) => return scale.measure(&runtime),
         Some(Command::ClusterScale(scale)) => return scale.measure(&runtime),
         Some(Command::Messages(messages)) => return messages.measure(&runtime),
+        Some(Command::Sqs(sqs)) => return runtime.block_on(sqs.measure()),
         Some(Command::AmqpScale(scale)) => return runtime.block_on(scale.measure()),
         Some(Command::Http(http)) => return http.measure(&runtime),
         Some(Command::Memory(memory)) => return memory.measure(&runtime),

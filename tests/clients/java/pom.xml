@@ -12,6 +12,8 @@
     <module>tools</module>
     <module>client</module>
     <module>spring</module>
+    <module>aws_sdk</module>
+    <module>elasticmq</module>
   </modules>
 
   <properties>

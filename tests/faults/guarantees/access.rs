@@ -25,6 +25,7 @@ impl Secured {
             .set("listener.security.protocol.map", "PLAINTEXT:SASL_PLAINTEXT")
             .set("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")
             .set("super.users", "User:admin")
+            .set("access.key.secret", "of this test")
             .set("http.plaintext.login.enable", true);
         let launch = settings.iter().fold(launch, |launch, (name, value)| launch.set(name, value));
         // The administrator is created only if SCRAM is the only mechanism, and this librdkafka has only PLAIN.
@@ -34,11 +35,14 @@ impl Secured {
         broker.restart_as(&launch.set("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256")).unwrap();
 
         let target = Target { login: Some(("shop", PASSWORD)), ..Target::of(&mut broker) };
-        let secured = Secured { broker, target, files: tempfile::tempdir().unwrap() };
+        let mut secured = Secured { broker, target, files: tempfile::tempdir().unwrap() };
         secured.administer(&format!("topic create {} --partitions 1", names().join(" ")));
         secured.administer(amqp::CREATE_RELAYED_QUEUE);
         secured.administer(&format!("user add shop --new-password-file {}", secured.file(PASSWORD)));
         secured.change_acls("add shop --allow all");
+        let key = secured.administer("user key add shop");
+        let mut values = key.lines().map(|line| line.split_once('=').unwrap().1.to_owned());
+        secured.target.key = values.next().zip(values.next());
         secured
     }
 
@@ -49,11 +53,11 @@ impl Secured {
         path.display().to_string()
     }
 
-    fn administer(&self, line: &str) {
+    fn administer(&self, line: &str) -> String {
         let login = format!("PlainLoginModule required username=\"admin\" password=\"{ADMIN_PASSWORD}\";");
         let settings = format!("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config={login}\n");
         let settings = self.file(&settings);
-        command(&self.broker, &format!("{line} --command-config {settings}")).run();
+        command(&self.broker, &format!("{line} --command-config {settings}")).run()
     }
 
     /// Runs `tidelog acl` for the topics of all front ends.
@@ -88,7 +92,8 @@ fn a_wrong_password_is_rejected_after_the_login_delay_and_is_audited() {
     let mut secured = Secured::start(&[("connection.failed.authentication.delay.ms", delay.as_millis())]);
     let target = secured.target.clone();
     each(&mut secured.connect(), |client| {
-        let wrong = Target { login: Some((client.front_end.name(), "a-wrong-guess")), ..target.clone() };
+        let key = Some((client.front_end.name().to_owned(), "a-wrong-guess".to_owned()));
+        let wrong = Target { key, login: Some((client.front_end.name(), "a-wrong-guess")), ..target.clone() };
         let begun = Instant::now();
         client.read(&wrong).unwrap_err();
         assert!(begun.elapsed() >= delay, "rejected after {:?}", begun.elapsed());
@@ -132,6 +137,7 @@ fn a_connection_outlives_its_login_only_while_its_password_is_valid() {
     });
 
     secured.administer(&format!("user passwd shop --new-password-file {}", secured.file("another-password")));
+    secured.administer(&format!("user key remove {}", secured.target.key.as_ref().unwrap().0));
     each(&mut clients, |client| {
         wait_until("the end of the login", || client.try_write("again", SHORT_WAIT).is_err());
         check_locked_out(client, &secured.target);

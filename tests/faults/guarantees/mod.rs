@@ -7,7 +7,7 @@
 //! | `durability` | killed, frozen, cut-off and fenced brokers; full disks; restores |
 //! | `reading` | corrupt batches, an unreachable bucket, clients that stop reading or vanish |
 //! | `access` | passwords, ACLs, the audit log, quotas |
-//! | `kafka`, `http`, `amqp` | the drivers |
+//! | `kafka`, `http`, `amqp`, `sqs` | the drivers |
 
 mod access;
 mod amqp;
@@ -15,6 +15,7 @@ mod durability;
 mod http;
 mod kafka;
 mod reading;
+mod sqs;
 
 use std::any::Any;
 use std::time::Duration;
@@ -24,7 +25,8 @@ use testkit::process::{Broker, Launch};
 
 use crate::bucket::command;
 
-const FRONT_ENDS: [&dyn FrontEnd; 5] = [&kafka::KAFKA, &http::Records, &amqp::Amqp, &amqp::Relayed, &http::Management];
+const FRONT_ENDS: [&dyn FrontEnd; 6] =
+    [&kafka::KAFKA, &http::Records, &amqp::Amqp, &amqp::Relayed, &http::Management, &sqs::Sqs];
 
 /// The time for which a client waits for a confirmation that must not come.
 const SHORT_WAIT: Duration = Duration::from_secs(3);
@@ -53,19 +55,28 @@ trait Writer: Send {
     fn write(&mut self, value: &str, limit: Duration) -> Result<(), String>;
 }
 
-/// The addresses of a broker, and the user and the password for it.
+/// The addresses of a broker, and the password and the access key of a user.
 #[derive(Clone)]
 struct Target {
     kafka: String,
     http: String,
     amqp: String,
     login: Option<(&'static str, &'static str)>,
+    sqs: String,
+    key: Option<(String, String)>,
 }
 
 impl Target {
     fn of(broker: &mut Broker) -> Self {
         let http = broker.url("http").unwrap().replace("http://", "");
-        Target { kafka: broker.address(), http, amqp: broker.amqp_address().unwrap(), login: None }
+        Target {
+            kafka: broker.address(),
+            http,
+            amqp: broker.amqp_address().unwrap(),
+            login: None,
+            sqs: broker.sqs_address().unwrap(),
+            key: None,
+        }
     }
 }
 
@@ -109,7 +120,7 @@ impl Client {
 }
 
 fn with_all_ports(launch: Launch) -> Launch {
-    launch.set("amqp", "127.0.0.1:0").http(Some("127.0.0.1:0"))
+    launch.set("amqp", "127.0.0.1:0").set("sqs", "127.0.0.1:0").http(Some("127.0.0.1:0"))
 }
 
 /// Creates the topics of all front ends, with more arguments for `tidelog topic create`.

@@ -4,6 +4,7 @@
 
 mod amqp_frames;
 mod batches;
+mod connection;
 mod group_records;
 mod helpers;
 #[path = "../../../crates/broker/tests/in_process/mod.rs"]
@@ -13,6 +14,7 @@ mod logins;
 mod manifests;
 mod requests;
 mod segments;
+mod sqs_requests;
 #[cfg(test)]
 mod tests;
 
@@ -23,6 +25,7 @@ pub type Target = fn(&[u8]);
 pub fn target(name: &str) -> Option<Target> {
     Some(match name {
         "amqp_frames" => amqp_frames::run,
+        "sqs_requests" => sqs_requests::run,
         "batches" => batches::run,
         "group_records" => group_records::run,
         "journals" => journals::run,

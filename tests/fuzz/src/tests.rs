@@ -85,3 +85,8 @@ fn logins_survive_mutations() {
 fn amqp_frames_survive_mutations() {
     replay("amqp_frames", 5_000);
 }
+
+#[test]
+fn sqs_requests_survive_mutations() {
+    replay("sqs_requests", 2_000);
+}

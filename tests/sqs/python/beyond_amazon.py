@@ -1,0 +1,131 @@
+"""Other protocols on the same queue, the command line, and Tidelog's own guarantees."""
+
+import os
+import subprocess
+import sys
+from contextlib import contextmanager
+
+import boto3
+import pika
+import pytest
+import urllib3
+from botocore.config import Config
+from botocore.exceptions import ReadTimeoutError
+from kafka import KafkaConsumer
+
+from kit import CONFIG, Queue, code, command, eventually, text, tidelog, with_dead_letters
+
+
+def test_pika_shares_the_messages_and_kafka_replays_them():
+    queue = Queue()
+    channel = pika.BlockingConnection(pika.URLParameters(os.environ["AMQP_URL"])).channel()
+    channel.confirm_delivery()
+    channel.queue_declare(queue.name, durable=True)
+    sent = queue.send("from boto3", MessageAttributes={"n": text("1")})
+    _, properties, body = channel.basic_get(queue.name, auto_ack=True)
+    assert (body, properties.headers, properties.message_id) == (b"from boto3", {"n": "1"}, sent["MessageId"])
+
+    channel.basic_publish("", queue.name, b"\xff", pika.BasicProperties(headers={"n": 2}))
+    [message] = queue.receive()
+    assert message["Body"] == "/w=="
+    assert message["MessageAttributes"] == {"n": text("2", "Number"), "tidelog.encoding": text("base64")}
+    assert channel.basic_get(queue.name)[0] is None
+
+    history = KafkaConsumer(queue.name, bootstrap_servers=os.environ["BOOTSTRAP"], auto_offset_reset="earliest")
+    records = [next(history), next(history)]
+    assert [(it.value, dict(it.headers)["n"]) for it in records] == [(b"from boto3", b"1"), (b"\xff", b"2")]
+
+
+def test_the_command_line_counts_redrives_and_replays():
+    queue, dead = with_dead_letters(1)
+    queue.send("a")
+    queue.send("b", DelaySeconds=900)
+    assert [queue.bodies(VisibilityTimeout=0), queue.bodies()] == [["a"], []]
+    assert "delayed\t1" in tidelog(f"queue describe {queue.name}")
+    eventually(lambda: dead.counts() == [1, 0, 0])
+    tidelog(f"queue redrive {queue.name}")
+    queue.delete(*queue.receive())
+    tidelog(f"queue replay {queue.name} --from start --yes")
+    assert queue.bodies() == ["a", "a"]
+
+
+def test_a_message_stays_if_its_dead_letter_queue_is_gone():
+    queue, dead = with_dead_letters(1)
+    dead.delete_queue()
+    queue.send("a")
+    assert [queue.bodies(VisibilityTimeout=0) for _ in range(3)] == [["a"]] * 3
+
+
+def test_a_handle_cannot_be_changed_into_that_of_another_message():
+    queue = Queue()
+    queue.send("a")
+    queue.send("b")
+    first, _ = queue.receive()
+    assert code(queue.delete, {"ReceiptHandle": first["ReceiptHandle"].replace("-0-", "-1-")}).endswith("IsInvalid")
+    assert queue.counts() == [0, 2, 0]
+
+
+def test_an_abandoned_long_poll_takes_no_message():
+    queue, impatient = Queue(VisibilityTimeout=600), boto3.client("sqs", config=CONFIG.merge(Config(read_timeout=0.5)))
+    with pytest.raises(ReadTimeoutError):
+        impatient.receive_message(QueueUrl=queue.url, WaitTimeSeconds=20)
+    queue.send("a")
+    assert queue.receive(WaitTimeSeconds=20)[0]["Attributes"]["ApproximateReceiveCount"] == "1"
+
+
+def test_web_pages_and_oversized_requests_are_rejected():
+    queue = Queue()
+    url = f"{queue.url}?Action=SendMessage&MessageBody=x"
+    for headers in [{"Origin": "null"}, {"Host": "rebound.example"}, {"User-Agent": "Mozilla/5.0"}]:
+        assert urllib3.request("GET", url, headers=headers).status == 403
+    for body in ["x" * (8 << 20), "a=1&" * 6000, "a." * 100 + "a=1", "a=%FF"]:
+        assert urllib3.request("POST", url, body=body).status == 400
+    assert urllib3.request("GET", url).status == 200 and queue.bodies() == ["x"]
+
+
+@contextmanager
+def lambda_worker(queue, options, handler):
+    runner = f"import json, sys\n{handler}\nprint(json.dumps(handler(json.load(sys.stdin))))"
+    line = command(f"queue work {queue.name} --format lambda {options}", "--", sys.executable, "-c", runner)
+    with subprocess.Popen(line, stdout=subprocess.PIPE, text=True) as worker:
+        try:
+            yield worker
+        finally:
+            worker.terminate()
+            worker.communicate()
+
+
+def test_a_lambda_handler_deletes_its_message_with_amazons_url():
+    queue = Queue(name="my-queue")
+    queue.send("hello")
+    handler = """import boto3
+def handler(event):
+    [record] = event["Records"]
+    url = "https://sqs.us-east-1.amazonaws.com/123456789012/my-queue"
+    boto3.client("sqs").delete_message(QueueUrl=url, ReceiptHandle=record["receiptHandle"])
+    return record["body"]"""
+    with lambda_worker(queue, "", handler) as worker:
+        assert worker.stdout.readline() == '"hello"\n' and queue.counts() == [0, 0, 0]
+
+
+def test_only_the_failures_of_a_batch_stay():
+    queue, dead = with_dead_letters(1)
+    queue.set_queue_attributes(Attributes={"VisibilityTimeout": "2"})
+    for body in ["good", "bad", "good"]:
+        queue.send(body)
+    handler = """def handler(event):
+    print("a log line")
+    return {"batchItemFailures": [{"itemIdentifier": r["messageId"]} for r in event["Records"] if r["body"] == "bad"]}
+"""
+    with lambda_worker(queue, "--batch-size 10", handler):
+        assert eventually(dead.bodies) == ["bad"]
+        eventually(lambda: queue.counts() == [0, 0, 0])
+
+
+def test_the_command_line_redrives_a_whole_group():
+    queue, dead = with_dead_letters(1, fifo=True)
+    for body in ["A1", "A2", "A3"]:
+        queue.send(body)
+    eventually(lambda: not queue.bodies(VisibilityTimeout=0) and dead.counts() == [3, 0, 0])
+    tidelog(f"queue redrive {queue.name}")
+    assert queue.bodies() == ["A1", "A2", "A3"]

@@ -1,0 +1,83 @@
+"""SNS."""
+
+import json
+import uuid
+
+import pytest
+
+from kit import Queue, code, sns, text
+
+
+@pytest.fixture
+def topic():
+    return sns.create_topic(Name=uuid.uuid4().hex)["TopicArn"]
+
+
+def subscribe(topic, queue, **attributes):
+    return sns.subscribe(TopicArn=topic, Protocol="sqs", Endpoint=queue.arn, Attributes=attributes)["SubscriptionArn"]
+
+
+def test_a_message_reaches_all_queues_raw_or_in_an_envelope(topic):
+    raw, wrapped, attributes = Queue(), Queue(), {"n": text("1.50", "Number")}
+    subscription = subscribe(topic, raw, RawMessageDelivery="true")
+    assert subscribe(topic, wrapped) == subscribe(topic, wrapped)
+    sent = sns.publish(TopicArn=topic, Message='"ü"\n', Subject="s", MessageAttributes=attributes)
+    assert [(it["Body"], it["MessageAttributes"]) for it in raw.receive()] == [('"ü"\n', attributes)]
+    [envelope] = map(json.loads, wrapped.bodies())
+    assert {"Message": '"ü"\n', "MessageId": sent["MessageId"], "TopicArn": topic}.items() <= envelope.items()
+    assert envelope["MessageAttributes"] == {"n": {"Type": "Number", "Value": "1.50"}}
+
+    sns.unsubscribe(SubscriptionArn=subscription)
+    assert [it["Endpoint"] for it in sns.list_subscriptions_by_topic(TopicArn=topic)["Subscriptions"]] == [wrapped.arn]
+    sns.delete_topic(TopicArn=topic)
+    assert code(sns.publish, TopicArn=topic, Message="x") == "NotFound"
+
+
+@pytest.mark.parametrize(
+    ("policy", "matching", "other"),
+    [
+        ({"a": ["x", 1]}, {"a": [2, 1.0]}, {"a": "1"}),
+        ({"a": [{"prefix": "x"}], "b": [{"suffix": "y"}]}, {"a": "xz", "b": "zy"}, {"a": "xz", "b": "yz"}),
+        ({"a": [{"wildcard": "x*y*x"}]}, {"a": "x-y-x"}, {"a": "x"}),
+        ({"a": [{"anything-but": {"prefix": "x"}}]}, {"a": "y"}, {"b": "y"}),
+        ({"a": [{"numeric": [">", 0, "<=", 5]}]}, {"a": 5}, {"a": 0}),
+        ({"a": [{"exists": False}]}, {"b": 1}, {"a": 1}),
+        ({"a": [{"equals-ignore-case": "Ab"}]}, {"a": "aB"}, {"a": "abc"}),
+        ({"a": [{"cidr": "10.0.0.0/24"}]}, {"a": "10.0.0.9"}, {"a": "10.0.1.0"}),
+        ({"$or": [{"a": [1]}, {"b": {"c": [2]}}]}, {"b": [{"c": 2}]}, {"b": 2}),
+    ],
+)
+def test_a_filter_selects_by_the_body(topic, policy, matching, other):
+    queue = Queue()
+    subscribe(topic, queue, RawMessageDelivery="true", FilterPolicyScope="MessageBody", FilterPolicy=json.dumps(policy))
+    bodies = [json.dumps(matching), json.dumps(other), "not JSON"]
+    entries = [{"Id": str(index), "Message": body} for index, body in enumerate(bodies)]
+    assert len(sns.publish_batch(TopicArn=topic, PublishBatchRequestEntries=entries)["Successful"]) == 3
+    assert queue.bodies() == bodies[:1]
+
+
+def test_a_filter_on_attributes_can_change_and_an_unknown_one_is_rejected(topic):
+    queue = Queue()
+    change = {"SubscriptionArn": subscribe(topic, queue, RawMessageDelivery="true"), "AttributeName": "FilterPolicy"}
+    sns.set_subscription_attributes(**change, AttributeValue='{"kind": ["a"]}')
+    assert code(sns.set_subscription_attributes, **change, AttributeValue='{"k": [{"like": 1}]}') == "InvalidParameter"
+    for kind in "ab":
+        sns.publish(TopicArn=topic, Message=kind, MessageAttributes={"kind": text(kind)})
+    assert queue.bodies() == ["a"]
+
+
+def test_a_fifo_topic_deduplicates():
+    topic, queue = sns.create_topic(Name="t.fifo", Attributes={"FifoTopic": "true"})["TopicArn"], Queue(fifo=True)
+    subscribe(topic, queue, RawMessageDelivery="true")
+    for body in "aab":
+        sns.publish(TopicArn=topic, Message=body, MessageGroupId="g", MessageDeduplicationId=body)
+    assert queue.bodies() == ["a", "b"]
+
+
+def test_attributes_and_tags_come_back_and_other_protocols_are_rejected(topic):
+    sns.set_topic_attributes(TopicArn=topic, AttributeName="DisplayName", AttributeValue="<shop>")
+    sns.tag_resource(ResourceArn=topic, Tags=[{"Key": "k", "Value": "v"}])
+    assert sns.get_topic_attributes(TopicArn=topic)["Attributes"]["DisplayName"] == "<shop>"
+    assert sns.list_tags_for_resource(ResourceArn=topic)["Tags"] == [{"Key": "k", "Value": "v"}]
+    assert code(sns.subscribe, TopicArn=topic, Protocol="sms", Endpoint="0") == "InvalidParameter"
+    assert code(sns.list_platform_applications) == "InvalidAction"
