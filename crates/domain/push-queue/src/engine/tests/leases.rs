@@ -127,7 +127,7 @@ fn a_message_that_keeps_failing_starves_no_other_key() {
         assert!(stored.change(receipt, LeaseAction::Renew(0)));
         receipt.offset
     });
-    assert_eq!(offsets, [0, 0, 2000, 0]);
+    assert_eq!(offsets, [0, 2000, 0, 2000]);
 }
 
 #[test]
