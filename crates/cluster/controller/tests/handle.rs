@@ -91,7 +91,9 @@ fn codes<T>(results: &[Result<T, Rejection>]) -> Vec<ErrorCode> {
 async fn acknowledged_topics_are_in_the_image() {
     let node = Node::empty().await;
     let mut watch = node.controller.watch();
-    let results = node.controller.create_topics(vec![spec("orders", 3, 1), spec("no", 1, 2), spec("orders", 1, 1)]);
+    let results = node
+        .controller
+        .create_topics(vec![spec("orders", 3, 1), spec("no", 1, 2), spec("orders", 1, 1)], crate::allow_all);
     let results = results.await.unwrap();
     let expected = [ErrorCode::None, ErrorCode::InvalidReplicationFactor, ErrorCode::TopicAlreadyExists];
     assert_eq!(codes(&results), expected);
@@ -116,7 +118,7 @@ async fn a_second_bootstrap_and_an_unchanged_registration_write_nothing() {
 async fn topics_grow_change_and_go() {
     let node = Node::empty().await;
     let controller = &node.controller;
-    let created = controller.create_topics(vec![spec("orders", 1, 1)]).await.unwrap();
+    let created = controller.create_topics(vec![spec("orders", 1, 1)], crate::allow_all).await.unwrap();
     let id = created[0].as_ref().unwrap().id;
     let growth = |count| Growth { topic: name("orders"), count, assignments: None };
     let grown = controller.create_partitions(vec![growth(4), growth(1)]).await.unwrap();
@@ -135,7 +137,7 @@ async fn topics_grow_change_and_go() {
 #[tokio::test]
 async fn two_growths_of_one_topic_in_one_request_are_planned_one_after_the_other() {
     let node = Node::empty().await;
-    node.controller.create_topics(vec![spec("orders", 1, 1)]).await.unwrap();
+    node.controller.create_topics(vec![spec("orders", 1, 1)], crate::allow_all).await.unwrap();
     let growth = |count| Growth { topic: name("orders"), count, assignments: None };
     let grown = node.controller.create_partitions(vec![growth(3), growth(5)]).await.unwrap();
     assert_eq!(codes(&grown), [ErrorCode::None, ErrorCode::None]);
@@ -149,7 +151,9 @@ async fn many_concurrent_creators_each_get_a_topic_or_a_no() {
         .map(|number| {
             let controller = node.controller.clone();
             let topic = format!("topic-{}", number / 2);
-            tokio::spawn(async move { codes(&controller.create_topics(vec![spec(&topic, 2, 1)]).await.unwrap()) })
+            tokio::spawn(async move {
+                codes(&controller.create_topics(vec![spec(&topic, 2, 1)], crate::allow_all).await.unwrap())
+            })
         })
         .collect();
     let mut answers = Vec::new();
@@ -164,11 +168,11 @@ async fn many_concurrent_creators_each_get_a_topic_or_a_no() {
 #[tokio::test]
 async fn a_restart_finds_the_image_in_the_manifest_and_the_log() {
     let node = Node::empty().await;
-    node.controller.create_topics(vec![spec("before", 2, 1), spec("deleted", 1, 1)]).await.unwrap();
+    node.controller.create_topics(vec![spec("before", 2, 1), spec("deleted", 1, 1)], crate::allow_all).await.unwrap();
     node.controller.checkpoint().await.unwrap();
     let deleted = node.controller.image().topic("deleted").unwrap().id;
     node.controller.delete_topics(vec![deleted]).await.unwrap();
-    node.controller.create_topics(vec![spec("after", 2, 1)]).await.unwrap();
+    node.controller.create_topics(vec![spec("after", 2, 1)], crate::allow_all).await.unwrap();
     let image = node.controller.image();
     let node = node.restart().await;
     assert_eq!(node.controller.image(), image);
@@ -236,7 +240,7 @@ async fn topics_and_moves_beyond_the_limit_of_shards_are_rejected() {
         TopicSpec { layout, ..spec(name, 1, 1) }
     };
     let specs = vec![by_hand("orders", &[BROKER, other]), by_hand("late", &[other, BROKER])];
-    let created = controller.create_topics(specs).await.unwrap();
+    let created = controller.create_topics(specs, crate::allow_all).await.unwrap();
     assert_eq!(codes(&created), [ErrorCode::None, ErrorCode::PolicyViolation]);
     let rejection = created[1].as_ref().unwrap_err();
     assert!(rejection.message.contains("at most 4096 shards"), "{rejection}");

@@ -3,3 +3,10 @@
 
 mod cluster;
 mod handle;
+
+use controller::{ClusterImage, Rejection, TopicSpec};
+
+/// The check that every new topic passes.
+fn allow_all(_: &ClusterImage, specs: &[&TopicSpec]) -> Vec<Result<(), Rejection>> {
+    vec![Ok(()); specs.len()]
+}

@@ -19,12 +19,9 @@ pub type TopicResult = Result<Arc<TopicImage>, Rejection>;
 impl Controller {
     /// Creates topics. Any missing shards are created first, and the topics are then planned against the image that has
     /// these shards. Each topic succeeds or fails independently.
-    pub async fn create_topics(&self, specs: Vec<TopicSpec>) -> Result<Vec<TopicResult>, SubmitError> {
-        self.create_checked_topics(specs, |_, specs| vec![Ok(()); specs.len()]).await
-    }
-
-    /// Creates the topics that pass a check. The check is repeated if a mirror reserves names meanwhile.
-    pub async fn create_checked_topics(
+    ///
+    /// A topic must pass `check`, which is repeated if a mirror reserves names meanwhile.
+    pub async fn create_topics(
         &self,
         specs: Vec<TopicSpec>,
         check: impl Fn(&ClusterImage, &[&TopicSpec]) -> Vec<Result<(), Rejection>>,

@@ -14,7 +14,7 @@ async fn create_many(controller: Controller, name: &'static str, count: usize) -
     for number in 0..count {
         let topic = format!("{name}-{number}");
         // The result may be unknown. A rejection is not possible, since nobody else creates these topics.
-        if let Ok(mut results) = controller.create_topics(vec![spec(&topic)]).await {
+        if let Ok(mut results) = controller.create_topics(vec![spec(&topic)], crate::allow_all).await {
             results.remove(0).unwrap();
             sure.insert(topic);
         }
@@ -38,7 +38,7 @@ async fn topics_acknowledged_while_leaders_died_are_on_all_brokers() {
         cluster.start_broker(leader, &disk).await;
         cluster.leader().await;
     }
-    cluster.at(1).create_topics(vec![spec("last")]).await.unwrap();
+    cluster.at(1).create_topics(vec![spec("last")], crate::allow_all).await.unwrap();
     cluster.image_is_everywhere().await;
     for controller in cluster.all() {
         let image = controller.image();
@@ -54,7 +54,7 @@ async fn a_command_that_was_not_sent_goes_to_the_next_leader() {
     let cluster = Cluster::start().await;
     let (leader, follower) = (cluster.leader().await, cluster.follower().await);
     cluster.board.cut(leader);
-    let created = cluster.at(follower).create_topics(vec![spec("orders")]).await.unwrap();
+    let created = cluster.at(follower).create_topics(vec![spec("orders")], crate::allow_all).await.unwrap();
     created[0].as_ref().unwrap();
     assert_ne!(cluster.leader().await, leader);
     cluster.board.repair();
@@ -66,10 +66,10 @@ async fn a_command_that_was_not_sent_goes_to_the_next_leader() {
 async fn a_command_whose_response_is_lost_is_not_sent_again() {
     let cluster = Cluster::start().await;
     let follower = cluster.at(cluster.follower().await);
-    follower.create_topics(vec![spec("first")]).await.unwrap();
+    follower.create_topics(vec![spec("first")], crate::allow_all).await.unwrap();
     cluster.board.answers_to_lose.store(1, Ordering::Relaxed);
     let forwarded = cluster.board.forwarded.load(Ordering::Relaxed);
-    let error = follower.create_topics(vec![spec("orders")]).await.unwrap_err();
+    let error = follower.create_topics(vec![spec("orders")], crate::allow_all).await.unwrap_err();
     assert!(matches!(error, SubmitError::Unknown { .. }), "{error:?}");
     assert_eq!(cluster.board.forwarded.load(Ordering::Relaxed), forwarded + 1);
     // The topic was created anyway, as the image shows.
@@ -100,7 +100,8 @@ async fn producer_ids_are_asked_for_again_when_a_response_is_lost_and_never_twic
 async fn a_broker_that_was_cut_off_rejects_nothing_by_what_it_knew_before() {
     let cluster = Cluster::start().await;
     let (leader, follower) = (cluster.at(cluster.leader().await), cluster.at(cluster.follower().await));
-    let create = async |at: &Controller, name| at.create_topics(vec![spec(name)]).await.unwrap().remove(0);
+    let create =
+        async |at: &Controller, name| at.create_topics(vec![spec(name)], crate::allow_all).await.unwrap().remove(0);
     let old = create(&follower, "orders").await.unwrap().id;
     cluster.board.cut(cluster.follower().await);
     leader.delete_topics(vec![old]).await.unwrap().remove(0).unwrap();

@@ -23,7 +23,7 @@ async fn a_broker_that_nobody_knows_registers_and_follows_from_then_on() {
     let mut cluster = Cluster::start().await;
     cluster.start_broker(4, &SimDisk::new(4)).await;
     let (leader, joining) = (cluster.at(cluster.leader().await), cluster.at(4));
-    leader.create_topics(vec![spec("before")]).await.unwrap();
+    leader.create_topics(vec![spec("before")], crate::allow_all).await.unwrap();
     let registering = tokio::spawn(async move { joining.register(registration(4)).await });
     leader.watch().wait_for(|image| image.broker(BrokerId(4)).is_some()).await.unwrap();
     assert!(!registering.is_finished(), "its own image is empty");
@@ -31,7 +31,7 @@ async fn a_broker_that_nobody_knows_registers_and_follows_from_then_on() {
     registering.await.unwrap().unwrap();
     let joined = cluster.at(4);
     assert!(joined.image().topic("before").is_some() && joined.image().broker(BrokerId(4)).is_some());
-    joined.create_topics(vec![spec("after")]).await.unwrap();
+    joined.create_topics(vec![spec("after")], crate::allow_all).await.unwrap();
     cluster.image_is_everywhere().await;
     assert_eq!(leader.image(), joined.image());
     cluster.stop().await;
@@ -68,7 +68,7 @@ async fn a_wiped_broker_is_a_voter_again_with_its_new_directory() {
 async fn with_a_newcomer() -> (Cluster, Controller, SimDisk) {
     let mut cluster = Cluster::start().await;
     let leader = cluster.at(cluster.leader().await);
-    leader.create_topics(vec![spec("before")]).await.unwrap();
+    leader.create_topics(vec![spec("before")], crate::allow_all).await.unwrap();
     cluster.image_is_everywhere().await;
     tokio::time::sleep(Duration::from_secs(1)).await; // heartbeats show that no member needs the log
     leader.checkpoint().await.unwrap(); // the log no longer has the topic
@@ -104,7 +104,7 @@ async fn a_member_that_fails_to_write_the_image_starts_again_and_takes_it() {
     leader.watch().wait_for(|image| image.broker(BrokerId(4)).is_some()).await.unwrap();
     follow_image(&leader).await;
     registering.await.unwrap().unwrap();
-    leader.create_topics(vec![spec("after")]).await.unwrap();
+    leader.create_topics(vec![spec("after")], crate::allow_all).await.unwrap();
     cluster.image_is_everywhere().await;
     assert_eq!(leader.image(), cluster.at(4).image());
     cluster.stop().await;

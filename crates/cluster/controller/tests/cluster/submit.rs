@@ -15,7 +15,7 @@ async fn a_broker_sees_its_own_change_once_it_is_acknowledged() {
     for broker in 1..=3 {
         let name = format!("of-{broker}");
         let controller = cluster.at(broker);
-        controller.create_topics(vec![spec(&name)]).await.unwrap()[0].as_ref().unwrap();
+        controller.create_topics(vec![spec(&name)], crate::allow_all).await.unwrap()[0].as_ref().unwrap();
         assert!(controller.image().topic(&name).is_some(), "broker {broker} does not see what it made");
     }
     // The leader's own command needs no forwarding.
@@ -27,7 +27,7 @@ async fn a_broker_sees_its_own_change_once_it_is_acknowledged() {
 async fn all_brokers_have_the_same_image() {
     let cluster = Cluster::start().await;
     for broker in 1..=3 {
-        cluster.at(broker).create_topics(vec![spec(&format!("of-{broker}"))]).await.unwrap();
+        cluster.at(broker).create_topics(vec![spec(&format!("of-{broker}"))], crate::allow_all).await.unwrap();
     }
     cluster.image_is_everywhere().await;
     let images: Vec<_> = cluster.all().map(controller::Controller::image).collect();
@@ -40,8 +40,8 @@ async fn all_brokers_have_the_same_image() {
 async fn a_rejection_reaches_the_broker_that_asked_in_the_leaders_words() {
     let cluster = Cluster::start().await;
     let follower = cluster.at(cluster.follower().await);
-    follower.create_topics(vec![spec("orders")]).await.unwrap();
-    let again = follower.create_topics(vec![spec("orders")]).await.unwrap();
+    follower.create_topics(vec![spec("orders")], crate::allow_all).await.unwrap();
+    let again = follower.create_topics(vec![spec("orders")], crate::allow_all).await.unwrap();
     assert_eq!(again[0].as_ref().unwrap_err().to_string(), "TOPIC_ALREADY_EXISTS: Topic 'orders' already exists.");
     cluster.stop().await;
 }
@@ -51,7 +51,7 @@ async fn creators_of_one_topic_at_all_brokers_make_it_once() {
     let cluster = Cluster::start().await;
     let (one, two, three) = (cluster.at(1), cluster.at(2), cluster.at(3));
     let create = |controller: controller::Controller| async move {
-        let made = controller.create_topics(vec![spec("orders")]).await.unwrap().remove(0);
+        let made = controller.create_topics(vec![spec("orders")], crate::allow_all).await.unwrap().remove(0);
         made.map(|topic| topic.id).map_err(|rejection| rejection.code)
     };
     let (one, two, three) = tokio::join!(create(one), create(two), create(three));
@@ -83,7 +83,7 @@ async fn a_command_of_a_newer_build_is_rejected_before_it_stops_anybody() {
     let answer = leader.receive(Bytes::from_static(&[1, 200, 0x80])).await;
     assert!(String::from_utf8_lossy(&answer).contains("a command is of the unknown kind 200"), "{answer:?}");
     assert_eq!(leader.image().version(), before);
-    leader.create_topics(vec![spec("orders")]).await.unwrap();
+    leader.create_topics(vec![spec("orders")], crate::allow_all).await.unwrap();
     cluster.stop().await;
 }
 

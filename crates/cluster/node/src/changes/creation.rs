@@ -26,7 +26,7 @@ impl Node {
             let reserved = ReservedNames::of(image);
             specs.iter().map(|spec| reserved.check(spec)).collect()
         };
-        let created = self.controller.create_checked_topics(specs, check).await?;
+        let created = self.controller.create_topics(specs, check).await?;
         let topics: Vec<Arc<TopicImage>> = created.iter().flatten().cloned().collect();
         if timeout(OPENING_TIMEOUT, self.wait_until_open(&topics, &image)).await.is_err() {
             tracing::warn!(topics = topics.len(), "new topics are not open yet");
@@ -48,10 +48,13 @@ impl Node {
     /// Creates topics that a client asked for by name, with the broker's defaults. A failure is only logged: the client
     /// sees it when the topic is still missing.
     pub async fn create_automatically(&self, names: Vec<TopicName>) {
-        let specs = names.into_iter().map(|name| self.default_spec(name)).collect();
+        let mut specs: Vec<TopicSpec> = names.into_iter().map(|name| self.default_spec(name)).collect();
+        // Clients ask for a reserved name until its copy exists, and each rejection would cost a request to the controller.
+        let image = self.image();
+        let reserved = ReservedNames::of(&image);
+        specs.retain(|spec| reserved.check(spec).is_ok());
         match self.create(specs).await {
             Ok(results) => results.into_iter().filter_map(Result::err).for_each(|rejection| {
-                // Clients ask for a reserved name until its copy exists.
                 if ![ErrorCode::TopicAlreadyExists, ErrorCode::PolicyViolation].contains(&rejection.code) {
                     tracing::warn!(reason = %rejection.message, "a topic was not created");
                 }
