@@ -4,6 +4,7 @@
 mod acls;
 mod common;
 mod compaction;
+mod forgetful;
 mod from_kafka;
 mod logins;
 mod metadata;

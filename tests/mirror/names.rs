@@ -26,6 +26,10 @@ fn a_deleted_copy_comes_back_and_a_deleted_promoted_topic_does_not() {
     assert!(!tidelog(target, "topic list").contains("t-moved"));
     tidelog(target, "topic create t-moved");
     assert!(status(target)["warnings"].to_string().contains("t-moved was deleted after its promotion"));
+    let forced = command(target, "mirror resync old --topic t-m.* --force").finish().success().unwrap();
+    assert!(forced.stderr.contains("t-moved was created here, and loses all its records"), "{forced:?}");
+    wait_for_copy(target, "old");
+    promote(target, "t-moved");
     tidelog(target, "topic delete t-moved --yes");
 
     tidelog(target, "mirror resync old --topic t-moved");

@@ -9,6 +9,7 @@ use support::{LIMIT, Tools};
 use testkit::process::Broker;
 
 use crate::common::*;
+use crate::forgetful;
 
 const ROLLBACK: &str = "mirror rollback old --topic orders";
 
@@ -102,6 +103,10 @@ fn a_run_that_is_killed_between_two_batches_continues_with_batches_of_another_si
 /// Runs a rollback that writes all records, and then fails because the group `g` commits an offset with metadata that the
 /// source rejects. Afterwards, that group has a valid offset again.
 fn fail_after_the_records(target: &str, offset: i64) {
+    fail_with_options(target, offset, "");
+}
+
+fn fail_with_options(target: &str, offset: i64, options: &str) {
     let commit = |metadata: &str| {
         let consumer: BaseConsumer = config(target).set("group.id", "g").create().unwrap();
         let mut offsets = TopicPartitionList::new();
@@ -111,7 +116,7 @@ fn fail_after_the_records(target: &str, offset: i64) {
         consumer.commit(&offsets, CommitMode::Sync).unwrap();
     };
     commit(&"x".repeat(100));
-    assert_fails(command(target, ROLLBACK), "orders stays read-only");
+    assert_fails(command(target, &format!("{ROLLBACK}{options}")), "orders stays read-only");
     commit("");
 }
 
@@ -147,9 +152,31 @@ fn records_are_written_again_only_once_if_either_side_has_deleted_some() {
 
     tidelog(target, "mirror promote old --topic orders --force");
     tidelog(target, "topic delete-records orders --partition 0 --before 3");
-    fail_after_the_records(target, 4);
+    assert_fails(command(target, &format!("{ROLLBACK} --force")), "add --accept-duplicates");
+    assert_eq!(values(source, "orders"), ["1", "2", "3"]);
+    fail_with_options(target, 4, " --accept-duplicates");
     tidelog(target, ROLLBACK);
     assert_eq!(values(source, "orders"), ["1", "2", "3", "3"]);
+}
+
+#[test]
+fn a_source_that_forgets_the_producer_gets_each_record_once() {
+    let (_source, source) = forgetful::start(launch().set("offset.metadata.max.bytes", 10));
+    let target = launch().start().unwrap();
+    let (source, target) = (&source, &target.address());
+    create_topic(source, "orders", 1, &[("max.message.bytes", "1000")]);
+    mirror(target, source, "orders");
+    promote(target, "orders");
+    // Each of them needs a batch of its own.
+    let large = ["1", "2", "3", "4", "5"].map(|digit| digit.repeat(200));
+    let large = large.each_ref().map(String::as_str);
+    write(target, "orders", &large[..3]);
+    fail_after_the_records(target, 2);
+    tidelog(target, "mirror promote old --topic orders --force");
+    write(target, "orders", &large[3..]);
+    assert_eq!(tidelog(target, ROLLBACK), "rolled back orders: 2 records, 1 group, after 3 records in earlier runs\n");
+    assert_eq!(values(source, "orders"), large);
+    assert!(tidelog(source, "group describe g").contains("orders\t0\t2\t5\t"));
 }
 
 #[test]
@@ -189,7 +216,7 @@ fn nothing_changes_if_a_consumer_runs_a_record_is_too_large_or_the_source_has_gr
     assert_fails(command(target, ROLLBACK), "raise max.message.bytes at the source");
     write(source, "orders", &["forgotten"]);
     assert_fails(
-        command(target, ROLLBACK),
+        command(target, &format!("{ROLLBACK} --accept-loss --accept-duplicates")),
         "orders-0 has records at the source that this cluster lacks, from offset 1",
     );
     write(target, "orders", &["still writable"]);
@@ -208,6 +235,9 @@ fn share_consumers_queues_and_offsets_in_open_transactions_are_readers_too() {
     consumer.wait_for_lines("old", 1, LIMIT).unwrap();
     assert_fails(command(target, ROLLBACK), "the group shared reads orders here; stop its consumers");
     consumer.terminate(LIMIT).unwrap();
+
+    let dry_run = || command(target, &format!("{ROLLBACK} --dry-run")).finish().stderr;
+    eventually(|| Some(dry_run()).filter(|it| !it.contains("share group shared in orders")).map_or(Ok(()), Err));
 
     tidelog(target, "queue create work --topic orders");
     assert_fails(command(target, ROLLBACK), "the queue work would deliver all records of orders again");
@@ -248,7 +278,7 @@ fn a_dry_run_finds_missing_permissions_and_records_without_keys() {
     assert_eq!(dry_run().run(), "would roll back orders: 1 record, 1 group\n");
     source.admin("topic alter orders --set cleanup.policy=compact").run();
     assert_fails(dry_run(), "set cleanup.policy=delete there");
-    assert_fails(dry_run().arg("--force"), "has a record without a key");
+    assert_fails(dry_run().arg("--accept-loss"), "has a record without a key");
     source.admin("acl remove app --allow read --topic orders").run();
     assert_fails(dry_run(), "name a user with Read and Write on the topic");
     assert_fails(command(target, "mirror resync old --topic orders --force"), "lacks Read on the topic orders");
@@ -305,7 +335,7 @@ fn a_topic_must_stay_in_the_mirror_and_the_source_must_keep_its_new_records() {
     tidelog(target, "topic alter orders --set retention.ms=7200000 --set cleanup.policy=delete");
     write(target, "orders", &["new"]);
     for setting in ["retention.ms=7200000", "cleanup.policy=delete"] {
-        assert_fails(command(target, ROLLBACK), &format!("{setting} there, or add --force"));
+        assert_fails(command(target, ROLLBACK), &format!("{setting} there, or add --accept-loss"));
         tidelog(source, &format!("topic alter orders --set {setting}"));
     }
     tidelog(target, &format!("{ROLLBACK} --dry-run"));
@@ -314,14 +344,14 @@ fn a_topic_must_stay_in_the_mirror_and_the_source_must_keep_its_new_records() {
 }
 
 #[test]
-fn unread_records_that_the_source_has_deleted_are_dropped_only_by_force() {
+fn unread_records_that_the_source_has_deleted_are_dropped_only_if_that_is_accepted() {
     let (source, target) = start(&[]);
     let (source, target) = (&source.address(), &target.address());
     tidelog(target, "consume orders --group g --from-beginning --count 1");
     tidelog(target, "group reset-offsets g --to earliest --topic orders --execute");
     tidelog(source, "topic delete-records orders --partition 0 --before 1");
-    assert_fails(command(target, ROLLBACK), "the group g has not read orders-0 up to offset 1");
-    let forced = command(target, &format!("{ROLLBACK} --force")).finish().success().unwrap();
+    assert_fails(command(target, &format!("{ROLLBACK} --force")), "the group g has not read orders-0 up to offset 1");
+    let forced = command(target, &format!("{ROLLBACK} --accept-loss")).finish().success().unwrap();
     assert!(forced.stderr.contains("orders-0 has the offsets 0 to 0 only here"), "{forced:?}");
 }
 

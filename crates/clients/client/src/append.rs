@@ -19,7 +19,7 @@ impl Client {
     /// Transient errors are retried. But a retry could duplicate a batch without a producer id. So if such a batch may
     /// already be in the log, the error is returned immediately, as [`ClientError::Unsure`]. A batch with a producer id
     /// is written only once, even if any client resends it within a day: the offset is that of the first write
-    /// (KIP-98).
+    /// (KIP-98). If the leader has forgotten that producer meanwhile, the error is `Unsure` too.
     ///
     /// # Errors
     /// Returns the error of the partition's leader.
@@ -27,6 +27,7 @@ impl Client {
         let is_known = BatchView::new(&batch).is_ok_and(|batch| batch.producer_id() >= 0);
         let mut topic = Cow::Borrowed(topic);
         let mut retry = self.retry();
+        let mut may_be_in_log = false;
         loop {
             let (error, may_be_written) = match self.try_append(&topic, partition, &batch).await {
                 Ok(Ok(offset)) => return Ok(offset),
@@ -37,7 +38,8 @@ impl Client {
                 }
                 Err(NotSent(reason, may_be_written)) => (reason, may_be_written),
             };
-            if may_be_written && !is_known {
+            may_be_in_log |= may_be_written;
+            if may_be_in_log && (!is_known || error.code() == Some(ErrorCode::UnknownProducerId)) {
                 return Err(ClientError::Unsure { reason: Box::new(error) });
             }
             retry.after(error).await?;

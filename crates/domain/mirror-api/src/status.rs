@@ -33,6 +33,9 @@ pub struct Status {
     /// if the request has `checks_source`.
     #[serde(default)]
     pub missing: Vec<(String, String)>,
+    /// The topics that were deleted after their promotion, and created again. They are not among `topics`.
+    #[serde(default)]
+    pub recreated: Vec<String>,
 }
 
 /// The state of a mirrored topic.

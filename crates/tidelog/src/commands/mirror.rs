@@ -153,8 +153,8 @@ impl Resync {
 
     /// Returns a warning for each topic that is not a copy.
     async fn losses(&self, client: &Client) -> Result<Vec<String>, Failure> {
-        let topics = describe(client, &self.selected.name).await?.topics;
-        let names: Vec<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
+        let mirror_api::Status { topics, recreated, .. } = describe(client, &self.selected.name).await?;
+        let names: Vec<&str> = topics.iter().map(|topic| &topic.name).chain(&recreated).map(String::as_str).collect();
         let (chosen, _) = match_topics(&names, &self.selected.topics)?;
         let originals = topics.iter().filter(|topic| !topic.state.is_copy() && chosen.contains(topic.name.as_str()));
         let new_offsets = |partition: &PartitionStatus| {
@@ -169,13 +169,10 @@ impl Resync {
                 count(all, "record")
             )
         });
-        let mut warnings: Vec<String> = warnings.collect();
-        // A promoted topic that was deleted and created again is not in the status.
-        let local = client.catalog(None).await?.topics;
-        for name in self.selected.topics.iter().filter(|it| local.contains_key(*it) && !names.contains(&it.as_str())) {
-            warnings.push(format!("{name} was created here, and loses all its records"));
-        }
-        Ok(warnings)
+        let recreated = recreated.iter().filter(|name| chosen.contains(name.as_str()));
+        Ok(warnings
+            .chain(recreated.map(|name| format!("{name} was created here, and loses all its records")))
+            .collect())
     }
 }
 

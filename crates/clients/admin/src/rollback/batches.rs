@@ -1,10 +1,5 @@
 //! Packs records into batches for the source, and checks them against its limits.
-//!
-//! If an interrupted run has left a batch in flight, the next run sends one with the same sequence number, and the source
-//! stores only one of them (KIP-98). The two differ if `max.message.bytes` has changed. The source then rejects the second,
-//! and a further run continues behind the first.
 
-use bytes::Bytes;
 use record::{BatchBuilder, Compression, Header, RecordView};
 
 use super::limits::Limits;
@@ -12,27 +7,16 @@ use super::limits::Limits;
 /// The size limit of a batch with several records before compression, unless the source needs a smaller one.
 const BATCH_BYTES: usize = 512 << 10;
 
-/// The position of the rollback's producer in one partition.
-#[derive(Clone, Copy)]
-pub(super) struct Producer {
-    pub(super) id: i64,
-    pub(super) epoch: i16,
-    /// The number of records that it has written in this epoch.
-    pub(super) count: i64,
-}
-
-/// The batches for one partition.
+/// The batches for one partition. They have no producer yet.
 pub(super) struct Batches<'a> {
     limits: &'a Limits,
-    producer: Producer,
     open: Option<(BatchBuilder, Compression)>,
-    /// The finished batches, each with its number of records.
-    pub(super) finished: Vec<(Bytes, i64)>,
+    pub(super) finished: Vec<BatchBuilder>,
 }
 
 impl<'a> Batches<'a> {
-    pub(super) fn new(limits: &'a Limits, producer: Producer) -> Self {
-        Batches { limits, producer, open: None, finished: Vec::new() }
+    pub(super) fn new(limits: &'a Limits) -> Self {
+        Batches { limits, open: None, finished: Vec::new() }
     }
 
     /// Adds a record. It keeps its compression, without which it may be too large. The error has the fix.
@@ -46,26 +30,15 @@ impl<'a> Batches<'a> {
             *codec == compression && batch.size_bytes() + size_bytes <= BATCH_BYTES.min(self.limits.max_batch_bytes / 2)
         };
         if !self.open.as_ref().is_some_and(fits) {
-            self.finish()?;
+            self.finish();
         }
-        let (batch, _) = self.open.get_or_insert_with(|| {
-            let Producer { id, epoch, count } = self.producer;
-            let sequence = (count & i64::from(i32::MAX)) as i32; // it wraps around
-            (BatchBuilder::new().compression(compression).producer(id, epoch, sequence), compression)
-        });
+        let (batch, _) = self.open.get_or_insert_with(|| (BatchBuilder::new().compression(compression), compression));
         batch.push(record.timestamp, record.key, record.value, &headers);
-        self.producer.count += 1;
         Ok(())
     }
 
-    /// Finishes the open batch, if there is one. The error has the fix.
-    pub(super) fn finish(&mut self) -> Result<(), String> {
-        let Some((builder, _)) = self.open.take() else { return Ok(()) };
-        let batch = builder.build().map_err(|err| format!("records that can't be written: {err}"))?;
-        if batch.len() > self.limits.max_batch_bytes {
-            return Err(format!("a record of {} bytes; raise max.message.bytes at the source", batch.len()));
-        }
-        self.finished.push((batch, builder.count().into()));
-        Ok(())
+    /// Finishes the open batch, if there is one.
+    pub(super) fn finish(&mut self) {
+        self.finished.extend(self.open.take().map(|(batch, _)| batch));
     }
 }

@@ -34,6 +34,24 @@ pub(super) async fn read(
     Ok(found)
 }
 
+/// Returns a warning for each share group that has read a topic.
+pub(super) async fn warn_of_share_groups(client: &Client, topic: &str) -> Result<Vec<String>, RollbackError> {
+    let mut warnings = Vec::new();
+    for group in client.groups().await?.into_iter().filter(|group| group.kind.eq_ignore_ascii_case("share")) {
+        let partitions = match client.share_group(&group.id).await {
+            Err(err) if err.code() == Some(ErrorCode::GroupIdNotFound) => continue,
+            partitions => partitions?,
+        };
+        if partitions.iter().any(|partition| partition.topic == topic) {
+            warnings.push(format!(
+                "the progress of the share group {} in {topic} is not moved, so it may repeat or skip records",
+                group.id
+            ));
+        }
+    }
+    Ok(warnings)
+}
+
 fn in_topic(commits: BTreeMap<TopicPartition, Committed>, topic: &str) -> Offsets {
     commits.into_iter().filter(|((name, _), _)| name == topic).map(|((_, index), commit)| (index, commit)).collect()
 }

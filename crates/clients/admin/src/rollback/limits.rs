@@ -16,6 +16,8 @@ pub(super) struct Limits {
     pub(super) max_batch_bytes: usize,
     pub(super) min_in_sync: usize,
     pub(super) replaces_timestamps: bool,
+    /// True if the topic stores records in a format from before Kafka 0.11, which has no producer ids.
+    has_old_format: bool,
     compacts: bool,
     deletes: bool,
     retention: [Limit; 2],
@@ -45,6 +47,9 @@ impl Limits {
             max_batch_bytes: count("max.message.bytes").unwrap_or(usize::MAX),
             min_in_sync: count("min.insync.replicas").unwrap_or(0),
             replaces_timestamps: has("message.timestamp.type", "LogAppendTime"),
+            has_old_format: settings
+                .get("message.format.version")
+                .is_some_and(|version| ["0.8", "0.9", "0.10"].iter().any(|old| version.starts_with(old))),
             compacts: has("cleanup.policy", "compact"),
             deletes: has("cleanup.policy", "delete"),
             retention: ["retention.ms", "retention.bytes"].map(limit),
@@ -57,6 +62,11 @@ impl Limits {
 
     /// Checks the key and the timestamp of a record for the source. The error has the fix.
     pub(super) fn check(&self, RecordView { offset, timestamp, key, .. }: &RecordView<'_>) -> Result<(), String> {
+        if self.has_old_format {
+            return Err(
+                "a format at the source that can't detect duplicates; raise message.format.version there".to_owned()
+            );
+        }
         if key.is_none() && self.compacts {
             return Err(format!(
                 "a record without a key at offset {offset}, but is compacted at the source; give it a retention there \

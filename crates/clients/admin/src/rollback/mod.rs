@@ -9,7 +9,7 @@
 //! | `history` | checks that the source still has the records from before the promotion |
 //! | `limits` | the records that a topic accepts and keeps |
 //! | `written` | the records that earlier runs have written |
-//! | `batches` | packs records into batches for the source |
+//! | `batches`, `writer` | packs records into batches for the source; sends them |
 //! | `groups` | the offsets of the groups that read the topic |
 
 mod batches;
@@ -17,6 +17,7 @@ mod groups;
 mod history;
 mod limits;
 mod partition;
+mod writer;
 mod written;
 
 use std::collections::BTreeMap;
@@ -45,8 +46,19 @@ pub struct Rollback<'a> {
     pub source: &'a Client,
     /// The mirror's name.
     pub mirror: &'a str,
-    /// True if the rollback continues although the source has grown, or deletes records that this cluster has.
-    pub force: bool,
+    /// The findings that don't stop the rollback.
+    pub accepts: Accepts,
+}
+
+/// The findings that a user has accepted. Each has its own flag, so that following one refusal's advice hides no other.
+#[derive(Clone, Copy, Default)]
+pub struct Accepts {
+    /// The source has got other records since the promotion.
+    pub other_records: bool,
+    /// The source deletes records that this cluster has.
+    pub loss: bool,
+    /// Records of an interrupted run must be written again.
+    pub duplicates: bool,
 }
 
 /// The result for one topic.
@@ -116,7 +128,8 @@ impl Rollback<'_> {
         }
         self.source.check_may_read_and_write(topic).await.map_err(RollbackError::Source)?;
         self.source.new_producer_id().await.map_err(RollbackError::Source)?; // it may need a permission of its own
-        let (plan, _) = self.transfer(&sides, Mode::Check).await?;
+        let (mut plan, _) = self.transfer(&sides, Mode::Check).await?;
+        plan.warnings.extend(groups::warn_of_share_groups(self.local, topic).await?);
         Ok(Some(plan))
     }
 
@@ -234,8 +247,8 @@ impl Rollback<'_> {
         let mut warnings = Vec::new();
         if let Err(fix) = sides.limits.check_keeps_as_much_as(&Limits::of(self.local, topic).await?) {
             let problem = format!("the source may delete records of {topic} that this cluster would keep");
-            if !self.force {
-                return Err(RollbackError::Refused(format!("{problem}; {fix}, or add --force")));
+            if !self.accepts.loss {
+                return Err(RollbackError::Refused(format!("{problem}; {fix}, or add --accept-loss")));
             }
             warnings.push(problem);
         }

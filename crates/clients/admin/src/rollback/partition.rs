@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use client::{Client, ClientError, Fetched, Topic};
-use model::ErrorCode;
 use record::Marker;
 
-use super::batches::{Batches, Producer};
+use super::batches::Batches;
+use super::writer::Writer;
 use super::written::Written;
 use super::{Mode, Rollback, RollbackError, Sides};
 
@@ -46,19 +46,19 @@ impl PartitionRollback<'_> {
         let mut warnings = self.compare_starts(&offsets)?;
         let mut written = self.find_written(&mut warnings).await?;
         let replayed = loop {
-            let reason = match self.replay_after(&written, offsets.keys().copied().collect(), mode).await {
-                Ok(Some(replayed)) => break replayed,
-                Ok(None) => "has lost records since an earlier run",
-                // Before KIP-360, a producer that the source has forgotten must start at the sequence number 0.
-                Err(RollbackError::Source(err))
-                    if err.code() == Some(ErrorCode::UnknownProducerId) && written.count > 0 =>
-                {
-                    "has a source that has forgotten an earlier run"
-                }
-                Err(err) => return Err(err),
-            };
-            warnings.push(format!("{reason}, so its new records are written again"));
-            written = Written::none_in(written.epoch.saturating_add(1));
+            if let Some(replayed) = self.replay_after(&written, offsets.keys().copied().collect(), mode).await? {
+                break replayed;
+            }
+            let problem =
+                "has lost records since an earlier run, so it is unknown which of its new records the source has";
+            if !self.clusters.accepts.duplicates {
+                let name = self.name();
+                return Err(RollbackError::Refused(format!(
+                    "{name} {problem}; add --accept-duplicates to write all of them again"
+                )));
+            }
+            warnings.push(format!("{problem}; all are written again"));
+            written = Written::none_after(written.next.epoch);
         };
         Ok(Replayed {
             end: self.local.end,
@@ -75,12 +75,12 @@ impl PartitionRollback<'_> {
         let unwritten = self.promoted_at..self.local.start;
         if let Some((_, group)) = offsets.range(..dropped.end).next()
             && !dropped.is_empty()
-            && !self.clusters.force
+            && !self.clusters.accepts.loss
         {
             let (name, end) = (self.name(), dropped.end);
             return Err(RollbackError::Refused(format!(
                 "the group {group} has not read {name} up to offset {end}, and the source has deleted those records; let it \
-                 read them here first, or add --force to drop them"
+                 read them here first, or add --accept-loss to drop them"
             )));
         }
         let cases = [
@@ -102,7 +102,7 @@ impl PartitionRollback<'_> {
             for batch in fetched.visible_batches() {
                 if Some(batch.producer_id()) == self.sides.status.rollback_producer {
                     written.note(&fetched, &batch).map_err(RollbackError::Source)?;
-                } else if self.clusters.force {
+                } else if self.clusters.accepts.other_records {
                     first_foreign.get_or_insert(batch.base_offset());
                 } else {
                     return Err(self.grown(batch.base_offset()));
@@ -127,8 +127,8 @@ impl PartitionRollback<'_> {
                 "got records at the source that are deleted already; those of an earlier run are written again"
                     .to_owned(),
             );
-            // The source may still know the producer. Each earlier epoch has at least one record.
-            written = Written::none_in(i16::try_from(self.source.end - self.promoted_at).unwrap_or(i16::MAX));
+            // The source may still know the producer. Each earlier epoch has a record, and is at most 2 after the last.
+            written = Written::none_after(i16::try_from(2 * (self.source.end - self.promoted_at)).unwrap_or(i16::MAX));
         }
         Ok(written)
     }
@@ -143,11 +143,11 @@ impl PartitionRollback<'_> {
     ) -> Result<Option<Replayed>, RollbackError> {
         let mut later = offsets.split_off(&(self.promoted_at + 1));
         let mut offsets: BTreeMap<i64, i64> = offsets.into_iter().map(|offset| (offset, offset)).collect();
-        let id = self.sides.status.rollback_producer.unwrap_or_default();
-        let mut batches = Batches::new(&self.sides.limits, Producer { id, epoch: written.epoch, count: written.count });
-        let rejected = |reason: String| RollbackError::Refused(format!("{} has {reason}", self.name()));
+        let mut batches = Batches::new(&self.sides.limits);
+        let mut writer = Writer { partition: self, mode, position: written.next, source_end: self.source.end };
+        let rejected = |reason: String| self.rejected(&reason);
 
-        let (mut count, mut source_end, mut is_aligned) = (0, self.source.end, true);
+        let (mut count, mut is_aligned) = (0, true);
         let (mut next_offset, mut is_after_gaps) = (self.promoted_at, false);
         let mut rest = self.promoted_at.max(self.local.start)..self.local.end;
         while let Some(fetched) = self.fetch_local(&mut rest).await? {
@@ -169,38 +169,24 @@ impl PartitionRollback<'_> {
                     }
                     if count > written.count { batches.push(&record, compression).map_err(rejected) } else { Ok(()) }
                 })?;
+                if !is_aligned {
+                    return Ok(None);
+                }
+                writer.send_all(&mut batches.finished).await?;
             }
-            if !is_aligned {
-                return Ok(None);
-            }
-            self.send(&mut batches, &mut source_end, mode).await?;
         }
         if count < written.count {
             return Ok(None);
         }
-        batches.finish().map_err(rejected)?;
-        self.send(&mut batches, &mut source_end, mode).await?;
-        offsets.extend(later.into_iter().map(|offset| (offset, source_end)));
+        batches.finish();
+        writer.send_all(&mut batches.finished).await?;
+        offsets.extend(later.into_iter().map(|offset| (offset, writer.source_end)));
         Ok(Some(Replayed {
             records: count - written.count,
             earlier_records: written.count,
             offsets,
             ..Replayed::default()
         }))
-    }
-
-    /// Sends the finished batches. Each must be stored at `source_end`.
-    async fn send(&self, batches: &mut Batches<'_>, source_end: &mut i64, mode: Mode) -> Result<(), RollbackError> {
-        for (batch, count) in std::mem::take(&mut batches.finished) {
-            if mode == Mode::Write {
-                let offset = self.clusters.source.append(&self.sides.source, self.index, batch).await;
-                if offset.map_err(RollbackError::Source)? != *source_end {
-                    return Err(self.grown(*source_end));
-                }
-            }
-            *source_end += count;
-        }
-        Ok(())
     }
 
     pub(super) async fn fetch_local(&self, rest: &mut Range<i64>) -> Result<Option<Fetched>, RollbackError> {
@@ -234,7 +220,11 @@ impl PartitionRollback<'_> {
         format!("{}-{}", self.sides.local.name, self.index)
     }
 
-    fn grown(&self, offset: i64) -> RollbackError {
+    pub(super) fn rejected(&self, reason: &str) -> RollbackError {
+        RollbackError::Refused(format!("{} has {reason}", self.name()))
+    }
+
+    pub(super) fn grown(&self, offset: i64) -> RollbackError {
         RollbackError::Refused(format!(
             "{} has records at the source that this cluster lacks, from offset {offset} on; stop their producer, and add \
              --force to write behind them",

@@ -42,6 +42,10 @@ pub(super) async fn status(service: &MirrorService, link: &Link, checks_source: 
         });
     }
     let has_lag = topics.iter().any(|topic| topic.lag() > Some(0));
+    let recreated = recreated_topics(&image, &mirror.name);
+    let warnings = recreated.iter().map(|name| {
+        format!("{name} was deleted after its promotion, and created again; it has none of the source's records")
+    });
     Ok(Status {
         name: mirror.name.clone(),
         source: link.source.settings.as_ref().unwrap_or(&mirror.source).bootstrap.clone(),
@@ -51,19 +55,17 @@ pub(super) async fn status(service: &MirrorService, link: &Link, checks_source: 
         topics,
         bytes_per_second: report.bytes_per_second,
         remaining_ms: report.remaining_ms.filter(|remaining_ms| has_lag && *remaining_ms > 0),
-        warnings: [report.warnings(), recreated_topics(&image, &mirror.name)].concat(),
+        warnings: [report.warnings(), shortened(warnings.collect(), MAX_LISTED)].concat(),
         problems: [shortened(stops, MAX_LISTED), report.problems].concat(),
         missing,
+        recreated,
     })
 }
 
-/// Returns a warning for each promoted topic that was deleted, and whose name another topic has now.
+/// Returns the promoted topics that were deleted, and whose names other topics have now.
 fn recreated_topics(image: &ClusterImage, mirror: &str) -> Vec<String> {
     let released = image.mirror(mirror).into_iter().flat_map(|it| &it.released);
-    let warnings = released.filter(|name| image.topic(name).is_some()).map(|name| {
-        format!("{name} was deleted after its promotion, and created again; it has none of the source's records")
-    });
-    shortened(warnings.collect(), MAX_LISTED)
+    released.filter(|name| image.topic(name).is_some()).cloned().collect()
 }
 
 /// Copies new topics and partitions without waiting for the next round. Returns what is still missing afterwards.

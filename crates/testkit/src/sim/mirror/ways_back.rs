@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use admin::{Rollback, RollbackError};
+use admin::{Accepts, Rollback, RollbackError};
 use client::{Client, ClientError, NewTopic};
 use mirror_api::{MirrorOptions, Request, Response, Source};
 use model::Clock;
@@ -47,7 +47,8 @@ impl MirrorWorkload {
         self.insist("commit", async || self.target.commit(NAME, &commits).await).await?;
         let expected = self.insist("read the promoted topic", async || values(&self.target).await).await?;
 
-        let rollback = Rollback { local: &self.target, source: &self.source, mirror: NAME, force: false };
+        let rollback =
+            Rollback { local: &self.target, source: &self.source, mirror: NAME, accepts: Accepts::default() };
         for _ in 0..rng.index(6) {
             if timeout(rng.millis(0..150), rollback.run(NAME)).await.is_err() {
                 world.count("interrupted rollbacks");

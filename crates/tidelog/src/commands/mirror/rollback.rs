@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use admin::{RollbackError, RolledBack};
+use admin::{Accepts, RollbackError, RolledBack};
 use broker::Env;
 use clap::Args;
 use client::{Client, ClientError};
@@ -30,9 +30,15 @@ pub(crate) struct Rollback {
     /// Only check both sides, and count what would be written
     #[arg(long)]
     dry_run: bool,
-    /// Continue if the source has got other records since the promotion, or deletes some that this cluster keeps
+    /// Continue if the source has got other records since the promotion
     #[arg(long)]
     force: bool,
+    /// Continue if the source deletes records that this cluster keeps
+    #[arg(long)]
+    accept_loss: bool,
+    /// Write the new records again if it is unknown which of them an interrupted run has written
+    #[arg(long)]
+    accept_duplicates: bool,
     #[command(flatten)]
     confirm: Confirm,
     #[command(flatten)]
@@ -47,7 +53,8 @@ impl Rollback {
         let topics = choose_topics(name, &names, topics)?;
         let source = read_source(self.source.as_deref(), self.source_config.as_deref(), Some(&mirror.source))?;
         let source = mirror::source_client(&Env::real(), &source)?.with_retry_timeout(client.options().timeout);
-        let rollback = admin::Rollback { local: &client, source: &source, mirror: name, force: self.force };
+        let accepts = Accepts { other_records: self.force, loss: self.accept_loss, duplicates: self.accept_duplicates };
+        let rollback = admin::Rollback { local: &client, source: &source, mirror: name, accepts };
         let mut plans = Vec::new();
         for topic in &topics {
             match rollback.dry_run(topic).await {
