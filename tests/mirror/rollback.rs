@@ -54,6 +54,7 @@ fn committed_records_and_groups_go_back_after_a_killed_run() {
     send(&transactions, "orders", "last", "last");
     let mut killed = command(target, ROLLBACK).spawn();
     wait_for_problem(target, "the rollback of orders has not finished");
+    assert_fails(command(target, "mirror verify old"), "the rollback of orders has not finished");
     assert_fails(command(target, "produce orders").input("too late\n"), "read-only during a rollback");
     assert_fails(command(target, "mirror delete old --delete-topics"), "orders is the original");
     assert_fails(command(target, "topic delete orders --yes"), "orders is the original");
@@ -147,7 +148,8 @@ fn records_are_written_again_only_once_if_either_side_has_deleted_some() {
     write(target, "orders", &["1", "2", "3"]);
     fail_after_the_records(target, 4);
     tidelog(source, "topic delete-records orders --partition 0 --before 4");
-    fail_after_the_records(target, 4);
+    assert_fails(command(target, ROLLBACK), "add --accept-duplicates");
+    fail_with_options(target, 4, " --accept-duplicates");
     assert_eq!(values(source, "orders"), ["1", "2", "3"]);
 
     tidelog(target, "mirror promote old --topic orders --force");
@@ -277,7 +279,7 @@ fn a_dry_run_finds_missing_permissions_and_records_without_keys() {
     allow("read --group g");
     assert_eq!(dry_run().run(), "would roll back orders: 1 record, 1 group\n");
     source.admin("topic alter orders --set cleanup.policy=compact").run();
-    assert_fails(dry_run(), "set cleanup.policy=delete there");
+    assert_fails(dry_run(), "and then set cleanup.policy=delete");
     assert_fails(dry_run().arg("--accept-loss"), "has a record without a key");
     source.admin("acl remove app --allow read --topic orders").run();
     assert_fails(dry_run(), "name a user with Read and Write on the topic");
@@ -353,6 +355,18 @@ fn unread_records_that_the_source_has_deleted_are_dropped_only_if_that_is_accept
     assert_fails(command(target, &format!("{ROLLBACK} --force")), "the group g has not read orders-0 up to offset 1");
     let forced = command(target, &format!("{ROLLBACK} --accept-loss")).finish().success().unwrap();
     assert!(forced.stderr.contains("orders-0 has the offsets 0 to 0 only here"), "{forced:?}");
+}
+
+#[test]
+fn a_refusal_names_all_losses_also_of_records_that_an_earlier_run_has_written() {
+    let (source, target) = start(&[]);
+    let (source, target) = (&source.address(), &target.address());
+    write(target, "orders", &["1", "2", "3"]);
+    fail_after_the_records(target, 2);
+    tidelog(source, "topic delete-records orders --partition 0 --before 3");
+    tidelog(source, "topic alter orders --set retention.ms=3600000");
+    let refusal = assert_fails(command(target, ROLLBACK), "the group g has not read orders-0 up to offset 3");
+    assert!(refusal.contains("set retention.ms="), "{refusal}");
 }
 
 #[test]

@@ -105,6 +105,13 @@ struct Sides {
     limits: Limits,
 }
 
+/// A reason why records may be lost.
+#[derive(Clone)]
+struct Loss {
+    problem: String,
+    fix: String,
+}
+
 /// The effect of a pass over a topic.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Mode {
@@ -165,7 +172,8 @@ impl Rollback<'_> {
         check_cluster_id(&mirror.cluster_id, &catalog.cluster_id).map_err(RollbackError::Refused)?;
         let Some(source) = catalog.topics.remove(name) else {
             return refuse(format!(
-                "{name} was deleted at the source, or its user lacks Describe; grant it, or keep the topic here"
+                "the source does not list {name}; try again if it is starting, grant its user Describe if that is \
+                 missing, or keep the topic here if it was deleted there"
             ));
         };
         if !is_same_topic(status.source_id, source.id) {
@@ -211,7 +219,8 @@ impl Rollback<'_> {
         let commits = read_commits().await?;
         let partitions = self.partitions(sides).await?;
         let has_new_records = partitions.iter().any(|partition| partition.local.end > partition.promoted_at);
-        let mut warnings = if has_new_records { self.compare_settings(sides).await? } else { Vec::new() };
+        let (mut warnings, loss) =
+            if has_new_records { self.compare_settings(sides).await? } else { Default::default() };
         let replays = partitions.into_iter().map(async |partition| {
             let offsets =
                 commits.iter().filter_map(|(group, all)| Some((all.get(&partition.index)?.offset, group.as_str())));
@@ -221,6 +230,13 @@ impl Rollback<'_> {
         if mode == Mode::Write && read_commits().await? != commits {
             return Err(RollbackError::Refused(format!("a group has committed offsets of {topic} meanwhile; stop it")));
         }
+        // One flag accepts all losses, so the refusal names all of them.
+        let losses: Vec<Loss> = loss.into_iter().chain(replayed.iter().filter_map(|it| it.loss.clone())).collect();
+        if !losses.is_empty() && !self.accepts.loss {
+            let lines = losses.iter().map(|Loss { problem, fix }| format!("{problem}; {fix}, or add --accept-loss"));
+            return Err(RollbackError::Refused(lines.collect::<Vec<_>>().join("\n")));
+        }
+        warnings.extend(losses.into_iter().map(|loss| loss.problem));
         warnings.extend(replayed.iter().flat_map(|partition| partition.warnings.clone()));
         let mut result = RolledBack {
             records: replayed.iter().map(|partition| partition.records).sum(),
@@ -241,24 +257,19 @@ impl Rollback<'_> {
         Ok((result, replayed))
     }
 
-    /// Returns warnings about the source's settings. Fails unless the source is known to keep the new records.
-    async fn compare_settings(&self, sides: &Sides) -> Result<Vec<String>, RollbackError> {
+    /// Returns warnings about the source's settings, and a loss unless the source is known to keep the new records.
+    async fn compare_settings(&self, sides: &Sides) -> Result<(Vec<String>, Option<Loss>), RollbackError> {
         let topic = &sides.local.name;
+        let problem = format!("the source may delete records of {topic} that this cluster would keep");
+        let fix = sides.limits.check_keeps_as_much_as(&Limits::of(self.local, topic).await?).err();
         let mut warnings = Vec::new();
-        if let Err(fix) = sides.limits.check_keeps_as_much_as(&Limits::of(self.local, topic).await?) {
-            let problem = format!("the source may delete records of {topic} that this cluster would keep");
-            if !self.accepts.loss {
-                return Err(RollbackError::Refused(format!("{problem}; {fix}, or add --accept-loss")));
-            }
-            warnings.push(problem);
-        }
         if sides.limits.replaces_timestamps {
             warnings.push(format!("{topic} has LogAppendTime at the source, which gives the records new timestamps"));
         }
         if sides.source.partitions.iter().any(|partition| partition.in_sync.len() < sides.limits.min_in_sync) {
             warnings.push(format!("{topic} is below its min.insync.replicas at the source, which may reject writes"));
         }
-        Ok(warnings)
+        Ok((warnings, fix.map(|fix| Loss { problem, fix })))
     }
 
     /// Returns all partitions, with the offsets that both sides have now.

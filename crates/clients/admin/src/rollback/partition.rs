@@ -9,7 +9,7 @@ use record::Marker;
 use super::batches::Batches;
 use super::writer::Writer;
 use super::written::Written;
-use super::{Mode, Rollback, RollbackError, Sides};
+use super::{Loss, Mode, Rollback, RollbackError, Sides};
 
 /// The rollback of one partition.
 pub(super) struct PartitionRollback<'a> {
@@ -37,61 +37,67 @@ pub(super) struct Replayed {
     /// True if nothing was added or deleted since the promotion, so that the mirror can continue the log.
     pub(super) is_still_a_copy: bool,
     pub(super) warnings: Vec<String>,
+    pub(super) loss: Option<Loss>,
 }
 
 impl PartitionRollback<'_> {
     /// Writes the records that the source lacks, and translates `offsets`. Each has the name of a group.
     pub(super) async fn replay(&self, offsets: BTreeMap<i64, &str>, mode: Mode) -> Result<Replayed, RollbackError> {
         self.check_history().await?;
-        let mut warnings = self.compare_starts(&offsets)?;
+        let mut warnings = Vec::new();
         let mut written = self.find_written(&mut warnings).await?;
         let replayed = loop {
             if let Some(replayed) = self.replay_after(&written, offsets.keys().copied().collect(), mode).await? {
                 break replayed;
             }
-            let problem =
-                "has lost records since an earlier run, so it is unknown which of its new records the source has";
-            if !self.clusters.accepts.duplicates {
-                let name = self.name();
-                return Err(RollbackError::Refused(format!(
-                    "{name} {problem}; add --accept-duplicates to write all of them again"
-                )));
-            }
-            warnings.push(format!("{problem}; all are written again"));
+            self.require_duplicates("has lost records since an earlier run", &mut warnings)?;
             written = Written::none_after(written.next.epoch);
         };
+        // The source may also have deleted records that an earlier run has written.
+        let has_all_written = written.offset_of(0, self.source.end) >= self.source.start;
+        let dropped =
+            self.local.start..if has_all_written { self.source.start.min(self.promoted_at) } else { self.source.start };
+        let behind = offsets.iter().find(|(offset, _)| replayed.offsets[*offset] < dropped.end && !dropped.is_empty());
+        let loss = behind.map(|(_, group)| Loss {
+            problem: format!(
+                "the group {group} has not read {} up to offset {}, and the source has deleted those records",
+                self.name(),
+                dropped.end
+            ),
+            fix: "let it read them here first".to_owned(),
+        });
+        warnings.extend(self.compare_starts(dropped));
         Ok(Replayed {
             end: self.local.end,
             is_still_a_copy: self.local.end == self.promoted_at && self.local.start <= self.source.start,
             warnings: warnings.into_iter().map(|warning| format!("{} {warning}", self.name())).collect(),
+            loss,
             ..replayed
         })
     }
 
-    /// Returns warnings about the records that only one side has deleted. Fails if a group would lose unread ones.
-    fn compare_starts(&self, offsets: &BTreeMap<i64, &str>) -> Result<Vec<String>, RollbackError> {
-        let dropped = self.local.start..self.source.start.min(self.promoted_at);
-        let returning = self.source.start..self.local.start.min(self.promoted_at);
-        let unwritten = self.promoted_at..self.local.start;
-        if let Some((_, group)) = offsets.range(..dropped.end).next()
-            && !dropped.is_empty()
-            && !self.clusters.accepts.loss
-        {
-            let (name, end) = (self.name(), dropped.end);
-            return Err(RollbackError::Refused(format!(
-                "the group {group} has not read {name} up to offset {end}, and the source has deleted those records; let it \
-                 read them here first, or add --accept-loss to drop them"
-            )));
-        }
+    /// Returns warnings about the records that only one side has deleted.
+    fn compare_starts(&self, dropped: Range<i64>) -> impl Iterator<Item = String> {
         let cases = [
             (dropped, "only here, which will be dropped"),
-            (returning, "only at the source, which will come back"),
-            (unwritten, "no longer, so the source never gets them"),
+            (self.source.start..self.local.start.min(self.promoted_at), "only at the source, which will come back"),
+            (self.promoted_at..self.local.start, "no longer, so this run can't write them"),
         ];
         let cases = cases.into_iter().filter(|(offsets, _)| !offsets.is_empty());
-        Ok(cases
-            .map(|(offsets, fate)| format!("has the offsets {} to {} {fate}", offsets.start, offsets.end - 1))
-            .collect())
+        cases.map(|(offsets, fate)| format!("has the offsets {} to {} {fate}", offsets.start, offsets.end - 1))
+    }
+
+    /// Fails unless the user accepts that all new records are written again.
+    fn require_duplicates(&self, cause: &str, warnings: &mut Vec<String>) -> Result<(), RollbackError> {
+        let problem = format!("{cause}, so it is unknown which of its new records the source has got");
+        if !self.clusters.accepts.duplicates {
+            let name = self.name();
+            return Err(RollbackError::Refused(format!(
+                "{name} {problem}; add --accept-duplicates to write all of them"
+            )));
+        }
+        warnings.push(format!("{problem}; all are written"));
+        Ok(())
     }
 
     /// Reads the source from the promotion on. Fails if it has other records than those of this rollback.
@@ -122,11 +128,8 @@ impl PartitionRollback<'_> {
         if written.has_duplicates {
             warnings.push("has a batch twice at the source, which had forgotten the producer".to_owned());
         }
-        if written.count == 0 && self.source.start > self.promoted_at {
-            warnings.push(
-                "got records at the source that are deleted already; those of an earlier run are written again"
-                    .to_owned(),
-            );
+        if written.count == 0 && self.source.start > self.promoted_at && self.local.end > self.promoted_at {
+            self.require_duplicates("got records at the source that are deleted already", warnings)?;
             // The source may still know the producer. Each earlier epoch has a record, and is at most 2 after the last.
             written = Written::none_after(i16::try_from(2 * (self.source.end - self.promoted_at)).unwrap_or(i16::MAX));
         }

@@ -36,12 +36,20 @@ impl Verify {
         let names: Vec<&str> =
             topics.keys().copied().chain(mirror.missing.iter().map(|(name, _)| name.as_str())).collect();
         let chosen = choose_topics(name, &names, requested)?;
-        let compared =
-            self.compare(&client, chosen.iter().filter_map(|name| topics.get(name).copied()).collect()).await?;
+        // The source has the new records of such a topic in other batches, and perhaps at other offsets.
+        let is_rolling_back = |name: &str| topics.get(name).is_some_and(|it| it.state == TopicState::RollingBack);
+        let comparable =
+            chosen.iter().filter(|name| !is_rolling_back(name)).filter_map(|name| topics.get(name).copied());
+        let compared = self.compare(&client, comparable.collect()).await?;
 
         let mut table = Table::new("topics", &["topic", "result", "equal", "compacted", "lag"]);
         let mut differences = Vec::new();
         for name in chosen {
+            if is_rolling_back(name) {
+                differences.push(format!("the rollback of {name} has not finished; see `tidelog mirror status`"));
+                table.row([name.into(), "rolling-back".into(), 0.into(), 0.into(), 0.into()]);
+                continue;
+            }
             let (mut sum, known) = (Comparison::default(), differences.len());
             differences
                 .extend(mirror.missing.iter().filter(|(topic, _)| topic == name).map(|(_, message)| message.clone()));
@@ -56,7 +64,6 @@ impl Verify {
             }
             let result = match sum.lag {
                 _ if !topics.contains_key(name) => "missing",
-                _ if differences.len() > known && topics[name].state == TopicState::RollingBack => "rolling-back",
                 _ if differences.len() > known => "different",
                 0 => "equal",
                 _ => "behind",
