@@ -5,13 +5,16 @@
 //! | `1-stopped`, `1-killed` | `a5cac6e` | topics and groups; beside each is what that version's clients read |
 //! | `1-queues` | `2c3a4a3` | a queue, transactions and a user, from a broker that was killed |
 //! | `1-amqp` | `d0f75686` | the same, and AMQP queues and a paused mirror |
+//! | `1-sqs` | `queue.version` 3 | leases, a redrive policy and a FIFO queue, from a broker that was killed |
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use serde_json::json;
 use support::{Program, amqp};
 use testkit::amqp::AmqpClient;
 use testkit::process::{Broker, binary};
+use testkit::sqs::SqsClient;
 use tokio::net::TcpStream;
 
 fn fixture(name: &str) -> PathBuf {
@@ -43,7 +46,8 @@ fn open(name: &str) -> Broker {
     // The records and the commits are older than the default retention.
     let launch = Broker::launch().set("log.retention.ms", -1).set("offsets.retention.minutes", i32::MAX);
     let launch = launch.set("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
-    let mut broker = launch.set("super.users", "User:ANONYMOUS").set("amqp", "127.0.0.1:0").start().unwrap();
+    let launch = launch.set("amqp", "127.0.0.1:0").set("sqs", "127.0.0.1:0");
+    let mut broker = launch.set("super.users", "User:ANONYMOUS").start().unwrap();
     broker.kill().unwrap();
     fs::remove_dir_all(broker.data_dir()).unwrap();
     let archive = fixture(&format!("{name}.tar.gz"));
@@ -136,6 +140,23 @@ async fn the_directory_with_amqp_queues_and_a_mirror_opens() {
     client.close().await.unwrap();
     assert_eq!(run_line(&broker, "queue receive jobs --count 3"), "d\ne\nf\n");
     assert_eq!(run_line(&broker, "queue receive failed --count 2 --wait 30s"), "b\nc\n");
+}
+
+#[tokio::test]
+async fn the_directory_with_leases_opens() {
+    let mut broker = open("1-sqs");
+    let address = broker.sqs_address().unwrap();
+    let connect = async |queue| SqsClient::connect(&address, queue).await.unwrap();
+    let receive = async |queue| {
+        let messages = connect(queue).await.receive(10, 60, 20).await.unwrap();
+        Vec::from_iter(messages.into_iter().map(|it| format!("{} {}", it.body, it.count)))
+    };
+    // The sample's queue allows two receives. This is the handle of its message `held`.
+    connect("jobs").await.call("DeleteMessage", json!({ "ReceiptHandle": "3-2-1-1324ed0d0d4a6954" })).await.unwrap();
+    assert_eq!(receive("jobs").await, ["once 2", "new 1"]);
+    assert_eq!(receive("failed").await, ["twice 3"]);
+    let fifo = connect("steps.fifo").await.call("GetQueueAttributes", json!({ "AttributeNames": ["All"] })).await;
+    assert_eq!(fifo.unwrap()["Attributes"]["ContentBasedDeduplication"], "true");
 }
 
 #[test]

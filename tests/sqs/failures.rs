@@ -1,7 +1,9 @@
-//! Killed brokers.
+//! Killed and frozen brokers.
 
+use rustix::process::Signal;
 use serde_json::json;
-use testkit::process::{Broker, Cluster};
+use support::{LIMIT, Program};
+use testkit::process::{Broker, Cluster, binary};
 use testkit::sqs::SqsClient;
 
 use crate::launch;
@@ -58,4 +60,19 @@ async fn a_fifo_queue_gets_each_dead_letter_once_although_the_broker_is_killed()
     }
     let letters = dead(&mut broker).await.receive(3, 0, 0).await.unwrap();
     assert_eq!(Vec::from_iter(letters.into_iter().map(|it| it.body)), ["1", "2", "3"]);
+}
+
+#[tokio::test]
+async fn a_lambda_worker_keeps_its_message_hidden_although_its_broker_is_frozen() {
+    let mut cluster = Cluster::start_as(&vec![launch(); 3]).unwrap();
+    let mut client = connect(cluster.broker(2)).await;
+    let attributes = json!({ "FifoQueue": "true", "ContentBasedDeduplication": "true", "VisibilityTimeout": "18" });
+    client.create(attributes).await.unwrap();
+    send(&mut client, "slow").await;
+    let work = "queue work steps.fifo --format lambda --bootstrap".split(' ');
+    let job = ["--", "sh", "-c", "echo begun >&2; while kill -0 $PPID; do sleep 1; done"];
+    let mut worker = Program::new(binary()).args(work).arg(cluster.broker(1).address()).args(job).spawn();
+    worker.wait_for_lines("begun", 1, LIMIT).unwrap();
+    cluster.broker(1).process().signal(Signal::STOP).unwrap();
+    assert!(client.receive(1, 0, 20).await.unwrap().is_empty());
 }

@@ -12,8 +12,9 @@ fn with_other_ports(program: Program, broker: &mut Broker) -> Program {
 }
 
 fn run_python(file: &str) {
-    let mut broker = launch().start().unwrap();
-    with_other_ports(pytest(file, &endpoint(&mut broker)), &mut broker).run();
+    let mut broker = launch().http(Some("127.0.0.1:0")).start().unwrap();
+    let program = pytest(file, &endpoint(&mut broker)).env("HTTP_URL", &broker.url("http").unwrap());
+    with_other_ports(program, &mut broker).run();
 }
 
 #[test]

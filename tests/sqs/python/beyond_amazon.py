@@ -1,5 +1,6 @@
 """Other protocols on the same queue, the command line, and Tidelog's own guarantees."""
 
+import json
 import os
 import subprocess
 import sys
@@ -13,12 +14,16 @@ from botocore.config import Config
 from botocore.exceptions import ReadTimeoutError
 from kafka import KafkaConsumer
 
-from kit import CONFIG, Queue, code, command, eventually, text, tidelog, with_dead_letters
+from kit import CONFIG, Queue, code, command, eventually, sns, text, tidelog, with_dead_letters
+
+
+def amqp_channel():
+    return pika.BlockingConnection(pika.URLParameters(os.environ["AMQP_URL"])).channel()
 
 
 def test_pika_shares_the_messages_and_kafka_replays_them():
     queue = Queue()
-    channel = pika.BlockingConnection(pika.URLParameters(os.environ["AMQP_URL"])).channel()
+    channel = amqp_channel()
     channel.confirm_delivery()
     channel.queue_declare(queue.name, durable=True)
     sent = queue.send("from boto3", MessageAttributes={"n": text("1")})
@@ -54,6 +59,49 @@ def test_a_message_stays_if_its_dead_letter_queue_is_gone():
     dead.delete_queue()
     queue.send("a")
     assert [queue.bodies(VisibilityTimeout=0) for _ in range(3)] == [["a"]] * 3
+    assert f"dead-letter queue {dead.name} does not exist" in tidelog(f"queue describe {queue.name}")
+
+
+def test_a_tag_does_not_change_the_delivery_limit_of_an_amqp_queue():
+    limit = {"x-delivery-limit": 0, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "missing"}
+    amqp_channel().queue_declare("tagged", durable=True, arguments=limit)
+    queue = Queue(name="tagged")
+    queue.tag_queue(Tags={"team": "a"})
+    queue.send("a")
+    assert [queue.bodies(VisibilityTimeout=0), queue.bodies()] == [["a"], []]
+
+
+def test_exchanges_behind_a_topic_route_and_delay_by_attributes():
+    topic, queue, channel = sns.create_topic(Name="bound")["TopicArn"], Queue(), amqp_channel()
+    channel.exchange_declare("later", "x-delayed-message", durable=True, arguments={"x-delayed-type": "headers"})
+    channel.exchange_bind("later", "bound")
+    channel.queue_bind(queue.name, "later", arguments={"kind": "a"})
+    for body, kind, delay in [("never", "a", "900000"), ("other", "b", "0"), ("now", "a", "0"), ("soon", "a", "1")]:
+        sns.publish(TopicArn=topic, Message=body, MessageAttributes={"kind": text(kind), "x-delay": text(delay)})
+    eventually(lambda: queue.counts()[0] == 2)
+    assert queue.bodies() == ["now", "soon"]
+    with pytest.raises(pika.exceptions.ChannelClosedByBroker, match="internal exchange"):
+        channel.queue_declare("bypass", durable=True, arguments={"x-dead-letter-exchange": "bound"})
+
+
+def test_the_command_line_lists_the_messages_in_flight():
+    queue = Queue()
+    queue.send("a")
+    queue.send("b")
+    queue.receive(MaxNumberOfMessages=1, VisibilityTimeout=0)
+    queue.receive(MaxNumberOfMessages=1)
+    [row] = json.loads(tidelog(f"queue workers {queue.name} --output json"))
+    assert (row["client"], row["offset"], row["attempt"]) == ("SQS", 0, 2)
+
+
+def test_an_import_of_exported_definitions_makes_no_plain_queue_of_a_fifo_queue(tmp_path):
+    queue, file = Queue(fifo=True), tmp_path / "definitions.json"
+    exported = urllib3.request("GET", f"{os.environ['HTTP_URL']}/api/definitions").json()
+    file.write_text(json.dumps({"queues": [it for it in exported["queues"] if it["name"] == queue.name]}))
+    assert "neither set nor compared" in tidelog(f"queue import {file}")
+    queue.delete_queue()
+    rejected = subprocess.run(command(f"queue import {file}"), capture_output=True, text=True)
+    assert rejected.returncode == 1 and "CreateQueue" in rejected.stderr
 
 
 def test_a_handle_cannot_be_changed_into_that_of_another_message():
@@ -106,6 +154,13 @@ def handler(event):
     return record["body"]"""
     with lambda_worker(queue, "", handler) as worker:
         assert worker.stdout.readline() == '"hello"\n' and queue.counts() == [0, 0, 0]
+
+
+def test_a_command_that_cannot_start_uses_up_no_attempt():
+    queue = Queue()
+    queue.send("a")
+    assert subprocess.run(command(f"queue work {queue.name} --format lambda", "--", "./missing")).returncode == 1
+    assert queue.receive()[0]["Attributes"]["ApproximateReceiveCount"] == "1"
 
 
 def test_only_the_failures_of_a_batch_stay():

@@ -42,6 +42,8 @@ def test_a_message_reaches_all_queues_raw_or_in_an_envelope(topic):
         ({"a": [{"anything-but": {"prefix": "x"}}]}, {"a": "y"}, {"b": "y"}),
         ({"a": [{"numeric": [">", 0, "<=", 5]}]}, {"a": 5}, {"a": 0}),
         ({"a": [{"exists": False}]}, {"b": 1}, {"a": 1}),
+        ({"a": [{"exists": True}]}, {"a": 0}, {"a": None}),
+        ({"a.b.c": [1]}, {"a": [{"b.c": 1}]}, {"a": {"c": 1}}),
         ({"a": [{"equals-ignore-case": "Ab"}]}, {"a": "aB"}, {"a": "abc"}),
         ({"a": [{"cidr": "10.0.0.0/24"}]}, {"a": "10.0.0.9"}, {"a": "10.0.1.0"}),
         ({"$or": [{"a": [1]}, {"b": {"c": [2]}}]}, {"b": [{"c": 2}]}, {"b": 2}),
@@ -60,18 +62,36 @@ def test_a_filter_on_attributes_can_change_and_an_unknown_one_is_rejected(topic)
     queue = Queue()
     change = {"SubscriptionArn": subscribe(topic, queue, RawMessageDelivery="true"), "AttributeName": "FilterPolicy"}
     sns.set_subscription_attributes(**change, AttributeValue='{"kind": ["a"]}')
-    assert code(sns.set_subscription_attributes, **change, AttributeValue='{"k": [{"like": 1}]}') == "InvalidParameter"
+    for wrong in ['{"k": [{"like": 1}]}', '{"k": [{"numeric": [">", 3, "<", 1]}]}']:
+        assert code(sns.set_subscription_attributes, **change, AttributeValue=wrong) == "InvalidParameter"
     for kind in "ab":
         sns.publish(TopicArn=topic, Message=kind, MessageAttributes={"kind": text(kind)})
     assert queue.bodies() == ["a"]
 
 
+def test_an_invalid_entry_fails_its_whole_batch(topic):
+    queue = Queue()
+    assert subscribe(topic, queue) == subscribe(topic, queue, FilterPolicyScope="MessageAttributes")
+    entries = [{"Id": "0", "Message": "a"}, {"Id": "1", "Message": "b", "MessageAttributes": {"empty": text("")}}]
+    assert code(sns.publish_batch, TopicArn=topic, PublishBatchRequestEntries=entries) == "ParameterValueInvalid"
+    assert queue.bodies() == []
+
+
+def test_a_trace_header_reaches_the_queue(topic, monkeypatch):
+    queue = Queue()
+    subscribe(topic, queue)
+    monkeypatch.setenv("AWS_LAMBDA_FUNCTION_NAME", "any")
+    monkeypatch.setenv("_X_AMZN_TRACE_ID", "Root=1-2-3")
+    sns.publish(TopicArn=topic, Message="a")
+    assert queue.receive()[0]["Attributes"]["AWSTraceHeader"] == "Root=1-2-3"
+
+
 def test_a_fifo_topic_deduplicates():
     topic, queue = sns.create_topic(Name="t.fifo", Attributes={"FifoTopic": "true"})["TopicArn"], Queue(fifo=True)
     subscribe(topic, queue, RawMessageDelivery="true")
-    for body in "aab":
-        sns.publish(TopicArn=topic, Message=body, MessageGroupId="g", MessageDeduplicationId=body)
-    assert queue.bodies() == ["a", "b"]
+    sent = [sns.publish(TopicArn=topic, Message=it, MessageGroupId="g", MessageDeduplicationId=it) for it in "aab"]
+    first, repeat, other = ((it["SequenceNumber"], it["MessageId"]) for it in sent)
+    assert queue.bodies() == ["a", "b"] and first == repeat and first[0] <= other[0]
 
 
 def test_attributes_and_tags_come_back_and_other_protocols_are_rejected(topic):
@@ -80,4 +100,5 @@ def test_attributes_and_tags_come_back_and_other_protocols_are_rejected(topic):
     assert sns.get_topic_attributes(TopicArn=topic)["Attributes"]["DisplayName"] == "<shop>"
     assert sns.list_tags_for_resource(ResourceArn=topic)["Tags"] == [{"Key": "k", "Value": "v"}]
     assert code(sns.subscribe, TopicArn=topic, Protocol="sms", Endpoint="0") == "InvalidParameter"
+    assert code(sns.create_topic, Name=topic.split(":")[-1], Tags=[{"Key": "k", "Value": "w"}]) == "InvalidParameter"
     assert code(sns.list_platform_applications) == "InvalidAction"

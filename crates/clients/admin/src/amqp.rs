@@ -165,10 +165,13 @@ impl AmqpQueue {
         self.details["topic"].as_str()
     }
 
-    /// Returns the reason why the queue does not deliver some of its messages.
+    /// Returns the reason why the queue does not deliver some of its messages, or stores no dead letters.
     pub fn problem(&self) -> Option<String> {
-        let count = self.details["messages_unreadable"].as_u64().filter(|count| *count > 0)?;
-        Some(format!("{count} of the ready messages can't be read; see `tidelog cluster status`"))
+        if let Some(count @ 1..) = self.details["messages_unreadable"].as_u64() {
+            return Some(format!("{count} of the ready messages can't be read; see `tidelog cluster status`"));
+        }
+        let missing = self.details["missing_dead_letter_queue"].as_str()?;
+        Some(format!("its dead-letter queue {missing} does not exist; create it, or name another"))
     }
 
     /// Returns the bindings to the queue.

@@ -144,6 +144,11 @@ impl Client {
         Err(failed)
     }
 
+    /// Returns the brokers whose addresses this client has learned.
+    pub(crate) async fn known_brokers(&self) -> Vec<BrokerId> {
+        self.shared.state.lock().await.brokers.keys().copied().collect()
+    }
+
     /// Returns the shared connection to one broker.
     pub(crate) async fn broker(&self, id: BrokerId) -> Result<Connection, ClientError> {
         let mut state = self.shared.state.lock().await;

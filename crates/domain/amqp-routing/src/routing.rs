@@ -6,6 +6,7 @@ use std::sync::Arc;
 use push_queue::{Message, QueueId};
 
 use crate::definitions::{Binding, Destination, ExchangeKind, Name};
+use crate::record::{Content, Stored};
 use crate::table::{Fields, Value};
 use crate::topology::{Topology, route_key};
 
@@ -37,6 +38,19 @@ impl Topology {
             delay_ms => (target.queue, build(delay_ms)),
         };
         self.route(exchange, keys, headers).into_iter().map(copy).collect()
+    }
+
+    /// Like [`copies`](Self::copies), for a message of any protocol that has no routing key.
+    pub fn copies_of(&self, exchange: &Name, message: &Message) -> Vec<(QueueId, Message)> {
+        let stored = Stored::read(message, "");
+        let properties = stored.properties();
+        let content =
+            Content { route: stored.route, blind_keys: &[], properties, body: message.body(), is_dead_letter: false };
+        let build = |delay_ms| match delay_ms {
+            None => message.clone(),
+            Some(_) => content.to_message(message.timestamp_ms(), delay_ms),
+        };
+        self.copies(exchange, &[Arc::default()], properties.headers(), build)
     }
 
     /// Returns the queues for a message, each once. `keys` are its routing key and those in its `CC` and `BCC` headers.

@@ -65,12 +65,19 @@ impl BrokerConfig {
     /// that were set for all brokers. What was set for this broker alone while it runs is omitted: it differs on
     /// purpose.
     ///
-    /// Texts and lists may name users, so they have a checksum in place of their value. Passwords are omitted.
+    /// Texts and lists may name users, so they have a checksum in place of their value. Passwords are omitted, but a
+    /// broker with a port for SQS reports the four digits by which access keys identify its `access.key.secret`.
     pub fn shared(&self) -> BTreeMap<&'static str, String> {
         let nothing = BTreeMap::new();
         let layers = crate::layers::Layers { for_this_broker: &nothing, ..self.layers() };
         let settings = table::broker().iter().filter(|setting| is_shared(setting.name));
-        settings.map(|setting| (setting.name, shown(setting.kind, layers.value(setting.name)))).collect()
+        let mut shared: BTreeMap<_, _> =
+            settings.map(|setting| (setting.name, shown(setting.kind, layers.value(setting.name)))).collect();
+        if self.sqs().is_some() {
+            let suffix = self.access_key_secret().map(|secret| format!("#{}", security::access_key_suffix(secret)));
+            shared.insert("access.key.secret", shown(Kind::Password, suffix.as_deref()));
+        }
+        shared
     }
 }
 
@@ -109,5 +116,13 @@ mod tests {
         assert_eq!((one["num.partitions"].as_str(), other["num.partitions"].as_str()), ("3", "1"));
         assert!(one["super.users"] != other["super.users"] && !other["super.users"].contains("ann"));
         assert!(!one.contains_key("delegation.token.secret.key"));
+    }
+
+    #[test]
+    fn the_secrets_for_access_keys_are_compared_without_showing_them() {
+        let [one, other] = ["hidden 1", "hidden 2"]
+            .map(|secret| shared(&["sqs=localhost:9324", &format!("access.key.secret={secret}")]))
+            .map(|all| all["access.key.secret"].clone());
+        assert!(one != other && !one.contains("hidden"), "{one} {other}");
     }
 }

@@ -39,6 +39,16 @@ pub struct Leased {
     pub message: Message,
 }
 
+/// A running lease, as operators see it.
+pub struct RunningLease {
+    /// The message's offset.
+    pub offset: i64,
+    /// The number of deliveries, including this one.
+    pub deliveries: u32,
+    /// The end of the lease.
+    pub until_ms: i64,
+}
+
 /// The proof that a client has received a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Receipt {
@@ -50,7 +60,7 @@ pub struct Receipt {
     pub number: u32,
 }
 
-/// A change to a lease. Both also work after the deadline, except for `Finish` with order by key.
+/// A change to a lease. `Renew` also works after the deadline, and so does `Finish` without order by key.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub enum LeaseAction {
     /// Finishes the message. It succeeds if the message is finished already.
@@ -58,6 +68,8 @@ pub enum LeaseAction {
     /// Lets the lease end this many milliseconds from now. Without order by key, the receipt of an earlier lease can
     /// extend the current one.
     Renew(i64),
+    /// Ends the running lease without counting it, because its work has not begun.
+    Undo,
 }
 
 /// The reason why a lease was not changed.

@@ -35,7 +35,7 @@ mod protocol;
 
 pub use engine::{Batch, DeadLetter, DeadReason, Drops, Queue, Stats, Stored};
 pub use gateway::{Gateway, Held, Inbox, Notice, Pending, Transport};
-pub use lease::{LeaseAction, LeaseError, LeaseRequest, Leased, MAX_LEASE_MS, Receipt};
+pub use lease::{LeaseAction, LeaseError, LeaseRequest, Leased, MAX_LEASE_MS, Receipt, RunningLease};
 pub use message::{DEDUPLICATION_HEADER, DUE_HEADER, ID_HEADER, Message, PRIORITY_HEADER, TTL_HEADER};
 pub use options::{Deduplication, Options, Order, Overflow};
 pub use progress::{Progress, Snapshot};

@@ -35,8 +35,14 @@ pub enum Envelope {
 #[derive(Debug, Serialize, Deserialize)]
 #[expect(missing_docs, reason = "the variants describe their fields")]
 pub enum Command {
-    /// Begins a session with the gateway's consumers and the offsets that it holds. All others are released.
-    Attach { consumers: Vec<Consumer>, held: Vec<i64> },
+    /// Begins a session with the gateway's consumers and the offsets that it holds. All others are released. `polls` has the
+    /// [attempts](LeaseRequest::attempt) whose messages no client has seen, so their leases don't count.
+    Attach {
+        consumers: Vec<Consumer>,
+        held: Vec<i64>,
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        polls: Vec<u64>,
+    },
     /// Answers [`Event::Recover`] if the gateway does not use the queue.
     Absent,
     /// Adds a message. The owner answers with [`Event::Published`].
@@ -152,6 +158,13 @@ pub struct Reply {
     pub leased: Vec<Leased>,
     /// The results of [`Request::ChangeLeases`].
     pub changes: Vec<Result<(), LeaseError>>,
+}
+
+impl Reply {
+    /// Returns the size of the leased messages.
+    pub fn leased_bytes(&self) -> usize {
+        self.leased.iter().map(|leased| leased.message.size_bytes()).sum()
+    }
 }
 
 /// A consumer of a queue.

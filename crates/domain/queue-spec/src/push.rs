@@ -28,6 +28,8 @@ pub struct PushSpec {
     pub has_single_active_consumer: bool,
     /// True if expired messages don't become dead letters.
     pub drops_expired: bool,
+    /// True if the limit of attempts does not apply while the dead-letter queue is missing.
+    pub needs_dead_letter_queue: bool,
     /// The rule for repeated messages.
     pub deduplication: Option<Deduplication>,
     /// Settings and labels that only a front end interprets.
@@ -72,6 +74,7 @@ impl QueueSpec {
             is_auto_delete: push.is_auto_delete,
             idle_timeout_ms: push.idle_timeout_ms,
             drops_expired: push.drops_expired,
+            needs_dead_letter_queue: push.needs_dead_letter_queue,
             deduplication: push.deduplication,
         };
         Ok(QueueDefinition {
@@ -113,6 +116,7 @@ impl From<&QueueDefinition> for QueueSpec {
                 has_single_active_consumer: options.has_single_active_consumer,
                 arguments: queue.arguments.clone(),
                 drops_expired: options.drops_expired,
+                needs_dead_letter_queue: options.needs_dead_letter_queue,
                 deduplication: options.deduplication,
                 attributes: queue.attributes.clone(),
             }),

@@ -23,15 +23,16 @@ impl DelegationToken {
 
 /// Returns the id for a new key.
 pub fn access_key_id(master: &str, random: u64) -> String {
-    format!("{PREFIX}{:012X}{}", random >> 16, check_digits(master))
+    format!("{PREFIX}{:012X}{}", random >> 16, access_key_suffix(master))
 }
 
 /// Returns the secret of a key, or `None` if the key was created with another master secret. The rule can't change.
 pub fn access_key_secret(master: &str, id: &str) -> Option<String> {
-    id.ends_with(&check_digits(master)).then(|| hex::encode(&sign(master.as_bytes(), id)[..20]))
+    id.ends_with(&access_key_suffix(master)).then(|| hex::encode(&sign(master.as_bytes(), id)[..20]))
 }
 
-fn check_digits(master: &str) -> String {
+/// Returns the end of the ids of all keys with this master secret, which is not secret.
+pub fn access_key_suffix(master: &str) -> String {
     hex::encode_upper(&sign(master.as_bytes(), PREFIX)[..2])
 }
 

@@ -43,7 +43,7 @@ mod store;
 mod tls;
 mod token;
 
-pub use access_key::{SIGV4, SignedRequest, access_key_id, access_key_secret, sha256};
+pub use access_key::{SIGV4, SignedRequest, access_key_id, access_key_secret, access_key_suffix, sha256};
 pub use acl::{
     Acl, AclFilter, Operation, Pattern, PatternFilter, Permission, Requester, ResourceType, Rules, Verdict, is_host,
 };

@@ -111,7 +111,7 @@ impl From<ClientError> for Exception {
                 _ => Code::PreconditionFailed,
             },
             NotEnabled | NotUpgraded => Code::NotAllowed,
-            Unavailable(_) | LoginExpired | KeyRevoked => Code::ConnectionForced,
+            Unavailable(_) | LoginExpired | KeyRevoked | OverQuota(_) => Code::ConnectionForced,
             // Clients reconnect after this code, and then declare and consume again.
             Queue(..) | Controller(_) | Unconfirmed(_) => Code::InternalError,
         };

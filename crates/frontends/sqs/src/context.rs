@@ -1,19 +1,14 @@
 //! The client of one request.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use access::Peer;
 use broker_core::Broker;
 use push_queue::Position;
-use queues::{Notices, QueueClient, Routed, Traffic};
-use tokio::time::sleep;
+use queues::{Notices, QueueClient, Routed};
 use uuid::Uuid;
 
-use crate::error::{Error, Kind, Result};
-
-/// The longest pause for a quota. Beyond it a request fails, since its client would time out and send it again.
-const MAX_THROTTLE: Duration = Duration::from_secs(10);
+use crate::error::{Error, Result};
 
 /// The names by which a client knows this server. They only appear in URLs and ARNs.
 #[derive(Clone)]
@@ -34,6 +29,8 @@ pub(crate) struct Context {
     pub(crate) broker: Arc<Broker>,
     pub(crate) queues: QueueClient,
     pub(crate) site: Site,
+    /// The request's header `X-Amzn-Trace-Id`.
+    pub(crate) trace: Option<String>,
     notices: Notices,
 }
 
@@ -41,7 +38,7 @@ impl Context {
     pub(crate) async fn open(broker: Arc<Broker>, peer: Peer, site: Site) -> Result<Self> {
         let (queues, notices) = broker.queues.client_for_request(peer, None).await?;
         queues.check_has_leases()?;
-        Ok(Context { broker, queues, site, notices })
+        Ok(Context { broker, queues, site, trace: None, notices })
     }
 
     /// Returns the context for another request of the same client.
@@ -54,21 +51,7 @@ impl Context {
     }
 
     pub(crate) fn new_id(&self) -> Uuid {
-        Uuid::from_bytes(self.broker.env.random.bytes())
-    }
-
-    /// Waits until the client is within its quota.
-    pub(crate) async fn throttle(&self, traffic: Traffic) -> Result<()> {
-        let pause = self.queues.throttle_time(traffic);
-        if pause > MAX_THROTTLE {
-            return Err(
-                Kind::RequestThrottled.because(format!("The client is over its quota for {} s.", pause.as_secs()))
-            );
-        }
-        if !pause.is_zero() {
-            sleep(pause).await;
-        }
-        Ok(())
+        uuid::Builder::from_random_bytes(self.broker.env.random.bytes()).into_uuid()
     }
 
     /// Stores the messages that could be routed, and returns the result of each when it is durable.

@@ -38,6 +38,7 @@ pub(crate) enum Kind {
     InvalidAttributeValue,
     InvalidBatchEntryId,
     InvalidClientTokenId,
+    InvalidMessageAttribute,
     InvalidMessageContents,
     InvalidParameterValueException,
     MalformedQueryString,
@@ -69,6 +70,7 @@ impl Kind {
         use Kind::*;
         let code = match (service, self) {
             (Service::Sns, AccessDenied) => "AuthorizationError",
+            (Service::Sns, InvalidMessageAttribute) => "ParameterValueInvalid",
             (Service::Sns, RequestThrottled) => "Throttled",
             (Service::Sns, ResourceNotFoundException) => "ResourceNotFound",
             (
@@ -92,11 +94,16 @@ impl Kind {
             ) => return format!("AWS.SimpleQueueService.{self:?}"),
             (_, QueueDoesNotExist) => "AWS.SimpleQueueService.NonExistentQueue",
             (_, QueueNameExists) => "QueueAlreadyExists",
-            (_, InvalidParameterValueException) => "InvalidParameterValue",
+            (_, InvalidParameterValueException | InvalidMessageAttribute) => "InvalidParameterValue",
             (_, MissingRequiredParameterException) => "MissingParameter",
             _ => return format!("{self:?}"),
         };
         code.to_owned()
+    }
+
+    /// Returns the type of the JSON protocol, which only SQS has.
+    pub(crate) fn in_json(self) -> Kind {
+        if self == Kind::InvalidMessageAttribute { Kind::InvalidParameterValueException } else { self }
     }
 
     /// Returns the HTTP status. SDKs retry after 503.
@@ -184,6 +191,7 @@ impl From<ClientError> for Error {
                 ));
             }
             KeyRevoked => Kind::InvalidClientTokenId,
+            OverQuota(_) => Kind::RequestThrottled,
             Denied { operation: Operation::Describe, .. } => {
                 return Kind::AccessDenied
                     .because(format!("{error}; Write for senders and Read for receivers include that"));

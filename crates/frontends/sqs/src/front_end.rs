@@ -8,6 +8,7 @@ use broker_core::Broker;
 use model::Stream;
 
 use crate::context::{Context, Site};
+use crate::message::settle;
 use crate::protocol::{Params, json};
 use crate::{access_keys, actions, http};
 
@@ -54,6 +55,7 @@ impl Sqs {
                 "CreateAccessKey" => access_keys::create(&context, Params(&members)).await,
                 "ListAccessKeys" => access_keys::list(&context).await,
                 "DeleteAccessKey" => access_keys::delete(&context, Params(&members)).await,
+                "UndoReceiveBatch" => settle::undo_receives(&context, Params(&members)).await,
                 _ => actions::run_sqs(&mut context, action, Params(&members)).await,
             }
         };

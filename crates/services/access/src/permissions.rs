@@ -20,20 +20,32 @@ pub struct Caller {
     host: IpAddr,
     /// True if the client must log in, and has not.
     awaits_login: bool,
+    access_key: Option<Arc<str>>,
 }
 
 impl Caller {
     /// Returns the client's permissions in a cluster image.
     pub fn permissions<'a>(&'a self, access: &'a AccessControl, image: &'a ClusterImage) -> Permissions<'a> {
         let requester = Requester { principal: self.principal.as_deref().unwrap_or(ANONYMOUS), host: self.host };
-        Permissions { access, image, requester, awaits_login: self.awaits_login }
+        let is_locked_out = self.awaits_login || is_revoked(self.access_key.as_deref(), image);
+        Permissions { access, image, requester, is_locked_out }
     }
 }
 
 impl Peer {
     /// Returns a copy of the client's identity.
     pub fn caller(&self) -> Caller {
-        Caller { principal: self.principal.clone(), host: self.requester().host, awaits_login: self.awaits_login() }
+        Caller {
+            principal: self.principal.clone(),
+            host: self.requester().host,
+            awaits_login: self.awaits_login(),
+            access_key: self.access_key.clone(),
+        }
+    }
+
+    /// Returns true if the key that has signed the current request has been revoked since.
+    pub fn has_revoked_key(&self, image: &ClusterImage) -> bool {
+        is_revoked(self.access_key.as_deref(), image)
     }
 
     fn awaits_login(&self) -> bool {
@@ -45,20 +57,24 @@ impl Peer {
     }
 }
 
+fn is_revoked(access_key: Option<&str>, image: &ClusterImage) -> bool {
+    access_key.is_some_and(|id| image.token(id).is_none())
+}
+
 /// What a client may do, according to one cluster image. A check allocates nothing. On a listener with logins, a client may
-/// do nothing until it has authenticated, even without ACLs.
+/// do nothing until it has authenticated, or after its access key is revoked, even without ACLs.
 #[derive(Clone, Copy)]
 pub struct Permissions<'a> {
     access: &'a AccessControl,
     image: &'a ClusterImage,
     requester: Requester<'a>,
-    awaits_login: bool,
+    is_locked_out: bool,
 }
 
 impl Permissions<'_> {
     /// Returns true if the client may do something with a resource. Logs nothing if it may not.
     pub fn may(&self, operation: Operation, resource: ResourceType, name: &str) -> bool {
-        if self.awaits_login {
+        if self.is_locked_out {
             return false;
         }
         let Some(authorizer) = &self.access.authorizer else { return true };
@@ -84,7 +100,7 @@ impl Permissions<'_> {
         // The topic name in the first check is arbitrary. That check is for clients that need no ACL, such as super
         // users.
         self.may(operation, ResourceType::Topic, "hardcode")
-            || (!self.awaits_login && self.image.acls().allows_any(&self.requester, operation, ResourceType::Topic))
+            || (!self.is_locked_out && self.image.acls().allows_any(&self.requester, operation, ResourceType::Topic))
     }
 
     /// Returns true if the client has the permission Create on the cluster, or on this topic.
@@ -129,13 +145,14 @@ pub struct Client<'a> {
 impl<'a> Client<'a> {
     /// Returns true if no check can fail, because the broker has no ACLs.
     pub fn may_do_everything(&self) -> bool {
-        !self.access.has_acls() && !self.peer.awaits_login()
+        !self.access.has_acls() && !self.peer.awaits_login() && self.peer.access_key.is_none()
     }
 
     /// Returns the client's permissions in a cluster image.
     pub fn permissions(&self, image: &'a ClusterImage) -> Permissions<'a> {
         let Client { access, peer, .. } = *self;
-        Permissions { access, image, requester: peer.requester(), awaits_login: peer.awaits_login() }
+        let is_locked_out = peer.awaits_login() || peer.has_revoked_key(image);
+        Permissions { access, image, requester: peer.requester(), is_locked_out }
     }
 
     /// Like [`Permissions::authorize`] with the current cluster image. Returns the error for the type of resource.

@@ -3,6 +3,9 @@
 use client::{Client, ClientError, ManagementRequest, SQS_METHOD};
 use serde_json::Value;
 
+/// The actions that must arrive before a visibility timeout ends, even if one broker is frozen.
+const HEDGED: [&str; 2] = ["ChangeMessageVisibilityBatch", "DeleteMessageBatch"];
+
 /// The reason why a request has failed.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum SqsError {
@@ -13,6 +16,15 @@ pub(super) enum SqsError {
     Lasting(ClientError),
 }
 
+impl From<ClientError> for SqsError {
+    fn from(error: ClientError) -> Self {
+        match error {
+            ClientError::GaveUp { .. } => SqsError::Unavailable(error.to_string()),
+            _ => SqsError::Lasting(error),
+        }
+    }
+}
+
 /// Runs an action, and returns the members of its result.
 pub(super) async fn call(client: &Client, action: &str, members: Value) -> Result<Value, SqsError> {
     let request = ManagementRequest {
@@ -20,11 +32,12 @@ pub(super) async fn call(client: &Client, action: &str, members: Value) -> Resul
         target: action.to_owned(),
         body: members.to_string().into(),
     };
-    let response = client.management(request).await.map_err(|error| match error {
-        ClientError::GaveUp { .. } => SqsError::Unavailable(error.to_string()),
-        _ => SqsError::Lasting(error),
-    })?;
-    let (status, body) = response.map(|response| (response.status, response.body)).unwrap_or_default();
+    let response = if HEDGED.contains(&action) {
+        client.hedged_management(request).await
+    } else {
+        client.management(request).await
+    };
+    let (status, body) = response?.map(|response| (response.status, response.body)).unwrap_or_default();
     let result: Value = serde_json::from_slice(&body).unwrap_or_default();
     let message =
         result["message"].as_str().unwrap_or("this broker has no SQS: it is Apache Kafka, or an older Tidelog");

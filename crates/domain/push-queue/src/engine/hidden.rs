@@ -1,12 +1,27 @@
 //! The messages that are hidden until some time, by a lease or by a delay.
 
-use super::Queue;
-use crate::lease::{LeaseAction, LeaseError, MAX_LEASE_MS, Receipt};
+use super::{Origin, Queue};
+use crate::lease::{LeaseAction, LeaseError, MAX_LEASE_MS, Receipt, RunningLease};
 use crate::message::{DUE_HEADER, Message};
 use crate::options::Order;
 use crate::progress::Lease;
+use crate::protocol::Reply;
 
 impl Queue {
+    /// Returns true if the leases of all receipts have time left, so that no gateway can hold their messages.
+    pub(super) fn are_running(&self, changes: &[(Receipt, LeaseAction)], now_ms: i64) -> bool {
+        changes
+            .iter()
+            .all(|(receipt, _)| self.progress.leases.get(receipt.offset).is_none_or(|it| it.until_ms > now_ms))
+    }
+
+    /// Returns the running leases, in the order in which they end.
+    pub fn leases(&self) -> impl Iterator<Item = RunningLease> {
+        let describe =
+            |(until_ms, offset)| RunningLease { offset, deliveries: self.progress.releases(offset), until_ms };
+        self.progress.leases.running().map(describe)
+    }
+
     /// Returns the time at which the next hidden message becomes ready.
     pub(super) fn next_wake_ms(&self) -> Option<i64> {
         let lease_ends_ms = self.progress.leases.running().next().map(|(until_ms, _)| until_ms);
@@ -43,12 +58,12 @@ impl Queue {
         self.saving.note_change();
     }
 
-    pub(super) fn change_lease(
-        &mut self,
-        receipt: Receipt,
-        action: LeaseAction,
-        now_ms: i64,
-    ) -> Result<(), LeaseError> {
+    pub(super) fn change_leases(&mut self, origin: Origin, changes: Vec<(Receipt, LeaseAction)>, now_ms: i64) {
+        let changes = changes.into_iter().map(|(receipt, action)| self.change_lease(receipt, action, now_ms)).collect();
+        self.saving.reply_when_saved(origin, Reply { changes, ..Reply::default() });
+    }
+
+    fn change_lease(&mut self, receipt: Receipt, action: LeaseAction, now_ms: i64) -> Result<(), LeaseError> {
         let offset = receipt.offset;
         if offset >= 0 && !self.progress.is_unfinished(offset) {
             return if matches!(action, LeaseAction::Finish) { Ok(()) } else { Err(LeaseError::Finished) };
@@ -66,6 +81,8 @@ impl Queue {
                 self.totals.accepted += 1;
                 self.finish(offset);
             }
+            LeaseAction::Undo if is_last && is_running && lease.number > 0 => self.start_lease(offset, lease.undone()),
+            LeaseAction::Undo => return Err(LeaseError::Expired),
             LeaseAction::Renew(duration_ms) => {
                 let until_ms = now_ms + duration_ms;
                 if until_ms > lease.begun_ms + MAX_LEASE_MS {

@@ -53,6 +53,7 @@ impl Polls {
     }
 
     pub(super) fn remove_all_of(&mut self, gateway: BrokerId) {
+        self.current.take_if(|poll| poll.origin.gateway == gateway);
         self.waiting.retain(|_, poll| poll.origin.gateway != gateway);
         self.deadlines.retain(|token, until_ms| self.waiting.contains_key(&(*until_ms, *token)));
     }
@@ -88,8 +89,12 @@ impl Queue {
         if let Some(poll) = until_ms.and_then(|until_ms| self.polls.waiting.remove(&(until_ms, token))) {
             self.reply(poll.origin, Ok(Reply::default()));
         }
-        for (offset, lease) in self.progress.leases.of_attempt(token) {
-            self.start_lease(offset, Lease { number: lease.number - 1, until_ms: 0, attempt: None, ..lease });
+        self.undo_attempt(token);
+    }
+
+    pub(super) fn undo_attempt(&mut self, attempt: u64) {
+        if self.progress.leases.undo_attempt(attempt) {
+            self.saving.note_change();
         }
     }
 

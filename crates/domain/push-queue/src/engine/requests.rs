@@ -13,13 +13,7 @@ impl Queue {
             match request {
                 Request::Flush => self.saving.reply_when_saved(origin, Reply::default()),
                 Request::Lease(request) => self.add_poll(origin, request, now_ms),
-                Request::ChangeLeases(changes) => {
-                    let changes = changes
-                        .into_iter()
-                        .map(|(receipt, action)| self.change_lease(receipt, action, now_ms))
-                        .collect();
-                    self.saving.reply_when_saved(origin, Reply { changes, ..Reply::default() });
-                }
+                Request::ChangeLeases(changes) => self.change_leases(origin, changes, now_ms),
                 request => {
                     let result = self.answer(origin, request, now_ms)?;
                     self.reply(origin, result);

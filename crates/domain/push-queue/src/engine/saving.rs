@@ -64,7 +64,7 @@ impl Saving {
     }
 
     pub(super) fn reply_when_saved(&mut self, origin: Origin, reply: Reply) {
-        self.reply_bytes += reply.leased.iter().map(|leased| leased.message.size_bytes()).sum::<usize>();
+        self.reply_bytes += reply.leased_bytes();
         self.replies.push((origin, reply));
         self.hurry();
     }

@@ -21,19 +21,29 @@ impl Queue {
             self.last_use_ms = now_ms;
         }
         let origin = |id| Origin { gateway, session, id };
-        let current = self.sessions.get_mut(&gateway).filter(|current| current.number == session);
-        match (command, current) {
-            (Command::Attach { consumers, held }, _) => self.attach(origin(0), consumers, held),
-            (Command::Absent, _) => drop(self.awaited.remove(&gateway)),
-            (_, None) => {} // the gateway has got `Detached`, or will
-            (Command::Publish { id, message }, _) => self.incoming.push_back((origin(id), message)),
-            (Command::Settle { id, offsets, verdict, is_return, .. }, Some(current)) => {
+        let is_current = self.sessions.get(&gateway).is_some_and(|current| current.number == session);
+        match command {
+            Command::Attach { consumers, held, polls } => {
+                self.attach(origin(0), consumers, held);
+                polls.into_iter().for_each(|attempt| self.undo_attempt(attempt));
+            }
+            Command::Absent => drop(self.awaited.remove(&gateway)),
+            _ if !is_current => {} // the gateway has got `Detached`, or will
+            Command::Publish { id, message } => self.incoming.push_back((origin(id), message)),
+            Command::Settle { id, offsets, verdict, is_return, .. } => {
                 let verdict = if is_return { Verdict::Return } else { verdict };
-                current.unsaved = Some(id);
+                self.sessions.insert(gateway, Session { number: session, unsaved: Some(id) });
                 offsets.into_iter().for_each(|offset| self.settle(gateway, offset, verdict));
             }
-            (Command::Grant { consumer, limit }, _) => self.consumers.grant((gateway, consumer), limit),
-            (Command::Request { id, request, .. }, _) => {
+            Command::Grant { consumer, limit } => self.consumers.grant((gateway, consumer), limit),
+            // The leases could end while a new owner waits for a frozen gateway.
+            Command::Request { id, request: Request::ChangeLeases(changes), .. }
+                if self.is_recovering() && self.are_running(&changes, now_ms) =>
+            {
+                self.change_leases(origin(id), changes, now_ms);
+                self.prepare_save();
+            }
+            Command::Request { id, request, .. } => {
                 if let Request::Unsubscribe(consumer) = request {
                     self.consumers.remove((gateway, consumer)); // before the next delivery
                 }

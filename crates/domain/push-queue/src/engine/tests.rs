@@ -61,7 +61,7 @@ impl Fixture {
     }
 
     fn attach(&mut self, gateway: BrokerId, held: &[i64]) -> Vec<Delivery> {
-        self.command(gateway, Command::Attach { consumers: Vec::new(), held: held.to_vec() })
+        self.command(gateway, Command::Attach { consumers: Vec::new(), held: held.to_vec(), polls: Vec::new() })
     }
 
     fn consume(&mut self, gateway: BrokerId, messages: u64) -> Vec<Delivery> {

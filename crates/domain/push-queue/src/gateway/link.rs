@@ -87,6 +87,16 @@ enum OperationKind {
 }
 
 impl Operation {
+    /// Returns the attempt of a poll. A client that repeats an attempt has not seen its messages either.
+    fn unanswered_attempt(&self) -> Option<u64> {
+        match self.kind {
+            OperationKind::Request(Request::Lease(LeaseRequest { attempt, .. }) | Request::Withdraw(attempt), _) => {
+                Some(attempt)
+            }
+            _ => None,
+        }
+    }
+
     fn command(&self, id: u64, now_ms: i64) -> Command {
         match &self.kind {
             OperationKind::Publish(message, _) => Command::Publish { id, message: message.clone() },
@@ -232,8 +242,9 @@ impl Link {
         self.is_blocked = false;
         let consumers = self.consumers.values().map(|(consumer, _)| consumer.clone()).collect();
         let unsaved = self.unsaved.iter().flat_map(|settlement| &settlement.offsets);
-        let mut commands =
-            vec![Command::Attach { consumers, held: self.held.keys().chain(unsaved).copied().collect() }];
+        let held = self.held.keys().chain(unsaved).copied().collect();
+        let polls = self.operations.values().filter_map(Operation::unanswered_attempt).collect();
+        let mut commands = vec![Command::Attach { consumers, held, polls }];
         commands.extend(self.unsaved.iter().cloned().map(Settlement::into_command));
         let now_ms = gateway.transport.steady_ms();
         commands.extend(self.operations.iter().map(|(id, operation)| operation.command(*id, now_ms)));

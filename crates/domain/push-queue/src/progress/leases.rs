@@ -23,7 +23,14 @@ pub(crate) struct Lease {
     pub(crate) attempt: Option<u64>,
 }
 
-/// The leases of a queue. The indexes have only the running ones.
+impl Lease {
+    /// Returns this lease as one that has ended, and does not count.
+    pub(crate) fn undone(self) -> Self {
+        Lease { number: self.number - 1, until_ms: 0, attempt: None, ..self }
+    }
+}
+
+/// The leases of a queue. Only `table` and `by_attempt` also have those that have ended.
 #[derive(Debug, Default)]
 pub(crate) struct Leases {
     pub(super) table: Table<Lease>,
@@ -41,20 +48,14 @@ impl Leases {
     /// Begins or replaces the lease of a message. It runs until it is [stopped](Self::stop).
     pub(crate) fn start(&mut self, offset: i64, lease: Lease) {
         self.stop(offset);
-        self.table.insert(offset, lease);
+        self.set(offset, lease);
         self.by_deadline.insert((lease.until_ms, offset));
-        if let Some(attempt) = lease.attempt {
-            self.by_attempt.insert((attempt, offset));
-        }
         *self.words.entry(word_of(offset)).or_default() |= bit_of(offset);
     }
 
     pub(crate) fn stop(&mut self, offset: i64) {
         let Some((lease, word)) = self.table.get(&offset).zip(self.words.get_mut(&word_of(offset))) else { return };
         self.by_deadline.remove(&(lease.until_ms, offset));
-        if let Some(attempt) = lease.attempt {
-            self.by_attempt.remove(&(attempt, offset));
-        }
         *word &= !bit_of(offset);
         if *word == 0 {
             self.words.remove(&word_of(offset));
@@ -64,7 +65,23 @@ impl Leases {
     pub(super) fn remove(&mut self, offsets: &Range<i64>) {
         while let Some((&offset, _)) = self.table.range(offsets.clone()).next() {
             self.stop(offset);
+            self.remove_from_attempt(offset);
             self.table.remove(offset);
+        }
+    }
+
+    /// Stores a lease. The deadline of a running one must stay.
+    fn set(&mut self, offset: i64, lease: Lease) {
+        self.remove_from_attempt(offset);
+        self.table.insert(offset, lease);
+        if let Some(attempt) = lease.attempt {
+            self.by_attempt.insert((attempt, offset));
+        }
+    }
+
+    fn remove_from_attempt(&mut self, offset: i64) {
+        if let Some(attempt) = self.get(offset).and_then(|lease| lease.attempt) {
+            self.by_attempt.remove(&(attempt, offset));
         }
     }
 
@@ -84,16 +101,30 @@ impl Leases {
 
     /// Returns the running leases of an attempt, with their offsets.
     pub(crate) fn of_attempt(&self, attempt: u64) -> Vec<(i64, Lease)> {
+        let mut leases = self.all_of_attempt(attempt);
+        leases.retain(|(offset, _)| self.is_running(*offset));
+        leases
+    }
+
+    fn all_of_attempt(&self, attempt: u64) -> Vec<(i64, Lease)> {
         let offsets = self.by_attempt.range((attempt, 0)..=(attempt, i64::MAX));
         offsets.map(|(_, offset)| (*offset, self.table[offset])).collect()
     }
 
-    /// Makes it impossible to repeat an attempt.
+    /// Makes it impossible to repeat or undo an attempt.
     pub(crate) fn end_attempt(&mut self, attempt: u64) {
-        for (offset, lease) in self.of_attempt(attempt) {
-            self.by_attempt.remove(&(attempt, offset));
-            self.table.insert(offset, Lease { attempt: None, ..lease });
+        for (offset, lease) in self.all_of_attempt(attempt) {
+            self.set(offset, Lease { attempt: None, ..lease });
         }
+    }
+
+    /// Lets the leases of an attempt end without counting them. Returns true if it had any.
+    pub(crate) fn undo_attempt(&mut self, attempt: u64) -> bool {
+        let leases = self.all_of_attempt(attempt);
+        for &(offset, lease) in &leases {
+            if self.is_running(offset) { self.start(offset, lease.undone()) } else { self.set(offset, lease.undone()) }
+        }
+        !leases.is_empty()
     }
 }
 

@@ -43,6 +43,8 @@ pub(crate) struct Declaration {
     internal: bool,
     #[serde(default)]
     arguments: Arguments,
+    /// An export has these for the queues and topics of SQS's clients.
+    attributes: Option<IgnoredAny>,
 }
 
 #[derive(Deserialize)]
@@ -94,6 +96,27 @@ impl File {
             |it: &Binding| it.destination_type == DestinationType::Queue && it.destination.starts_with("amq.");
         bindings.retain(|it| !to_skipped(it) && !it.source.starts_with("amq.rabbitmq."));
         let name_in = |own: &Option<String>, of: &str| name(vhost.or(own.as_deref()).unwrap_or("/"), of);
+        let topology = cluster.queues.topology();
+        let mut missing = Vec::new();
+        let mut skipped_attributes = 0;
+        for (kind, declarations) in [("exchange", &exchanges), ("queue", &queues)] {
+            for it in declarations.iter().filter(|it| it.attributes.is_some()) {
+                let name = name_in(&it.vhost, &it.name)?;
+                let exists =
+                    if kind == "queue" { topology.queue(&name).is_some() } else { topology.exchange(&name).is_some() };
+                if !exists {
+                    missing.push(format!("{kind} '{}'", it.name));
+                }
+                skipped_attributes += 1;
+            }
+        }
+        if !missing.is_empty() {
+            return Err(Error::Invalid(format!(
+                "nothing was imported: only SQS's CreateQueue and SNS's CreateTopic can set attributes; first create these \
+                 with the attributes that the file shows: {}",
+                missing.join(", ")
+            )));
+        }
         let steps: Vec<Step> = (exchanges.iter().map(|it| it.exchange(name_in(&it.vhost, &it.name)?)))
             .chain(queues.iter().map(|it| it.queue(name_in(&it.vhost, &it.name)?)))
             .chain(bindings.iter().map(|it| it.step(name_in(&it.vhost, &it.source)?)))
@@ -116,6 +139,7 @@ impl File {
             "exchanges": exchanges,
             "queues": queues,
             "bindings": bindings,
+            "skipped_attributes": skipped_attributes,
             "skipped_users": self.users.len(),
             "skipped_queue_types": self.vhosts.iter().filter(has_other_default).count(),
         })))

@@ -1,7 +1,7 @@
 //! The JSON of a queue, an exchange, a binding, a connection and a consumer. The keys are RabbitMQ's, except `topic`,
-//! `messages_unreadable`, `dead_letter_queues` and the `protocol` of a consumer.
+//! `messages_unreadable`, `dead_letter_queues`, `missing_dead_letter_queue`, `attributes`, and the `protocol` of a consumer.
 
-use amqp_routing::{Binding, Destination, Exchange, Name, QueueDefinition, Table, Topology};
+use amqp_routing::{Attributes, Binding, Destination, Exchange, Name, QueueDefinition, Table, Topology};
 use model::BrokerId;
 use serde_json::{Value, json};
 
@@ -9,13 +9,22 @@ use crate::reports::{ConnectionReport, ConsumerInfo, QueueReport, SessionReport}
 
 /// Returns the declaration of a queue, as in a definitions file.
 pub(crate) fn queue(queue: &QueueDefinition) -> Value {
-    json!({
+    let object = json!({
         "name": queue.name.name,
         "vhost": queue.name.vhost,
         "durable": queue.is_durable,
         "auto_delete": queue.options.is_auto_delete,
         "arguments": table(&queue.arguments),
-    })
+    });
+    with_attributes(object, &queue.attributes)
+}
+
+/// Adds the attributes of another protocol, which tell an import that the declaration is incomplete.
+fn with_attributes(mut object: Value, attributes: &Attributes) -> Value {
+    if !attributes.is_empty() {
+        object["attributes"] = json!(attributes);
+    }
+    object
 }
 
 /// Returns a queue with its figures. They are missing if its owner has not reported them.
@@ -51,7 +60,7 @@ pub(crate) fn message_stats(queues: &[&QueueReport]) -> Value {
 }
 
 pub(crate) fn exchange(name: &Name, exchange: &Exchange) -> Value {
-    json!({
+    let object = json!({
         "name": name.name,
         "vhost": name.vhost,
         "type": if exchange.delay_queue.is_some() { "x-delayed-message".into() } else { json!(exchange.kind) },
@@ -59,7 +68,8 @@ pub(crate) fn exchange(name: &Name, exchange: &Exchange) -> Value {
         "auto_delete": exchange.is_auto_delete,
         "internal": exchange.is_internal,
         "arguments": table(&exchange.arguments),
-    })
+    });
+    with_attributes(object, &exchange.attributes)
 }
 
 pub(crate) fn binding(binding: &Binding, topology: &Topology) -> Value {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use amqp_routing::{BUILT_IN_EXCHANGES, Binding, Destination, Name, QueueDefinition, Topology};
 use push_queue::QueueId;
+use queues::ClientError;
 use security::Operation;
 use serde_json::{Value, json};
 
@@ -158,6 +159,12 @@ impl View {
         let mut object = objects::live_queue(queue, topic, report);
         let visible = self.topology.dead_letter_queues(queue).into_iter().filter(|name| self.is_listed(name, None));
         object["dead_letter_queues"] = visible.map(|name| &*name.name).collect();
+        let queues = &self.cluster.queues;
+        let is_missing =
+            |name: &Name| queues.may_see(name) && matches!(queues.find(name), Err(ClientError::NoQueue(_)));
+        if let Some(missing) = queue.dead_letter_queue().filter(is_missing) {
+            object["missing_dead_letter_queue"] = (*missing.name).into();
+        }
         Ok(object)
     }
 

@@ -71,6 +71,7 @@ impl Exchange<'_> {
         let peer = self.authenticate(&body).await.inspect_err(|error| self.accepted.log_rejection(&error.message))?;
         let members = self.decode(body)?;
         let mut context = Context::open(self.broker.clone(), peer, self.site()).await?;
+        context.trace = header(&self.request, "x-amzn-trace-id").map(str::to_owned);
         let (service, action) = (self.service, self.action.clone());
         let work = async move {
             let _share = share;

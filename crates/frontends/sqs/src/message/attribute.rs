@@ -8,7 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
 use super::{is_allowed, md5};
-use crate::error::{Result, invalid, shortened};
+use crate::error::{Kind, Result, shortened};
 use crate::protocol::Params;
 
 /// The maximum length of a name, and of a type.
@@ -35,8 +35,9 @@ impl<'a> Attribute<'a> {
     }
 
     fn read(name: &str, fields: Params<'a>) -> Result<Self> {
-        let wrong =
-            |rule: &str| invalid("MessageAttributes", format!("The attribute '{}' must {rule}", shortened(name)));
+        let wrong = |rule: &str| {
+            Kind::InvalidMessageAttribute.because(format!("The message attribute '{}' must {rule}.", shortened(name)))
+        };
         if !is_valid_name(name) {
             return Err(wrong(
                 "have a name of up to 256 letters, digits, '_', '-' and single inner dots that does not begin with 'AWS.' or \

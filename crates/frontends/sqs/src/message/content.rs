@@ -15,7 +15,7 @@ use crate::queue::settings::MAX_MESSAGE_BYTES;
 
 /// The only system attribute that a client can set.
 pub(super) const TRACE: &str = "AWSTraceHeader";
-const MAX_TRACE_BYTES: usize = 4096;
+pub(super) const MAX_TRACE_BYTES: usize = 4096;
 
 const MAX_ID_LENGTH: usize = 128;
 

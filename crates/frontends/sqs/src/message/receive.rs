@@ -4,7 +4,7 @@ use amqp_routing::History;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use push_queue::{DEDUPLICATION_HEADER, Leased};
-use queues::{Poll, Traffic};
+use queues::Poll;
 use serde_json::{Value, json};
 use uuid::Uuid;
 
@@ -31,7 +31,6 @@ struct View<'a> {
 }
 
 pub(crate) async fn receive(context: &Context, params: Params<'_>) -> Result<Value> {
-    context.throttle(Traffic::Received).await?;
     let queue = Queue::of(context, params)?;
     let visibility = params.number("VisibilityTimeout", VISIBILITY_SECONDS)?;
     let wait = params.number("WaitTimeSeconds", WAIT_SECONDS)?;

@@ -8,7 +8,7 @@ use amqp_routing::{Value, is_broker_header, typed_headers};
 use push_queue::{DEDUPLICATION_HEADER, DUE_HEADER, ID_HEADER, Message};
 
 use super::attribute::{Attribute, Attributes, is_valid_type};
-use super::content::{Content, TRACE};
+use super::content::{Content, MAX_TRACE_BYTES, TRACE};
 use super::is_allowed;
 use crate::context::Context;
 
@@ -37,7 +37,7 @@ impl Content<'_> {
             (TYPES_HEADER, types.as_deref()),
             (SENDER_HEADER, context.user()),
             (TOPIC_HEADER, self.topic),
-            (TRACE_HEADER, trace.as_deref()),
+            (TRACE_HEADER, trace.as_deref().or(context.trace.as_deref()).filter(|it| it.len() <= MAX_TRACE_BYTES)),
         ];
         let own = own.into_iter().filter_map(|(name, value)| Some((name, value?.as_bytes())));
         let names = self

@@ -17,7 +17,7 @@ use crate::queue::{Queue, is_fifo};
 const MAX_ATTRIBUTES: usize = 10;
 
 pub(crate) async fn send(context: &mut Context, params: Params<'_>, batch: Batch<'_>) -> Result<Value> {
-    context.throttle(Traffic::Sent).await?;
+    context.queues.wait_for_quota(Traffic::Sent).await?;
     let queue = Queue::of(context, params)?;
     let rules = Rules {
         body: "MessageBody",

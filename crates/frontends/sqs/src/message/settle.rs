@@ -25,6 +25,11 @@ pub(crate) async fn change_visibility(context: &Context, params: Params<'_>, bat
     settle(context, params, batch, renewal).await
 }
 
+/// Makes messages visible without counting their receive. Only Tidelog's own worker can ask for that.
+pub(crate) async fn undo_receives(context: &Context, params: Params<'_>) -> Result<Value> {
+    settle(context, params, Batch::of(params, "UndoReceiveBatch", "Entries")?, |_| Ok(LeaseAction::Undo)).await
+}
+
 async fn settle(
     context: &Context,
     params: Params<'_>,

@@ -66,5 +66,5 @@ fn remove_empty(value: &mut Value) -> bool {
 }
 
 pub(crate) fn encode_error(Error { kind, message }: &Error) -> Vec<u8> {
-    encode(json!({ "__type": format!("com.amazonaws.sqs#{kind:?}"), "message": message }))
+    encode(json!({ "__type": format!("com.amazonaws.sqs#{:?}", kind.in_json()), "message": message }))
 }

@@ -46,7 +46,7 @@ impl Queue {
     async fn alter(&self, context: &Context, change: impl FnOnce(&mut QueueDefinition) -> Result<()>) -> Result<Value> {
         let mut wanted = QueueDefinition::clone(self);
         change(&mut wanted)?;
-        context.queues.alter_unchanged(&self.0, &QueueSpec::from(&wanted)).await?;
+        context.queues.alter_push_queue(&self.0, &QueueSpec::from(&wanted)).await?;
         Ok(Value::Null)
     }
 }

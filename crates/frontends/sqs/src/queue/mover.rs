@@ -6,7 +6,7 @@ use std::time::Duration;
 use amqp_routing::{History, Name, resent, transfer_id};
 use push_queue::{LeaseAction, Leased, QueueId};
 use queues::{Poll, Routed, Traffic};
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::Queue;
 use super::task::{Status, Task};
@@ -22,6 +22,9 @@ const WAIT_MS: i64 = 1000;
 
 /// The interval of the reports. Each is a write of the controller.
 const REPORT_INTERVAL_MS: i64 = 2000;
+
+/// The pause of a task that is far over its user's quota.
+const QUOTA_BACKOFF: Duration = Duration::from_secs(1);
 
 struct Mover {
     context: Context,
@@ -45,8 +48,10 @@ pub(super) async fn run(context: Context, source: Name, task: Task) {
 impl Mover {
     async fn run(&mut self) -> Result<()> {
         while self.task.is_active() {
-            if let Err(error) = self.step().await {
-                self.task.fail(error.message);
+            match self.step().await {
+                Ok(()) => {}
+                Err(error) if error.kind == Kind::RequestThrottled => sleep(QUOTA_BACKOFF).await,
+                Err(error) => self.task.fail(error.message),
             }
             while let Err(error) = self.report().await {
                 if error.kind != Kind::ConcurrentAccess {
@@ -61,7 +66,7 @@ impl Mover {
     async fn step(&mut self) -> Result<()> {
         let begun = Instant::now();
         self.context = self.context.reopen().await?;
-        self.context.throttle(Traffic::Sent).await?;
+        self.context.queues.wait_for_quota(Traffic::Sent).await?;
         let rate = self.task.rate.map(i64::unsigned_abs);
         let max_messages =
             (self.task.to_move - self.task.moved).min(rate.unwrap_or(u64::MAX)).min(STEP_MESSAGES) as usize;
@@ -76,10 +81,10 @@ impl Mover {
         }
         let routed = leased.iter().map(|leased| Ok(((), self.route(from.queue().id(), leased)?))).collect();
         let results = self.context.store(routed).await;
+        self.task.moved += results.iter().flatten().count() as u64;
         let actions =
             results.iter().map(|result| if result.is_ok() { LeaseAction::Finish } else { LeaseAction::Renew(0) });
         self.context.queues.change_leases(&from, leased.iter().map(|it| it.receipt).zip(actions).collect()).await?;
-        self.task.moved += results.iter().flatten().count() as u64;
         results.into_iter().try_for_each(|result| result.map(drop))?;
         if let Some(rate) = rate {
             sleep_until(begun + Duration::from_millis(1000 * leased.len() as u64 / rate)).await;

@@ -43,6 +43,7 @@ impl AllowPolicy {
 pub(super) fn set_policy(context: &Context, queue: &mut QueueDefinition, text: &str) -> Result<String> {
     let policy = if text.is_empty() { Ok(Members::new()) } else { serde_json::from_str(text) };
     let policy = policy.map_err(|_| invalid(POLICY, "Redrive policy is not a valid JSON map"))?;
+    queue.options.needs_dead_letter_queue = !policy.is_empty();
     if policy.is_empty() {
         (queue.dead_letter_exchange, queue.dead_letter_key, queue.options.max_releases) = (None, None, None);
         return Ok(String::new());

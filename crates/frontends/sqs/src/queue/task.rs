@@ -13,6 +13,8 @@ pub(super) const MAX_TASKS: usize = 10;
 
 /// A task that has not reported for this long has ended with its broker.
 const SILENT_MS: i64 = 60_000;
+const SILENT_REASON: &str = "The task has lost its broker or its permissions, and may have moved more messages than it has \
+                             reported. No message is lost: start another task for the rest.";
 
 /// A move task. The names of the fields are stored.
 #[derive(Clone, Serialize, Deserialize)]
@@ -56,7 +58,7 @@ impl Queue {
         let mut tasks: Vec<Task> = stored.unwrap_or_default();
         let now_ms = context.queues.now_ms();
         for task in tasks.iter_mut().filter(|task| task.is_active() && now_ms - task.reported_ms > SILENT_MS) {
-            task.fail("The task's broker has stopped. No message is lost: start another task for the rest.".to_owned());
+            task.fail(SILENT_REASON.to_owned());
         }
         tasks
     }

@@ -42,6 +42,11 @@ pub(crate) async fn create(context: &Context, params: Params<'_>) -> Result<Valu
             return Err(invalid("Attributes", "Topic already exists with different attributes"));
         }
     }
+    if attributes::tags(&wanted).next().is_some()
+        && !attributes::tags(&wanted).eq(attributes::tags(&topic.exchange.attributes))
+    {
+        return Err(invalid("Tags", "Topic already exists with different tags"));
+    }
     Ok(json!({ "TopicArn": topic.arn(context) }))
 }
 

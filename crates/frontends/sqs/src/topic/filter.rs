@@ -58,11 +58,13 @@ impl Filter {
         match self {
             Filter::All(filters) => filters.iter().all(|filter| filter.matches(object)),
             Filter::Any(filters) => filters.iter().any(|filter| filter.matches(object)),
-            Filter::Nested(name, filter) => any_item(&object[name], &|inner| filter.matches(inner)),
+            Filter::Nested(name, filter) if any_member(object, name, &|_| true) => {
+                any_member(object, name, &|inner| filter.matches(inner))
+            }
+            Filter::Nested(_, filter) => filter.matches(&Value::Null),
             Filter::Member(name, conditions) => {
-                let has_leaf = |test: &dyn Fn(&Value) -> bool| {
-                    object.get(name).is_some_and(|member| any_item(member, &|item| !item.is_object() && test(item)))
-                };
+                let has_leaf =
+                    |test: &dyn Fn(&Value) -> bool| any_member(object, name, &|item| !item.is_object() && test(item));
                 conditions.iter().any(|condition| match condition {
                     Condition::Exists(false) => !has_leaf(&|_| true),
                     _ => has_leaf(&|leaf| condition.matches(leaf)),
@@ -70,6 +72,13 @@ impl Filter {
             }
         }
     }
+}
+
+/// Tests the items of an object's member. A dot in its name may also lead into a nested object.
+fn any_member(object: &Value, name: &str, test: &dyn Fn(&Value) -> bool) -> bool {
+    let has = |key: &str, test: &dyn Fn(&Value) -> bool| object.get(key).is_some_and(|member| any_item(member, test));
+    let mut splits = name.match_indices('.').map(|(dot, _)| (&name[..dot], &name[dot + 1..]));
+    has(name, test) || splits.any(|(outer, rest)| has(outer, &|inner| any_member(inner, rest, test)))
 }
 
 fn any_item(value: &Value, test: &dyn Fn(&Value) -> bool) -> bool {
@@ -96,9 +105,9 @@ impl Condition {
             "exists" => {
                 Condition::Exists(operand.as_bool().ok_or("exists match pattern must be either true or false")?)
             }
-            "numeric" => {
-                Condition::Numeric(bounds(operand).ok_or("numeric needs one or two pairs of operator and number")?)
-            }
+            "numeric" => Condition::Numeric(
+                bounds(operand).ok_or("numeric needs an operator and a number, or a lower and then a higher bound")?,
+            ),
             "anything-but" => {
                 let excluded = operand.as_array().map_or(std::slice::from_ref(operand), Vec::as_slice);
                 Condition::AnythingBut(excluded.iter().map(Condition::parse).collect::<Parsed<_>>()?)
@@ -123,7 +132,7 @@ impl Condition {
             Condition::Cidr(network) => {
                 text.and_then(|text| text.parse().ok()).is_some_and(|ip: IpAddr| network.contains(&ip))
             }
-            Condition::Exists(exists) => *exists,
+            Condition::Exists(exists) => *exists && !value.is_null() && text != Some(""),
             Condition::AnythingBut(excluded) => !excluded.iter().any(|condition| condition.matches(value)),
         }
     }
@@ -143,7 +152,11 @@ fn bounds(operand: &Value) -> Option<Vec<(f64, &'static [Ordering])>> {
         };
         Some((pair[1].as_f64()?, allowed))
     });
-    bounds.collect()
+    let bounds: Vec<_> = bounds.collect::<Option<_>>()?;
+    match bounds[..] {
+        [(low, from), (high, to)] if low >= high || !from.contains(&Greater) || !to.contains(&Less) => None,
+        _ => Some(bounds),
+    }
 }
 
 fn has_parts(text: &str, parts: &[String]) -> bool {

@@ -3,12 +3,14 @@
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
 
-use amqp_routing::{Binding, Destination};
+use amqp_routing::{Binding, Destination, Table};
 use jiff::Timestamp;
 use queues::{Routed, Traffic};
 use serde_json::{Value, json};
+use uuid::{Uuid, Version};
 
 use super::Topic;
+use super::filter::Filter;
 use super::subscription::{attribute, filter, filters_body};
 use crate::attributes;
 use crate::batch::Batch;
@@ -22,8 +24,11 @@ use crate::queue::settings::{self, MAX_MESSAGE_BYTES};
 
 const MAX_SUBJECT_LENGTH: usize = 100;
 
+/// The filters that a request has parsed, by the arguments of their subscriptions.
+type Filters = BTreeMap<Table, Option<Filter>>;
+
 pub(crate) async fn publish(context: &mut Context, params: Params<'_>, batch: Batch<'_>) -> Result<Value> {
-    context.throttle(Traffic::Sent).await?;
+    context.queues.wait_for_quota(Traffic::Sent).await?;
     let topic = Topic::of(context, params, if params.text("TargetArn")?.is_some() { "TargetArn" } else { "TopicArn" })?;
     let rules = Rules {
         body: "Message",
@@ -32,17 +37,18 @@ pub(crate) async fn publish(context: &mut Context, params: Params<'_>, batch: Ba
         max_bytes: MAX_MESSAGE_BYTES,
         max_attributes: usize::MAX,
     };
+    // Unlike in SQS, an invalid entry fails the whole batch.
+    let notifications = (rules.read(context, &batch)?.into_iter().zip(&batch.entries).zip(0..))
+        .map(|((content, entry), index)| Notification::new(context, &topic, content?, *entry, index))
+        .collect::<Result<Vec<_>>>()?;
     let mut messages = Vec::new();
-    for ((content, entry), index) in rules.read(context, &batch)?.into_iter().zip(&batch.entries).zip(0..) {
-        messages.push(match content.and_then(|content| Notification::new(context, &topic, content, *entry, index)) {
-            Ok(notification) => {
-                Ok(((notification.content.id, notification.sequence.clone()), notification.route(context)?))
-            }
-            Err(error) => Err(error),
-        });
+    let mut filters = Filters::new();
+    for notification in notifications {
+        messages.push(Ok((notification.content.id, notification.route(context, &mut filters)?)));
     }
     let results = context.store(messages).await.into_iter().map(|result| {
-        let ((id, sequence), position) = result?;
+        let (id, position) = result?;
+        let sequence = position.duplicate_of.and_then(sequence_in).or_else(|| sequence_in(id));
         Ok(json!({ "MessageId": position.duplicate_of.unwrap_or(id), "SequenceNumber": sequence }))
     });
     batch.respond(Service::Sns, results.collect())
@@ -53,8 +59,6 @@ struct Notification<'a> {
     topic: &'a Topic,
     content: Content<'a>,
     subject: Option<&'a str>,
-    /// A topic has no log, so this number comes from the clock.
-    sequence: Option<String>,
 }
 
 impl<'a> Notification<'a> {
@@ -79,11 +83,14 @@ impl<'a> Notification<'a> {
             content.body = bodies["sqs"].as_str().unwrap_or(default).to_owned().into();
         }
         content.topic = Some(&topic.name.name);
-        let sequence = topic.is_fifo().then(|| sequence_number(1000 * context.queues.now_ms() + index));
-        Ok(Notification { topic, content, subject, sequence })
+        if topic.is_fifo() {
+            // A topic has no log, so this number comes from the clock.
+            content.id = with_sequence(content.id, 1000 * context.queues.now_ms() + index);
+        }
+        Ok(Notification { topic, content, subject })
     }
 
-    fn route(&self, context: &Context) -> Result<Routed> {
+    fn route(&self, context: &Context, filters: &mut Filters) -> Result<Routed> {
         let topology = context.queues.topology();
         let envelope = LazyCell::new(|| self.envelope(context));
         let body = LazyCell::new(|| serde_json::from_str::<Value>(&self.content.body).unwrap_or_default());
@@ -92,7 +99,8 @@ impl<'a> Notification<'a> {
         // Subscriptions with the same form and delay share the memory of one copy.
         let mut copies = BTreeMap::from([((true, 0), raw.clone())]);
         let copy_for = |Binding { arguments, destination, .. }: &Binding| {
-            if let Ok(Some(filter)) = filter(arguments)
+            if let Some(filter) =
+                filters.entry(arguments.clone()).or_insert_with(|| filter(arguments).unwrap_or_default())
                 && !filter.accepts(if filters_body(arguments) { &body } else { &attributes })
             {
                 return None;
@@ -115,7 +123,7 @@ impl<'a> Notification<'a> {
         let body = json::encode(json!({
             "Type": "Notification",
             "MessageId": content.id,
-            "SequenceNumber": self.sequence,
+            "SequenceNumber": sequence_in(content.id),
             "TopicArn": self.topic.arn(context),
             "Subject": self.subject,
             "Message": content.body,
@@ -132,8 +140,23 @@ impl<'a> Notification<'a> {
     }
 }
 
-/// Returns attributes as the JSON object that filters see. They ignore binary ones.
+/// Returns an id that ends with a sequence number. A queue remembers only the id of a message that may be repeated.
+fn with_sequence(id: Uuid, sequence: i64) -> Uuid {
+    let (random, _) = id.as_u64_pair();
+    uuid::Builder::from_custom_bytes(Uuid::from_u64_pair(random, sequence.cast_unsigned()).into_bytes()).into_uuid()
+}
+
+fn sequence_in(id: Uuid) -> Option<String> {
+    let (_, low) = id.as_u64_pair();
+    let without_variant = low & (u64::MAX >> 2);
+    (id.get_version() == Some(Version::Custom)).then(|| sequence_number(without_variant.cast_signed()))
+}
+
+/// Returns attributes as the JSON object that filters see. They ignore binary ones, and reject a message without any.
 fn filtered_form(attributes: &Attributes<'_>) -> Value {
+    if attributes.is_empty() {
+        return Value::Null;
+    }
     let visible = attributes.iter().filter(|(_, attribute)| attribute.base_type() != "Binary");
     let members = visible.map(|(name, attribute)| {
         let text = attribute.text();

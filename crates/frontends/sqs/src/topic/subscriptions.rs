@@ -37,7 +37,8 @@ pub(crate) async fn subscribe(context: &Context, params: Params<'_>) -> Result<V
         topic.subscriptions(context).into_iter().find(|it| it.queue == queue.name)
     {
         for (name, _) in given {
-            let [current, wanted] = [&binding.arguments, &arguments].map(|it| attribute(it, name).unwrap_or_default());
+            let default = if name == "FilterPolicyScope" { "MessageAttributes" } else { "" };
+            let [current, wanted] = [&binding.arguments, &arguments].map(|it| attribute(it, name).unwrap_or(default));
             if !are_equal(current, wanted) {
                 return Err(invalid("Attributes", "Subscription already exists with different attributes"));
             }

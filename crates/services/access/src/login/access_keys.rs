@@ -3,7 +3,6 @@
 use security::{SignedRequest, access_key_secret};
 
 use super::LoggedIn;
-use crate::peer::Peer;
 use crate::service::AccessControl;
 
 /// The reason why a signature was rejected.
@@ -35,11 +34,6 @@ impl AccessControl {
             self.delay_failed_login().await;
         }
         result
-    }
-
-    /// Returns true if the key of a running request has been revoked.
-    pub fn is_key_revoked(&self, peer: &Peer) -> bool {
-        peer.access_key.as_ref().is_some_and(|id| self.image().token(id).is_none())
     }
 
     fn check_signature(

@@ -26,6 +26,8 @@ pub enum ClientError {
     LoginExpired,
     #[error("the access key was revoked")]
     KeyRevoked,
+    #[error("the client is over its quota for {0} s")]
+    OverQuota(u64),
     #[error("cannot publish to internal exchange {0}")]
     InternalExchange(Name),
     #[error(

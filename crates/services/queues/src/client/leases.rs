@@ -36,7 +36,7 @@ struct Unanswered<'a> {
 impl QueueClient {
     /// Leases the next messages, and returns when that is durable. It can be cancelled.
     pub async fn lease(&self, from: &Readable, poll: Poll<'_>) -> Result<Vec<Leased>, ClientError> {
-        self.wait_for_receive_quota().await;
+        self.wait_for_quota(Traffic::Received).await?;
         self.check_readable(from)?;
         self.check_has_leases()?;
         let queue = from.queue();
@@ -51,20 +51,16 @@ impl QueueClient {
         };
         let mut unanswered = Unanswered { client: self, queue: queue.id, token: Some(token) };
         let reply = self.request(queue.id, Request::Lease(request)).await;
-        let leased = reply.map_err(|error| ClientError::of_queue(&queue.name, error))?.leased;
+        let reply = reply.map_err(|error| ClientError::of_queue(&queue.name, error))?;
         // The permission may have ended during the wait.
         self.check_readable(from)?;
-        if self.service.access.is_key_revoked(&self.peer) {
-            return Err(ClientError::KeyRevoked);
-        }
-        let bytes: usize = leased.iter().map(|leased| leased.message.size_bytes()).sum();
-        if bytes > FREE_BYTES && self.output.is_far_exceeded() {
+        if reply.leased_bytes() > FREE_BYTES && self.output.is_far_exceeded() {
             let reason = "the broker's memory is full of responses that other clients read slowly".to_owned();
             return Err(ClientError::of_queue(&queue.name, QueueError::NotStored(reason)));
         }
         unanswered.token = None;
-        leased.iter().for_each(|leased| self.charge(Traffic::Received, leased.message.size_bytes()));
-        Ok(leased)
+        reply.leased.iter().for_each(|leased| self.charge(Traffic::Received, leased.message.size_bytes()));
+        Ok(reply.leased)
     }
 
     /// Finishes messages or renews their leases, and returns when that may be confirmed to the client.

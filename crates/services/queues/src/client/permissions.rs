@@ -91,6 +91,9 @@ impl QueueClient {
         if self.client().permissions(image).authorize(operation, ResourceType::Topic, topic) {
             return Ok(());
         }
+        if self.peer.has_revoked_key(image) {
+            return Err(ClientError::KeyRevoked);
+        }
         Err(ClientError::Denied { kind, name: name.clone(), user: self.user(), operation, topic: topic.to_owned() })
     }
 

@@ -127,33 +127,32 @@ impl QueueClient {
             let altered = self.service.alter_share_queue(self.client(), &current, wanted).await;
             return altered.map_err(|failed| failed.of_queue(name));
         }
-        let queue = self.push_queue(name, Operation::AlterConfigs)?;
-        let wanted = self.definition_of(wanted)?;
-        self.check_dead_letter_route(&wanted)?;
-        self.check_upgraded()?;
-        let current = queue.definition().ok_or_else(|| ClientError::NotPushQueue(name.clone()))?;
-        self.apply(Change::AlterQueue(Arc::new(current.with_settings_of(&wanted))), None).await?;
-        drop(self.request(queue.id, Request::Count { is_use: false })); // wakes an idle owner
-        Ok(())
+        self.alter_push_queue(&self.push_queue(name, Operation::AlterConfigs)?, wanted).await
     }
 
-    /// Like [`alter`](Self::alter) for a push queue, but fails with a conflict if it has changed since it was looked up.
-    pub async fn alter_unchanged(&self, queue: &Queue, wanted: &QueueSpec) -> Result<(), ClientError> {
+    /// Like [`alter`](Self::alter) for a push queue. Fails with a conflict if it has changed since it was looked up.
+    pub async fn alter_push_queue(&self, queue: &Queue, wanted: &QueueSpec) -> Result<(), ClientError> {
         self.check_queue(Operation::AlterConfigs, &queue.name)?;
         let Engine::Push(old) = &queue.engine else { return Err(ClientError::NotPushQueue(queue.name.clone())) };
-        let new = old.with_settings_of(&self.definition_of(wanted)?);
+        let new = Arc::new(old.with_settings_of(&self.definition_of(wanted)?));
         if (&old.dead_letter_exchange, &old.dead_letter_key) != (&new.dead_letter_exchange, &new.dead_letter_key) {
             self.check_dead_letter_route(&new)?;
         }
-        self.replace(Definition::Queue(old.clone()), Definition::Queue(Arc::new(new))).await?;
+        self.check_upgraded()?;
+        if self.check_has_leases().is_ok() {
+            self.replace(Definition::Queue(old.clone()), Definition::Queue(new)).await?;
+        } else {
+            self.apply(Change::AlterQueue(new), None).await?; // earlier brokers know no precondition
+        }
         drop(self.request(queue.id, Request::Count { is_use: false })); // wakes an idle owner
         Ok(())
     }
 
     fn definition_of(&self, spec: &QueueSpec) -> Result<QueueDefinition, ClientError> {
         let queue = spec.to_definition().map_err(Rejection::invalid_request).map_err(rejected(&spec.name))?;
-        let Options { order, drops_expired, deduplication, .. } = queue.options;
-        if order == Order::Key || drops_expired || deduplication.is_some() || !queue.attributes.is_empty() {
+        let Options { order, drops_expired, needs_dead_letter_queue, deduplication, .. } = queue.options;
+        let has_new_option = order == Order::Key || drops_expired || needs_dead_letter_queue || deduplication.is_some();
+        if has_new_option || !queue.attributes.is_empty() {
             self.check_has_leases()?;
         }
         Ok(queue)
@@ -164,7 +163,7 @@ impl QueueClient {
         self.check_queue(Operation::Read, name)?;
         match &queue.dead_letter_key {
             Some(key) if exchange.is_empty() => self.check_queue(Operation::Write, &name.sibling(key.clone())),
-            _ => self.check_exchange(Operation::Write, &name.sibling(exchange.clone())),
+            _ => self.check_destination(&name.sibling(exchange.clone())),
         }
     }
 

@@ -7,6 +7,10 @@ use security::QuotaKind;
 use tokio::time::{Instant, sleep};
 
 use super::QueueClient;
+use super::error::ClientError;
+
+/// The longest pause of a single request. Its client would time out during a longer one, and send it again.
+const MAX_PAUSE: Duration = Duration::from_secs(10);
 
 /// The direction of messages, as the client sees it.
 #[derive(Clone, Copy)]
@@ -52,6 +56,16 @@ impl QueueClient {
     /// Returns the time until the client is within its quota, which it may have used up with another connection.
     pub fn throttle_time(&self, traffic: Traffic) -> Duration {
         milliseconds(self.client().charge(traffic.quota(), 0.0))
+    }
+
+    /// Lets the client of a single request wait until it is within its quota, unless that would take too long.
+    pub async fn wait_for_quota(&self, traffic: Traffic) -> Result<(), ClientError> {
+        let wait = self.throttle_time(traffic);
+        if wait > MAX_PAUSE {
+            return Err(ClientError::OverQuota(wait.as_secs()));
+        }
+        pause(wait).await;
+        Ok(())
     }
 
     /// Waits while the client is over its quota for receiving.

@@ -79,9 +79,7 @@ impl QueueClient {
             let Some(copy) = copy_for(binding) else { continue };
             match &binding.destination {
                 Destination::Queue(queue) => drop(copies.insert(*queue, copy)),
-                Destination::Exchange(next) => {
-                    copies.extend(topology.copies(next, &[Arc::default()], Fields::default(), |_| copy.clone()));
-                }
+                Destination::Exchange(next) => copies.extend(topology.copies_of(next, &copy)),
             }
         }
         self.charge(Traffic::Sent, message.size_bytes());

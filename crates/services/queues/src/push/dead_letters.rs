@@ -66,7 +66,7 @@ pub(super) async fn forward(
     if failed.is_due(now_ms) {
         (attempt, failed.bytes, failed.retry_ms) = (std::mem::take(&mut failed.letters), 0, None);
     }
-    let has_no_limit = !queue.attributes.is_empty() && options_of(&image, &queue).max_releases.is_none();
+    let has_no_limit = queue.options.needs_dead_letter_queue && options_of(&image, &queue).max_releases.is_none();
     let must_return = |letter: &DeadLetter| has_no_limit && letter.reason == DeadReason::ReleasedTooOften;
     let mut returned: Vec<DeadLetter> = letters.extract_if(.., |letter| must_return(letter)).collect();
     returned.extend(attempt.extract_if(.., |(letter, _)| must_return(letter)).map(|(letter, _)| letter));
@@ -96,11 +96,11 @@ pub(super) async fn forward(
     (stored, Failed { returned, ..failed })
 }
 
-/// Returns the options that apply to a queue now. As in SQS, a queue with attributes has no limit of attempts while its
-/// dead-letter queue is missing. Any other queue drops such messages, as in RabbitMQ.
+/// Returns the options that apply to a queue now. Its limit of attempts [may wait](Options::needs_dead_letter_queue) for a
+/// dead-letter queue.
 pub(super) fn options_of(image: &ClusterImage, queue: &QueueDefinition) -> Options {
     let is_missing = |target| image.topology().queue(&target).is_none() && share_queue_for(image, queue).is_none();
-    let keeps_messages = !queue.attributes.is_empty() && queue.dead_letter_queue().is_some_and(is_missing);
+    let keeps_messages = queue.options.needs_dead_letter_queue && queue.dead_letter_queue().is_some_and(is_missing);
     Options { max_releases: queue.options.max_releases.filter(|_| !keeps_messages), ..queue.options.clone() }
 }
 

@@ -49,8 +49,8 @@ use controller::{ClusterImage, TopicImage};
 use meter::Meter;
 use model::{BrokerId, Mutex, RwLock, TopicId};
 use node::{Node, source_of};
-use push_queue::{Command, Gateway, QueueId, Transport};
-use tokio::sync::{Notify, mpsc, watch};
+use push_queue::{Command, Gateway, QueueId, RunningLease, Transport};
+use tokio::sync::{Notify, mpsc, oneshot, watch};
 use tokio::time::{Instant, timeout};
 
 use crate::push::drops::DropLog;
@@ -210,6 +210,8 @@ pub(super) enum Input {
     Lose(BrokerId),
     /// The queue may have been deleted, or have another leader.
     Check,
+    /// Asks for up to this many leases.
+    ListLeases(usize, oneshot::Sender<Vec<RunningLease>>),
     /// This broker stops.
     Stop,
 }

@@ -219,6 +219,7 @@ impl Owner {
         match input {
             Input::Command(gateway, session, command) => self.queue.handle(gateway, session, command, now_ms),
             Input::Lose(gateway) => self.queue.lose_gateway(gateway, now_ms),
+            Input::ListLeases(max, reply) => drop(reply.send(self.queue.leases().take(max).collect())),
             Input::Check => self.must_end |= !self.exists(),
             Input::Stop => self.must_end = true,
         }

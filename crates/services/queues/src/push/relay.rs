@@ -110,7 +110,7 @@ pub(super) async fn run(service: Arc<Queues>, topic: Arc<TopicImage>, inputs: &m
                     return relay.send(Event::Deleted);
                 }
                 Input::Stop => return relay.stop().await,
-                Input::Check | Input::Lose(_) => {}
+                Input::Check | Input::Lose(_) | Input::ListLeases(..) => {}
             }
         }
         relay.store_verdicts().await;
@@ -147,7 +147,7 @@ impl Queues {
 impl Relay {
     async fn handle(&mut self, session: u64, command: Command) {
         match command {
-            Command::Attach { consumers, held } => self.attach(session, consumers, held.into_iter().collect()),
+            Command::Attach { consumers, held, .. } => self.attach(session, consumers, held.into_iter().collect()),
             _ if session != self.session => {}
             Command::Settle { id, offsets, verdict, client, .. } => {
                 offsets.into_iter().for_each(|offset| self.settle(offset, verdict, client));

@@ -7,8 +7,10 @@ use amqp_routing::QueueDefinition;
 use config::AMQP_GROUP_PREFIX;
 use controller::ClusterImage;
 use model::{ErrorCode, PartitionId};
-use push_queue::{Inbox, QueueError, QueueId, Request, Stats};
+use push_queue::{Inbox, QueueError, QueueId, Request, RunningLease, Stats};
+use tokio::sync::oneshot;
 
+use crate::push::Input;
 use crate::push::meter::Meter;
 use crate::service::Queues;
 
@@ -39,6 +41,13 @@ impl Queues {
             Some(OwnedShare { group, partition, start, stats: meter.stats })
         };
         self.push.meters(only).into_iter().filter_map(share).collect()
+    }
+
+    /// Returns the leases that end first, if this broker owns the queue.
+    pub(crate) async fn leases_of(&self, queue: QueueId, max: usize) -> Option<Vec<RunningLease>> {
+        let (reply, leases) = oneshot::channel();
+        self.push.owned.read().get(&queue)?.mailbox.send(Input::ListLeases(max, reply)).ok()?;
+        leases.await.ok()
     }
 
     /// Makes a queue continue at an offset, and returns when that is durable.

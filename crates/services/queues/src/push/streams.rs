@@ -80,9 +80,7 @@ fn size_of_envelope(envelope: &Envelope) -> usize {
         | Envelope::Event(_, _, Event::Reply { result: Ok(Reply { delivery: Some(delivery), .. }), .. }) => {
             delivery.message.size_bytes()
         }
-        Envelope::Event(_, _, Event::Reply { result: Ok(Reply { leased, .. }), .. }) => {
-            leased.iter().map(|leased| leased.message.size_bytes()).sum()
-        }
+        Envelope::Event(_, _, Event::Reply { result: Ok(reply), .. }) => reply.leased_bytes(),
         Envelope::Command(_, _, Command::Attach { held: offsets, .. } | Command::Settle { offsets, .. }) => {
             size_of_val(&offsets[..])
         }

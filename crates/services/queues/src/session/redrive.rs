@@ -85,8 +85,9 @@ impl Open {
             let Some(delivery) = reply.delivery else {
                 if redrive.remaining > 0 && offsets.is_empty() {
                     return Err(invalid(format!(
-                        "{} dead letters wait behind others of their groups, which are in flight or from other queues; \
-                         move all with StartMessageMoveTask",
+                        "{} has {} more messages, of this queue or others, that wait behind earlier ones of their groups; \
+                         those are in flight or from other queues, so move all with StartMessageMoveTask",
+                        redrive.from.queue().name().name,
                         redrive.remaining
                     )));
                 }

@@ -13,6 +13,7 @@ use log::ReadRange;
 use model::PartitionId;
 use node::{PeerRequest, kinds};
 use peer::BoxFuture;
+use push_queue::{QueueId, RunningLease};
 use record::{BatchHeader, HEADER_BYTES};
 use serde::{Deserialize, Serialize};
 use shard::Partition;
@@ -36,6 +37,9 @@ const LOOKING_TIME: Duration = Duration::from_secs(1);
 /// the oldest records come first.
 const MAX_LOCKS: usize = 100;
 const MAX_LOCKS_IN_ANSWER: usize = 1_000;
+
+/// The member and the client id that all leases show. A lease belongs to whoever has its receipt.
+const LEASE_HOLDER: &str = "SQS";
 
 /// Asks a leader for the records of a share group by their state, in partitions that it leads.
 #[derive(Serialize, Deserialize)]
@@ -144,6 +148,22 @@ impl Queues {
         known.iter().filter(|known| known.partition.holds(self)).map(describe).chain(queues).collect()
     }
 
+    /// Describes a push queue that this broker owns, with its leases as locks.
+    async fn describe_push_queue(self: &Arc<Self>, queue: QueueId) -> Option<Described> {
+        let owned = self.owned_shares(Some(queue)).pop()?;
+        let service = self.clone();
+        let (_, described) = self.env.blocking(move || service.describe_queue(owned)).await?;
+        let lock = |RunningLease { offset, deliveries, until_ms }| DescribedLock {
+            first: offset,
+            last: offset,
+            attempt: deliveries.try_into().unwrap_or(i16::MAX),
+            until_ms,
+            member: LEASE_HOLDER.to_owned(),
+            worker: Worker { client_id: LEASE_HOLDER.to_owned(), host: String::new() },
+        };
+        Some(Described { locks: self.leases_of(queue, MAX_LOCKS).await?.into_iter().map(lock).collect(), ..described })
+    }
+
     /// Describes an AMQP queue as a share group. May wait for the disk.
     fn describe_queue(&self, OwnedShare { group, partition, start, stats }: OwnedShare) -> Option<(String, Described)> {
         let led = self.led_at(partition).ok()?;
@@ -166,12 +186,7 @@ impl Queues {
 
     async fn describe_here(self: &Arc<Self>, request: DescribeShares) -> Vec<Described> {
         if let Some((queue, _)) = self.queue_of_group(&request.group) {
-            let service = self.clone();
-            let owned = self.owned_shares(Some(queue)).into_iter();
-            return self
-                .env
-                .blocking(move || owned.filter_map(|it| Some(service.describe_queue(it)?.1)).collect())
-                .await;
+            return self.describe_push_queue(queue).await.into_iter().collect();
         }
         let group: Arc<str> = request.group.into();
         let settings = self.shares.settings_of(self, &group);

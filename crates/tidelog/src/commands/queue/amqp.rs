@@ -75,6 +75,9 @@ impl Import {
         let counted = |key: &str, noun| count(counts[key].as_i64().unwrap_or_default(), noun);
         let declared = [("exchanges", "exchange"), ("queues", "queue"), ("bindings", "binding")];
         let mut line = format!("declared {}", declared.map(|(key, noun)| counted(key, noun)).join(", "));
+        if let Some(count @ 1..) = counts["skipped_attributes"].as_u64() {
+            line += &format!("; the attributes of {count} for SQS and SNS were neither set nor compared");
+        }
         if counts["skipped_users"] != 0 {
             line += &format!("; skipped {}: see `tidelog user add`", counted("skipped_users", "user"));
         }

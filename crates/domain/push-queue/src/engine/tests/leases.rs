@@ -5,6 +5,10 @@ use crate::{DEDUPLICATION_HEADER, DUE_HEADER, Deduplication, LeaseAction, LeaseR
 
 const DURATION_MS: i64 = 10_000;
 
+fn poll(token: u64, max_messages: usize) -> LeaseRequest {
+    LeaseRequest { token, attempt: token, max_messages, max_bytes: usize::MAX, duration_ms: DURATION_MS, wait_ms: 0 }
+}
+
 impl Fixture {
     fn fifo() -> Self {
         let deduplication = Some(Deduplication { window_ms: DURATION_MS, is_per_key: false });
@@ -26,14 +30,7 @@ impl Fixture {
     }
 
     fn lease(&mut self, token: u64, max_messages: usize) -> Vec<Receipt> {
-        let request = LeaseRequest {
-            token,
-            attempt: token,
-            max_messages,
-            max_bytes: usize::MAX,
-            duration_ms: DURATION_MS,
-            wait_ms: 0,
-        };
+        let request = poll(token, max_messages);
         self.request(Request::Lease(request)).unwrap().leased.iter().map(|leased| leased.receipt).collect()
     }
 
@@ -98,6 +95,52 @@ fn a_new_owner_repeats_a_poll_and_a_withdrawn_one_does_not_count() {
     assert_eq!(stored.lease(1, 2), first);
     stored.request(Request::Withdraw(1)).unwrap();
     assert!(matches!(stored.lease(2, 1)[..], [Receipt { offset: 0, number: 1, .. }]));
+}
+
+#[test]
+fn a_poll_without_a_response_does_not_count_although_its_lease_has_ended() {
+    for has_new_owner in [true, false] {
+        let mut stored = Fixture::new(Options { max_releases: Some(0), ..Options::default() }, 1);
+        stored.lease(1, 1);
+        stored.now_ms += DURATION_MS;
+        assert_eq!(stored.count(), 1);
+        if has_new_owner {
+            stored.change_owner();
+            stored.attach(GATEWAYS[1], &[]);
+        }
+        stored.command(GATEWAYS[0], Command::Attach { consumers: Vec::new(), held: Vec::new(), polls: vec![1] });
+        assert!(matches!(stored.lease(2, 1)[..], [Receipt { offset: 0, number: 1, .. }]));
+    }
+}
+
+#[test]
+fn a_poll_that_is_sent_again_while_it_takes_messages_keeps_their_order() {
+    let mut stored = Fixture::fifo();
+    (0..3).for_each(|_| stored.publish(b"a", (b"", b""), Ok(())));
+    stored.count();
+    stored.queue.trim_cache();
+    let request = Request::Lease(poll(1, 10));
+    stored.queue.handle(GATEWAYS[0], 0, Command::Request { id: 0, client: None, request }, 0);
+    assert_eq!(stored.queue.step(0).unwrap().start, 0);
+    stored.queue.load(0..1, vec![(0, stored.log[0].clone())], 0);
+    assert_eq!(stored.queue.step(0).unwrap().start, 1);
+    stored.command(GATEWAYS[0], Command::Attach { consumers: Vec::new(), held: Vec::new(), polls: vec![1] });
+    assert_eq!(Vec::from_iter(stored.lease(1, 10).iter().map(|it| (it.offset, it.number))), [(0, 1), (1, 1), (2, 1)]);
+}
+
+#[test]
+fn leases_change_while_a_new_owner_waits_for_a_gateway() {
+    let mut stored = Fixture::fifo();
+    [b"a", b"b", b"c"].into_iter().for_each(|key| stored.publish(key, (b"", b""), Ok(())));
+    let receipts = stored.lease(1, 3);
+    stored.change_owner();
+    stored.attach(GATEWAYS[0], &[]);
+    let actions = [LeaseAction::Finish, LeaseAction::Renew(2 * DURATION_MS), LeaseAction::Undo];
+    assert!(receipts.into_iter().zip(actions).all(|(receipt, action)| stored.change(receipt, action)));
+    stored.now_ms += DURATION_MS;
+    stored.attach(GATEWAYS[1], &[]);
+    assert!(matches!(stored.lease(2, 10)[..], [Receipt { offset: 2, number: 1, .. }]));
+    assert_eq!(stored.queue.stats().messages(), 2);
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::time::Duration;
 use client::Client;
 use queue_api::Message;
 use serde_json::{Value, json};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::super::super::Failure;
 use super::super::super::output::warn;
@@ -40,6 +40,7 @@ impl Lambda<'_> {
     }
 
     async fn run_next(&self) -> Result<(), JobError> {
+        self.client.live_brokers().await.map_err(SqsError::from)?; // hedged requests need their addresses
         let queue =
             self.call("GetQueueAttributes", json!({ "AttributeNames": ["QueueArn", "VisibilityTimeout"] })).await?;
         let seconds = number(&queue, "VisibilityTimeout").max(MIN_TIMEOUT_SECONDS);
@@ -60,13 +61,23 @@ impl Lambda<'_> {
             headers: vec![(b"content-type".to_vec().into(), b"application/json".to_vec().into())],
         };
         let job = Job { message: &event, attempt: number(first, "ApproximateReceiveCount"), has_response: true };
+        // The batch is kept while the URL can't be reached, since each further receive would use up an attempt.
         let response = tokio::select! {
-            response = self.run_when_reachable(job) => response?,
+            response = self.when_reachable(async || self.worker.run_job(job).await) => response,
             never = self.keep_hidden(messages, seconds) => match never {},
         };
-        let succeeded = successes(messages, &response).map_err(|reason| JobError::Failed(reason.to_owned()))?;
+        if let Err(JobError::Fatal(_) | JobError::Unreachable(_)) = response
+            && self.call("UndoReceiveBatch", entries(messages.iter(), None)).await.is_err()
+        {
+            warn("the job has not begun, but its messages may have used up an attempt".to_owned()).await;
+        }
+        let succeeded = successes(messages, &response?).map_err(|reason| JobError::Failed(reason.to_owned()))?;
         if !succeeded.is_empty() {
-            let deleted = self.call("DeleteMessageBatch", entries(succeeded.iter().copied(), None)).await?;
+            let deleted = self
+                .when_reachable(async || {
+                    self.call("DeleteMessageBatch", entries(succeeded.iter().copied(), None)).await
+                })
+                .await?;
             for failure in items(&deleted["Failed"]) {
                 warn(format!("{}; the message may be delivered again", failure["Message"])).await;
             }
@@ -79,10 +90,10 @@ impl Lambda<'_> {
         }
     }
 
-    /// Keeps a batch while the URL can't be reached, since each further receive would use up an attempt.
-    async fn run_when_reachable(&self, job: Job<'_>) -> Result<Vec<u8>, JobError> {
+    /// Repeats a step until it reaches its URL or its broker, or the worker stops.
+    async fn when_reachable<T>(&self, step: impl AsyncFn() -> Result<T, JobError>) -> Result<T, JobError> {
         loop {
-            match self.worker.run_job(job).await {
+            match step().await {
                 Err(JobError::Unreachable(reason)) if !*self.worker.is_stopping.borrow() => {
                     warn(format!("{reason}; trying again")).await;
                     self.worker.pause(UNREACHABLE_BACKOFF).await;
@@ -93,22 +104,31 @@ impl Lambda<'_> {
     }
 
     async fn keep_hidden(&self, messages: &[Value], seconds: u64) -> std::convert::Infallible {
+        let length = Duration::from_secs(seconds);
         loop {
-            sleep(Duration::from_secs(seconds) / 3).await;
+            sleep(length / 3).await;
             // The job may have deleted some of them itself, so the results of the entries don't matter.
-            if self.call("ChangeMessageVisibilityBatch", entries(messages.iter(), Some(seconds))).await.is_err() {
-                warn("the visibility timeout was not renewed, so another worker may get the same messages".to_owned())
-                    .await;
+            let renewal = self.call("ChangeMessageVisibilityBatch", entries(messages.iter(), Some(seconds)));
+            if !matches!(timeout(2 * length / 3, renewal).await, Ok(Ok(_))) {
+                let warning =
+                    "the visibility timeout was not renewed in time, so another worker may get the same messages";
+                warn(warning.to_owned()).await;
             }
         }
     }
 
     async fn call(&self, action: &str, mut members: Value) -> Result<Value, JobError> {
         members["QueueUrl"] = self.worker.arguments.queue.replace('%', "%25").replace('/', "%2F").into();
-        call(&self.client, action, members).await.map_err(|error| match error {
+        Ok(call(&self.client, action, members).await?)
+    }
+}
+
+impl From<SqsError> for JobError {
+    fn from(error: SqsError) -> Self {
+        match error {
             SqsError::Unavailable(reason) => JobError::Unreachable(reason),
             SqsError::Lasting(error) => JobError::Fatal(error.to_string()),
-        })
+        }
     }
 }
 
