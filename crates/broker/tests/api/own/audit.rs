@@ -53,9 +53,12 @@ impl Log {
             let log = String::from_utf8(self.0.lock().clone()).unwrap();
             log.lines().any(|line| line.contains(" audit: ") && line.contains(words))
         };
-        while !is_logged() {
-            a_moment().await;
-        }
+        let logged = async {
+            while !is_logged() {
+                a_moment().await;
+            }
+        };
+        tokio::time::timeout(std::time::Duration::from_secs(120), logged).await.expect(words);
     }
 }
 

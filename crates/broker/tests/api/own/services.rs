@@ -164,7 +164,7 @@ async fn changes(broker: &Broker, peer: Peer) -> Results {
         queues.declare_exchange(name("events"), Exchange::plain(ExchangeKind::Fanout), false).await,
         queues.delete_exchange(name("events"), false).await,
         bind().await,
-        queues.alter(&QueueSpec::durable(name("jobs"))).await,
+        queues.alter(&QueueSpec { max_attempts: Some(3), ..QueueSpec::durable(name("jobs")) }).await,
         queues.declare(&share_queue("shared")).await.map(drop),
         queues.declare(&share_queue("locked")).await.map(drop),
         queues.alter(&QueueSpec { max_attempts: Some(3), ..share_queue("locked") }).await,
