@@ -367,6 +367,8 @@ fn a_refusal_names_all_losses_also_of_records_that_an_earlier_run_has_written() 
     tidelog(source, "topic alter orders --set retention.ms=3600000");
     let refusal = assert_fails(command(target, ROLLBACK), "the group g has not read orders-0 up to offset 3");
     assert!(refusal.contains("set retention.ms="), "{refusal}");
+    tidelog(target, &format!("{ROLLBACK} --accept-loss"));
+    assert!(tidelog(source, "group describe g").contains("orders\t0\t3\t4\t"));
 }
 
 #[test]

@@ -72,6 +72,8 @@ impl PartitionRollback<'_> {
             is_still_a_copy: self.local.end == self.promoted_at && self.local.start <= self.source.start,
             warnings: warnings.into_iter().map(|warning| format!("{} {warning}", self.name())).collect(),
             loss,
+            // A consumer whose offset is below the start could be reset to the end.
+            offsets: replayed.offsets.iter().map(|(here, there)| (*here, self.source.start.max(*there))).collect(),
             ..replayed
         })
     }
