@@ -80,6 +80,8 @@ def test_exchanges_behind_a_topic_route_and_delay_by_attributes():
         sns.publish(TopicArn=topic, Message=body, MessageAttributes={"kind": text(kind), "x-delay": text(delay)})
     eventually(lambda: queue.counts()[0] == 2)
     assert queue.bodies() == ["now", "soon"]
+    channel.queue_declare("earlier", durable=True, arguments={"x-dead-letter-exchange": "taken"})
+    assert code(sns.create_topic, Name="taken") == "InvalidParameter"
     with pytest.raises(pika.exceptions.ChannelClosedByBroker, match="internal exchange"):
         channel.queue_declare("bypass", durable=True, arguments={"x-dead-letter-exchange": "bound"})
 

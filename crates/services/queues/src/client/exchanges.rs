@@ -5,6 +5,7 @@ use std::sync::Arc;
 use amqp_routing::{
     Attributes, Binding, Change, ChangeError, Definition, Destination, Exchange, Name, QueueDefinition, Table,
 };
+use controller::Rejection;
 use push_queue::{Options, Order, QueueId};
 use security::Operation;
 
@@ -32,8 +33,9 @@ impl QueueClient {
             return self.confirm_existing(Scope::Backup).await;
         }
         self.check_exchange(Operation::Create, &name)?;
-        if !exchange.attributes.is_empty() {
+        if exchange.has_own_routing() {
             self.check_has_leases()?;
+            self.check_is_no_destination(&name)?;
         }
         if let Some(alternate) = &exchange.alternate {
             self.check_exchange(Operation::Read, &name)?;
@@ -93,6 +95,19 @@ impl QueueClient {
         self.check_exchange(Operation::Write, exchange)?;
         if self.topology().exchange(exchange).is_some_and(Exchange::has_own_routing) {
             return Err(ClientError::InternalExchange(exchange.clone()));
+        }
+        Ok(())
+    }
+
+    /// Checks that no queue or exchange passes messages to the name of a new exchange, which would not route them.
+    fn check_is_no_destination(&self, name: &Name) -> Result<(), ClientError> {
+        let topology = self.topology();
+        let of_queues = topology.queues().map(|queue| (&queue.name, &queue.dead_letter_exchange));
+        let mut routes = of_queues.chain(topology.exchanges().map(|(name, exchange)| (name, &exchange.alternate)));
+        if routes.any(|(from, to)| from.vhost == name.vhost && to.as_ref() == Some(&name.name)) {
+            let reason =
+                format!("{name} is the dead-letter or alternate exchange of AMQP clients; choose another name");
+            return Err(ClientError::Rejected(name.clone(), Rejection::invalid_request(reason)));
         }
         Ok(())
     }

@@ -76,7 +76,7 @@ impl Import {
         let declared = [("exchanges", "exchange"), ("queues", "queue"), ("bindings", "binding")];
         let mut line = format!("declared {}", declared.map(|(key, noun)| counted(key, noun)).join(", "));
         if let Some(count @ 1..) = counts["skipped_attributes"].as_u64() {
-            line += &format!("; the attributes of {count} for SQS and SNS were neither set nor compared");
+            line += &format!("; the attributes of {count} queues and topics of SQS were neither set nor compared");
         }
         if counts["skipped_users"] != 0 {
             line += &format!("; skipped {}: see `tidelog user add`", counted("skipped_users", "user"));
