@@ -32,7 +32,11 @@ impl Queue {
     ///
     /// Call it only while no other broker can be the owner.
     pub fn step(&mut self, now_ms: i64) -> Option<Range<i64>> {
-        if self.is_recovering() || self.must_be_deleted {
+        if self.must_be_deleted {
+            return None;
+        }
+        if self.is_recovering() {
+            self.change_running_leases(now_ms);
             return None;
         }
         self.forget_finished_ranges();

@@ -5,11 +5,24 @@ use crate::lease::{LeaseAction, LeaseError, MAX_LEASE_MS, Receipt, RunningLease}
 use crate::message::{DUE_HEADER, Message};
 use crate::options::Order;
 use crate::progress::Lease;
-use crate::protocol::Reply;
+use crate::protocol::{Reply, Request};
 
 impl Queue {
+    /// Answers the requests that change only running leases, which could end while a new owner waits for a frozen gateway.
+    pub(super) fn change_running_leases(&mut self, now_ms: i64) {
+        for (origin, request) in std::mem::take(&mut self.requests) {
+            match request {
+                Request::ChangeLeases(changes) if self.are_running(&changes, now_ms) => {
+                    self.change_leases(origin, changes, now_ms);
+                    self.prepare_save();
+                }
+                request => self.requests.push_back((origin, request)),
+            }
+        }
+    }
+
     /// Returns true if the leases of all receipts have time left, so that no gateway can hold their messages.
-    pub(super) fn are_running(&self, changes: &[(Receipt, LeaseAction)], now_ms: i64) -> bool {
+    fn are_running(&self, changes: &[(Receipt, LeaseAction)], now_ms: i64) -> bool {
         changes
             .iter()
             .all(|(receipt, _)| self.progress.leases.get(receipt.offset).is_none_or(|it| it.until_ms > now_ms))

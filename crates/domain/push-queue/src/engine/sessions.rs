@@ -36,13 +36,6 @@ impl Queue {
                 offsets.into_iter().for_each(|offset| self.settle(gateway, offset, verdict));
             }
             Command::Grant { consumer, limit } => self.consumers.grant((gateway, consumer), limit),
-            // The leases could end while a new owner waits for a frozen gateway.
-            Command::Request { id, request: Request::ChangeLeases(changes), .. }
-                if self.is_recovering() && self.are_running(&changes, now_ms) =>
-            {
-                self.change_leases(origin(id), changes, now_ms);
-                self.prepare_save();
-            }
             Command::Request { id, request, .. } => {
                 if let Request::Unsubscribe(consumer) = request {
                     self.consumers.remove((gateway, consumer)); // before the next delivery

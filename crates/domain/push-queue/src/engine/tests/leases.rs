@@ -144,6 +144,22 @@ fn leases_change_while_a_new_owner_waits_for_a_gateway() {
 }
 
 #[test]
+fn a_new_owner_confirms_no_deletion_before_its_step() {
+    let mut stored = Fixture::fifo();
+    stored.publish(b"a", (b"", b""), Ok(()));
+    let receipt = stored.lease(1, 1)[0];
+    assert!(stored.change(receipt, LeaseAction::Finish));
+    stored.change_owner();
+    stored.attach(GATEWAYS[0], &[]);
+    // The repetition needs no write, which would reveal a later owner.
+    let request = Request::ChangeLeases(vec![(receipt, LeaseAction::Finish)]);
+    stored.queue.handle(GATEWAYS[0], 0, Command::Request { id: 1, request, client: None }, stored.now_ms);
+    assert_eq!(stored.queue.take_events().count(), 0);
+    stored.queue.step(stored.now_ms);
+    assert_eq!(stored.queue.take_events().count(), 1);
+}
+
+#[test]
 fn an_id_outlasts_a_failed_append_its_owner_and_its_message_but_not_its_window() {
     let (mut stored, id) = (Fixture::fifo(), (DEDUPLICATION_HEADER, &b"id"[..]));
     stored.publish(b"a", id, Err(QueueError::Unavailable));
