@@ -4,11 +4,11 @@
 mod acls;
 mod common;
 mod compaction;
-mod forgetful;
 mod from_kafka;
 mod logins;
 mod metadata;
 mod names;
+mod proxy;
 mod recovery;
 mod rollback;
 mod schemas;

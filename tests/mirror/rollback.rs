@@ -1,5 +1,6 @@
 //! The way back after a promotion. The migration guide's test also takes it with Apache Kafka.
 
+use model::ErrorCode;
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::message::{Header, OwnedHeaders};
 use rdkafka::producer::{BaseRecord, Producer};
@@ -9,9 +10,10 @@ use support::{LIMIT, Tools};
 use testkit::process::Broker;
 
 use crate::common::*;
-use crate::forgetful;
+use crate::proxy;
 
 const ROLLBACK: &str = "mirror rollback old --topic orders";
+const VERIFY: &str = "mirror verify old";
 
 /// Starts a source whose topic `orders` has one record, and a cluster that has promoted its copy.
 fn start(settings: &[(&str, &str)]) -> (Broker, Broker) {
@@ -135,10 +137,25 @@ fn a_failed_rollback_can_be_cancelled_and_continues_without_duplicates_behind_an
     wait_for_output(source, "topic describe orders", "\t0\t5\n");
 
     tidelog(target, "mirror promote old --topic orders --force");
+    assert_fails(command(target, VERIFY), "the batch at offset 3 is missing in the copy");
     write(target, "orders", &["same"]);
     assert_eq!(tidelog(target, ROLLBACK), "rolled back orders: 1 record, 1 group, after 2 records in earlier runs\n");
     assert_eq!(values(source, "orders"), ["old", "same", "same", "same"]);
     assert!(tidelog(source, "group describe g").contains("orders\t0\t2\t6\t"));
+}
+
+#[test]
+fn verify_counts_neither_deleted_records_nor_those_of_a_cancelled_rollback() {
+    let (source, target) = start(&[]);
+    let (source, target) = (&source.address(), &target.address());
+    write(target, "orders", &["1", "2", "3"]);
+    fail_after_the_records(target, 4);
+    tidelog(target, "mirror promote old --topic orders --force");
+    assert_eq!(tidelog(target, VERIFY), "orders\tequal\t1\t0\t0\n");
+
+    tidelog(target, ROLLBACK); // both sides now have one batch with the three records
+    tidelog(source, "topic delete-records orders --partition 0 --before 2");
+    wait_for_output(target, VERIFY, "orders\tequal\t2\t0\t0\n");
 }
 
 #[test]
@@ -163,7 +180,10 @@ fn records_are_written_again_only_once_if_either_side_has_deleted_some() {
 
 #[test]
 fn a_source_that_forgets_the_producer_gets_each_record_once() {
-    let (_source, source) = forgetful::start(launch().set("offset.metadata.max.bytes", 10));
+    // Kafka before 2.5 forgets a producer when its records are old. This source forgets it after each batch.
+    let (_source, source) = proxy::start(launch().set("offset.metadata.max.bytes", 10), |_, batch| {
+        (batch.base_sequence() > 0).then_some(ErrorCode::UnknownProducerId)
+    });
     let target = launch().start().unwrap();
     let (source, target) = (&source, &target.address());
     create_topic(source, "orders", 1, &[("max.message.bytes", "1000")]);
@@ -369,6 +389,27 @@ fn a_refusal_names_all_losses_also_of_records_that_an_earlier_run_has_written() 
     assert!(refusal.contains("set retention.ms="), "{refusal}");
     tidelog(target, &format!("{ROLLBACK} --accept-loss"));
     assert!(tidelog(source, "group describe g").contains("orders\t0\t3\t4\t"));
+}
+
+#[test]
+fn records_that_the_source_deletes_during_the_run_are_a_loss_too() {
+    let (_source, source) = &proxy::start(launch(), |source, batch| {
+        if batch.bytes().windows(3).any(|bytes| bytes == b"new") {
+            tidelog(source, "topic delete-records orders --partition 0 --before 2");
+        }
+        None
+    });
+    let target = launch().start().unwrap();
+    let target = &target.address();
+    create_topic(source, "orders", 1, &[]);
+    write(source, "orders", &["read", "unread"]);
+    mirror(target, source, "orders");
+    promote(target, "orders");
+    tidelog(target, "consume orders --group g --from-beginning --count 1");
+    write(target, "orders", &["new"]);
+    assert_fails(command(target, ROLLBACK), "the group g has not read orders-0 up to offset 2");
+    tidelog(target, &format!("{ROLLBACK} --accept-loss"));
+    assert!(tidelog(source, "group describe g").contains("orders\t0\t2\t3\t"));
 }
 
 #[test]

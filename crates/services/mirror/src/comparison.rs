@@ -18,15 +18,24 @@ const READ_BYTES: usize = 1 << 20;
 /// A batch or a record in the copy, and at the source.
 type Pair<T> = [Option<T>; 2];
 
+/// A rollback that has begun and was cancelled. The source may have the new records in other batches, and at other offsets.
+#[derive(Clone, Copy)]
+pub(crate) struct CancelledRollback {
+    pub(crate) producer: i64,
+    pub(crate) source_end: i64,
+}
+
 /// A comparison in progress.
 pub(crate) struct Comparer {
     partition: Arc<Partition>,
     is_compacted: bool,
     /// The offset from which a promoted partition has its own records.
     pub(crate) promoted_at: Option<i64>,
+    pub(crate) rollback: Option<CancelledRollback>,
     /// The next offset to compare.
     pub(crate) at: i64,
-    /// The end of the offsets that both sides have. Beyond it, the source is read only for the unmatched keys.
+    /// The end of the offsets that both sides have. Beyond it, the source is read only for the unmatched keys, and for
+    /// records that are not from the rollback.
     common_end: i64,
     unmatched: UnmatchedKeys,
     /// The result since the caller last took it.
@@ -41,6 +50,7 @@ impl Comparer {
             partition,
             is_compacted,
             promoted_at: None,
+            rollback: None,
             at,
             common_end: at,
             unmatched: UnmatchedKeys::default(),
@@ -59,14 +69,15 @@ impl Comparer {
     ) -> Result<Self, String> {
         let index = self.partition.id.index;
         self.common_end = common_end;
-        while self.result.difference.is_none() && (self.at < common_end || !self.unmatched.is_empty()) {
+        let end = self.rollback.map_or(common_end, |rollback| rollback.source_end);
+        while self.result.difference.is_none() && (self.at < end || !self.unmatched.is_empty()) {
             if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
                 self.result.next = Some(self.at);
                 break;
             }
             let fetched = source.client.fetch_now(topic, &[(index, self.at)].into()).await.map_err(explain)?.pop();
             if let Some(theirs) = fetched.filter(|theirs| theirs.next_offset() > self.at) {
-                let source_end = theirs.high_watermark().max(common_end);
+                let source_end = theirs.high_watermark().max(end);
                 self = node.env.blocking(move || self.compare_batches(&theirs).map(|()| self)).await?;
                 if self.at < source_end || self.unmatched.is_empty() || self.result.difference.is_some() {
                     continue;
@@ -77,7 +88,7 @@ impl Comparer {
             self.unmatched.forget_before(start);
             if start > self.at {
                 self.at = start;
-            } else if self.at < common_end {
+            } else if self.at < end {
                 return Err(format!("the source returns no records at offset {}", self.at));
             } else if let Some(offset) = self.unmatched.first_offset() {
                 self.is_unmatched = true;
@@ -109,6 +120,7 @@ impl Comparer {
         theirs.batches().for_each(|batch| pairs.entry(batch.base_offset()).or_default()[1] = Some(batch));
         for (offset, pair) in pairs.range(..end) {
             if let Err(difference) = self.compare_pair(pair) {
+                let offset = self.at.max(*offset);
                 self.result.difference = Some(format!("the batch at offset {offset} {difference}"));
                 break;
             }
@@ -124,7 +136,7 @@ impl Comparer {
         let is_control = pair.iter().flatten().any(|batch| batch.attributes().is_control());
         match pair {
             [Some(ours), Some(theirs)] if ours.bytes() == theirs.bytes() => {
-                if self.unmatched.is_empty() && !is_control {
+                if self.unmatched.is_empty() && !is_control && ours.base_offset() >= self.at {
                     self.result.equal += i64::from(ours.count());
                     return Ok(());
                 }
@@ -133,6 +145,13 @@ impl Comparer {
             [Some(ours), Some(theirs)] if self.promoted_at.is_some() && is_abort(ours) && is_abort(theirs) => {}
             [Some(ours), Some(theirs)] if self.is_compacted && ours.is_same_batch(theirs) => {}
             [Some(_), Some(_)] => return Err("has other records at the source".to_owned()),
+            [None, Some(theirs)]
+                if let Some(rollback) = self.rollback.filter(|_| theirs.base_offset() >= self.common_end) =>
+            {
+                if theirs.producer_id() != rollback.producer && !is_abort(theirs) {
+                    return Err("is missing in the copy".to_owned());
+                }
+            }
             _ if self.is_compacted => {}
             [Some(_), None] => return Err("is missing at the source".to_owned()),
             [None, _] => return Err("is missing in the copy".to_owned()),
@@ -159,13 +178,14 @@ impl Comparer {
         for (offset, [ours, theirs]) in pairs {
             let Some(record) = ours.or(theirs) else { continue };
             self.unmatched.remove(record.key);
+            let count = i64::from(offset >= self.at); // the first batch may begin with deleted records
             match (ours, theirs) {
-                (Some(ours), Some(theirs)) if is_equal(&ours, &theirs) => self.result.equal += 1,
+                (Some(ours), Some(theirs)) if is_equal(&ours, &theirs) => self.result.equal += count,
                 (Some(_), Some(_)) => return Ok(false),
                 _ if offset >= self.common_end => {}
                 (None, _) if self.promoted_at.is_some_and(|own| offset >= own) => return Ok(false),
                 _ => {
-                    self.result.compacted += 1;
+                    self.result.compacted += count;
                     let is_explained = record.value.is_none() || may_be_aborted || (is_promoted && ours.is_none());
                     if record.key.is_some() && !is_explained {
                         self.unmatched.insert(record.key, offset);

@@ -6,6 +6,10 @@ use client::{Client, ClientError, Resource};
 use model::{Clock, ErrorCode, SystemClock};
 use record::RecordView;
 
+/// The problem of a topic that stores records in a format from before Kafka 0.11, with its fix.
+pub(super) const OLD_FORMAT: &str =
+    "a format at the source that can't detect duplicates; raise message.format.version there";
+
 /// A setting's name, and its value. No limit is the maximum.
 type Limit = (&'static str, u64);
 
@@ -63,9 +67,7 @@ impl Limits {
     /// Checks the key and the timestamp of a record for the source. The error has the fix.
     pub(super) fn check(&self, RecordView { offset, timestamp, key, .. }: &RecordView<'_>) -> Result<(), String> {
         if self.has_old_format {
-            return Err(
-                "a format at the source that can't detect duplicates; raise message.format.version there".to_owned()
-            );
+            return Err(OLD_FORMAT.to_owned());
         }
         if key.is_none() && self.compacts {
             return Err(format!(

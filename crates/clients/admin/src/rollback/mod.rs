@@ -221,12 +221,19 @@ impl Rollback<'_> {
         let has_new_records = partitions.iter().any(|partition| partition.local.end > partition.promoted_at);
         let (mut warnings, loss) =
             if has_new_records { self.compare_settings(sides).await? } else { Default::default() };
-        let replays = partitions.into_iter().map(async |partition| {
-            let offsets =
-                commits.iter().filter_map(|(group, all)| Some((all.get(&partition.index)?.offset, group.as_str())));
-            partition.replay(offsets.collect(), mode).await
-        });
-        let replayed: Vec<Replayed> = stream::iter(replays).buffered(CONCURRENT_PARTITIONS).try_collect().await?;
+        let groups_of =
+            |index| commits.iter().filter_map(move |(group, all)| Some((group.as_str(), all.get(&index)?.offset)));
+        let replays =
+            partitions.iter().map(|it| it.replay(groups_of(it.index).map(|(_, offset)| offset).collect(), mode));
+        let mut replayed: Vec<Replayed> = stream::iter(replays).buffered(CONCURRENT_PARTITIONS).try_collect().await?;
+        // The new records may have pushed others out of the source's retention.
+        let indexes: Vec<i32> = partitions.iter().map(|partition| partition.index).collect();
+        let starts = self.source.list_offsets(&sides.source, &indexes, OffsetAt::Start).await;
+        let starts = starts.map_err(RollbackError::Source)?;
+        for (mut partition, replayed) in partitions.into_iter().zip(&mut replayed) {
+            partition.source.start = starts.get(&partition.index).copied().unwrap_or(partition.source.start);
+            partition.note_deletions(replayed, groups_of(partition.index));
+        }
         if mode == Mode::Write && read_commits().await? != commits {
             return Err(RollbackError::Refused(format!("a group has committed offsets of {topic} meanwhile; stop it")));
         }

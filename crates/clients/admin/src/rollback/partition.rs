@@ -32,6 +32,8 @@ pub(super) struct Replayed {
     pub(super) earlier_records: i64,
     /// The source's offset for each requested local one.
     pub(super) offsets: BTreeMap<i64, i64>,
+    /// The source's offset for the first new record.
+    first_offset: i64,
     /// The local log end offset.
     pub(super) end: i64,
     /// True if nothing was added or deleted since the promotion, so that the mirror can continue the log.
@@ -41,40 +43,43 @@ pub(super) struct Replayed {
 }
 
 impl PartitionRollback<'_> {
-    /// Writes the records that the source lacks, and translates `offsets`. Each has the name of a group.
-    pub(super) async fn replay(&self, offsets: BTreeMap<i64, &str>, mode: Mode) -> Result<Replayed, RollbackError> {
+    /// Writes the records that the source lacks, and translates `offsets`.
+    pub(super) async fn replay(&self, offsets: BTreeSet<i64>, mode: Mode) -> Result<Replayed, RollbackError> {
         self.check_history().await?;
         let mut warnings = Vec::new();
         let mut written = self.find_written(&mut warnings).await?;
-        let replayed = loop {
-            if let Some(replayed) = self.replay_after(&written, offsets.keys().copied().collect(), mode).await? {
-                break replayed;
+        loop {
+            if let Some(replayed) = self.replay_after(&written, offsets.clone(), mode).await? {
+                return Ok(Replayed { warnings, ..replayed });
             }
             self.require_duplicates("has lost records since an earlier run", &mut warnings)?;
             written = Written::none_after(written.next.epoch);
-        };
-        // The source may also have deleted records that an earlier run has written.
-        let has_all_written = written.offset_of(0, self.source.end) >= self.source.start;
+        }
+    }
+
+    /// Completes the result of [`replay`](Self::replay) with what the source has deleted. Each group has its local offset.
+    pub(super) fn note_deletions<'g>(&self, replayed: &mut Replayed, groups: impl Iterator<Item = (&'g str, i64)>) {
+        let start = self.source.start;
+        // The source may also have deleted records that the rollback has written.
         let dropped =
-            self.local.start..if has_all_written { self.source.start.min(self.promoted_at) } else { self.source.start };
-        let behind = offsets.iter().find(|(offset, _)| replayed.offsets[*offset] < dropped.end && !dropped.is_empty());
-        let loss = behind.map(|(_, group)| Loss {
+            self.local.start..if replayed.first_offset >= start { start.min(self.promoted_at) } else { start };
+        replayed.loss = self.find_loss(&dropped, groups.map(|(group, offset)| (group, replayed.offsets[&offset])));
+        replayed.is_still_a_copy = self.local.end == self.promoted_at && self.local.start <= start;
+        // A consumer whose offset is below the start could be reset to the end.
+        replayed.offsets.values_mut().for_each(|offset| *offset = start.max(*offset));
+        replayed.warnings.extend(self.compare_starts(dropped));
+        replayed.warnings.iter_mut().for_each(|warning| *warning = format!("{} {warning}", self.name()));
+    }
+
+    /// Finds a group that has not read the dropped records. Each group has its offset at the source.
+    fn find_loss<'g>(&self, dropped: &Range<i64>, mut groups: impl Iterator<Item = (&'g str, i64)>) -> Option<Loss> {
+        let (group, _) = groups.find(|(_, offset)| *offset < dropped.end && !dropped.is_empty())?;
+        let (name, end) = (self.name(), dropped.end);
+        Some(Loss {
             problem: format!(
-                "the group {group} has not read {} up to offset {}, and the source has deleted those records",
-                self.name(),
-                dropped.end
+                "the group {group} has not read {name} up to offset {end}, and the source has deleted those records"
             ),
             fix: "let it read them here first".to_owned(),
-        });
-        warnings.extend(self.compare_starts(dropped));
-        Ok(Replayed {
-            end: self.local.end,
-            is_still_a_copy: self.local.end == self.promoted_at && self.local.start <= self.source.start,
-            warnings: warnings.into_iter().map(|warning| format!("{} {warning}", self.name())).collect(),
-            loss,
-            // A consumer whose offset is below the start could be reset to the end.
-            offsets: replayed.offsets.iter().map(|(here, there)| (*here, self.source.start.max(*there))).collect(),
-            ..replayed
         })
     }
 
@@ -190,6 +195,8 @@ impl PartitionRollback<'_> {
             records: count - written.count,
             earlier_records: written.count,
             offsets,
+            first_offset: written.offset_of(0, self.source.end),
+            end: self.local.end,
             ..Replayed::default()
         }))
     }

@@ -4,11 +4,11 @@
 //! stores only one of them (KIP-98). The two differ if `max.message.bytes` has changed. The source then rejects the second,
 //! and a further run continues behind the first.
 
-use bytes::Bytes;
 use client::ClientError;
 use model::ErrorCode;
 use record::BatchBuilder;
 
+use super::limits::OLD_FORMAT;
 use super::partition::PartitionRollback;
 use super::written::Position;
 use super::{Mode, RollbackError};
@@ -25,11 +25,13 @@ pub(super) struct Writer<'a> {
 impl Writer<'_> {
     /// Sends batches, or only checks them.
     pub(super) async fn send_all(&mut self, batches: &mut Vec<BatchBuilder>) -> Result<(), RollbackError> {
-        for builder in batches.drain(..) {
+        for mut builder in batches.drain(..) {
+            builder = self.with_producer(builder);
             match self.send(&builder).await {
                 // Before KIP-360, a producer that the source has forgotten must start at the sequence number 0.
                 Err(RollbackError::Source(ClientError::Rejected { code: ErrorCode::UnknownProducerId, .. })) => {
                     self.position = self.position.continued();
+                    builder = self.with_producer(builder);
                     self.send(&builder).await?;
                 }
                 result => result?,
@@ -40,28 +42,27 @@ impl Writer<'_> {
         Ok(())
     }
 
-    async fn send(&self, builder: &BatchBuilder) -> Result<(), RollbackError> {
-        let PartitionRollback { clusters, sides, index, .. } = self.partition;
-        let batch = self.build(builder).map_err(|reason| self.partition.rejected(&reason))?;
-        if self.mode == Mode::Write {
-            let offset = clusters.source.append(&sides.source, *index, batch).await;
-            if offset.map_err(RollbackError::Source)? != self.source_end {
-                return Err(self.partition.grown(self.source_end));
-            }
-        }
-        Ok(())
+    fn with_producer(&self, builder: BatchBuilder) -> BatchBuilder {
+        let id = self.partition.sides.status.rollback_producer.unwrap_or_default();
+        let sequence = (self.position.sequence & i64::from(i32::MAX)) as i32; // it wraps around
+        builder.producer(id, self.position.epoch, sequence)
     }
 
-    /// The error has the fix.
-    fn build(&self, builder: &BatchBuilder) -> Result<Bytes, String> {
-        let sides = self.partition.sides;
-        let id = sides.status.rollback_producer.unwrap_or_default();
-        let sequence = (self.position.sequence & i64::from(i32::MAX)) as i32; // it wraps around
-        let batch = builder.clone().producer(id, self.position.epoch, sequence).build();
-        let batch = batch.map_err(|err| format!("records that can't be written: {err}"))?;
+    async fn send(&self, builder: &BatchBuilder) -> Result<(), RollbackError> {
+        let PartitionRollback { clusters, sides, index, .. } = self.partition;
+        let rejected = |reason: &str| self.partition.rejected(reason);
+        let batch = builder.build().map_err(|err| rejected(&format!("records that can't be written: {err}")))?;
         if batch.len() > sides.limits.max_batch_bytes {
-            return Err(format!("a record of {} bytes; raise max.message.bytes at the source", batch.len()));
+            return Err(rejected(&format!("a record of {} bytes; raise max.message.bytes at the source", batch.len())));
         }
-        Ok(batch)
+        if self.mode == Mode::Check {
+            return Ok(());
+        }
+        match clusters.source.append(&sides.source, *index, batch).await {
+            Ok(offset) if offset == self.source_end => Ok(()),
+            Ok(_) => Err(self.partition.grown(self.source_end)),
+            Err(err) if err.code() == Some(ErrorCode::UnsupportedForMessageFormat) => Err(rejected(OLD_FORMAT)),
+            Err(err) => Err(RollbackError::Source(err)),
+        }
     }
 }

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use super::find_topic;
 use crate::calls::{Call, ask};
-use crate::comparison::Comparer;
+use crate::comparison::{CancelledRollback, Comparer};
 use crate::link::Link;
 use crate::service::MirrorService;
 use crate::source::origin;
@@ -58,6 +58,10 @@ pub(crate) async fn compare(node: &Node, link: &Link, id: PartitionId, from: i64
     let offset = |at| link.source.offset(source, id.index, at);
     let (start, end) = join(offset(OffsetAt::Start), offset(OffsetAt::End)).await;
     let (start, end) = (start?, end?);
+    let promoted_at = mirrored.promoted_at.get(&id.index).copied();
+    let rollback = mirrored.rollback_producer.map(|producer| CancelledRollback { producer, source_end: end });
+    // The comparer checks the source's later records by their producer.
+    let end = if rollback.is_some() { end.min(promoted_at.unwrap_or(0)) } else { end };
     let lag = (end - copy.end.max(start)).max(0);
     // A promoted topic has its own records and its own retention.
     if topic.mirrored().is_some() && mirrored.promoted_at.is_empty() && (copy.end > end || copy.start > start) {
@@ -72,10 +76,10 @@ pub(crate) async fn compare(node: &Node, link: &Link, id: PartitionId, from: i64
     }
 
     let is_compacted = node.topics.settings(topic).config.cleanup_policy.compact || partition.log.cleaned_to() > 0;
-    let from = from.max(start).max(copy.start);
+    let from = from.max(start).max(copy.start.min(end));
     let unfinished = link.comparisons.lock().remove(&id).filter(|comparer| comparer.at == from);
     let mut comparer = unfinished.unwrap_or_else(|| Comparer::new(partition, is_compacted, from));
-    comparer.promoted_at = mirrored.promoted_at.get(&id.index).copied();
+    (comparer.promoted_at, comparer.rollback) = (promoted_at, rollback);
     let mut comparer =
         comparer.run(node, (&link.source, source), end.min(copy.end), Some(Instant::now() + STEP_TIME)).await?;
     let result = Comparison { lag, ..std::mem::take(&mut comparer.result) };

@@ -129,10 +129,6 @@ fn explain(error: RollbackError) -> String {
         Some(ErrorCode::OutOfOrderSequenceNumber) => {
             return "another run has written to the source meanwhile".to_owned();
         }
-        Some(ErrorCode::UnsupportedForMessageFormat) => {
-            return "the topic's format at the source can't detect duplicates; raise message.format.version there"
-                .to_owned();
-        }
         _ => return mirror::explain(error),
     };
     let what = if let ClientError::Rejected { what, .. } = &error { what } else { "a request" };

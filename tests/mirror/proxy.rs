@@ -1,4 +1,4 @@
-//! A source that forgets every producer after each batch. Kafka before 2.5 does that when a producer's records are old.
+//! A source behind a proxy that sees each write first.
 
 use std::io::{self, Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -12,8 +12,11 @@ use wire::messages::produce_response::{PartitionProduceResponse, TopicProduceRes
 use wire::messages::{ProduceRequest, ProduceResponse};
 use wire::{ApiKey, Incoming};
 
+/// Takes the proxy's address and a write. Returns the error for it, or `None` to pass it on.
+pub(crate) type OnWrite = fn(&str, BatchView<'_>) -> Option<ErrorCode>;
+
 /// Starts a broker that advertises the address of a proxy, and returns that address too.
-pub(crate) fn start(launch: Launch) -> (Broker, String) {
+pub(crate) fn start(launch: Launch, on_write: OnWrite) -> (Broker, String) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let proxy = listener.local_addr().unwrap().to_string();
     let mut broker = launch.clone().start().unwrap();
@@ -22,16 +25,17 @@ pub(crate) fn start(launch: Launch) -> (Broker, String) {
     thread::spawn(move || {
         for client in listener.incoming().flatten() {
             let broker = TcpStream::connect(&address);
-            thread::spawn(move || serve(client, broker?));
+            thread::spawn(move || serve(client, broker?, on_write));
         }
     });
     (broker, proxy)
 }
 
-fn serve(mut client: TcpStream, mut broker: TcpStream) -> io::Result<()> {
+fn serve(mut client: TcpStream, mut broker: TcpStream, on_write: OnWrite) -> io::Result<()> {
+    let proxy = client.local_addr()?.to_string();
     loop {
         let request = read_frame(&mut client)?;
-        let response = match rejection(request.slice(4..)) {
+        let response = match rejection(request.slice(4..), |batch| on_write(&proxy, batch)) {
             Some(response) => response,
             None => broker.write_all(&request).and_then(|()| read_frame(&mut broker))?,
         };
@@ -49,20 +53,16 @@ fn read_frame(stream: &mut TcpStream) -> io::Result<Bytes> {
     Ok(frame.into())
 }
 
-/// Returns the response to a batch that is not the first of its producer's epoch.
-fn rejection(request: Bytes) -> Option<Bytes> {
+/// Returns the response to a write for which `check` has an error.
+fn rejection(request: Bytes, check: impl Fn(BatchView<'_>) -> Option<ErrorCode>) -> Option<Bytes> {
     let Ok(Incoming::Request(header, body)) = wire::parse_request(request) else { return None };
     if header.api != ApiKey::Produce {
         return None;
     }
     let topic = wire::decode::<ProduceRequest>(header.version, body).unwrap().topic_data.pop()?;
     let partition = topic.partition_data.first()?;
-    if BatchView::new(partition.records.as_ref()?).ok()?.base_sequence() <= 0 {
-        return None;
-    }
-    let partition = PartitionProduceResponse::default()
-        .with_index(partition.index)
-        .with_error_code(ErrorCode::UnknownProducerId.code());
+    let error = check(BatchView::new(partition.records.as_ref()?).ok()?)?;
+    let partition = PartitionProduceResponse::default().with_index(partition.index).with_error_code(error.code());
     let topic = TopicProduceResponse::default()
         .with_name(topic.name)
         .with_topic_id(topic.topic_id)
