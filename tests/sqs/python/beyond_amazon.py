@@ -82,7 +82,7 @@ def test_exchanges_behind_a_topic_route_and_delay_by_attributes():
     assert queue.bodies() == ["now", "soon"]
     channel.queue_declare("earlier", durable=True, arguments={"x-dead-letter-exchange": "taken"})
     assert code(sns.create_topic, Name="taken") == "InvalidParameter"
-    with pytest.raises(pika.exceptions.ChannelClosedByBroker, match="internal exchange"):
+    with pytest.raises(pika.exceptions.ChannelClosedByBroker, match="is an SNS topic"):
         channel.queue_declare("bypass", durable=True, arguments={"x-dead-letter-exchange": "bound"})
 
 

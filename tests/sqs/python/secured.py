@@ -1,11 +1,12 @@
 """A broker with --secure. The command line is its administrator."""
 
 import json
+import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import boto3
 
-from kit import CONFIG, code, sqs, tidelog
+from kit import CONFIG, code, command, sqs, tidelog
 
 
 def client(service, key):
@@ -34,3 +35,14 @@ def test_a_key_has_the_acls_of_its_user_until_it_is_revoked():
     assert client("sqs", second).list_queues()["QueueUrls"] == [url] and second["id"] in tidelog("user key list")
     tidelog("user remove shop --yes")
     assert code(client("sqs", second).list_queues) == "InvalidClientTokenId"
+
+
+def test_an_import_does_not_reveal_whether_a_queue_exists(tmp_path):
+    password, definitions = tmp_path / "password", tmp_path / "definitions.json"
+    password.write_text("long-enough-too")
+    definitions.write_text(json.dumps({"queues": [{"name": "hidden", "attributes": {}}]}))
+    tidelog(f"user add outsider --produce other --new-password-file {password}")
+    line = command(f"queue import {definitions} --user outsider --password-file {password}")
+    before = subprocess.run(line, capture_output=True, text=True).stderr
+    client("sqs", json.loads(tidelog("user key add admin --output json"))[0]).create_queue(QueueName="hidden")
+    assert "CreateQueue" in before and subprocess.run(line, capture_output=True, text=True).stderr == before

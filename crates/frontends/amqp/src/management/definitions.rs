@@ -1,6 +1,7 @@
 //! The format of RabbitMQ's definitions file, and its import.
 
 use amqp_routing::{Fields, Name, Table, TableBuilder, Value};
+use queues::QueueClient;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::{Map, Value as Json, json};
@@ -96,36 +97,16 @@ impl File {
             |it: &Binding| it.destination_type == DestinationType::Queue && it.destination.starts_with("amq.");
         bindings.retain(|it| !to_skipped(it) && !it.source.starts_with("amq.rabbitmq."));
         let name_in = |own: &Option<String>, of: &str| name(vhost.or(own.as_deref()).unwrap_or("/"), of);
-        let topology = cluster.queues.topology();
-        let mut missing = Vec::new();
-        let mut skipped_attributes = 0;
-        for (kind, declarations) in [("exchange", &exchanges), ("queue", &queues)] {
-            for it in declarations.iter().filter(|it| it.attributes.is_some()) {
-                let name = name_in(&it.vhost, &it.name)?;
-                let exists =
-                    if kind == "queue" { topology.queue(&name).is_some() } else { topology.exchange(&name).is_some() };
-                if !exists {
-                    missing.push(format!("{kind} '{}'", it.name));
-                }
-                skipped_attributes += 1;
-            }
-        }
-        if !missing.is_empty() {
-            return Err(Error::Invalid(format!(
-                "nothing was imported: only SQS's CreateQueue and SNS's CreateTopic can set attributes; first create these \
-                 with the attributes that the file shows: {}",
-                missing.join(", ")
-            )));
-        }
+        let skipped_attributes = check_attributes(&cluster.queues, &exchanges, &queues, name_in)?;
         let steps: Vec<Step> = (exchanges.iter().map(|it| it.exchange(name_in(&it.vhost, &it.name)?)))
             .chain(queues.iter().map(|it| it.queue(name_in(&it.vhost, &it.name)?)))
             .chain(bindings.iter().map(|it| it.step(name_in(&it.vhost, &it.source)?)))
             .collect::<Result<_, Error>>()?;
         let total = steps.len();
-        for (done, (Name { vhost, .. }, method)) in steps.into_iter().enumerate() {
+        for (done, (Name { vhost, name }, method)) in steps.into_iter().enumerate() {
             cluster.execute(vhost, method).await.map_err(|err| {
                 err.code.because(format!(
-                    "{} ({done} of {total} definitions are imported; fix this one and repeat)",
+                    "{} ({done} of {total} definitions are imported; fix the one for '{name}' and repeat)",
                     err.reason
                 ))
             })?;
@@ -166,6 +147,37 @@ impl File {
             "nothing was imported: {component} '{name}' is not supported; remove it from the file"
         )))
     }
+}
+
+/// Checks that all exchanges and queues with attributes exist, since an import can't set these. Returns their number.
+fn check_attributes(
+    client: &QueueClient,
+    exchanges: &[Declaration],
+    queues: &[Declaration],
+    name_in: impl Fn(&Option<String>, &str) -> Result<Name, Error>,
+) -> Result<usize, Error> {
+    let topology = client.topology();
+    let (mut count, mut missing) = (0, Vec::new());
+    let mut check = |kind: &str, declarations: &[Declaration], exists: &dyn Fn(&Name) -> bool| {
+        for it in declarations.iter().filter(|it| it.attributes.is_some()) {
+            let name = name_in(&it.vhost, &it.name)?;
+            if !(client.may_see(&name) && exists(&name)) {
+                missing.push(format!("{kind} '{}'", it.name));
+            }
+            count += 1;
+        }
+        Ok::<_, Error>(())
+    };
+    check("exchange", exchanges, &|name| topology.exchange(name).is_some())?;
+    check("queue", queues, &|name| topology.queue(name).is_some())?;
+    if missing.is_empty() {
+        return Ok(count);
+    }
+    Err(Error::Invalid(format!(
+        "nothing was imported: only SQS's CreateQueue and SNS's CreateTopic can set attributes; first create these with \
+         the attributes that the file shows: {}",
+        missing.join(", ")
+    )))
 }
 
 impl Declaration {

@@ -94,7 +94,7 @@ impl QueueClient {
     pub(super) fn check_destination(&self, exchange: &Name) -> Result<(), ClientError> {
         self.check_exchange(Operation::Write, exchange)?;
         if self.topology().exchange(exchange).is_some_and(Exchange::has_own_routing) {
-            return Err(ClientError::InternalExchange(exchange.clone()));
+            return Err(ClientError::OwnRouting(exchange.clone()));
         }
         Ok(())
     }
