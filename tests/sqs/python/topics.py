@@ -44,6 +44,7 @@ def test_a_message_reaches_all_queues_raw_or_in_an_envelope(topic):
         ({"a": [{"exists": False}]}, {"b": 1}, {"a": 1}),
         ({"a": [{"exists": True}]}, {"a": 0}, {"a": None}),
         ({"a.b.c": [1]}, {"a": [{"b.c": 1}]}, {"a": {"c": 1}}),
+        ({"a": {"b": {"c": [1]}}}, {"a.b": {"c": 1}}, {"b": {"c": 1}}),
         ({"a": [{"equals-ignore-case": "Ab"}]}, {"a": "aB"}, {"a": "abc"}),
         ({"a": [{"cidr": "10.0.0.0/24"}]}, {"a": "10.0.0.9"}, {"a": "10.0.1.0"}),
         ({"$or": [{"a": [1]}, {"b": {"c": [2]}}]}, {"b": [{"c": 2}]}, {"b": 2}),

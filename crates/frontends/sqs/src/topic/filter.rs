@@ -51,18 +51,24 @@ impl Filter {
 
     /// Returns true if a subscription gets the message with this body, or with these attributes.
     pub(super) fn accepts(&self, message: &Value) -> bool {
-        message.is_object() && self.matches(message)
+        message.is_object() && self.matches(message, "")
     }
 
-    fn matches(&self, object: &Value) -> bool {
+    /// `prefix` has the names of the enclosing filters for which the object has no member. A name with dots may have them.
+    fn matches(&self, object: &Value, prefix: &str) -> bool {
         match self {
-            Filter::All(filters) => filters.iter().all(|filter| filter.matches(object)),
-            Filter::Any(filters) => filters.iter().any(|filter| filter.matches(object)),
-            Filter::Nested(name, filter) if any_member(object, name, &|_| true) => {
-                any_member(object, name, &|inner| filter.matches(inner))
+            Filter::All(filters) => filters.iter().all(|filter| filter.matches(object, prefix)),
+            Filter::Any(filters) => filters.iter().any(|filter| filter.matches(object, prefix)),
+            Filter::Nested(name, filter) => {
+                let name = &[prefix, name].concat();
+                if any_member(object, name, &|_| true) {
+                    any_member(object, name, &|inner| filter.matches(inner, ""))
+                } else {
+                    filter.matches(object, &format!("{name}."))
+                }
             }
-            Filter::Nested(_, filter) => filter.matches(&Value::Null),
             Filter::Member(name, conditions) => {
+                let name = &[prefix, name].concat();
                 let has_leaf =
                     |test: &dyn Fn(&Value) -> bool| any_member(object, name, &|item| !item.is_object() && test(item));
                 conditions.iter().any(|condition| match condition {
