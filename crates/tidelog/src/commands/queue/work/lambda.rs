@@ -5,7 +5,7 @@ use std::time::Duration;
 use client::Client;
 use queue_api::Message;
 use serde_json::{Value, json};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::super::super::Failure;
 use super::super::super::output::warn;
@@ -16,6 +16,9 @@ use super::{Job, JobError, UNREACHABLE_BACKOFF, Worker};
 /// The shortest visibility timeout that can be renewed in time.
 const MIN_TIMEOUT_SECONDS: u64 = 2;
 
+/// The time between two lookups of the brokers, whose addresses hedged requests need.
+const REFRESH_INTERVAL: Duration = Duration::from_secs(10);
+
 /// One of the concurrent jobs.
 pub(super) struct Lambda<'a> {
     pub(super) worker: &'a Worker<'a>,
@@ -25,8 +28,9 @@ pub(super) struct Lambda<'a> {
 impl Lambda<'_> {
     /// Runs one job after another, until the worker stops.
     pub(super) async fn run(&self) -> Result<(), Failure> {
+        let mut refresh_at = Instant::now();
         while !*self.worker.is_stopping.borrow() {
-            match self.run_next().await {
+            match self.run_next(&mut refresh_at).await {
                 Ok(()) => {}
                 Err(JobError::Failed(reason)) => warn(format!("a job has failed: {reason}")).await,
                 Err(JobError::Unreachable(reason)) => {
@@ -39,8 +43,11 @@ impl Lambda<'_> {
         Ok(())
     }
 
-    async fn run_next(&self) -> Result<(), JobError> {
-        self.client.live_brokers().await.map_err(SqsError::from)?; // hedged requests need their addresses
+    async fn run_next(&self, refresh_at: &mut Instant) -> Result<(), JobError> {
+        if *refresh_at <= Instant::now() {
+            self.client.live_brokers().await.map_err(SqsError::from)?;
+            *refresh_at = Instant::now() + REFRESH_INTERVAL;
+        }
         let queue =
             self.call("GetQueueAttributes", json!({ "AttributeNames": ["QueueArn", "VisibilityTimeout"] })).await?;
         let seconds = number(&queue, "VisibilityTimeout").max(MIN_TIMEOUT_SECONDS);
