@@ -30,6 +30,14 @@ impl Admin {
         let program = program.arg(self.ca.path()).env("TIDELOG_PASSWORD", &self.password);
         program.env("TIDELOG_BOOTSTRAP", "tidelog.default.svc:9092")
     }
+
+    /// Creates an access key, and gives it to a client of SQS.
+    pub(crate) fn with_access_key(&self, client: Program) -> Program {
+        let keys: Value = serde_json::from_str(&self.tidelog("user key add admin --output json").run()).unwrap();
+        let [id, secret] = ["id", "secret"].map(|part| keys[0][part].as_str().unwrap());
+        let client = client.env("AWS_ACCESS_KEY_ID", id).env("AWS_SECRET_ACCESS_KEY", secret);
+        client.env("AWS_CA_BUNDLE", self.ca.path().to_str().unwrap()).env("AWS_EC2_METADATA_DISABLED", "true")
+    }
 }
 
 /// Waits until `tidelog cluster status` lists exactly the brokers from 0 to `count - 1`, each with replicas, and no problem.
