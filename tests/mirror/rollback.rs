@@ -405,9 +405,11 @@ fn records_that_the_source_deletes_during_the_run_are_a_loss_too() {
     write(source, "orders", &["read", "unread"]);
     mirror(target, source, "orders");
     promote(target, "orders");
-    tidelog(target, "consume orders --group g --from-beginning --count 1");
+    for group in ["g", "h"] {
+        tidelog(target, &format!("consume orders --group {group} --from-beginning --count 1"));
+    }
     write(target, "orders", &["new"]);
-    assert_fails(command(target, ROLLBACK), "the group g has not read orders-0 up to offset 2");
+    assert_fails(command(target, ROLLBACK), "the groups g, h have not read orders-0 up to offset 2");
     tidelog(target, &format!("{ROLLBACK} --accept-loss"));
     assert!(tidelog(source, "group describe g").contains("orders\t0\t2\t3\t"));
 }

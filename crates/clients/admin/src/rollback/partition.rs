@@ -71,16 +71,17 @@ impl PartitionRollback<'_> {
         replayed.warnings.iter_mut().for_each(|warning| *warning = format!("{} {warning}", self.name()));
     }
 
-    /// Finds a group that has not read the dropped records. Each group has its offset at the source.
-    fn find_loss<'g>(&self, dropped: &Range<i64>, mut groups: impl Iterator<Item = (&'g str, i64)>) -> Option<Loss> {
-        let (group, _) = groups.find(|(_, offset)| *offset < dropped.end && !dropped.is_empty())?;
+    /// Finds the groups that have not read the dropped records. Each group has its offset at the source.
+    fn find_loss<'g>(&self, dropped: &Range<i64>, groups: impl Iterator<Item = (&'g str, i64)>) -> Option<Loss> {
+        let behind = groups.filter(|(_, offset)| *offset < dropped.end && !dropped.is_empty());
+        let (readers, fix) = match &behind.map(|(group, _)| group).collect::<Vec<_>>()[..] {
+            [] => return None,
+            [one] => (format!("the group {one} has"), "let it read them here first"),
+            several => (format!("the groups {} have", several.join(", ")), "let them read the records here first"),
+        };
         let (name, end) = (self.name(), dropped.end);
-        Some(Loss {
-            problem: format!(
-                "the group {group} has not read {name} up to offset {end}, and the source has deleted those records"
-            ),
-            fix: "let it read them here first".to_owned(),
-        })
+        let problem = format!("{readers} not read {name} up to offset {end}, and the source has deleted those records");
+        Some(Loss { problem, fix: fix.to_owned() })
     }
 
     /// Returns warnings about the records that only one side has deleted.
