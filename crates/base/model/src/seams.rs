@@ -49,7 +49,7 @@ pub trait Random: Send + Sync + 'static {
     }
 }
 
-/// The operating system's randomness.
+/// A cryptographic generator that the operating system seeds.
 #[derive(Debug, Default, Clone, Copy)]
 pub struct SystemRandom;
 

@@ -29,7 +29,6 @@ const MAX_REGION_LENGTH: usize = 64;
 struct Exchange<'a> {
     broker: &'a Arc<Broker>,
     accepted: &'a Accepted,
-    request: Parts,
     is_json: bool,
     /// These two are known better once the body is decoded.
     service: Service,
@@ -58,20 +57,22 @@ pub(super) async fn respond(
     let is_json = target.is_some() || header(&request, "content-type").is_some_and(|kind| kind.contains("json"));
     let action =
         target.map(|target| target.strip_prefix("AmazonSQS.").unwrap_or(target)).unwrap_or_default().to_owned();
-    let mut exchange = Exchange { broker, accepted, request, is_json, service: Service::Sqs, action };
+    let mut exchange = Exchange { broker, accepted, is_json, service: Service::Sqs, action };
     accepted.peer().stats.mark_active(Instant::now(), None);
-    let result = exchange.run(body).await;
+    let result = exchange.run(request, body).await;
     accepted.peer().stats.mark_active(Instant::now(), None);
     exchange.encode(result)
 }
 
 impl Exchange<'_> {
-    async fn run(&mut self, body: Incoming) -> Result<(Value, Context)> {
+    async fn run(&mut self, request: Parts, body: Incoming) -> Result<(Value, Context)> {
         let (body, share) = body::read(&self.broker.access.budget, body).await?;
-        let peer = self.authenticate(&body).await.inspect_err(|error| self.accepted.log_rejection(&error.message))?;
-        let members = self.decode(body)?;
-        let mut context = Context::open(self.broker.clone(), peer, self.site()).await?;
-        context.trace = header(&self.request, "x-amzn-trace-id").map(str::to_owned);
+        let peer = self.authenticate(&request, &body).await;
+        let peer = peer.inspect_err(|error| self.accepted.log_rejection(&error.message))?;
+        let members = self.decode(&request, body)?;
+        let mut context = Context::open(self.broker.clone(), peer, self.site(&request)).await?;
+        context.trace = header(&request, "x-amzn-trace-id").map(str::to_owned);
+        drop(request); // or a long poll would keep a second read buffer
         let (service, action) = (self.service, self.action.clone());
         let work = async move {
             let _share = share;
@@ -83,29 +84,28 @@ impl Exchange<'_> {
         model::spawn(work).await.map_err(|_| Kind::ServiceUnavailable.because("The request was interrupted."))?
     }
 
-    async fn authenticate(&self, body: &[u8]) -> Result<Peer> {
+    async fn authenticate(&self, request: &Parts, body: &[u8]) -> Result<Peer> {
         let mut peer = self.accepted.peer().clone();
         if peer.listener.has_login {
-            peer.log_in(signature::check(self.broker, &self.request, body).await?);
+            peer.log_in(signature::check(self.broker, request, body).await?);
         } else {
-            guard::check(self.broker, &self.request)?;
+            guard::check(self.broker, request)?;
         }
         Ok(peer)
     }
 
-    fn decode(&mut self, body: Vec<u8>) -> Result<Members> {
-        let Parts { method, uri, .. } = &self.request;
+    fn decode(&mut self, request: &Parts, body: Vec<u8>) -> Result<Members> {
+        let Parts { method, uri, .. } = request;
         let mut members = if self.is_json {
             json::decode(&body)?
         } else {
             let members = query::decode(uri.query().unwrap_or_default().as_bytes(), &body)?;
             self.action = Params(&members).text("Action")?.unwrap_or_default().to_owned();
-            self.service =
-                match Params(&members).text("Version")?.or(Authorization::of(&self.request).map(|it| it.service)) {
-                    Some("2010-03-31" | "sns") => Service::Sns,
-                    Some("2011-06-15" | "sts") => Service::Sts,
-                    _ => Service::Sqs,
-                };
+            self.service = match Params(&members).text("Version")?.or(Authorization::of(request).map(|it| it.service)) {
+                Some("2010-03-31" | "sns") => Service::Sns,
+                Some("2011-06-15" | "sts") => Service::Sts,
+                _ => Service::Sqs,
+            };
             members
         };
         if self.action.is_empty() || ![Method::GET, Method::POST].contains(method) {
@@ -119,13 +119,12 @@ impl Exchange<'_> {
     }
 
     /// The SDK for JavaScript connects to a queue's URL, so that must have the host by which the client has come.
-    fn site(&self) -> Site {
+    fn site(&self, request: &Parts) -> Site {
         let access = Access { has_tls: self.accepted.peer().listener.has_tls(), ..Access::default() };
-        let scheme = if access.is_https(&self.request.headers) { "https" } else { "http" };
-        let region =
-            Authorization::of(&self.request).map(|it| it.region).filter(|it| is_identifier(it, MAX_REGION_LENGTH));
+        let scheme = if access.is_https(&request.headers) { "https" } else { "http" };
+        let region = Authorization::of(request).map(|it| it.region).filter(|it| is_identifier(it, MAX_REGION_LENGTH));
         Site {
-            endpoint: format!("{scheme}://{}", host(&self.request.headers)),
+            endpoint: format!("{scheme}://{}", host(&request.headers)),
             region: region.map_or_else(|| Site::default().region, str::to_owned),
         }
     }
