@@ -42,6 +42,7 @@ runs() {
   return 1
 }
 
+export RUSTC_WRAPPER=${RUSTC_WRAPPER:-$PWD/tests/scripts/rustc.sh}
 source tests/scripts/steps.sh
 source tests/scripts/pool.sh
 source tests/scripts/tools.sh
