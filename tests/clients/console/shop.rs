@@ -84,10 +84,11 @@ fn a_stuck_partition_is_reported_and_its_record_can_be_skipped() {
     let bootstrap = broker.address();
     create_topic(&bootstrap, "orders", 2, &[]);
     let producer = producer(&bootstrap, &[]);
+    let now_ms = SystemClock.now_ms(); // the script uses a time of one partition for the other
     for partition in 0..2 {
         for (value, minutes_ago) in [("fine", 40), ("poison", 30), ("later", 20)] {
             let record = BaseRecord::<(), _>::to("orders").partition(partition).payload(value);
-            producer.send(record.timestamp(SystemClock.now_ms() - minutes_ago * 60_000)).unwrap();
+            producer.send(record.timestamp(now_ms - minutes_ago * 60_000)).unwrap();
         }
     }
     acknowledged(&producer);
