@@ -102,11 +102,15 @@ impl Kubernetes {
         execute(command, self.directory.path())
     }
 
-    /// Waits until all pods of the StatefulSet are ready and up to date, and the service leads to them.
+    /// Waits until all pods of the StatefulSet are ready and up to date, and the names of the service and the pods resolve.
     #[track_caller]
     pub(crate) fn wait_until_ready(&self) {
         self.run(&format!("kubectl rollout status statefulset/tidelog --timeout={}s", LIMIT.as_secs()));
         wait_for("an address of the service", || ("tidelog", 9092).to_socket_addrs());
+        // The controller of endpoints may be seconds behind that of the StatefulSet.
+        wait_for("the names of the pods", || {
+            list(&request("GET", PODS, None)?["items"]).iter().try_for_each(check_name)
+        });
     }
 
     /// Deletes a pod, and waits until its successor is ready.
@@ -133,6 +137,14 @@ impl Kubernetes {
         std::fs::write(&path, content).unwrap();
         path.display().to_string()
     }
+}
+
+/// Fails unless the name of a pod resolves to its address. A pod that is being deleted needs no name.
+fn check_name(pod: &Value) -> Result<(), String> {
+    let name = format!("{}.tidelog-brokers", text(&pod["metadata"]["name"]));
+    let mut addresses = (&*name, 9092).to_socket_addrs().into_iter().flatten();
+    let is_current = addresses.any(|address| pod["status"]["podIP"] == address.ip().to_string());
+    if is_current || pod["metadata"]["deletionTimestamp"].is_string() { Ok(()) } else { Err(name) }
 }
 
 /// Repeats an attempt until it succeeds. Fails with the last error after [`LIMIT`].
