@@ -226,13 +226,15 @@ impl Rollback<'_> {
         let replays =
             partitions.iter().map(|it| it.replay(groups_of(it.index).map(|(_, offset)| offset).collect(), mode));
         let mut replayed: Vec<Replayed> = stream::iter(replays).buffered(CONCURRENT_PARTITIONS).try_collect().await?;
-        // The new records may have pushed others out of the source's retention.
-        let indexes: Vec<i32> = partitions.iter().map(|partition| partition.index).collect();
-        let starts = self.source.list_offsets(&sides.source, &indexes, OffsetAt::Start).await;
-        let starts = starts.map_err(RollbackError::Source)?;
-        for (mut partition, replayed) in partitions.into_iter().zip(&mut replayed) {
-            partition.source.start = starts.get(&partition.index).copied().unwrap_or(partition.source.start);
-            partition.note_deletions(replayed, groups_of(partition.index));
+        let mut starts: BTreeMap<i32, i64> = partitions.iter().map(|it| (it.index, it.source.start)).collect();
+        if mode == Mode::Write {
+            // The new records may have pushed others out of the source's retention.
+            let indexes: Vec<i32> = starts.keys().copied().collect();
+            let now = self.source.list_offsets(&sides.source, &indexes, OffsetAt::Start).await;
+            starts.extend(now.map_err(RollbackError::Source)?);
+        }
+        for (partition, replayed) in partitions.iter().zip(&mut replayed) {
+            partition.note_deletions(starts[&partition.index], replayed, groups_of(partition.index));
         }
         if mode == Mode::Write && read_commits().await? != commits {
             return Err(RollbackError::Refused(format!("a group has committed offsets of {topic} meanwhile; stop it")));

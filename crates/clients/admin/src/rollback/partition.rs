@@ -57,9 +57,13 @@ impl PartitionRollback<'_> {
         }
     }
 
-    /// Completes the result of [`replay`](Self::replay) with what the source has deleted. Each group has its local offset.
-    pub(super) fn note_deletions<'g>(&self, replayed: &mut Replayed, groups: impl Iterator<Item = (&'g str, i64)>) {
-        let start = self.source.start;
+    /// Completes the result of [`replay`](Self::replay) with what the source has deleted before `start`. Each group has its local offset.
+    pub(super) fn note_deletions<'g>(
+        &self,
+        start: i64,
+        replayed: &mut Replayed,
+        groups: impl Iterator<Item = (&'g str, i64)>,
+    ) {
         // The source may also have deleted records that the rollback has written.
         let dropped =
             self.local.start..if replayed.first_offset >= start { start.min(self.promoted_at) } else { start };
@@ -67,7 +71,7 @@ impl PartitionRollback<'_> {
         replayed.is_still_a_copy = self.local.end == self.promoted_at && self.local.start <= start;
         // A consumer whose offset is below the start could be reset to the end.
         replayed.offsets.values_mut().for_each(|offset| *offset = start.max(*offset));
-        replayed.warnings.extend(self.compare_starts(dropped));
+        replayed.warnings.extend(self.compare_starts(start, dropped));
         replayed.warnings.iter_mut().for_each(|warning| *warning = format!("{} {warning}", self.name()));
     }
 
@@ -85,10 +89,10 @@ impl PartitionRollback<'_> {
     }
 
     /// Returns warnings about the records that only one side has deleted.
-    fn compare_starts(&self, dropped: Range<i64>) -> impl Iterator<Item = String> {
+    fn compare_starts(&self, source_start: i64, dropped: Range<i64>) -> impl Iterator<Item = String> {
         let cases = [
             (dropped, "only here, which will be dropped"),
-            (self.source.start..self.local.start.min(self.promoted_at), "only at the source, which will come back"),
+            (source_start..self.local.start.min(self.promoted_at), "only at the source, which will come back"),
             (self.promoted_at..self.local.start, "no longer, so this run can't write them"),
         ];
         let cases = cases.into_iter().filter(|(offsets, _)| !offsets.is_empty());
