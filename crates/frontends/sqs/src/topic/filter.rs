@@ -1,10 +1,16 @@
 //! The filter policies of subscriptions. A policy with an unknown operator is rejected, never ignored.
+//!
+//! A name with dots stands for nested objects, in a policy and in a message. Both are brought into the nested form.
 
 use std::cmp::Ordering;
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use serde_json::Value;
+use serde_json::{Map, Value};
+
+/// The depth from which dots are a part of a name. It bounds the recursion.
+const MAX_DEPTH: usize = 32;
 
 type Parsed<T> = Result<T, &'static str>;
 
@@ -33,58 +39,95 @@ pub(super) enum Condition {
 
 impl Filter {
     pub(super) fn parse(policy: &Value, may_nest: bool) -> Parsed<Self> {
-        let members = policy.as_object().ok_or("A policy must be a JSON object")?;
-        let filters = members.iter().map(|(name, rule)| match rule {
-            Value::Array(items) if items.is_empty() => Err("Empty arrays are not allowed"),
-            Value::Array(items) if name == "$or" => {
-                items.iter().map(|it| Filter::parse(it, may_nest)).collect::<Parsed<_>>().map(Filter::Any)
-            }
-            Value::Array(items) => {
-                Ok(Filter::Member(name.clone(), items.iter().map(Condition::parse).collect::<Parsed<_>>()?))
-            }
-            Value::Object(_) if may_nest => Ok(Filter::Nested(name.clone(), Filter::parse(rule, may_nest)?.into())),
-            Value::Object(_) => Err("Filter policy scope MessageAttributes does not support nested filter policy"),
-            _ => Err("Each member must be an object or an array"),
-        });
-        filters.collect::<Parsed<_>>().map(Filter::All)
+        Filter::of_members(members_of(policy)?, may_nest, 0)
     }
 
-    /// Returns true if a subscription gets the message with this body, or with these attributes.
-    pub(super) fn accepts(&self, message: &Value) -> bool {
-        message.is_object() && self.matches(message, "")
-    }
-
-    /// `prefix` has the names of the enclosing filters for which the object has no member. A name with dots may have them.
-    fn matches(&self, object: &Value, prefix: &str) -> bool {
-        match self {
-            Filter::All(filters) => filters.iter().all(|filter| filter.matches(object, prefix)),
-            Filter::Any(filters) => filters.iter().any(|filter| filter.matches(object, prefix)),
-            Filter::Nested(name, filter) => {
-                let name = &[prefix, name].concat();
-                if any_member(object, name, &|_| true) {
-                    any_member(object, name, &|inner| filter.matches(inner, ""))
-                } else {
-                    filter.matches(object, &format!("{name}."))
+    fn of_members(members: Vec<(&str, &Value)>, may_nest: bool, depth: usize) -> Parsed<Self> {
+        let mut filters = Vec::new();
+        let mut nested: BTreeMap<&str, Vec<(&str, &Value)>> = BTreeMap::new();
+        for (name, rule) in members {
+            match (split(name, depth), rule) {
+                (Some((outer, rest)), _) => nested.entry(outer).or_default().push((rest, rule)),
+                (_, Value::Object(_)) if may_nest => nested.entry(name).or_default().extend(members_of(rule)?),
+                (_, Value::Object(_)) => {
+                    return Err("Filter policy scope MessageAttributes does not support nested filter policy");
                 }
+                (_, Value::Array(items)) if items.is_empty() => return Err("Empty arrays are not allowed"),
+                (_, Value::Array(items)) if name == "$or" => {
+                    let parse = |item| Filter::of_members(members_of(item)?, may_nest, depth);
+                    filters.push(Filter::Any(items.iter().map(parse).collect::<Parsed<_>>()?));
+                }
+                (_, Value::Array(items)) => {
+                    filters
+                        .push(Filter::Member(name.into(), items.iter().map(Condition::parse).collect::<Parsed<_>>()?));
+                }
+                _ => return Err("Each member must be an object or an array"),
             }
-            Filter::Member(name, conditions) => {
-                let name = &[prefix, name].concat();
-                let has_leaf =
-                    |test: &dyn Fn(&Value) -> bool| any_member(object, name, &|item| !item.is_object() && test(item));
-                conditions.iter().any(|condition| match condition {
-                    Condition::Exists(false) => !has_leaf(&|_| true),
-                    _ => has_leaf(&|leaf| condition.matches(leaf)),
-                })
+        }
+        for (name, members) in nested {
+            filters.push(Filter::Nested(name.into(), Filter::of_members(members, may_nest, depth + 1)?.into()));
+        }
+        Ok(Filter::All(filters))
+    }
+
+    /// Returns true if a subscription gets the message with this body, or with these attributes, in the [`nested_form`].
+    pub(super) fn accepts(&self, message: &Value) -> bool {
+        message.is_object() && self.matches(message)
+    }
+
+    fn matches(&self, object: &Value) -> bool {
+        let has = |name, test: &dyn Fn(&Value) -> bool| object.get(name).is_some_and(|member| any_item(member, test));
+        match self {
+            Filter::All(filters) => filters.iter().all(|filter| filter.matches(object)),
+            Filter::Any(filters) => filters.iter().any(|filter| filter.matches(object)),
+            Filter::Nested(name, filter) if has(name, &Value::is_object) => {
+                has(name, &|inner| inner.is_object() && filter.matches(inner))
             }
+            Filter::Nested(_, filter) => filter.matches(&Value::Null),
+            Filter::Member(name, conditions) => conditions.iter().any(|condition| match condition {
+                Condition::Exists(false) => !has(name, &|item| !item.is_object()),
+                _ => has(name, &|item| !item.is_object() && condition.matches(item)),
+            }),
         }
     }
 }
 
-/// Tests the items of an object's member. A dot in its name may also lead into a nested object.
-fn any_member(object: &Value, name: &str, test: &dyn Fn(&Value) -> bool) -> bool {
-    let has = |key: &str, test: &dyn Fn(&Value) -> bool| object.get(key).is_some_and(|member| any_item(member, test));
-    let mut splits = name.match_indices('.').map(|(dot, _)| (&name[..dot], &name[dot + 1..]));
-    has(name, test) || splits.any(|(outer, rest)| has(outer, &|inner| any_member(inner, rest, test)))
+fn members_of(policy: &Value) -> Parsed<Vec<(&str, &Value)>> {
+    let members = policy.as_object().ok_or("A policy must be a JSON object")?;
+    Ok(members.iter().map(|(name, rule)| (name.as_str(), rule)).collect())
+}
+
+fn split(name: &str, depth: usize) -> Option<(&str, &str)> {
+    name.split_once('.').filter(|_| depth < MAX_DEPTH)
+}
+
+/// Returns a message's body or attributes with nested objects instead of names with dots.
+pub(super) fn nested_form(value: Value, depth: usize) -> Value {
+    match value {
+        Value::Array(items) => items.into_iter().map(|item| nested_form(item, depth)).collect(),
+        Value::Object(members) => {
+            let mut nested = Map::new();
+            members.into_iter().for_each(|(name, value)| add_member(&mut nested, &name, value, depth));
+            Value::Object(nested)
+        }
+        leaf => leaf,
+    }
+}
+
+/// Adds a member to an object in the nested form. Objects with the same name are merged, and other values become an array.
+fn add_member(object: &mut Map<String, Value>, name: &str, value: Value, depth: usize) {
+    let (name, value) = match split(name, depth) {
+        Some((outer, rest)) => (outer, Value::Object(Map::from_iter([(rest.to_owned(), value)]))),
+        None => (name, value),
+    };
+    match (object.get_mut(name), value) {
+        (None, value) => drop(object.insert(name.to_owned(), nested_form(value, depth + 1))),
+        (Some(Value::Object(inner)), Value::Object(members)) => {
+            members.into_iter().for_each(|(name, value)| add_member(inner, &name, value, depth + 1));
+        }
+        (Some(Value::Array(items)), value) => items.push(nested_form(value, depth + 1)),
+        (Some(other), value) => *other = Value::Array(vec![other.take(), nested_form(value, depth + 1)]),
+    }
 }
 
 fn any_item(value: &Value, test: &dyn Fn(&Value) -> bool) -> bool {

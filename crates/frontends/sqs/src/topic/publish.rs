@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use uuid::{Uuid, Version};
 
 use super::Topic;
-use super::filter::Filter;
+use super::filter::{Filter, nested_form};
 use super::subscription::{attribute, filter, filters_body};
 use crate::attributes;
 use crate::batch::Batch;
@@ -93,8 +93,8 @@ impl<'a> Notification<'a> {
     fn route(&self, context: &Context, filters: &mut Filters) -> Result<Routed> {
         let topology = context.queues.topology();
         let envelope = LazyCell::new(|| self.envelope(context));
-        let body = LazyCell::new(|| serde_json::from_str::<Value>(&self.content.body).unwrap_or_default());
-        let attributes = LazyCell::new(|| filtered_form(&self.content.attributes));
+        let body = LazyCell::new(|| nested_form(serde_json::from_str(&self.content.body).unwrap_or_default(), 0));
+        let attributes = LazyCell::new(|| nested_form(filtered_form(&self.content.attributes), 0));
         let raw = self.content.to_message(context, 0);
         // Subscriptions with the same form and delay share the memory of one copy.
         let mut copies = BTreeMap::from([((true, 0), raw.clone())]);
