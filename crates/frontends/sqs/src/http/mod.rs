@@ -4,12 +4,14 @@
 //! |---|---|
 //! | `exchange` | answers one request |
 //! | `body` | reads its body within the memory budget |
+//! | `watched` | notices that a client has disconnected |
 //! | `guard`, `signature` | rejects the requests of web pages; checks Signature Version 4 |
 
 mod body;
 mod exchange;
 mod guard;
 mod signature;
+mod watched;
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -24,6 +26,7 @@ use hyper_util::rt::TokioIo;
 use model::Stream;
 use tokio::io::{copy, sink};
 use tokio::time::{Instant, sleep, timeout};
+use watched::Watched;
 
 /// The maximum size of a request line with its headers.
 const MAX_HEAD_BYTES: usize = 64 << 10;
@@ -48,19 +51,25 @@ pub(crate) async fn serve(broker: Arc<Broker>, accepted: Accepted, stream: Box<d
 }
 
 async fn serve_requests(broker: &Arc<Broker>, mut accepted: Accepted, stream: Box<dyn Stream>) {
-    let Some(mut stream) = accepted.encrypt_if_required(stream, "https").await else { return };
+    let Some(stream) = accepted.encrypt_if_required(stream, "https").await else { return };
+    let stream = Watched::new(stream);
     let accepted = &accepted;
-    // hyper drops the future of a request whose client disconnects, which ends a long poll.
     let service =
         service_fn(|request| async move { Ok::<_, Infallible>(exchange::respond(broker, accepted, request).await) });
     let mut http = http1::Builder::new();
     http.max_header_size(MAX_HEAD_BYTES).header_read_timeout(None).writev(true);
-    if let Err(err) = http.serve_connection(TokioIo::new(&mut stream), service).await
+    // The future of a request is dropped when its client disconnects, which ends a long poll.
+    let served = tokio::select! {
+        biased;
+        served = http.serve_connection(TokioIo::new(&stream), service) => served,
+        () = stream.closed() => return,
+    };
+    if let Err(err) = served
         && err.is_parse()
     {
         broker.access.warn_of_close(accepted.peer().address, &format!("SQS needs HTTP/1.1: {err}"));
     }
-    timeout(DRAIN_TIMEOUT, copy(&mut stream, &mut sink())).await.ok();
+    timeout(DRAIN_TIMEOUT, copy(&mut &stream, &mut sink())).await.ok();
 }
 
 async fn until_idle(peer: &Peer) {
