@@ -17,14 +17,14 @@ COPY --from=build /kafka/ /
 USER 1000:0
 WORKDIR /tmp
 VOLUME /data
-EXPOSE 9092 9093 9324 9644
+EXPOSE 6379 9092 9093 9324 9644
 STOPSIGNAL SIGTERM
 CMD ["/etc/kafka/docker/run"]
 
 FROM scratch
 COPY --from=build /minimal/ /
 VOLUME /data
-EXPOSE 9092 9093 9324 9644
+EXPOSE 6379 9092 9093 9324 9644
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["/tidelog"]
 CMD ["serve", "--container"]

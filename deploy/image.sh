@@ -66,7 +66,7 @@ pack() {
   # The images of Apache and Confluent have this user, so their users' files belong to it.
   [ $# = 3 ] || command='"User":"1000:0","WorkingDir":"/tmp","Env":["PATH=/usr/local/bin:/bin"],"Cmd":["/etc/kafka/docker/run"]'
   config='{"created":"1970-01-01T00:00:00Z","architecture":"'$2'","os":"linux","config":{'$command',
-    "ExposedPorts":{"9092/tcp":{},"9093/tcp":{},"9324/tcp":{},"9644/tcp":{}},"Volumes":{"/data":{}},"StopSignal":"SIGTERM",
+    "ExposedPorts":{"6379/tcp":{},"9092/tcp":{},"9093/tcp":{},"9324/tcp":{},"9644/tcp":{}},"Volumes":{"/data":{}},"StopSignal":"SIGTERM",
     "Labels":{"org.opencontainers.image.title":"tidelog","org.opencontainers.image.version":"'$version'"}},
     "rootfs":{"type":"layers","diff_ids":["sha256:'$content'"]}}'
   config=$(document "$config")

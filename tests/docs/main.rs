@@ -36,7 +36,9 @@ fn run(page: &str, least: usize) {
 #[track_caller]
 fn run_beside(page: &str, least: usize, kafka: Option<&Kafka>) {
     let text = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(page)).unwrap();
-    let mut broker = Broker::launch().set("amqp", "127.0.0.1:0").set("sqs", "127.0.0.1:0").start().unwrap();
+    let launch = ["amqp", "sqs", "redis"].iter().fold(Broker::launch(), |it, port| it.set(port, "127.0.0.1:0"));
+    let mut broker = launch.start().unwrap();
+    let redis = broker.redis_address().unwrap();
     let sqs = broker.sqs_address().unwrap();
     let amqp = broker.amqp_address().unwrap();
     let broker = TestBroker::Own(Box::new(broker));
@@ -46,6 +48,7 @@ fn run_beside(page: &str, least: usize, kafka: Option<&Kafka>) {
         let text = text
             .replace("localhost:9092", &broker.address())
             .replace("localhost:5672", &amqp)
+            .replace("localhost:6379", &redis)
             .replace("localhost:9324", &sqs);
         let text = kafka.map_or(text.clone(), |kafka| text.replace("kafka-1:9092", &kafka.address()));
         match language {

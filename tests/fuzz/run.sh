@@ -11,7 +11,7 @@ cd "$(dirname "$0")"
 
 # The fixed number of inputs for each target: about 20 seconds of one core.
 declare -A RUNS=([requests]=200000 [batches]=200000 [segments]=10000 [journals]=25000 [manifests]=60000 [group_records]=60000
-  [logins]=5000 [amqp_frames]=30000 [sqs_requests]=10000)
+  [logins]=5000 [amqp_frames]=30000 [sqs_requests]=10000 [redis_requests]=10000)
 
 seconds=
 if [[ ${1:-} =~ ^[0-9]+$ ]]; then seconds=$1; shift; fi

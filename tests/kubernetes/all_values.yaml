@@ -1,7 +1,7 @@
 # The values that need no running pod, for the API server to check.
 ingress: { host: console.example.com, className: nginx, tlsSecret: console, annotations: { a: b }, broker: 1 }
 serviceMonitor: { enabled: true, labels: { release: prometheus }, interval: 15s }
-settings: { http.tls.enable: true, amqp: ":5671", sqs: ":9324", delegation.token.secret.key: a$$b }
+settings: { http.tls.enable: true, amqp: ":5671", sqs: ":9324", redis: ":6379", delegation.token.secret.key: a$$b }
 terminationGracePeriodSeconds: 2592000
 extraVolumes: [{ name: keys, secret: { secretName: keys } }]
 extraVolumeMounts: [{ name: keys, mountPath: /keys }]

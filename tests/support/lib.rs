@@ -13,6 +13,7 @@ pub mod librdkafka;
 pub mod load;
 pub mod network;
 mod program;
+pub mod redis;
 mod strace;
 mod tools;
 

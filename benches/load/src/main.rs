@@ -19,7 +19,7 @@
 //! | `memory` | brokers under a memory limit |
 //! | `messages` | single messages, written and worked on, beside message brokers that are not Kafka |
 //! | `amqp_scale` | AMQP queues that are long, or many |
-//! | `sqs` | SQS beside ElasticMQ |
+//! | `sqs`, `redis` | SQS beside ElasticMQ; lists beside Redis |
 
 mod amqp_scale;
 mod bare;
@@ -33,6 +33,7 @@ mod messages;
 mod meter;
 mod mirror;
 mod perf_test;
+mod redis;
 mod requests;
 mod rows;
 mod scale;
@@ -96,6 +97,8 @@ enum Command {
     AmqpScale(AmqpScale),
     /// Compares SQS with ElasticMQ, and measures many long polls and hidden messages
     Sqs(sqs::Sqs),
+    /// Compares lists with a Redis that fsyncs, and measures the memory of a long one
+    Redis(redis::Redis),
     /// Measures the HTTP port beside the Kafka port: single records, and schema lookups
     Http(Http),
     /// Measures the peak memory of overloaded brokers in cgroups with a memory limit
@@ -114,6 +117,7 @@ fn main() -> Result<(), Failure> {
         Some(Command::ClusterScale(scale)) => return scale.measure(&runtime),
         Some(Command::Messages(messages)) => return messages.measure(&runtime),
         Some(Command::Sqs(sqs)) => return runtime.block_on(sqs.measure()),
+        Some(Command::Redis(redis)) => return redis.measure(),
         Some(Command::AmqpScale(scale)) => return runtime.block_on(scale.measure()),
         Some(Command::Http(http)) => return http.measure(&runtime),
         Some(Command::Memory(memory)) => return memory.measure(&runtime),

@@ -14,6 +14,7 @@ use config::BrokerConfig;
 use kafka::{ClientThreads, Kafka, Management};
 use model::Stream;
 use node::{AnswerCall, Env, Incoming, Lock, Node, Port, StartError, Workers, kinds};
+use redis::Redis;
 use sqs::Sqs;
 use wire::messages::admin::{ManagementResponse, SQS_METHOD};
 
@@ -26,6 +27,8 @@ pub struct Running {
     amqp_url: Option<String>,
     sqs: Arc<Sqs>,
     sqs_url: Option<String>,
+    redis: Arc<Redis>,
+    redis_url: Option<String>,
     /// No other broker may open the directory while this one runs.
     _lock: Lock,
 }
@@ -40,6 +43,7 @@ impl Running {
         }
         let amqp_port = ProtocolPort::bind(&config, config.amqp(), "--amqp", "amqp").await?;
         let sqs_port = ProtocolPort::bind(&config, config.sqs(), "--sqs", "http").await?;
+        let redis_port = ProtocolPort::bind(&config, config.redis(), "--redis", "redis").await?;
         let listeners = bound.iter().map(|bound| bound.listener.clone()).collect();
         let port = match config.cluster_config() {
             Some(cluster) => Some(Port::bind(cluster).await?),
@@ -63,6 +67,10 @@ impl Running {
         if let Some(port) = sqs_port {
             running.sqs_url = Some(port.url.clone());
             running.sqs.listen(port);
+        }
+        if let Some(port) = redis_port {
+            running.redis_url = Some(port.url.clone());
+            running.redis.listen(port);
         }
         Ok(running)
     }
@@ -103,11 +111,12 @@ impl Running {
         let broker = Broker::new(node.clone(), listeners);
         let amqp = Amqp::new(broker.clone());
         let sqs = Sqs::new(broker.clone());
+        let redis = Redis::new(broker.clone());
         let kafka = Kafka::new(broker.clone(), management(amqp.clone(), sqs.clone()));
         node.set_clients(answer_calls(&broker, &kafka, &amqp));
         node.start_shards().await?;
         broker.start_tasks();
-        Ok(Running { broker, kafka, amqp, amqp_url: None, sqs, sqs_url: None, _lock })
+        Ok(Running { broker, kafka, amqp, amqp_url: None, sqs, sqs_url: None, redis, redis_url: None, _lock })
     }
 
     /// Returns the URL for AMQP clients, or `None` if they are not served.
@@ -118,6 +127,11 @@ impl Running {
     /// Returns the URL for the clients of SQS and SNS, or `None` if they are not served.
     pub fn sqs_url(&self) -> Option<&str> {
         self.sqs_url.as_deref()
+    }
+
+    /// Returns the URL for Redis clients, or `None` if they are not served.
+    pub fn redis_url(&self) -> Option<&str> {
+        self.redis_url.as_deref()
     }
 
     /// Serves a client that connects by `stream`, as if it came from `address` to the first listener. Returns at once;
@@ -143,6 +157,11 @@ impl Running {
     /// Serves an SQS client like [`attach`](Self::attach). Does nothing if the setting `sqs` is off.
     pub fn attach_sqs(&self, stream: impl Stream, address: SocketAddr) {
         self.sqs.attach(Box::new(stream), address);
+    }
+
+    /// Serves a Redis client like [`attach`](Self::attach). Does nothing if the setting `redis` is off.
+    pub fn attach_redis(&self, stream: impl Stream, address: SocketAddr) {
+        self.redis.attach(Box::new(stream), address);
     }
 
     /// Stops the broker, and releases its data directory.

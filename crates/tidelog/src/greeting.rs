@@ -39,6 +39,9 @@ pub(crate) fn greet(
     if let Some(url) = running.amqp_url() {
         writeln!(out, "  amqp        {url}")?;
     }
+    if let Some(url) = running.redis_url() {
+        writeln!(out, "  redis       {url}")?;
+    }
     if let Some(port) = port {
         let what = if config.console_enable() { "open it in a browser" } else { "metrics, health" };
         let scheme = if port.has_tls() { "https" } else { "http" };

@@ -56,6 +56,7 @@ const SHARED_LOGGERS: [(&str, &[&str]); 2] = [
             "metrics",
             "partitions",
             "queues",
+            "redis",
             "settings",
             "sqs",
             "stateful_set",

@@ -78,6 +78,9 @@ pub(crate) struct Settings {
     /// Address on which the clients of Amazon SQS connect, or off [default: localhost:9324, or off with --listen or in a cluster]
     #[arg(long, value_name = "HOST:PORT")]
     sqs: Option<String>,
+    /// Address on which Redis clients use queues as lists, such as localhost:6379 [default: off]
+    #[arg(long, value_name = "HOST:PORT")]
+    redis: Option<String>,
     /// Enable TLS, authentication and ACLs; a certificate and an administrator are created if they are missing
     #[arg(long)]
     secure: bool,
@@ -140,6 +143,7 @@ impl Settings {
                 http: self.http.clone(),
                 amqp: self.amqp.clone(),
                 sqs: self.sqs.clone(),
+                redis: self.redis.clone(),
                 listen: self.listen.clone(),
                 advertise: self.advertise.clone(),
                 secure: self.secure,

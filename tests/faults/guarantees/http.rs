@@ -70,7 +70,7 @@ impl FrontEnd for Management {
     }
 }
 
-impl<F: Fn(&str, Duration) -> Result<String, String> + Send> Writer for F {
+impl<F: FnMut(&str, Duration) -> Result<String, String> + Send> Writer for F {
     fn write(&mut self, value: &str, limit: Duration) -> Result<(), String> {
         self(value, limit).map(drop)
     }

@@ -7,7 +7,7 @@
 //! | `durability` | killed, frozen, cut-off and fenced brokers; full disks; restores |
 //! | `reading` | corrupt batches, an unreachable bucket, clients that stop reading or vanish |
 //! | `access` | passwords, ACLs, the audit log, quotas |
-//! | `kafka`, `http`, `amqp`, `sqs` | the drivers |
+//! | `kafka`, `http`, `amqp`, `sqs`, `redis` | the drivers |
 
 mod access;
 mod amqp;
@@ -15,6 +15,7 @@ mod durability;
 mod http;
 mod kafka;
 mod reading;
+mod redis;
 mod sqs;
 
 use std::any::Any;
@@ -25,8 +26,8 @@ use testkit::process::{Broker, Launch};
 
 use crate::bucket::command;
 
-const FRONT_ENDS: [&dyn FrontEnd; 6] =
-    [&kafka::KAFKA, &http::Records, &amqp::Amqp, &amqp::Relayed, &http::Management, &sqs::Sqs];
+const FRONT_ENDS: [&dyn FrontEnd; 7] =
+    [&kafka::KAFKA, &http::Records, &amqp::Amqp, &amqp::Relayed, &http::Management, &sqs::Sqs, &redis::Redis];
 
 /// The time for which a client waits for a confirmation that must not come.
 const SHORT_WAIT: Duration = Duration::from_secs(3);
@@ -63,6 +64,7 @@ struct Target {
     amqp: String,
     login: Option<(&'static str, &'static str)>,
     sqs: String,
+    redis: String,
     key: Option<(String, String)>,
 }
 
@@ -75,6 +77,7 @@ impl Target {
             amqp: broker.amqp_address().unwrap(),
             login: None,
             sqs: broker.sqs_address().unwrap(),
+            redis: broker.redis_address().unwrap(),
             key: None,
         }
     }
@@ -120,7 +123,7 @@ impl Client {
 }
 
 fn with_all_ports(launch: Launch) -> Launch {
-    launch.set("amqp", "127.0.0.1:0").set("sqs", "127.0.0.1:0").http(Some("127.0.0.1:0"))
+    launch.set("amqp", "127.0.0.1:0").set("sqs", "127.0.0.1:0").set("redis", "127.0.0.1:0").http(Some("127.0.0.1:0"))
 }
 
 /// Creates the topics of all front ends, with more arguments for `tidelog topic create`.

@@ -166,8 +166,8 @@ fn a_client_that_stops_reading_blocks_nobody_and_loses_nothing() {
 #[test]
 fn every_port_probes_its_silent_clients() {
     let mut broker = with_all_ports(Broker::launch()).start().unwrap();
-    let Target { kafka, http, amqp, sqs, .. } = Target::of(&mut broker);
-    for address in [kafka, http, amqp, sqs] {
+    let Target { kafka, http, amqp, sqs, redis, .. } = Target::of(&mut broker);
+    for address in [kafka, http, amqp, sqs, redis] {
         let client = TcpStream::connect(&address).unwrap();
         let port = |address: SocketAddr| format!(":{:04X}", address.port());
         let ends = [client.peer_addr().unwrap(), client.local_addr().unwrap()].map(port);

@@ -56,6 +56,7 @@ fn start() -> Broker {
     #[cfg(tokio_unstable)]
     builder.unhandled_panic(tokio::runtime::UnhandledPanic::ShutdownRuntime);
     let runtime = builder.enable_time().start_paused(true).build().expect("a runtime without I/O");
-    let running = runtime.block_on(in_process::start(&SimDisk::new(1), &["amqp=localhost", "sqs=localhost"]));
+    let running =
+        runtime.block_on(in_process::start(&SimDisk::new(1), &["amqp=localhost", "sqs=localhost", "redis=localhost"]));
     Broker { running, runtime, inputs: 0 }
 }

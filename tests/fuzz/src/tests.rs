@@ -90,3 +90,8 @@ fn amqp_frames_survive_mutations() {
 fn sqs_requests_survive_mutations() {
     replay("sqs_requests", 2_000);
 }
+
+#[test]
+fn redis_requests_survive_mutations() {
+    replay("redis_requests", 2_000);
+}

@@ -2,8 +2,10 @@
 
 import json
 import os
+import socket
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
 import boto3
@@ -11,7 +13,7 @@ import pika
 import pytest
 import urllib3
 from botocore.config import Config
-from botocore.exceptions import ReadTimeoutError
+from botocore.exceptions import ClientError, ReadTimeoutError
 from kafka import KafkaConsumer
 
 from kit import CONFIG, Queue, code, command, eventually, sns, text, tidelog, with_dead_letters
@@ -86,6 +88,24 @@ def test_exchanges_behind_a_topic_route_and_delay_by_attributes():
         channel.queue_declare("bypass", durable=True, arguments={"x-dead-letter-exchange": "bound"})
 
 
+def test_a_topic_and_a_route_to_its_name_are_not_both_created_at_the_same_moment():
+    def succeeds(call, *arguments, **options):
+        try:
+            call(*arguments, **options)
+        except (ClientError, pika.exceptions.ChannelClosedByBroker):
+            return False
+        return True
+
+    connection = amqp_channel().connection
+    with ThreadPoolExecutor(1) as pool:
+        for number in range(40):
+            name, channel = f"contested-{number}", connection.channel()
+            topic = pool.submit(succeeds, sns.create_topic, Name=name)
+            arguments = {"x-dead-letter-exchange": name}
+            queue = succeeds(channel.queue_declare, f"to-{name}", durable=True, arguments=arguments)
+            assert topic.result() != queue
+
+
 def test_the_command_line_lists_the_messages_in_flight():
     queue = Queue()
     queue.send("a")
@@ -119,6 +139,18 @@ def test_an_abandoned_long_poll_takes_no_message():
     queue, impatient = Queue(VisibilityTimeout=600), boto3.client("sqs", config=CONFIG.merge(Config(read_timeout=0.5)))
     with pytest.raises(ReadTimeoutError):
         impatient.receive_message(QueueUrl=queue.url, WaitTimeSeconds=20)
+    queue.send("a")
+    assert queue.receive(WaitTimeSeconds=20)[0]["Attributes"]["ApproximateReceiveCount"] == "1"
+
+
+def test_a_long_poll_with_bytes_behind_it_takes_no_message_once_its_client_has_left():
+    queue = Queue()
+    url = urllib3.util.parse_url(queue.url)
+    with socket.create_connection((url.host, url.port), timeout=10) as poll:
+        request = f"GET {url.path}?Action=ReceiveMessage&WaitTimeSeconds=20 HTTP/1.1\r\nHost: localhost\r\n\r\n"
+        poll.sendall(f"{request}GET".encode())
+        poll.shutdown(socket.SHUT_WR)
+        assert poll.recv(1000) == b""
     queue.send("a")
     assert queue.receive(WaitTimeSeconds=20)[0]["Attributes"]["ApproximateReceiveCount"] == "1"
 

@@ -10,6 +10,7 @@ use testkit::process::{Broker, ProcessError, Usage};
 
 use crate::Failure;
 use crate::contender::{Contender, Durability, Started};
+use crate::redis;
 use crate::server::Server;
 
 /// A message broker, and the kind of its queues.
@@ -90,12 +91,7 @@ impl System {
                 (19_222, "Server is ready", command)
             }
             System::RabbitmqClassic | System::RabbitmqQuorum => (19_672, "completed with", rabbitmq(data)),
-            _ => {
-                let mut command = Command::new("redis-server");
-                command.args(["--bind", "127.0.0.1", "--port", "19379", "--appendonly", "yes"]);
-                command.args(["--appendfsync", "always", "--save", "", "--dir"]).arg(data);
-                (19_379, "Ready to accept connections", command)
-            }
+            _ => (redis::PORT, redis::READY, redis::server(Path::new("redis-server"), data)),
         };
         let mut server = match Server::run(&mut command) {
             Ok(server) => server,

@@ -234,6 +234,16 @@ impl Definition {
             Definition::Binding(binding) => Key::Binding(binding.clone()),
         }
     }
+
+    /// Returns the exchange to which it passes messages, if there is one.
+    pub(crate) fn next_exchange(&self) -> Option<Name> {
+        match self {
+            Definition::Exchange(name, exchange) => Some(name.sibling(exchange.alternate.clone()?)),
+            Definition::Queue(queue) => Some(queue.name.sibling(queue.dead_letter_exchange.clone()?)),
+            Definition::Binding(Binding { destination: Destination::Exchange(name), .. }) => Some(name.clone()),
+            Definition::Binding(_) => None,
+        }
+    }
 }
 
 /// The identity of a [`Definition`].

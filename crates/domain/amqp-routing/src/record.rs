@@ -7,7 +7,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use push_queue::{DEDUPLICATION_HEADER, DUE_HEADER, ID_HEADER, Message, PRIORITY_HEADER, TTL_HEADER};
+use push_queue::{DEDUPLICATION_HEADER, DUE_HEADER, END_HEADER, ID_HEADER, Message, PRIORITY_HEADER, TTL_HEADER};
 
 use crate::properties::{Properties, Property};
 use crate::table::{Fields, Table, TableBuilder, Value};
@@ -167,7 +167,7 @@ pub fn typed_headers(message: &Message) -> Fields<'_> {
 
 /// Returns true if a broker has built the message, and so has set its timestamp.
 pub fn is_from_broker(message: &Message) -> bool {
-    message.headers().any(|(name, _)| name == PROPERTIES || name == ID_HEADER)
+    message.headers().any(|(name, _)| [PROPERTIES, ID_HEADER, END_HEADER].contains(&name))
 }
 
 /// Returns a builder with all headers except some.
@@ -183,8 +183,16 @@ pub fn keys_in<'a>(headers: Fields<'a>, name: &str) -> impl Iterator<Item = &'a 
 
 /// Returns true for the headers of records that the broker interprets.
 pub(crate) fn is_reserved(name: &[u8]) -> bool {
-    let of_queues =
-        [PRIORITY_HEADER, TTL_HEADER, DUE_HEADER, ID_HEADER, DEDUPLICATION_HEADER, SENT_HEADER, DELIVERIES_HEADER];
+    let of_queues = [
+        PRIORITY_HEADER,
+        TTL_HEADER,
+        DUE_HEADER,
+        END_HEADER,
+        ID_HEADER,
+        DEDUPLICATION_HEADER,
+        SENT_HEADER,
+        DELIVERIES_HEADER,
+    ];
     name.starts_with(b"amqp.") || of_queues.contains(&name)
 }
 

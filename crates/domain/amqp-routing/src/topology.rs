@@ -93,6 +93,12 @@ pub enum ChangeError {
     /// The cluster has reached the limit of these things.
     #[error("the cluster has its maximum of {1} {0}; delete some")]
     TooMany(String, usize),
+    /// Messages would bypass the [own routing](Exchange::has_own_routing) of an exchange.
+    #[error("exchange {0} takes messages only from its own protocol; choose another exchange")]
+    OwnRouting(Name),
+    /// The name of a new exchange with its own routing is the destination of other messages.
+    #[error("{0} is the dead-letter or alternate exchange of AMQP clients; choose another name")]
+    IsDestination(Name),
 }
 
 /// The effects of a change.
@@ -138,6 +144,11 @@ impl Topology {
     /// Returns all queues, the oldest first.
     pub fn queues(&self) -> impl Iterator<Item = &Arc<QueueDefinition>> {
         self.queues.values()
+    }
+
+    /// Returns the queues from an id on.
+    pub fn queues_from(&self, id: QueueId) -> impl Iterator<Item = &Arc<QueueDefinition>> {
+        self.queues.range(id..).map(|(_, queue)| queue)
     }
 
     /// Returns all bindings.
@@ -288,6 +299,31 @@ impl Topology {
             }
         };
         if !exists && count >= max { Err(ChangeError::TooMany(what.to_owned(), max)) } else { Ok(!exists) }
+    }
+
+    /// Checks that a change lets no queue or exchange pass messages to an exchange with its own routing, which would drop them.
+    pub fn check_routes(&self, change: &Change) -> Result<(), ChangeError> {
+        let new = match change {
+            Change::Declare(new) if self.is_new(new) == Ok(true) => new,
+            Change::Replace(both) if both[0].next_exchange() != both[1].next_exchange() => &both[1],
+            _ => return Ok(()),
+        };
+        if let Some(next) = new.next_exchange().filter(|it| self.exchange(it).is_some_and(Exchange::has_own_routing)) {
+            return Err(ChangeError::OwnRouting(next));
+        }
+        match new {
+            Definition::Exchange(name, exchange) if exchange.has_own_routing() && self.is_destination(name) => {
+                Err(ChangeError::IsDestination(name.clone()))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns true if a name is the dead-letter exchange of a queue, or the alternate of an exchange.
+    fn is_destination(&self, name: &Name) -> bool {
+        let of_queues = self.queues().map(|queue| (&queue.name, &queue.dead_letter_exchange));
+        let mut routes = of_queues.chain(self.exchanges().map(|(name, exchange)| (name, &exchange.alternate)));
+        routes.any(|(from, to)| from.vhost == name.vhost && to.as_ref() == Some(&name.name))
     }
 
     /// Deletes definitions, and all those that depend on them.

@@ -39,6 +39,7 @@ pub struct BrokerConfig {
     http: Option<HostPort>,
     pub(crate) amqp: Option<ProtocolListener>,
     pub(crate) sqs: Option<ProtocolListener>,
+    pub(crate) redis: Option<ProtocolListener>,
     cluster_config: Option<ClusterConfig>,
     /// The limits of connections for single addresses.
     per_ip: BTreeMap<String, i32>,
@@ -147,6 +148,7 @@ broker_values! {
     queued_max_request_bytes: i64 = "queued.max.request.bytes",
     quota_window_num: u32 = "quota.window.num",
     quota_window_size_seconds: u32 = "quota.window.size.seconds",
+    redis_empty_list_ms: i64 = "redis.empty.list.ms",
     remote_check_interval_ms: i64 = "remote.check.interval.ms",
     remote_fetch_max_wait_ms: u64 = "remote.fetch.max.wait.ms",
     remote_history_ms: i64 = "remote.history.ms",
@@ -199,6 +201,7 @@ impl BrokerConfig {
         let http = http::from_settings(&layers)?;
         let amqp = protocol_ports::from_settings(protocol_ports::AMQP, &layers, &listeners)?;
         let sqs = protocol_ports::from_settings(protocol_ports::SQS, &layers, &listeners)?;
+        let redis = protocol_ports::from_settings(protocol_ports::REDIS, &layers, &listeners)?;
         let (per_ip, authorizer) = (listeners::limits_per_address(&layers)?, Authorizer::read(&layers)?);
         let mut config = BrokerConfig {
             brokers,
@@ -207,6 +210,7 @@ impl BrokerConfig {
             http,
             amqp,
             sqs,
+            redis,
             cluster_config: None,
             per_ip,
             authorizer,

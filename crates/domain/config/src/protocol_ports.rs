@@ -1,4 +1,4 @@
-//! `amqp` and `sqs`: the addresses for the clients of other protocols than Kafka's.
+//! `amqp`, `sqs` and `redis`: the addresses for the clients of other protocols than Kafka's.
 
 use model::HostPort;
 
@@ -9,10 +9,12 @@ use crate::listeners::Listener;
 use crate::origin::Origin;
 use crate::security::ListenerSecurity;
 
-/// A protocol's setting, and its usual ports without and with TLS.
-pub(crate) type Ports = (&'static str, u16, u16);
-pub(crate) const AMQP: Ports = ("amqp", 5672, 5671);
-pub(crate) const SQS: Ports = ("sqs", 9324, 9324);
+/// A protocol's setting, its usual ports without and with TLS, and its address if no other address is configured.
+pub(crate) type Ports = (&'static str, u16, u16, &'static str);
+pub(crate) const AMQP: Ports = ("amqp", 5672, 5671, "localhost");
+pub(crate) const SQS: Ports = ("sqs", 9324, 9324, "localhost");
+/// Its port usually belongs to a real Redis.
+pub(crate) const REDIS: Ports = ("redis", 6379, 6379, OFF);
 
 /// The value that turns a protocol off.
 const OFF: &str = "off";
@@ -38,12 +40,22 @@ impl BrokerConfig {
     pub fn sqs(&self) -> Option<&ProtocolListener> {
         self.sqs.as_ref()
     }
+
+    /// Returns the listener for Redis clients (`redis`), or `None` if it is off.
+    pub fn redis(&self) -> Option<&ProtocolListener> {
+        self.redis.as_ref()
+    }
+
+    /// Returns true if one of these listeners is on.
+    pub fn has_port_for_queues(&self) -> bool {
+        self.amqp.is_some() || self.sqs.is_some() || self.redis.is_some()
+    }
 }
 
 /// Reads the listener, or returns `None` if it is off. By default it is on only if no other address is configured, so
 /// that an upgrade opens no port on a server.
 pub(crate) fn from_settings(
-    (setting, plain_port, tls_port): Ports,
+    (setting, plain_port, tls_port, default): Ports,
     layers: &Layers<'_>,
     listeners: &[Listener],
 ) -> Result<Option<ProtocolListener>, ConfigError> {
@@ -55,7 +67,7 @@ pub(crate) fn from_settings(
     let is_given = |name: &str| layers.at_start.get(name).is_some_and(|given| given.origin != Origin::Secure);
     let is_bare = !["listeners", "cluster.nodes", "cluster.join", "cluster.listen"].into_iter().any(is_given);
     let given = layers.value(setting);
-    let text = given.unwrap_or(if is_bare { "localhost" } else { OFF });
+    let text = given.unwrap_or(if is_bare { default } else { OFF });
     if text.eq_ignore_ascii_case(OFF) {
         return Ok(None);
     }

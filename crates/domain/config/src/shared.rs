@@ -46,6 +46,7 @@ const OF_ONE_BROKER: &[&str] = &[
     "metrics.partitions.enable",
     "node.id",
     "queued.max.request.bytes",
+    "redis",
     "shards.per.broker",
     "socket.listen.backlog.size",
     "sqs",

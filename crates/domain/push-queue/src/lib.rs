@@ -21,6 +21,7 @@
 //! | `message`, `options` | a message; the settings of a queue |
 //! | `protocol` | the commands and events between gateways and owners |
 //! | `lease` | the requests that begin and end leases |
+//! | `list` | a queue as a list with two ends, and the requests that select its messages |
 //! | `gateway` | [`Gateway`], the side of the clients' broker |
 //! | `engine` | [`Queue`], the owner's side |
 //! | `progress` | the unfinished messages of a queue, in the form that is stored |
@@ -28,6 +29,7 @@
 mod engine;
 mod gateway;
 mod lease;
+mod list;
 mod message;
 mod options;
 mod progress;
@@ -36,7 +38,10 @@ mod protocol;
 pub use engine::{Batch, DeadLetter, DeadReason, Drops, Queue, Stats, Stored};
 pub use gateway::{Gateway, Held, Inbox, Notice, Pending, Transport};
 pub use lease::{LeaseAction, LeaseError, LeaseRequest, Leased, MAX_LEASE_MS, Receipt, RunningLease};
-pub use message::{DEDUPLICATION_HEADER, DUE_HEADER, ID_HEADER, Message, PRIORITY_HEADER, TTL_HEADER};
+pub use list::{End, MAX_SELECTED, MAX_SELECTED_BYTES, Selected, Selection};
+pub use message::{
+    DEDUPLICATION_HEADER, DUE_HEADER, END_HEADER, Group, ID_HEADER, Message, PRIORITY_HEADER, TTL_HEADER,
+};
 pub use options::{Deduplication, Options, Order, Overflow};
 pub use progress::{Progress, Snapshot};
 pub use protocol::{

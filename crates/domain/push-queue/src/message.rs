@@ -20,6 +20,9 @@ pub const ID_HEADER: &[u8] = b"queue.message.id";
 /// The header by which a queue with [`Deduplication`](crate::Deduplication) recognizes a repeated message.
 pub const DEDUPLICATION_HEADER: &[u8] = b"queue.deduplication.id";
 
+/// The header with the [end](crate::End) of a list at which a message was pushed.
+pub const END_HEADER: &[u8] = b"queue.end";
+
 const TIMESTAMP_BYTES: usize = 8;
 const LENGTH_BYTES: usize = 4;
 
@@ -69,6 +72,11 @@ impl Message {
         self.fields().next().unwrap_or_default()
     }
 
+    /// Returns the body, which shares the message's buffer.
+    pub fn shared_body(&self) -> Bytes {
+        self.0.slice_ref(self.body())
+    }
+
     /// Returns the key, which is empty if there is none.
     pub fn key(&self) -> &[u8] {
         self.fields().nth(1).unwrap_or_default()
@@ -108,6 +116,32 @@ impl Message {
             (field, rest) = after.split_at_checked(u32::from_le_bytes(*length) as usize)?;
             Some(field)
         })
+    }
+}
+
+/// Messages that are stored in one batch, so either all or none, and with no other between them.
+#[derive(Clone, Debug)]
+pub struct Group {
+    /// The first message. Its end and its deduplication id apply to all.
+    pub first: Message,
+    /// The others, which need `queue.version` 4.
+    pub rest: Vec<Message>,
+}
+
+impl Group {
+    /// Returns the size of all messages.
+    pub fn size_bytes(&self) -> usize {
+        self.iter().map(Message::size_bytes).sum()
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Message> {
+        [&self.first].into_iter().chain(&self.rest)
+    }
+}
+
+impl From<Message> for Group {
+    fn from(first: Message) -> Self {
+        Group { first, rest: Vec::new() }
     }
 }
 

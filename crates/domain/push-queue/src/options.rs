@@ -26,6 +26,10 @@ pub struct Options {
     pub is_auto_delete: bool,
     /// The time without consumers and requests after which the queue is deleted.
     pub idle_timeout_ms: Option<i64>,
+    /// The time for which the queue must be empty and unused to be deleted. If it was in use for longer than this, it waits for
+    /// that long. Needs `queue.version` 4.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub empty_timeout_ms: Option<i64>,
     /// True if expired messages don't become dead letters.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub drops_expired: bool,

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::lease::{LeaseAction, LeaseError, LeaseRequest, Leased, Receipt};
+use crate::list::{End, MAX_SELECTED, MAX_SELECTED_BYTES, Selected, Selection};
 use crate::message::Message;
 
 /// Identifies a queue. A queue that is deleted and declared again gets a new id.
@@ -45,8 +46,13 @@ pub enum Command {
     },
     /// Answers [`Event::Recover`] if the gateway does not use the queue.
     Absent,
-    /// Adds a message. The owner answers with [`Event::Published`].
-    Publish { id: u64, message: Message },
+    /// Adds a message, with the `rest` of its [`Group`](crate::Group). The owner answers with [`Event::Published`].
+    Publish {
+        id: u64,
+        message: Message,
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        rest: Vec<Message>,
+    },
     /// Ends the hold on messages. The owner answers with [`Event::Saved`]. `is_return` makes the verdict
     /// [`Verdict::Return`].
     Settle {
@@ -126,6 +132,10 @@ pub enum Request {
     Withdraw(u64),
     /// Changes leases, and returns when that is durable.
     ChangeLeases(Vec<(Receipt, LeaseAction)>),
+    /// Returns or holds some of the ready messages.
+    Select(Selection),
+    /// Like `Purge`, but the held messages can't come back either. Needs `queue.version` 4.
+    Clear,
 }
 
 /// The position of a published message in a push queue. Owners of earlier versions don't report it.
@@ -136,6 +146,9 @@ pub struct Position {
     /// The [id](Message::id) of that earlier message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub duplicate_of: Option<Uuid>,
+    /// The number of ready messages when it and the rest of its group had been added.
+    #[serde(default)]
+    pub length: u64,
 }
 
 /// The response to any request.
@@ -158,12 +171,23 @@ pub struct Reply {
     pub leased: Vec<Leased>,
     /// The results of [`Request::ChangeLeases`].
     pub changes: Vec<Result<(), LeaseError>>,
+    /// The result of [`Request::Select`].
+    pub selected: Selected,
+    /// The end at which the list grows, if the owner knows it.
+    pub push_end: Option<End>,
 }
 
 impl Reply {
-    /// Returns the size of the leased messages.
-    pub fn leased_bytes(&self) -> usize {
-        self.leased.iter().map(|leased| leased.message.size_bytes()).sum()
+    /// Returns the size of its messages.
+    pub fn message_bytes(&self) -> usize {
+        let delivered = self.delivery.iter().map(|delivery| &delivery.message);
+        let leased = self.leased.iter().map(|leased| &leased.message);
+        delivered.chain(leased).chain(&self.selected.messages).map(Message::size_bytes).sum()
+    }
+
+    /// Returns the offsets that the gateway holds from now on.
+    pub(crate) fn held(&self) -> Vec<i64> {
+        self.delivery.iter().map(|delivery| delivery.offset).chain(self.selected.held.iter().copied()).collect()
     }
 }
 
@@ -257,4 +281,10 @@ pub enum QueueError {
     /// The queue was not deleted, because it has ready messages.
     #[error("the queue is not empty")]
     NotEmpty,
+    /// The request would use a list as a stack. The list grows at this end.
+    #[error("the list grows at its {} end, and can't be used as a stack", .0.name())]
+    WrongEnd(End),
+    /// A selection exceeds its limits.
+    #[error("one request can read at most {MAX_SELECTED} messages, and return {} MiB", MAX_SELECTED_BYTES >> 20)]
+    TooMany,
 }

@@ -16,6 +16,9 @@ pub struct PushSpec {
     pub is_auto_delete: bool,
     /// The time without consumers and requests after which the queue is deleted.
     pub idle_timeout_ms: Option<i64>,
+    /// The minimum time for which the queue must be empty and unused to be deleted. Only a creation sets it. It is
+    /// not read back, and ends when a client declares or alters the queue, because that client expects the queue to stay.
+    pub empty_timeout_ms: Option<i64>,
     /// The maximum time that a message waits for a consumer.
     pub ttl_ms: Option<i64>,
     /// The maximum number of ready messages.
@@ -73,6 +76,7 @@ impl QueueSpec {
             has_single_active_consumer: push.has_single_active_consumer,
             is_auto_delete: push.is_auto_delete,
             idle_timeout_ms: push.idle_timeout_ms,
+            empty_timeout_ms: push.empty_timeout_ms,
             drops_expired: push.drops_expired,
             needs_dead_letter_queue: push.needs_dead_letter_queue,
             deduplication: push.deduplication,
@@ -109,6 +113,7 @@ impl From<&QueueDefinition> for QueueSpec {
                 exclusive_to: queue.exclusive_to,
                 is_auto_delete: options.is_auto_delete,
                 idle_timeout_ms: options.idle_timeout_ms,
+                empty_timeout_ms: None,
                 ttl_ms: options.ttl_ms,
                 max_messages: options.max_messages,
                 max_bytes: options.max_bytes,

@@ -99,15 +99,16 @@ impl From<ClientError> for Exception {
             Queue(name, QueueError::NotEmpty) => {
                 return Code::PreconditionFailed.because(format!("queue {name} not empty"));
             }
+            Invalid(ChangeError::OwnRouting(name)) => {
+                let reason = format!("exchange {name} is an SNS topic, which only Publish can reach; choose another");
+                return Code::PreconditionFailed.because(reason);
+            }
             Denied { .. } | NoAcl(_) | TopicDenied(..) | InternalExchange(_) => Code::AccessRefused,
             Locked(_) => Code::ResourceLocked,
             NoQueue(_) | Invalid(ChangeError::NoExchange(_) | ChangeError::NoQueue) => Code::NotFound,
-            Invalid(_)
-            | NotPushQueue(_)
-            | NoConditionalDelete(_)
-            | NoExclusiveConsumer(_)
-            | NoTopic(..)
-            | OwnRouting(_) => Code::PreconditionFailed,
+            Invalid(_) | NotPushQueue(_) | NoConditionalDelete(_) | NoExclusiveConsumer(_) | NoTopic(..) => {
+                Code::PreconditionFailed
+            }
             Rejected(_, rejection) => match rejection.code {
                 ErrorCode::TopicAuthorizationFailed | ErrorCode::GroupAuthorizationFailed => Code::AccessRefused,
                 code if code.is_retriable() => Code::InternalError,

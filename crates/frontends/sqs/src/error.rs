@@ -199,7 +199,7 @@ impl From<ClientError> for Error {
             Denied { .. } | NoAcl(_) | TopicDenied(..) | InternalExchange(_) | LoginExpired => Kind::AccessDenied,
             Invalid(ChangeError::Conflict) => Kind::ConcurrentAccess,
             Invalid(ChangeError::TooMany(..)) => Kind::OverLimit,
-            Invalid(_) | NoTopic(..) | OwnRouting(_) => Kind::InvalidParameterValueException,
+            Invalid(_) | NoTopic(..) => Kind::InvalidParameterValueException,
             NoConditionalDelete(_) | NoExclusiveConsumer(_) | NotEnabled | NotUpgraded => Kind::UnsupportedOperation,
             Controller(_) | Unconfirmed(_) | Unavailable(_) => Kind::ServiceUnavailable,
         };

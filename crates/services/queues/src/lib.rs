@@ -38,6 +38,7 @@ pub use client::buffers::{BufferLimits, Buffers, FREE_INPUT_BYTES, Reading};
 pub use client::error::ClientError;
 pub use client::exchanges::Bindable;
 pub use client::leases::Poll;
+pub use client::lists::Popped;
 pub use client::queues::{DeleteIf, Queue, QueueCounts};
 pub use client::quotas::Traffic;
 pub use client::receive::Readable;

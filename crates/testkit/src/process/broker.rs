@@ -85,6 +85,15 @@ impl Broker {
         Ok(self.url("amqp")?.rsplit('/').next().unwrap_or_default().to_owned())
     }
 
+    /// The host and the port of the Redis listener.
+    ///
+    /// # Errors
+    /// If the broker does not print it.
+    pub fn redis_address(&mut self) -> Result<String, ProcessError> {
+        let address = |line: &str| Some(line.strip_prefix("  redis ")?.rsplit('/').next()?.to_owned());
+        self.child.wait_for_line("print a URL for Redis", READY_LIMIT, address)
+    }
+
     /// The host and the port of the SQS listener.
     ///
     /// # Errors
@@ -257,15 +266,14 @@ impl Launch {
     }
 }
 
-/// Returns the path of the executable under test: BROKER_BINARY, or the release build next to the running test's own.
+/// Returns the path of the executable under test: BROKER_BINARY, or the one that was built with the running test.
 pub fn binary() -> PathBuf {
     if let Some(path) = std::env::var_os("BROKER_BINARY") {
         return PathBuf::from(path);
     }
     // The path of a test is <target>/<profile>/deps/<name>.
     let own = std::env::current_exe().unwrap_or_default();
-    let target = own.ancestors().nth(3).unwrap_or(Path::new("target"));
-    target.join("release").join("tidelog")
+    own.ancestors().nth(2).unwrap_or(Path::new("target/debug")).join("tidelog")
 }
 
 /// Returns a loopback address that no other process uses. The system chooses the port.

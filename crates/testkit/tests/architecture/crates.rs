@@ -151,6 +151,7 @@ fn libraries_are_used_only_by_the_crates_that_may() {
                 "model",
                 "amqp",
                 "sqs",
+                "redis",
                 "push-queue", // only for channels
                 "bucket",
                 "peer",

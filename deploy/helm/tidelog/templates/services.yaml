@@ -6,7 +6,7 @@ kind: Service
 metadata: { name: {{ $name }}, labels: {{ toJson $labels }} }
 spec:
   selector: {{ toJson $labels }}
-  ports: [{ name: kafka, port: 9092 }, { name: http, port: 9644 }{{ range $protocol := list "amqp" "sqs" }}{{ with regexFind "[0-9]+$" (toString (get ($.Values.settings | default dict) $protocol)) }}, { name: {{ $protocol }}, port: {{ . }} }{{ end }}{{ end }}]
+  ports: [{ name: kafka, port: 9092 }, { name: http, port: 9644 }{{ range $protocol := list "amqp" "sqs" "redis" }}{{ with regexFind "[0-9]+$" (toString (get ($.Values.settings | default dict) $protocol)) }}, { name: {{ $protocol }}, port: {{ . }} }{{ end }}{{ end }}]
 ---
 # The names of the single brokers.
 apiVersion: v1

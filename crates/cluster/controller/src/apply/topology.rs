@@ -9,9 +9,16 @@ use push_queue::QueueId;
 
 use super::{Outcome, Rejection, topics};
 use crate::command::{ChangeTopology, NewTopic};
+use crate::features::QUEUE_VERSION;
 use crate::image::Draft;
 
 pub(super) fn change(draft: &mut Draft, command: ChangeTopology, index: u64) -> Result<Outcome, Rejection> {
+    let image = draft.image();
+    if image.features().level(QUEUE_VERSION) >= 4
+        && let Err(error) = image.topology().check_routes(&command.change)
+    {
+        return Ok(Outcome::TopologyChanged(Err(error)));
+    }
     let result = match command.change {
         Change::Declare(Definition::Queue(queue)) => {
             declare_queue(draft, QueueDefinition { id: QueueId(index), ..Arc::unwrap_or_clone(queue) }, command.topic)?

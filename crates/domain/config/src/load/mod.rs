@@ -73,6 +73,8 @@ pub struct Flags {
     pub amqp: Option<String>,
     /// `--sqs`
     pub sqs: Option<String>,
+    /// `--redis`
+    pub redis: Option<String>,
     /// `--secure`
     pub secure: bool,
 }
@@ -142,6 +144,7 @@ impl Flags {
             ("http", "--http", &self.http),
             ("amqp", "--amqp", &self.amqp),
             ("sqs", "--sqs", &self.sqs),
+            ("redis", "--redis", &self.redis),
         ];
         for (name, flag, value) in plain {
             if let Some(value) = value {

@@ -84,6 +84,10 @@ pub(super) const SETTINGS: &[Setting] = &[
         .works("Memory that the broker sizes its buffers, caches and threads for. 0 means the limit of its cgroup, such as a container's, and -1 means no limit. The broker does not enforce the limit."),
     boolean("metrics.partitions.enable").default("true")
         .works("`false` omits the series of partitions and AMQP queues from the metrics. Series of topics, groups and the broker stay."),
+    string("redis").rule(Rule::NotEmpty)
+        .works("`host:port` on which Redis clients connect, or `off`; the same as `--redis`. It has the TLS and the authentication of the most secure listener. If unset, it is off."),
+    long("redis.empty.list.ms").default("60000").at_least(-1).cluster_wide()
+        .works("Time after which an empty, unused list is deleted with its topic. A list that was in use for longer stays for that long. It applies to new lists, and -1 keeps them."),
     long("remote.check.interval.ms").default("3600000").at_least(-1).cluster_wide()
         .works("Time between two checks of this broker's backup and tiered segments in the bucket of remote.storage.url. The broker uploads missing objects again. -1 disables the checks."),
     long("remote.history.ms").default("3600000").at_least(0).cluster_wide()

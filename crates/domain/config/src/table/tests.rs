@@ -11,6 +11,7 @@ const READ_BY_HAND: &[&str] = &[
     "access.key.secret",
     "amqp",
     "sqs",
+    "redis",
     "advertised.cluster.id",
     "advertised.listeners",
     "allow.everyone.if.no.acl.found",

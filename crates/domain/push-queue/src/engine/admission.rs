@@ -2,7 +2,8 @@
 
 use super::dispatch::MAX_LETTERS;
 use super::{DeadLetter, DeadReason, Origin, Queue};
-use crate::message::Message;
+use crate::list::End;
+use crate::message::{Group, Message};
 use crate::options::Overflow;
 use crate::progress::Fingerprint;
 use crate::protocol::{Event, Position, QueueError};
@@ -10,7 +11,8 @@ use crate::protocol::{Event, Position, QueueError};
 /// Messages to append to the log together.
 #[derive(Debug, Default)]
 pub struct Batch {
-    origins: Vec<Origin>,
+    /// The sender of each group, with the number of its messages.
+    origins: Vec<(Origin, u64)>,
     messages: Vec<Message>,
     ids: Vec<Fingerprint>,
 }
@@ -23,49 +25,60 @@ impl Batch {
 }
 
 impl Queue {
-    /// Returns the size of the next message to append, if one is waiting.
+    /// Returns the size of the next group of messages to append, if one is waiting.
     pub fn next_append_bytes(&self) -> Option<usize> {
+        let (_, next) = self.incoming.front().filter(|_| !self.is_closed())?;
+        let is_push = End::of(&next.first).is_some();
         // The length is not known until all gateways have reported what they hold.
-        let needs_length = self.options.overflow != Overflow::DiscardNext;
-        let next = self.incoming.front().filter(|_| !(needs_length && self.is_recovering()));
-        next.filter(|(_, message)| self.can_deduplicate(message)).map(|(_, message)| message.size_bytes())
+        let needs_length = is_push || self.options.overflow != Overflow::DiscardNext;
+        let must_wait = (needs_length && self.is_recovering()) || (is_push && self.needs_direction().is_some());
+        (!must_wait && self.can_deduplicate(&next.first)).then(|| next.size_bytes())
     }
 
-    /// Returns the next messages to append: at least one, and otherwise at most `max_bytes`. Rejects the messages that
+    /// Returns the next messages to append: at least one group, and otherwise at most `max_bytes`. Rejects the messages that
     /// exceed a length limit. The caller must pass the results of batches to [`Queue::appended`] in order.
     pub fn take_batch(&mut self, max_bytes: usize, now_ms: i64) -> Option<Batch> {
         let (mut batch, mut bytes) = (Batch::default(), 0);
         let length = self.length();
         while self.next_append_bytes().is_some_and(|next| bytes == 0 || bytes + next <= max_bytes)
-            && let Some((origin, message)) = self.incoming.pop_front()
+            && let Some((origin, group)) = self.incoming.pop_front()
         {
-            let id = self.fingerprint(&message);
+            let id = self.fingerprint(&group.first);
             if let Some(result) = id.and_then(|id| self.deduplicate(id, now_ms)) {
                 self.confirm(origin, result);
                 continue;
             }
-            let body_bytes = message.body().len() as u64;
-            if self.rejects(length, body_bytes) {
-                self.reject(origin, message);
+            let count = 1 + group.rest.len() as u64;
+            let body_bytes = group.iter().map(|message| message.body().len() as u64).sum();
+            if self.rejects(length + count, body_bytes) {
+                self.confirm(origin, Err(QueueError::Full));
+                group.iter().for_each(|message| self.reject(message.clone()));
                 continue;
             }
-            self.appending = (self.appending.0 + 1, self.appending.1 + body_bytes);
-            bytes += message.size_bytes();
+            if let Some(Err(error)) = End::of(&group.first).map(|end| self.turn_to(end, length + self.appending.0)) {
+                self.confirm(origin, Err(error));
+                continue;
+            }
+            self.appending = (self.appending.0 + count, self.appending.1 + body_bytes);
+            bytes += group.size_bytes();
             if let Some(id) = id {
                 self.appending_ids.insert(id);
                 batch.ids.push(id);
             }
-            batch.origins.push(origin);
-            batch.messages.push(message);
+            let Group { first, rest } = group;
+            batch.origins.push((origin, count));
+            batch.messages.push(first);
+            batch.messages.extend(rest);
         }
         (bytes > 0).then_some(batch)
     }
 
+    /// `length` includes the new messages.
     fn rejects(&self, length: u64, body_bytes: u64) -> bool {
         // A message that a consumer gets immediately does not count.
-        let Some(waiting) = (length + self.appending.0).checked_sub(self.spare_credit()) else { return false };
+        let waiting = (length + self.appending.0).saturating_sub(self.spare_credit());
         let bytes = self.ready.body_bytes() + self.appending.1 + body_bytes;
-        self.options.overflow != Overflow::DiscardNext && self.exceeds_limits(waiting + 1, bytes)
+        waiting > 0 && self.options.overflow != Overflow::DiscardNext && self.exceeds_limits(waiting, bytes)
     }
 
     pub(super) fn exceeds_limits(&self, messages: u64, bytes: u64) -> bool {
@@ -78,9 +91,8 @@ impl Queue {
         self.send(origin, Event::Published { id: origin.id, result: result.map(drop), position });
     }
 
-    fn reject(&mut self, origin: Origin, message: Message) {
+    fn reject(&mut self, message: Message) {
         self.totals.discarded += 1;
-        self.confirm(origin, Err(QueueError::Full));
         // The publisher learns of the rejection, so nothing is lost silently if there are too many dead letters.
         let is_wanted = self.options.overflow == Overflow::RejectToDeadLetters && self.options.has_dead_letters;
         if is_wanted && self.letters.len() < MAX_LETTERS {
@@ -105,8 +117,13 @@ impl Queue {
         let (count, body_bytes) =
             (messages.len() as u64, messages.iter().map(|it| it.body().len() as u64).sum::<u64>());
         self.appending = (self.appending.0 - count, self.appending.1 - body_bytes);
-        for (index, origin) in (0..).zip(origins) {
-            self.confirm(origin, result.clone().map(|first| Position { offset: first + index, duplicate_of: None }));
+        let length = self.length();
+        let mut index = 0;
+        for (origin, count) in origins {
+            let position =
+                |first| Position { offset: first + index as i64, duplicate_of: None, length: length + index + count };
+            self.confirm(origin, result.clone().map(position));
+            index += count;
         }
         let Ok(first) = result else {
             self.may_miss_ids |= self.is_stored && !ids.is_empty();

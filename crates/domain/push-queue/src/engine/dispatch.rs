@@ -35,12 +35,17 @@ impl Queue {
         if self.must_be_deleted {
             return None;
         }
+        if self.is_closed() {
+            self.must_be_deleted = self.saving.is_complete();
+            return None;
+        }
         if self.is_recovering() {
             self.change_running_leases(now_ms);
             return None;
         }
         self.forget_finished_ranges();
-        if let Some(offset) = self.next_unknown_id() {
+        self.note_use(now_ms);
+        if let Some(offset) = self.next_unknown_id().or_else(|| self.needs_direction()) {
             return Some(self.readable_from(offset));
         }
         self.expire_ids(now_ms);
@@ -55,8 +60,7 @@ impl Queue {
         if self.cache.until_ms.is_some_and(|until_ms| until_ms <= now_ms) {
             self.cache = Cache::default();
         }
-        let is_abandoned = self.options.is_auto_delete && self.had_consumer && self.consumers.is_empty();
-        self.must_be_deleted |= is_abandoned || self.idle_until_ms().is_some_and(|until_ms| until_ms <= now_ms);
+        self.expire(now_ms);
         self.prepare_save();
         self.needs_reading_ahead().map(|offset| self.readable_from(offset))
     }
@@ -69,17 +73,12 @@ impl Queue {
         let times = [
             expires_ms,
             self.cache.until_ms,
-            self.idle_until_ms(),
+            self.next_expiry_ms(),
             self.next_wake_ms(),
             self.next_poll_end_ms(),
             self.next_id_expiry_ms(),
         ];
         times.into_iter().flatten().min().filter(|_| !self.is_recovering())
-    }
-
-    fn idle_until_ms(&self) -> Option<i64> {
-        let timeout_ms = self.options.idle_timeout_ms.filter(|_| self.consumers.is_empty() && self.polls.is_empty());
-        timeout_ms.map(|timeout_ms| self.last_use_ms.saturating_add(timeout_ms))
     }
 
     /// Processes messages until the next one has to wait for a consumer, or there is none.

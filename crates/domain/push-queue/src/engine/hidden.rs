@@ -10,13 +10,15 @@ use crate::protocol::{Reply, Request};
 impl Queue {
     /// Answers the requests that change only running leases, which could end while a new owner waits for a frozen gateway.
     pub(super) fn change_running_leases(&mut self, now_ms: i64) {
-        for (origin, request) in std::mem::take(&mut self.requests) {
+        let mut index = 0;
+        while let Some((origin, request)) = self.requests.get(index) {
             match request {
-                Request::ChangeLeases(changes) if self.are_running(&changes, now_ms) => {
-                    self.change_leases(origin, changes, now_ms);
+                Request::ChangeLeases(changes) if self.are_running(changes, now_ms) => {
+                    self.change_leases(*origin, changes.clone(), now_ms);
+                    self.requests.remove(index);
                     self.prepare_save();
                 }
-                request => self.requests.push_back((origin, request)),
+                _ => index += 1,
             }
         }
     }
@@ -119,7 +121,7 @@ impl Queue {
     fn take_back(&mut self, offset: i64) -> bool {
         match self.leased.get(&offset) {
             Some(entry) => self.ready.remove(*entry),
-            None => self.count_unread(offset..offset + 1) == 1,
+            None => self.is_waiting(offset),
         }
     }
 }

@@ -53,9 +53,13 @@ impl Queue {
     /// Other offsets in the range have no message, for example because they are transaction markers.
     pub fn load(&mut self, offsets: Range<i64>, messages: Vec<(i64, Message)>, now_ms: i64) {
         self.recover_ids(&offsets, &messages, now_ms);
-        let is_next = offsets.start <= self.read_to; // otherwise they are read ahead for a dead letter
+        self.direction.learn(&offsets, &messages);
+        // A selection may pass the whole backlog, which must stay out of the index.
+        let is_for_selection = self.scan.is_some() && self.needs_reading().or(self.needs_reading_ahead()).is_none();
+        let is_next = offsets.start <= self.read_to && !is_for_selection; // otherwise they only enter the cache
         let has_just_committed = self.remove_uncommitted(&offsets);
-        let is_needed = offsets.start != self.read_to || self.ready.peek().is_none() || self.polls.is_taking();
+        let is_awaited = self.polls.is_taking() || self.scan.is_some();
+        let is_needed = offsets.start != self.read_to || self.ready.peek().is_none() || is_awaited;
         if is_needed && self.cache.bytes > CACHE_BYTES {
             self.cache = Cache::default();
         }

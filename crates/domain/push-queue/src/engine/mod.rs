@@ -21,19 +21,24 @@
 //! | `dispatch` | delivers, expires and discards the next message |
 //! | `consumers` | chooses the consumer for the next message |
 //! | `requests` | answers requests |
+//! | `selection`, `direction` | returns or holds messages by their positions or bodies; the end at which a list grows |
+//! | `expiry` | decides when an unused queue is deleted |
 //! | `saving` | decides when the progress must be stored |
 
 mod admission;
 mod arrivals;
 mod consumers;
+mod direction;
 mod dispatch;
 mod duplicates;
+mod expiry;
 mod hidden;
 mod index;
 mod polls;
 mod ready;
 mod requests;
 mod saving;
+mod selection;
 mod sessions;
 #[cfg(test)]
 mod tests;
@@ -49,19 +54,23 @@ use serde::{Deserialize, Serialize};
 pub use admission::Batch;
 use arrivals::Arrivals;
 use consumers::Consumers;
+use direction::Direction;
 use index::Cache;
 use polls::Polls;
 use ready::{Entry, Ready};
 use saving::Saving;
+use selection::Scan;
 use sessions::Session;
 
-use crate::message::Message;
+use crate::message::{Group, Message};
 use crate::options::Options;
 use crate::progress::{Fingerprint, Progress};
-use crate::protocol::{Event, Request};
+use crate::protocol::{Event, QueueId, Request};
 
 /// A queue at its owner.
 pub struct Queue {
+    id: QueueId,
+    created_ms: i64,
     options: Options,
     /// False if the progress is never stored.
     is_stored: bool,
@@ -103,6 +112,9 @@ pub struct Queue {
     /// The messages that were read and have a lease, which may have ended.
     leased: BTreeMap<i64, Entry>,
     polls: Polls,
+    /// The selection of the first request, while it waits for a read or a write.
+    scan: Option<Scan>,
+    direction: Direction,
     /// The gateway that holds each message. The entry is missing if the message is held since an earlier owner, and is
     /// still unread.
     held: BTreeMap<i64, (BrokerId, Option<Entry>)>,
@@ -115,7 +127,7 @@ pub struct Queue {
     forwarding: BTreeSet<i64>,
     cache: Cache,
     /// The publishes that wait to be appended.
-    incoming: VecDeque<(Origin, Message)>,
+    incoming: VecDeque<(Origin, Group)>,
     /// The number and the body bytes of the messages that are being appended.
     appending: (u64, u64),
     appending_ids: BTreeSet<Fingerprint>,
@@ -135,6 +147,10 @@ pub struct Queue {
 
 /// The state from which an owner resumes a queue.
 pub struct Stored {
+    /// The queue's id.
+    pub id: QueueId,
+    /// The time at which its progress was first stored.
+    pub created_ms: i64,
     /// The progress of the last [`Snapshot`](crate::Snapshot).
     pub progress: Progress,
     /// The horizon of that snapshot.
@@ -227,14 +243,18 @@ impl Queue {
     /// Creates an empty queue whose progress is never stored. The caller keeps its messages until
     /// [`Queue::take_finished`] returns them.
     pub fn temporary(options: Options, now_ms: i64) -> Self {
-        let empty = Stored { progress: Progress::new(0), horizon: 0, log_end: 0, is_from_gateway: |_| true };
+        let progress = Progress::new(0);
+        let empty =
+            Stored { id: QueueId(0), created_ms: now_ms, progress, horizon: 0, log_end: 0, is_from_gateway: |_| true };
         Queue { is_stored: false, ..Queue::stored(options, empty, BTreeSet::new(), now_ms) }
     }
 
     /// Creates a queue on a log. The caller must send [`Event::Recover`] to all `gateways`.
     pub fn stored(options: Options, stored: Stored, gateways: BTreeSet<BrokerId>, now_ms: i64) -> Self {
-        let Stored { progress, horizon, log_end, is_from_gateway } = stored;
+        let Stored { id, created_ms, progress, horizon, log_end, is_from_gateway } = stored;
         Queue {
+            id,
+            created_ms,
             options,
             is_stored: true,
             finished: Vec::new(),
@@ -260,6 +280,8 @@ impl Queue {
             delayed: BTreeSet::new(),
             leased: BTreeMap::new(),
             polls: Polls::default(),
+            scan: None,
+            direction: Direction::of_log(log_end),
             held: BTreeMap::new(),
             dead: VecDeque::new(),
             unread_dead: BTreeSet::new(),

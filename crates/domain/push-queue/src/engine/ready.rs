@@ -84,6 +84,18 @@ impl Ready {
         true
     }
 
+    /// Removes and returns the messages with these offsets. It visits all messages.
+    pub(super) fn take(&mut self, offsets: &BTreeSet<i64>) -> Vec<Entry> {
+        let taken: Vec<Entry> = self.entries().filter(|entry| offsets.contains(&entry.offset)).copied().collect();
+        self.heap.retain(|Reverse(entry)| !offsets.contains(&entry.offset));
+        for entry in &taken {
+            if !self.remove(*entry) {
+                self.body_bytes -= u64::from(entry.body_bytes); // it was in the heap
+            }
+        }
+        taken
+    }
+
     /// Removes the messages in a range. It visits all messages.
     pub(super) fn remove_range(&mut self, offsets: &Range<i64>) {
         self.heap.retain(|Reverse(entry)| !offsets.contains(&entry.offset));
@@ -103,7 +115,8 @@ impl Ready {
         offsets
     }
 
-    fn entries(&self) -> impl Iterator<Item = &Entry> {
+    /// Returns all messages, in no particular order.
+    pub(super) fn entries(&self) -> impl Iterator<Item = &Entry> {
         let keyed = self.line.values().chain(self.blocked.values());
         self.heap.iter().map(|Reverse(entry)| entry).chain(&self.removable).chain(keyed)
     }

@@ -27,12 +27,15 @@ impl Queue {
 
     fn answer(&mut self, origin: Origin, request: Request, now_ms: i64) -> Result<Result<Reply, QueueError>, Pause> {
         let Stats { ready, held, delayed, consumers, .. } = self.stats();
-        let mut reply = Reply { ready, held, delayed, consumers, ..Reply::default() };
+        let mut reply =
+            Reply { ready, held, delayed, consumers, push_end: self.direction.push_end(), ..Reply::default() };
         match request {
             Request::Subscribe(consumer) => match self.consumers.subscribe(origin.gateway, consumer) {
                 Ok(seniority) => (reply.seniority, self.had_consumer) = (seniority, true),
                 Err(error) => return Ok(Err(error)),
             },
+            // Its subscription may have waited before it.
+            Request::Unsubscribe(consumer) => self.consumers.remove((origin.gateway, consumer)),
             Request::Take => {
                 self.last_use_ms = now_ms;
                 if let Some(entry) = self.ready.peek().filter(|_| !self.waits_for_unreadable()) {
@@ -42,8 +45,15 @@ impl Queue {
                     return Ok(Err(error));
                 }
             }
+            Request::Select(selection) => match self.select(origin.gateway, &selection, now_ms)? {
+                Ok(selected) => reply.selected = selected,
+                Err(error) => return Ok(Err(error)),
+            },
             Request::Count { is_use: true } => self.last_use_ms = now_ms,
-            Request::Purge => {
+            Request::Purge | Request::Clear => {
+                if matches!(request, Request::Clear) {
+                    Vec::from_iter(self.held.keys().copied()).into_iter().for_each(|offset| self.finish(offset));
+                }
                 self.purge();
                 self.expire_ids(i64::MAX);
                 self.saving.hurry();
@@ -58,7 +68,6 @@ impl Queue {
             Request::Lease(_)
             | Request::ChangeLeases(_)
             | Request::Count { .. }
-            | Request::Unsubscribe(_)
             | Request::Flush
             | Request::Extend(_) => {}
         }

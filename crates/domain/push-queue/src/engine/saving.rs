@@ -64,9 +64,14 @@ impl Saving {
     }
 
     pub(super) fn reply_when_saved(&mut self, origin: Origin, reply: Reply) {
-        self.reply_bytes += reply.leased_bytes();
+        self.reply_bytes += reply.message_bytes();
         self.replies.push((origin, reply));
         self.hurry();
+    }
+
+    /// Returns true if all changes are stored.
+    pub(super) fn is_complete(&self) -> bool {
+        !self.has_changes && self.in_flight.is_none()
     }
 
     pub(super) fn has_room_for_replies(&self) -> bool {
@@ -92,7 +97,7 @@ impl Queue {
             self.progress.forget_changes();
             self.saving.has_changes = false;
         }
-        if !self.saving.has_changes && self.saving.in_flight.is_none() {
+        if self.saving.is_complete() {
             self.saving.is_urgent = false;
             self.take_confirmations().into_iter().for_each(|(origin, event)| self.send(origin, event));
         }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use model::{BrokerId, Verdict};
 
 use super::{DeadReason, Origin, Queue};
+use crate::message::Group;
 use crate::protocol::{Command, Consumer, Event, Request};
 
 /// The current session of a gateway.
@@ -29,7 +30,9 @@ impl Queue {
             }
             Command::Absent => drop(self.awaited.remove(&gateway)),
             _ if !is_current => {} // the gateway has got `Detached`, or will
-            Command::Publish { id, message } => self.incoming.push_back((origin(id), message)),
+            Command::Publish { id, message: first, rest } => {
+                self.incoming.push_back((origin(id), Group { first, rest }))
+            }
             Command::Settle { id, offsets, verdict, is_return, .. } => {
                 let verdict = if is_return { Verdict::Return } else { verdict };
                 self.sessions.insert(gateway, Session { number: session, unsaved: Some(id) });
@@ -86,6 +89,7 @@ impl Queue {
         self.awaited.remove(&gateway);
         self.consumers.remove_all_of(gateway);
         self.polls.remove_all_of(gateway);
+        self.scan.take_if(|scan| scan.gateway == gateway);
         self.incoming.retain(|(origin, _)| origin.gateway != gateway);
         self.requests.retain(|(origin, _)| origin.gateway != gateway);
         let released = self.held.iter().filter(|(offset, (holder, _))| *holder == gateway && !kept.contains(offset));

@@ -1,6 +1,7 @@
 //! A queue on a log in memory, with owners that change.
 
 mod leases;
+mod lists;
 
 use bytes::Bytes;
 use model::Verdict;
@@ -56,7 +57,8 @@ impl Fixture {
     fn change_owner(&mut self) {
         let ((end, horizon), log_end) = (self.snapshot, self.log.len() as i64);
         let progress = Progress::restore(end, &Vec::from_iter(self.blocks.clone())).unwrap();
-        let stored = Stored { progress, horizon, log_end, is_from_gateway: |message| message.key().is_empty() };
+        let is_from_gateway = |message: &Message| message.key().is_empty();
+        let stored = Stored { id: QueueId(1), created_ms: 0, progress, horizon, log_end, is_from_gateway };
         self.queue = Queue::stored(self.options.clone(), stored, GATEWAYS.into(), self.now_ms);
     }
 

@@ -10,6 +10,7 @@ impl Queue {
     pub fn pass_uncommitted(&mut self, offsets: Range<i64>) {
         self.has_gaps = true;
         self.recover_ids(&offsets, &[], 0);
+        self.direction.learn(&offsets, &[]);
         if offsets.start == self.read_to {
             self.read_to = self.next_to_read(offsets.end);
             self.uncommitted.insert(offsets.start, offsets.end);

@@ -12,6 +12,7 @@ use crate::protocol::QueueError;
 impl Queue {
     /// Takes the failure of a read that [`Queue::step`] has asked for. `offsets` is the first part of that range.
     pub fn set_aside(&mut self, offsets: Range<i64>, reason: String) {
+        self.direction.learn(&offsets, &[]);
         self.remove_uncommitted(&offsets);
         self.remove_from_index(&offsets);
         match self.unreadable.range_mut(..offsets.start).next_back() {
@@ -65,10 +66,11 @@ impl Queue {
 
     /// Fails if messages are set aside, so that the queue does not seem to be empty.
     pub(super) fn check_readable(&self) -> Result<(), QueueError> {
-        if self.count_unreadable(0) == 0 {
-            return Ok(());
-        }
-        Err(QueueError::NotStored(format!("its next message can't be read: {}", self.read_error)))
+        if self.count_unreadable(0) == 0 { Ok(()) } else { Err(self.read_failure()) }
+    }
+
+    pub(super) fn read_failure(&self) -> QueueError {
+        QueueError::NotStored(format!("a message can't be read: {}", self.read_error))
     }
 
     /// Returns true if no message may overtake those that are set aside. A single active consumer relies on the order, their

@@ -8,7 +8,7 @@ use tokio::sync::oneshot;
 
 use super::{Gateway, Held, Inbox, Notice};
 use crate::lease::LeaseRequest;
-use crate::message::Message;
+use crate::message::Group;
 use crate::protocol::{
     Command, Consumer, ConsumerId, Credit, Delivery, Envelope, Event, Position, QueueError, QueueId, Reply, Request,
 };
@@ -81,8 +81,8 @@ struct Operation {
 }
 
 enum OperationKind {
-    /// A message, with the caller's ticket.
-    Publish(Message, u64),
+    /// Messages, with the caller's ticket.
+    Publish(Group, u64),
     Request(Request, Replier),
 }
 
@@ -99,7 +99,9 @@ impl Operation {
 
     fn command(&self, id: u64, now_ms: i64) -> Command {
         match &self.kind {
-            OperationKind::Publish(message, _) => Command::Publish { id, message: message.clone() },
+            OperationKind::Publish(Group { first, rest }, _) => {
+                Command::Publish { id, message: first.clone(), rest: rest.clone() }
+            }
             OperationKind::Request(Request::Lease(request), _) => {
                 // A new owner waits only for the rest of the time.
                 let request = LeaseRequest { wait_ms: (self.deadline_ms - TIMEOUT_MS - now_ms).max(0), ..*request };
@@ -132,16 +134,16 @@ impl Link {
         }
     }
 
-    pub(super) fn publish(&mut self, gateway: &Gateway, message: Message, inbox: &Inbox, ticket: u64) {
+    pub(super) fn publish(&mut self, gateway: &Gateway, group: Group, inbox: &Inbox, ticket: u64) {
         if self.is_blocked {
             if self.publish_bytes > MAX_BLOCKED_BYTES || gateway.publish_bytes() > MAX_BLOCKED_BYTES_OF_ALL {
                 return self.confirm(gateway, inbox, ticket, Err(no_space()));
             }
             inbox.send(Notice::Blocked).ok();
         }
-        self.publish_bytes += message.size_bytes();
-        gateway.publish_bytes.fetch_add(message.size_bytes() + OPERATION_BYTES, Ordering::Relaxed);
-        self.begin(gateway, OperationKind::Publish(message, ticket), inbox);
+        self.publish_bytes += group.size_bytes();
+        gateway.publish_bytes.fetch_add(group.size_bytes() + OPERATION_BYTES, Ordering::Relaxed);
+        self.begin(gateway, OperationKind::Publish(group, ticket), inbox);
     }
 
     pub(super) fn withdraw_blocked(&mut self, gateway: &Gateway, inbox: &Inbox) {
@@ -154,7 +156,7 @@ impl Link {
         }
     }
 
-    fn free(&mut self, gateway: &Gateway, published: &Message) {
+    fn free(&mut self, gateway: &Gateway, published: &Group) {
         self.publish_bytes -= published.size_bytes();
         gateway.publish_bytes.fetch_sub(published.size_bytes() + OPERATION_BYTES, Ordering::Relaxed);
     }
@@ -275,10 +277,10 @@ impl Link {
             Event::Deleted => self.is_deleted = true,
             Event::Deliver { consumer, delivery } => self.deliver(gateway, consumer, delivery),
             Event::Published { id, result, position } => {
-                if let Some(Operation { kind: OperationKind::Publish(message, ticket), inbox, .. }) =
+                if let Some(Operation { kind: OperationKind::Publish(group, ticket), inbox, .. }) =
                     self.operations.remove(&id)
                 {
-                    self.free(gateway, &message);
+                    self.free(gateway, &group);
                     self.confirm(gateway, &inbox, ticket, result.map(|()| position));
                 }
             }
@@ -305,12 +307,12 @@ impl Link {
     }
 
     fn complete(&mut self, gateway: &Gateway, id: u64, result: Result<Reply, QueueError>) {
-        let taken = result.as_ref().ok().and_then(|reply| Some(reply.delivery.as_ref()?.offset));
+        let taken = result.as_ref().map(Reply::held).unwrap_or_default();
         let holder = self.operations.remove(&id).and_then(|operation| self.answer(gateway, operation, result));
-        match (taken, holder) {
-            (Some(offset), Some(inbox)) => drop(self.held.insert(offset, inbox)),
-            (Some(offset), None) => self.send_verdict(gateway, vec![offset], Verdict::Undelivered, None),
-            (None, _) => {}
+        match holder {
+            Some(inbox) => self.held.extend(taken.into_iter().map(|offset| (offset, inbox.clone()))),
+            None if taken.is_empty() => {}
+            None => self.send_verdict(gateway, taken, Verdict::Undelivered, None),
         }
     }
 
@@ -318,8 +320,8 @@ impl Link {
     fn answer(&mut self, gateway: &Gateway, operation: Operation, result: Result<Reply, QueueError>) -> Option<Inbox> {
         let Operation { kind, inbox, .. } = operation;
         match kind {
-            OperationKind::Publish(message, ticket) => {
-                self.free(gateway, &message);
+            OperationKind::Publish(group, ticket) => {
+                self.free(gateway, &group);
                 self.confirm(gateway, &inbox, ticket, result.map(|_| Position::default()));
                 None
             }

@@ -14,7 +14,7 @@ use link::Link;
 use model::{BoxFuture, BrokerId, Mutex, RwLock, Verdict};
 use tokio::sync::{mpsc, oneshot};
 
-use crate::message::Message;
+use crate::message::{Group, Message};
 use crate::protocol::{
     Command, ConsumerId, Credit, Delivery, Envelope, Event, Position, QueueError, QueueId, Reply, Request,
 };
@@ -120,10 +120,10 @@ impl Gateway {
         self.next_number.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// Adds a message to a queue. The inbox gets the result with `ticket`. If the owner changes meanwhile, the message
-    /// is sent again, and may be stored twice.
-    pub fn publish(&self, queue: QueueId, message: Message, inbox: &Inbox, ticket: u64) {
-        self.with_link(queue, |link| link.publish(self, message, inbox, ticket));
+    /// Adds messages to a queue. The inbox gets the result with `ticket`. If the owner changes meanwhile, the messages
+    /// are sent again, and may be stored twice.
+    pub fn publish(&self, queue: QueueId, group: Group, inbox: &Inbox, ticket: u64) {
+        self.with_link(queue, |link| link.publish(self, group, inbox, ticket));
     }
 
     /// Fails the publishes of an inbox if they wait for free space, so that they are not stored later.

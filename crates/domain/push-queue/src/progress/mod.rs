@@ -27,12 +27,17 @@ use recent::RecentIds;
 pub(crate) use recent::{Fingerprint, Recent};
 use table::Table;
 
+use crate::protocol::QueueId;
+
 /// The first keys of the tables, which are beyond any offset, and the keys of two numbers of 8 bytes. Versions without
 /// `queue.version` 3 can't read these blocks.
 const LEASES: i64 = 1 << 60;
 const RECENT_IDS: i64 = 2 << 60;
 const RECENT_END: i64 = 3 << 60;
 const LAST_DUE: i64 = 4 << 60;
+
+/// The key of a third number, which needs `queue.version` 4.
+const CLOSED: i64 = 5 << 60;
 
 const WORDS: usize = 8;
 
@@ -56,6 +61,8 @@ pub struct Progress {
     pub(crate) recent: RecentIds,
     /// The latest due time of a published message, or 0. Until then, a new owner looks for delayed messages.
     pub(crate) last_due_ms: i64,
+    /// The queue that is closed for its deletion. A later queue on the same topic inherits the progress, and has another id.
+    pub(crate) closed: Option<QueueId>,
 }
 
 /// The state to store.
@@ -93,6 +100,7 @@ impl Progress {
                 }
                 RECENT_END => progress.recent.end = block.clone().try_get_i64().ok()?,
                 LAST_DUE => progress.last_due_ms = block.clone().try_get_i64().ok()?,
+                CLOSED => progress.closed = Some(QueueId(block.clone().try_get_u64().ok()?)),
                 _ => return None,
             }
         }
@@ -222,7 +230,8 @@ impl Progress {
             std::mem::take(&mut self.changed).into_iter().map(|key| (key, self.encode(key))).collect();
         blocks.extend(self.leases.table.take_blocks(LEASES));
         blocks.extend(self.recent.table.take_blocks(RECENT_IDS));
-        for (key, number) in [(RECENT_END, self.recent.end), (LAST_DUE, self.last_due_ms)] {
+        let closed = self.closed.map_or(0, |id| id.0.cast_signed());
+        for (key, number) in [(RECENT_END, self.recent.end), (LAST_DUE, self.last_due_ms), (CLOSED, closed)] {
             if number > 0 {
                 blocks.push((key, Some(Bytes::copy_from_slice(&number.to_be_bytes()))));
             }

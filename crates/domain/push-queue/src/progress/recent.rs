@@ -40,7 +40,7 @@ impl RecentIds {
     pub(crate) fn find(&self, fingerprint: Fingerprint, now_ms: i64) -> Option<Position> {
         let offset = *self.offsets.get(&fingerprint)?;
         let recent = self.table.get(&offset).filter(|recent| recent.until_ms > now_ms)?;
-        Some(Position { offset, duplicate_of: recent.message_id })
+        Some(Position { offset, duplicate_of: recent.message_id, length: 0 })
     }
 
     pub(crate) fn insert(&mut self, offset: i64, recent: Recent) {

@@ -7,6 +7,8 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use access::FREE_BYTES;
+use push_queue::{QueueError, Reply};
 use tokio::time::Instant;
 
 use super::QueueClient;
@@ -72,6 +74,15 @@ impl QueueClient {
             self.permitted_input_bytes.store(input_bytes, Ordering::Relaxed);
         }
         BufferLimits { reading, is_input_tight, is_output_tight: self.output.is_exhausted() }
+    }
+
+    /// Fails for a large reply while the broker's memory for output is used up.
+    pub(super) fn check_room_for(&self, reply: &Reply) -> Result<(), QueueError> {
+        if reply.message_bytes() > FREE_BYTES && self.output.is_far_exceeded() {
+            let reason = "the broker's memory is full of responses that other clients read slowly";
+            return Err(QueueError::NotStored(reason.to_owned()));
+        }
+        Ok(())
     }
 
     /// A client whose input does not grow needs no turn, so an idle transaction keeps nobody waiting.

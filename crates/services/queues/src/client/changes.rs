@@ -48,6 +48,7 @@ impl QueueClient {
     /// Applies a change, which may need a new topic. Returns when all live brokers route by it.
     pub(super) async fn apply(&self, change: Change, topic: Option<TopicSpec>) -> Result<(), ClientError> {
         self.check_enabled()?;
+        self.topology().check_routes(&change)?; // the controller does it only from `queue.version` 4 on
         let apply = async {
             self.service.apply_change(change.clone(), topic).await??;
             self.client().log_change(|| self.describe_change(&change));

@@ -30,8 +30,6 @@ pub enum ClientError {
     OverQuota(u64),
     #[error("cannot publish to internal exchange {0}")]
     InternalExchange(Name),
-    #[error("exchange {0} is an SNS topic, which only Publish can reach; choose another exchange")]
-    OwnRouting(Name),
     #[error(
         "cannot obtain exclusive access to locked queue {0}. It could be originally declared on another connection or \
          the exclusive property value does not match that of the original declaration."

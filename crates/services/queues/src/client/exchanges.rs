@@ -5,7 +5,6 @@ use std::sync::Arc;
 use amqp_routing::{
     Attributes, Binding, Change, ChangeError, Definition, Destination, Exchange, Name, QueueDefinition, Table,
 };
-use controller::Rejection;
 use push_queue::{Options, Order, QueueId};
 use security::Operation;
 
@@ -35,11 +34,10 @@ impl QueueClient {
         self.check_exchange(Operation::Create, &name)?;
         if exchange.has_own_routing() {
             self.check_has_leases()?;
-            self.check_is_no_destination(&name)?;
         }
         if let Some(alternate) = &exchange.alternate {
             self.check_exchange(Operation::Read, &name)?;
-            self.check_destination(&name.sibling(alternate.clone()))?;
+            self.check_exchange(Operation::Write, &name.sibling(alternate.clone()))?;
         }
         let delay_queue = if is_delayed { Some(self.create_delay_queue(&name).await?) } else { None };
         let exchange = Arc::new(Exchange { delay_queue, ..exchange });
@@ -86,30 +84,8 @@ impl QueueClient {
     /// Checks that the client may bind an exchange to another one.
     pub fn bindable_exchange(&self, source: Name, exchange: Name) -> Result<Bindable, ClientError> {
         self.check_exchange(Operation::Read, &source)?;
-        self.check_destination(&exchange)?;
+        self.check_exchange(Operation::Write, &exchange)?;
         Ok(Bindable { source, destination: Destination::Exchange(exchange) })
-    }
-
-    /// Checks that the client may let a queue or another exchange pass messages to an exchange.
-    pub(super) fn check_destination(&self, exchange: &Name) -> Result<(), ClientError> {
-        self.check_exchange(Operation::Write, exchange)?;
-        if self.topology().exchange(exchange).is_some_and(Exchange::has_own_routing) {
-            return Err(ClientError::OwnRouting(exchange.clone()));
-        }
-        Ok(())
-    }
-
-    /// Checks that no queue or exchange passes messages to the name of a new exchange, which would not route them.
-    fn check_is_no_destination(&self, name: &Name) -> Result<(), ClientError> {
-        let topology = self.topology();
-        let of_queues = topology.queues().map(|queue| (&queue.name, &queue.dead_letter_exchange));
-        let mut routes = of_queues.chain(topology.exchanges().map(|(name, exchange)| (name, &exchange.alternate)));
-        if routes.any(|(from, to)| from.vhost == name.vhost && to.as_ref() == Some(&name.name)) {
-            let reason =
-                format!("{name} is the dead-letter or alternate exchange of AMQP clients; choose another name");
-            return Err(ClientError::Rejected(name.clone(), Rejection::invalid_request(reason)));
-        }
-        Ok(())
     }
 
     /// Creates a binding, unless it exists.

@@ -2,8 +2,7 @@
 
 use std::hash::Hasher;
 
-use access::FREE_BYTES;
-use push_queue::{LeaseAction, LeaseError, LeaseRequest, Leased, QueueError, QueueId, Receipt, Request};
+use push_queue::{LeaseAction, LeaseError, LeaseRequest, Leased, QueueId, Receipt, Request};
 use siphasher::sip::SipHasher24;
 
 use super::QueueClient;
@@ -54,10 +53,7 @@ impl QueueClient {
         let reply = reply.map_err(|error| ClientError::of_queue(&queue.name, error))?;
         // The permission may have ended during the wait.
         self.check_readable(from)?;
-        if reply.leased_bytes() > FREE_BYTES && self.output.is_far_exceeded() {
-            let reason = "the broker's memory is full of responses that other clients read slowly".to_owned();
-            return Err(ClientError::of_queue(&queue.name, QueueError::NotStored(reason)));
-        }
+        self.check_room_for(&reply).map_err(|error| ClientError::of_queue(&queue.name, error))?;
         unanswered.token = None;
         reply.leased.iter().for_each(|leased| self.charge(Traffic::Received, leased.message.size_bytes()));
         Ok(reply.leased)

@@ -15,6 +15,7 @@
 //! | `send` | routes and sends messages |
 //! | `receive` | consumers, their messages, and verdicts |
 //! | `leases` | receives and settles messages without a connection |
+//! | `lists`, `waiting` | uses a queue as a list; waits for the first message of several lists |
 //! | `permissions`, `changes` | the ACLs of each operation; applies a change of the definitions |
 //! | `quotas` | the client's usage, and its throttle times |
 //! | `buffers` | the memory that the client's connection may use |
@@ -25,11 +26,13 @@ mod changes;
 pub(crate) mod error;
 pub(crate) mod exchanges;
 pub(crate) mod leases;
+pub(crate) mod lists;
 mod permissions;
 pub(crate) mod queues;
 pub(crate) mod quotas;
 pub(crate) mod receive;
 pub(crate) mod send;
+mod waiting;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};

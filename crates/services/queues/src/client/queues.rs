@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use amqp_routing::{Change, Definition, Name, QueueDefinition, Storage};
+use amqp_routing::{Change, ChangeError, Definition, Name, QueueDefinition, Storage};
 use controller::Rejection;
 use node::source_of;
 use push_queue::{Options, Order, QueueError, QueueId, Reply, Request};
@@ -17,6 +17,7 @@ use crate::share_queues::counts::sum_of_ready;
 use crate::topics::share_queue_topic;
 
 /// A queue that the client may describe.
+#[derive(Clone)]
 pub struct Queue {
     pub(super) id: QueueId,
     pub(super) name: Name,
@@ -24,6 +25,7 @@ pub struct Queue {
 }
 
 /// The implementation of a queue.
+#[derive(Clone)]
 pub(super) enum Engine {
     Push(Arc<QueueDefinition>),
     /// A share group that reads this topic.
@@ -84,12 +86,29 @@ impl QueueClient {
     pub async fn declare(&self, spec: &QueueSpec) -> Result<Queue, ClientError> {
         match self.find(&spec.name) {
             Err(ClientError::NoQueue(_)) => self.create(spec).await.and_then(|()| self.find(&spec.name)),
-            Ok(found) => self.confirm_existing(self.scope_of_queue(found.id)).await.map(|()| found),
+            Ok(found) => {
+                if matches!(&spec.kind, Kind::Push(push) if push.empty_timeout_ms.is_none()) {
+                    self.end_empty_timeout(&found).await?;
+                }
+                self.confirm_existing(self.scope_of_queue(found.id)).await?;
+                self.find(&spec.name)
+            }
             Err(error) => Err(error),
         }
     }
 
-    async fn create(&self, spec: &QueueSpec) -> Result<(), ClientError> {
+    /// Keeps a queue from being deleted when it is empty, for a client that has declared it and expects it to stay.
+    async fn end_empty_timeout(&self, queue: &Queue) -> Result<(), ClientError> {
+        let Some(old) = queue.definition().filter(|it| it.options.empty_timeout_ms.is_some()) else { return Ok(()) };
+        let new = QueueDefinition { options: Options { empty_timeout_ms: None, ..old.options.clone() }, ..old.clone() };
+        let [old, new] = [old.clone(), new].map(|queue| Definition::Queue(Arc::new(queue)));
+        match Box::pin(self.replace(old, new)).await {
+            Err(ClientError::Invalid(ChangeError::Conflict)) => Ok(()), // another client was faster
+            result => result,
+        }
+    }
+
+    pub(super) async fn create(&self, spec: &QueueSpec) -> Result<(), ClientError> {
         let Kind::Share(_) = spec.kind else { return self.create_push_queue(self.definition_of(spec)?).await };
         // Boxed, because every declaration of a push queue would otherwise be as large.
         let created = Box::pin(self.service.create_share_queue(self.client(), spec)).await;
@@ -155,6 +174,9 @@ impl QueueClient {
         if has_new_option || !queue.attributes.is_empty() {
             self.check_has_leases()?;
         }
+        if queue.options.empty_timeout_ms.is_some() {
+            self.check_has_lists()?;
+        }
         Ok(queue)
     }
 
@@ -163,7 +185,7 @@ impl QueueClient {
         self.check_queue(Operation::Read, name)?;
         match &queue.dead_letter_key {
             Some(key) if exchange.is_empty() => self.check_queue(Operation::Write, &name.sibling(key.clone())),
-            _ => self.check_destination(&name.sibling(exchange.clone())),
+            _ => self.check_exchange(Operation::Write, &name.sibling(exchange.clone())),
         }
     }
 
@@ -177,16 +199,21 @@ impl QueueClient {
 
     /// Discards the waiting messages of a queue, and returns their number. A share group also forgets the held ones.
     pub async fn purge(&self, name: &Name) -> Result<u64, ClientError> {
+        self.purge_by(name, Request::Purge).await
+    }
+
+    pub(super) async fn purge_by(&self, name: &Name, request: Request) -> Result<u64, ClientError> {
         let readable = self.find_readable(name)?;
         let queue = readable.queue();
         let failed = |error| ClientError::of_queue(name, error);
         let log = || self.client().log_change(|| format!("purged queue {name}"));
         let purge = async {
             if let Engine::ShareGroup(source) = &queue.engine {
-                let purged = self.service.purge_share_queue(&name.name, source).await;
+                // Boxed, like its creation.
+                let purged = Box::pin(self.service.purge_share_queue(&name.name, source)).await;
                 return purged.inspect(|_| log()).map_err(rejected(name));
             }
-            let [purged, saved] = [Request::Purge, Request::Flush].map(|request| self.request(queue.id, request));
+            let [purged, saved] = [request, Request::Flush].map(|request| self.request(queue.id, request));
             let count = purged.await.map_err(failed)?.ready;
             log();
             saved.await.map(|_| count).map_err(failed)

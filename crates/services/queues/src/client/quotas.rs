@@ -68,9 +68,9 @@ impl QueueClient {
         Ok(())
     }
 
-    /// Waits while the client is over its quota for receiving.
-    pub(super) async fn wait_for_receive_quota(&self) {
-        pause(self.throttle_time(Traffic::Received)).await;
+    /// Waits while the client is over its quota, however long that takes.
+    pub(super) async fn pause_for_quota(&self, traffic: Traffic) {
+        pause(self.throttle_time(traffic)).await;
     }
 
     /// Charges the partition of a topic that is created or deleted.

@@ -34,7 +34,10 @@ impl Readable {
 impl QueueClient {
     /// Looks a queue up to receive from it.
     pub fn find_readable(&self, name: &Name) -> Result<Readable, ClientError> {
-        let queue = self.share_queue(name).map_or_else(|| self.push_queue(name, Operation::Read), Ok)?;
+        self.readable(self.share_queue(name).map_or_else(|| self.push_queue(name, Operation::Read), Ok)?)
+    }
+
+    pub(super) fn readable(&self, queue: Queue) -> Result<Readable, ClientError> {
         let readable =
             Readable { queue, connection: self.peer.connection, permitted_version: AtomicU64::new(u64::MAX) };
         self.check_readable(&readable).map(|()| readable)
@@ -70,7 +73,7 @@ impl QueueClient {
 
     /// Receives the next message without a consumer, if there is one.
     pub async fn take(&self, from: &Readable) -> Result<Reply, ClientError> {
-        self.wait_for_receive_quota().await;
+        self.pause_for_quota(Traffic::Received).await;
         self.check_readable(from)?;
         let reply = self.request(from.queue.id, Request::Take).await;
         let reply = reply.map_err(|error| ClientError::of_queue(&from.queue.name, error))?;

@@ -117,7 +117,7 @@ impl QueueClient {
     /// or has failed. The caller must limit the messages that wait for their notices.
     pub fn send(&self, Routed(copies): Routed, ticket: u64) {
         for (queue, message) in copies {
-            self.service.push.gateway.publish(queue, message, &self.inbox, ticket);
+            self.service.push.gateway.publish(queue, message.into(), &self.inbox, ticket);
         }
     }
 
@@ -125,8 +125,19 @@ impl QueueClient {
     /// no other notices.
     pub async fn store(&self, notices: &mut Notices, messages: Vec<Routed>) -> Vec<Result<Position, QueueError>> {
         let queues: Vec<QueueId> = messages.iter().flat_map(|routed| &routed.0).map(|(queue, _)| *queue).collect();
-        let mut results = vec![Ok(Position::default()); messages.len()];
+        let tickets = messages.len();
         (0..).zip(messages).for_each(|(ticket, routed)| self.send(routed, ticket));
+        self.await_results(notices, &queues, tickets).await
+    }
+
+    /// Waits for one publish to each of the `queues`, and returns the result for each ticket.
+    pub(super) async fn await_results(
+        &self,
+        notices: &mut Notices,
+        queues: &[QueueId],
+        tickets: usize,
+    ) -> Vec<Result<Position, QueueError>> {
+        let mut results = vec![Ok(Position::default()); tickets];
         let mut remaining = queues.len();
         while remaining > 0 {
             match timeout(MAX_BLOCKED, notices.recv()).await {

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use amqp_routing::{Name, QueueDefinition, route_dead_letter};
+use amqp_routing::{Destination, Name, QueueDefinition, route_dead_letter};
 use controller::{ClusterImage, QUEUE_VERSION};
 use push_queue::{DeadLetter, DeadReason, Inbox, Message, Notice, Options, QueueError, QueueId};
 use tokio::time::sleep;
@@ -101,7 +101,12 @@ pub(super) async fn forward(
 pub(super) fn options_of(image: &ClusterImage, queue: &QueueDefinition) -> Options {
     let is_missing = |target| image.topology().queue(&target).is_none() && share_queue_for(image, queue).is_none();
     let keeps_messages = queue.options.needs_dead_letter_queue && queue.dead_letter_queue().is_some_and(is_missing);
-    Options { max_releases: queue.options.max_releases.filter(|_| !keeps_messages), ..queue.options.clone() }
+    let is_bound = image.topology().sources_of(Destination::Queue(queue.id)).next().is_some();
+    Options {
+        max_releases: queue.options.max_releases.filter(|_| !keeps_messages),
+        empty_timeout_ms: queue.options.empty_timeout_ms.filter(|_| !is_bound), // no push would bring its bindings back
+        ..queue.options.clone()
+    }
 }
 
 /// Returns the share group's queue that a route names. The queue's declarer had Write on that name, which covers a topic
@@ -135,7 +140,7 @@ async fn publish(service: &Queues, from: &Name, letters: &mut [Unstored]) -> Opt
     let (inbox, mut notices) = Inbox::open(None);
     let mut errors = Vec::new();
     for (queue, message) in letters.iter().flat_map(|(_, copies)| copies) {
-        service.push.gateway.publish(*queue, message.clone(), &inbox, errors.len() as u64);
+        service.push.gateway.publish(*queue, message.clone().into(), &inbox, errors.len() as u64);
         errors.push(Some(QueueError::Unavailable));
     }
     drop(inbox); // the channel closes with the last result

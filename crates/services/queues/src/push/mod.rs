@@ -18,8 +18,10 @@
 //! | `presence` | decides which brokers are gone, and whether this one is isolated |
 //! | `supervisor` | starts and ends the tasks of queues, and deletes abandoned queues |
 //! | `relay`, `publisher` | pushes the records of a share group; stores the messages that are sent to it |
+//! | `awaited` | the clients that wait for queues that don't exist yet |
 //! | `share_view` | shows a queue to the tools for share groups |
 
+pub(crate) mod awaited;
 pub(crate) mod dead_letters;
 pub(crate) mod drops;
 pub(crate) mod lease;
@@ -53,6 +55,7 @@ use push_queue::{Command, Gateway, QueueId, RunningLease, Transport};
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 use tokio::time::{Instant, timeout};
 
+use crate::push::awaited::Awaited;
 use crate::push::drops::DropLog;
 use crate::push::lease::Lease;
 use crate::push::pool::{Pool, Turn};
@@ -90,6 +93,7 @@ pub struct PushQueues {
     /// The messages on their way to consumers, including the caches of queues.
     pub(crate) outgoing: Arc<Pool>,
     pub(crate) drops: DropLog,
+    awaited: Awaited,
     streams: Streams,
     /// The last time at which this broker did not reach a majority.
     cut_off_at: Mutex<Instant>,
@@ -135,6 +139,7 @@ impl PushQueues {
             turn: Mutex::default(),
             outgoing: Pool::new(node.memory.queue_buffer_bytes),
             drops: DropLog::default(),
+            awaited: Awaited::default(),
             streams: Streams::default(),
             cut_off_at: Mutex::new(Instant::now()),
             lease: Lease::new(),
@@ -153,11 +158,6 @@ impl PushQueues {
     pub(crate) fn remove_connection(&self, number: u64, has_queues: bool) {
         self.connections.send_if_modified(|connections| connections.remove(&number));
         self.needs_scan.fetch_or(has_queues, Ordering::Relaxed);
-    }
-
-    /// Returns the number of open connections.
-    pub fn connection_count(&self) -> usize {
-        self.connections.borrow().len()
     }
 
     /// Returns the figures of the open queues: all, or only one.

@@ -136,7 +136,14 @@ impl Owner {
                 }
                 let gateways = gateways.into_iter().collect();
                 let now_ms = service.shares.now().wall_ms;
-                let state = Stored { progress, horizon, log_end: led.log.log_end(), is_from_gateway: is_from_broker };
+                let state = Stored {
+                    id: definition.id,
+                    created_ms: stored.state.created_ms,
+                    progress,
+                    horizon,
+                    log_end: led.log.log_end(),
+                    is_from_gateway: is_from_broker,
+                };
                 let mut queue = Queue::stored(options, state, gateways, now_ms);
                 if stored.state.start_offset < 0 {
                     queue.request_snapshot(); // so that tools find the queue's share group

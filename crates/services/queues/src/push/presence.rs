@@ -77,8 +77,7 @@ impl Queues {
 
     /// Returns true if this broker has to notice a pause or a lost majority, because it may serve queues in a cluster.
     pub(super) fn watches_cluster(&self) -> bool {
-        self.links.peers().is_some()
-            && (self.config().amqp().is_some() || self.config().sqs().is_some() || self.uses_push_queues())
+        self.links.peers().is_some() && (self.config().has_port_for_queues() || self.uses_push_queues())
     }
 
     pub(super) fn uses_push_queues(&self) -> bool {

@@ -162,7 +162,7 @@ impl Relay {
                     self.send(Event::Reply { id, result });
                 }
             }
-            Command::Publish { id, message } => self.publisher.push(id, message),
+            Command::Publish { id, message, .. } => self.publisher.push(id, message),
             Command::Absent => {}
         }
     }
@@ -208,10 +208,10 @@ impl Relay {
                 self.flushes.insert(id, client);
                 return Ok(None);
             }
-            Request::Lease(_) | Request::Withdraw(_) | Request::ChangeLeases(_) => {
-                return Err(QueueError::NotStored("a share group has no leases".to_owned()));
+            Request::Lease(_) | Request::Withdraw(_) | Request::ChangeLeases(_) | Request::Select(_) => {
+                return Err(QueueError::NotStored("a share group has no leases, and is no list".to_owned()));
             }
-            Request::Purge | Request::Seek(_) | Request::Delete { .. } => {
+            Request::Purge | Request::Clear | Request::Seek(_) | Request::Delete { .. } => {
                 return Err(QueueError::NotStored("only its coordinator can change a share group".to_owned()));
             }
         }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use model::{BrokerId, Mutex};
-use push_queue::{Command, Envelope, Event, Reply};
+use push_queue::{Command, Envelope, Event, Message, Request, Selection};
 
 /// The size above which no further envelope is added to a batch.
 const BATCH_BYTES: usize = 1 << 20;
@@ -73,14 +73,17 @@ impl Streams {
 
 fn size_of_envelope(envelope: &Envelope) -> usize {
     let content = match envelope {
-        Envelope::Command(_, _, Command::Publish { message, .. }) | Envelope::Direct(_, message) => {
-            message.size_bytes()
+        Envelope::Command(_, _, Command::Publish { message, rest, .. }) => {
+            message.size_bytes() + rest.iter().map(Message::size_bytes).sum::<usize>()
         }
-        Envelope::Event(_, _, Event::Deliver { delivery, .. })
-        | Envelope::Event(_, _, Event::Reply { result: Ok(Reply { delivery: Some(delivery), .. }), .. }) => {
-            delivery.message.size_bytes()
+        Envelope::Command(_, _, Command::Request { request: Request::Select(Selection::Equal { like, .. }), .. }) => {
+            like.size_bytes()
         }
-        Envelope::Event(_, _, Event::Reply { result: Ok(reply), .. }) => reply.leased_bytes(),
+        Envelope::Direct(_, message) => message.size_bytes(),
+        Envelope::Event(_, _, Event::Deliver { delivery, .. }) => delivery.message.size_bytes(),
+        Envelope::Event(_, _, Event::Reply { result: Ok(reply), .. }) => {
+            reply.message_bytes() + size_of_val(&reply.selected.held[..])
+        }
         Envelope::Command(_, _, Command::Attach { held: offsets, .. } | Command::Settle { offsets, .. }) => {
             size_of_val(&offsets[..])
         }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use admin::{create_queue, own_topic_name, parse_duration};
+use admin::{create_queue, import_definitions, own_topic_name, parse_duration};
 use clap::{Args, ValueEnum};
 use client::Client;
 use queue_spec::{DeadLetterRoute, Kind, Name, QueueSpec, ShareSpec, Source};
@@ -56,6 +56,13 @@ pub(crate) struct Create {
     /// Succeed if the queue already exists for this topic
     #[arg(long)]
     if_not_exists: bool,
+    /// Create a permanent list for Redis clients instead, or make an existing list permanent. AMQP and SQS clients can use it too
+    #[arg(long, conflicts_with_all = ["topic", "workers", "attempts", "dead_letters", "no_dead_letters", "backoff", "lock",
+        "order", "prefetch", "from_beginning"])]
+    list: bool,
+    /// Virtual host of the list, such as db1 for Redis's database 1 [default: /]
+    #[arg(long, value_name = "NAME", requires = "list")]
+    vhost: Option<String>,
     #[command(flatten)]
     output: Output,
     #[command(flatten)]
@@ -85,6 +92,9 @@ impl From<Order> for queue_spec::Order {
 
 impl Create {
     pub(super) async fn run(&self, client: Client) -> Result<(), Failure> {
+        if self.list {
+            return self.declare_list(&client).await;
+        }
         let queue = &self.queue;
         let topic = self.topic.clone().unwrap_or_else(|| own_topic_name(queue));
         let dead_letters =
@@ -109,6 +119,19 @@ impl Create {
             "queue": queue, "topic": topic, "workers": self.workers, "created": true, "dead_letters": dead_letters
         });
         report.step(&line, created)?;
+        report.end(Ok(()))
+    }
+
+    async fn declare_list(&self, client: &Client) -> Result<(), Failure> {
+        let queue = &self.queue;
+        let vhost = self.vhost.as_deref().unwrap_or("/");
+        let definitions = json!({ "queues": [{ "name": queue, "durable": true }] });
+        import_definitions(client, Some(vhost), definitions.to_string().into_bytes()).await?;
+        let mut report = self.output.step_report();
+        report.step(
+            &format!("{queue} is a list that stays when it is empty"),
+            json!({ "queue": queue, "vhost": vhost }),
+        )?;
         report.end(Ok(()))
     }
 

@@ -1,0 +1,172 @@
+//! Uses a push queue as a [list with two ends](push_queue::End). A queue that does not exist is an empty list.
+
+use std::time::Duration;
+
+use amqp_routing::Name;
+use model::Verdict;
+use push_queue::{End, Group, Message, Pending, QueueError, Reply, Request, Selected, Selection};
+use queue_spec::{Kind, PushSpec, QueueSpec};
+use security::Operation;
+use tokio::time::sleep;
+
+use super::error::ClientError;
+use super::queues::Queue;
+use super::quotas::Traffic;
+use super::receive::Readable;
+use super::{Notices, QueueClient};
+
+/// The pause in which this broker learns that a queue was deleted, after the queue's owner has said so.
+pub(super) const DELETION_BACKOFF: Duration = Duration::from_millis(10);
+
+/// The maximum number of those pauses in a push.
+const MAX_ATTEMPTS: usize = 500;
+
+/// Messages that a client has taken from a list. They are held until it [finishes](QueueClient::finish) them, or
+/// [puts them back](QueueClient::put_back).
+#[must_use]
+pub struct Popped {
+    pub(super) from: Readable,
+    pub(super) selected: Selected,
+}
+
+impl Popped {
+    /// Returns the name of the list.
+    pub fn name(&self) -> &Name {
+        self.from.queue().name()
+    }
+
+    /// Returns the messages in the order of delivery. There is at least one.
+    pub fn messages(&self) -> &[Message] {
+        &self.selected.messages
+    }
+}
+
+impl QueueClient {
+    /// Appends messages, all or none, and returns the length of the list when they are durable. A missing list is created, and is
+    /// deleted again after `empty_timeout_ms`. The client must expect no other notices.
+    pub async fn push(
+        &self,
+        notices: &mut Notices,
+        name: &Name,
+        group: Group,
+        empty_timeout_ms: Option<i64>,
+    ) -> Result<u64, ClientError> {
+        self.pause_for_quota(Traffic::Sent).await;
+        self.charge(Traffic::Sent, group.size_bytes());
+        for _ in 0..MAX_ATTEMPTS {
+            if let Some(queue) = self.list(name, Operation::Write)? {
+                self.service.push.gateway.publish(queue.id, group.clone(), &self.inbox, 0);
+                match self.await_results(notices, &[queue.id], 1).await.remove(0) {
+                    Ok(position) => return Ok(position.length),
+                    Err(QueueError::Deleted) => sleep(DELETION_BACKOFF).await,
+                    Err(error) => return Err(ClientError::Queue(name.clone(), error)),
+                }
+            } else {
+                let rules = PushSpec { is_durable: true, empty_timeout_ms, ..PushSpec::default() };
+                // Boxed, because every push would otherwise be as large.
+                Box::pin(self.create(&QueueSpec::new(name.clone(), Kind::Push(rules)))).await?;
+            }
+        }
+        Err(ClientError::Queue(name.clone(), QueueError::Deleted))
+    }
+
+    /// Checks that the client may push to a list, as [`push`](Self::push) does.
+    pub fn check_push(&self, name: &Name) -> Result<(), ClientError> {
+        if self.list(name, Operation::Write)?.is_some() { Ok(()) } else { self.check(Operation::Create, "queue", name) }
+    }
+
+    /// Takes up to `count` messages from an end of a list, or returns `None` if it is empty.
+    pub async fn pop(&self, name: &Name, from: End, count: u64) -> Result<Option<Popped>, ClientError> {
+        self.pause_for_quota(Traffic::Received).await;
+        Ok(self.select(name, Selection::Next { from, count }).await?.filter(|it| !it.messages().is_empty()))
+    }
+
+    /// Acknowledges messages. That is stored within milliseconds, and they come back if a broker dies before.
+    pub fn finish(&self, Popped { from, selected }: Popped) -> Result<(), ClientError> {
+        self.settle(&from, selected.held, Verdict::Accept)
+    }
+
+    /// Returns messages that no client has seen to their positions. The result tells when the clients of all brokers find them.
+    pub fn put_back(&self, Popped { from, selected }: Popped) -> Pending {
+        self.service.push.gateway.settle(from.queue().id, selected.held, Verdict::Undelivered, &self.inbox);
+        self.await_deliveries(&from)
+    }
+
+    /// Returns the messages of a [`Selection::Range`].
+    pub async fn range(&self, name: &Name, first: i64, last: i64) -> Result<Vec<Message>, ClientError> {
+        self.pause_for_quota(Traffic::Received).await;
+        let found = self.select(name, Selection::Range { first, last }).await?;
+        Ok(found.map(|found| found.selected.messages).unwrap_or_default())
+    }
+
+    /// Acknowledges the messages of a [`Selection::Equal`], and returns their number when that is durable.
+    pub async fn remove_equal(&self, name: &Name, like: Message, count: i64) -> Result<usize, ClientError> {
+        let found = self.select(name, Selection::Equal { like, count }).await?;
+        let Some(found) = found.filter(|found| !found.selected.held.is_empty()) else { return Ok(0) };
+        let removed = found.selected.held.len();
+        let queue = found.from.queue().id;
+        self.finish(found)?;
+        match self.flush(queue).await {
+            Ok(_) | Err(QueueError::Deleted) => Ok(removed),
+            Err(error) => Err(ClientError::Queue(name.clone(), error)),
+        }
+    }
+
+    /// Returns the number of a list's ready messages. That does not count as a use.
+    pub async fn length(&self, name: &Name) -> Result<u64, ClientError> {
+        let Some(queue) = self.list(name, Operation::Describe)? else { return Ok(0) };
+        Ok(self.ask(&queue, Request::Count { is_use: false }).await?.ready)
+    }
+
+    /// Discards all messages of lists. Returns the number of those that had ready ones, when that is durable.
+    pub async fn clear(&self, names: &[Name]) -> Result<u64, ClientError> {
+        names.iter().try_for_each(|name| self.list(name, Operation::Read).map(drop))?; // a denial changes none
+        let mut cleared = 0;
+        for name in names {
+            match self.purge_by(name, Request::Clear).await {
+                Err(ClientError::NoQueue(_)) => {}
+                purged => cleared += purged?.min(1),
+            }
+        }
+        Ok(cleared)
+    }
+
+    /// Returns an error if some brokers may be too old for lists.
+    pub fn check_has_lists(&self) -> Result<(), ClientError> {
+        if self.service.has_queue_level(4) { Ok(()) } else { Err(ClientError::NotUpgraded) }
+    }
+
+    async fn select(&self, name: &Name, selection: Selection) -> Result<Option<Popped>, ClientError> {
+        let Some(from) = self.readable_list(name)? else { return Ok(None) };
+        let reply = self.ask(from.queue(), Request::Select(selection)).await?;
+        let room = self.check_room_for(&reply).map_err(|error| ClientError::Queue(name.clone(), error));
+        let bytes = reply.message_bytes();
+        let popped = Popped { from, selected: reply.selected };
+        if let Err(error) = room {
+            self.put_back(popped).await.ok();
+            return Err(error);
+        }
+        self.charge(Traffic::Received, bytes);
+        Ok(Some(popped))
+    }
+
+    /// Sends a request to a list. One that was just deleted is empty.
+    async fn ask(&self, queue: &Queue, request: Request) -> Result<Reply, ClientError> {
+        match self.request(queue.id, request).await {
+            Err(QueueError::Deleted) => Ok(Reply::default()),
+            reply => reply.map_err(|error| ClientError::Queue(queue.name.clone(), error)),
+        }
+    }
+
+    pub(super) fn readable_list(&self, name: &Name) -> Result<Option<Readable>, ClientError> {
+        self.list(name, Operation::Read)?.map(|queue| self.readable(queue)).transpose()
+    }
+
+    fn list(&self, name: &Name, operation: Operation) -> Result<Option<Queue>, ClientError> {
+        self.check_has_lists()?;
+        match self.push_queue(name, operation) {
+            Err(ClientError::NoQueue(_)) => Ok(None),
+            queue => queue.map(Some),
+        }
+    }
+}
