@@ -128,11 +128,11 @@ install_tools() {
 }
 
 build_packages() {
-  local kinds=(archive) image=amd64=target/release/tidelog
+  local kinds=(archive) image=amd64=target/debug/tidelog
   ! has dh || kinds+=(deb)
   ! is_installed python || kinds+=(wheel)
   # Compressing the Debian package at the usual level would take a minute.
-  PROFILE=release DPKG_DEB_COMPRESSOR_LEVEL=0 deploy/package.sh "${kinds[@]}" || fail "deploy/package.sh"
+  PROFILE=test DPKG_DEB_COMPRESSOR_LEVEL=0 deploy/package.sh "${kinds[@]}" || fail "deploy/package.sh"
   ! is_installed shells || image+=,$TOOLS/shells
   deploy/image.sh "$image" || fail "deploy/image.sh"
 }
@@ -158,8 +158,8 @@ system_tests() {
   fi
   mapfile -t pooled < <(printf '%s\n' "${programs[@]}" | grep -vx crashes)
 
-  step "The release build, and the test programs in tests/"
-  cargo build --locked --release -p tidelog || { fail "the release build"; return; }
+  step "The broker, and the test programs in tests/"
+  cargo build --locked --profile test --features as-in-tests -p tidelog || { fail "the build of the broker"; return; }
   wait_for install
   build_tests --workspace "${programs[@]/#/--test=}" || return
   start_untimed_tests

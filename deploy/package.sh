@@ -4,7 +4,7 @@
 #   deploy/package.sh              all, from the optimized build
 #   deploy/package.sh deb          one of them: archive, deb, wheel
 #   MACHINE=aarch64 deploy/package.sh archive wheel    for another processor, after `rustup target add aarch64-unknown-linux-gnu`
-#   PROFILE=release deploy/package.sh                  from the quick build, to try the packages
+#   PROFILE=release deploy/package.sh                  from the quick build, to try the packages; or PROFILE=test
 #
 # The optimized build runs on every Linux with glibc 2.28 (2018) or later. All take Python 3 with venv, the Debian package also
 # debhelper (apt-get install debhelper).
@@ -33,6 +33,10 @@ if [ "$profile" = dist ]; then
   PATH=$tools/bin:$PATH cargo zigbuild --locked --profile dist -p tidelog --target "$triple.2.28"
   binary=$target/$triple/dist/tidelog
   wheel_for=(--strip --zig --target "$triple" --compatibility manylinux_2_28)
+elif [ "$profile" = test ]; then
+  cargo build --locked --profile test --features as-in-tests -p tidelog
+  binary=$target/debug/tidelog
+  wheel_for=(--features as-in-tests)
 else
   cargo build --locked --profile "$profile" -p tidelog
   binary=$target/$profile/tidelog

@@ -66,9 +66,19 @@ fn one_command_installs_it_from_a_web_server() {
 #[test]
 fn cargo_installs_it_from_a_clone() {
     let root = TempDir::new().unwrap();
-    // Nothing is compiled, because the build directory has the release build.
+    // Nothing is compiled, because the build directory has this build.
     let installing = Program::new("cargo")
-        .args(["install", "--quiet", "--locked", "--no-track", "--path"])
+        .args([
+            "install",
+            "--quiet",
+            "--locked",
+            "--no-track",
+            "--profile",
+            "test",
+            "--features",
+            "as-in-tests",
+            "--path",
+        ])
         .arg(here().with_file_name("crates/tidelog"))
         .arg("--target-dir")
         .arg(target())
