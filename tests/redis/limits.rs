@@ -1,8 +1,9 @@
 //! Stacks, bad requests, and lists that nobody uses.
 
 use serde_json::json;
-use support::amqp;
 use support::redis::encode;
+use support::{Program, amqp};
+use testkit::process::binary;
 use testkit::sqs::SqsClient;
 
 use crate::{connect, launch, tidelog, wait_until};
@@ -51,6 +52,8 @@ fn bad_requests_get_an_error_and_nothing_behind_them_runs() {
     assert!(client.ask("SET a secret").ends_with("anything else needs a real Redis"));
     tidelog(&broker, "queue create shared");
     assert!(client.ask("DEL shared").starts_with("-WRONGTYPE"));
+    let create = Program::new(binary()).args(["queue", "create", "shared", "--list", "--bootstrap", &broker.address()]);
+    assert!(create.finish().stderr.contains("is no list"));
     assert_eq!(client.ask("MULTI\r\nLPUSH a 1\r\nLPUSH b 2\r\nEXEC\r\nEXISTS a b"), "+OK");
     let replies = [(); 4].map(|()| client.text().split(' ').next().unwrap().to_owned());
     assert_eq!(replies, ["+QUEUED", "-ERR", "-EXECABORT", ":0"]);
@@ -70,17 +73,23 @@ fn the_largest_requests_are_stored() {
 
 #[tokio::test]
 async fn an_empty_list_goes_away_unless_it_is_awaited_or_declared() {
-    const KEPT: [&str; 5] = ["filled", "awaited", "by-amqp", "by-sqs", "by-command"];
+    const KEPT: [&str; 6] = ["filled", "awaited", "by-amqp", "by-sqs", "by-command", "letters"];
     let mut broker = launch().set("redis.empty.list.ms", 2000).start().unwrap();
     let mut client = connect(&mut broker);
     // It is the first to be used and the last to be emptied, so its deletion would be the last one.
     ["unused"].iter().chain(&KEPT).for_each(|key| assert_eq!(client.ask(&format!("LPUSH {key} a")), ":1"));
     amqp::connect(&mut broker).await.declare("by-amqp", &[]).await.unwrap();
     SqsClient::connect(&broker.sqs_address().unwrap(), "by-sqs").await.unwrap().create(json!({})).await.unwrap();
-    tidelog(&broker, "queue create by-command --list");
+    let policy = json!({ "deadLetterTargetArn": "arn:aws:sqs:::letters", "maxReceiveCount": 1 }).to_string();
+    let mut source = SqsClient::connect(&broker.sqs_address().unwrap(), "source").await.unwrap();
+    source.create(json!({ "RedrivePolicy": policy })).await.unwrap();
+    let expires = || tidelog(&broker, "queue describe by-command").contains("deleted when empty");
+    assert!(expires());
+    tidelog(&broker, "queue create by-command --list --database 0");
+    assert!(!expires());
     let mut worker = connect(&mut broker);
     assert_eq!(worker.ask("RPOP awaited\r\nBRPOP awaited 0"), "a");
-    assert_eq!(client.ask("DEL by-amqp by-sqs by-command"), ":3");
+    assert_eq!(client.ask("DEL by-amqp by-sqs by-command letters"), ":4");
     assert_eq!(client.ask("RPOP unused"), "a");
     wait_until("the deletion", || {
         client.ask("LLEN unused") == ":0" && !tidelog(&broker, "topic list").contains("unused")

@@ -118,6 +118,18 @@ impl AmqpQueue {
         Ok(details.map(AmqpQueue::of))
     }
 
+    /// Declares a durable queue without arguments. Returns `None` if the name is that of another kind of queue.
+    ///
+    /// # Errors
+    /// Returns the cluster's error.
+    pub async fn declare(client: &Client, vhost: &str, name: &str) -> Result<Option<Self>, ClientError> {
+        let what = format!("creating the queue {name}");
+        call(client, &what, "PUT", &["queues", vhost, name], br#"{"durable": true}"#.into())
+            .await?
+            .ok_or_else(no_amqp)?;
+        AmqpQueue::find(client, vhost, name).await
+    }
+
     /// Returns the number of ready messages in its dead-letter queues. `None` if it has none, or if one can't be counted.
     pub(crate) async fn count_dead_letters(&self, client: &Client) -> Option<i64> {
         if let Some(listed) = self.dead_letters {

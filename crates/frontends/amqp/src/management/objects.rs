@@ -9,13 +9,16 @@ use crate::reports::{ConnectionReport, ConsumerInfo, QueueReport, SessionReport}
 
 /// Returns the declaration of a queue, as in a definitions file.
 pub(crate) fn queue(queue: &QueueDefinition) -> Value {
-    let object = json!({
+    let mut object = json!({
         "name": queue.name.name,
         "vhost": queue.name.vhost,
         "durable": queue.is_durable,
         "auto_delete": queue.options.is_auto_delete,
         "arguments": table(&queue.arguments),
     });
+    if let Some(timeout_ms) = queue.options.empty_timeout_ms {
+        object["empty_timeout_ms"] = timeout_ms.into();
+    }
     with_attributes(object, &queue.attributes)
 }
 

@@ -88,7 +88,7 @@ impl QueueClient {
             Err(ClientError::NoQueue(_)) => self.create(spec).await.and_then(|()| self.find(&spec.name)),
             Ok(found) => {
                 if matches!(&spec.kind, Kind::Push(push) if push.empty_timeout_ms.is_none()) {
-                    self.end_empty_timeout(&found).await?;
+                    self.end_empty_timeout(&found.name).await?;
                 }
                 self.confirm_existing(self.scope_of_queue(found.id)).await?;
                 self.find(&spec.name)
@@ -97,11 +97,13 @@ impl QueueClient {
         }
     }
 
-    /// Keeps a queue from being deleted when it is empty, for a client that has declared it and expects it to stay.
-    async fn end_empty_timeout(&self, queue: &Queue) -> Result<(), ClientError> {
-        let Some(old) = queue.definition().filter(|it| it.options.empty_timeout_ms.is_some()) else { return Ok(()) };
-        let new = QueueDefinition { options: Options { empty_timeout_ms: None, ..old.options.clone() }, ..old.clone() };
-        let [old, new] = [old.clone(), new].map(|queue| Definition::Queue(Arc::new(queue)));
+    /// Keeps a queue from being deleted when it is empty, for a client that expects it to stay.
+    async fn end_empty_timeout(&self, name: &Name) -> Result<(), ClientError> {
+        let found = self.topology().queue(name).cloned();
+        let Some(old) = found.filter(|it| it.options.empty_timeout_ms.is_some()) else { return Ok(()) };
+        let mut new = QueueDefinition::clone(&old);
+        new.options.empty_timeout_ms = None;
+        let [old, new] = [old, Arc::new(new)].map(Definition::Queue);
         match Box::pin(self.replace(old, new)).await {
             Err(ClientError::Invalid(ChangeError::Conflict)) => Ok(()), // another client was faster
             result => result,
@@ -124,7 +126,7 @@ impl QueueClient {
         } else {
             self.check(Operation::Create, "queue", name)?; // a topic needs an ACL, whatever its name
         }
-        self.check_dead_letter_route(&queue)?;
+        self.prepare_dead_letter_route(&queue).await?;
         if is_in_memory { self.create_in_memory(queue).await } else { self.create_on_topic(queue).await }
     }
 
@@ -155,7 +157,7 @@ impl QueueClient {
         let Engine::Push(old) = &queue.engine else { return Err(ClientError::NotPushQueue(queue.name.clone())) };
         let new = Arc::new(old.with_settings_of(&self.definition_of(wanted)?));
         if (&old.dead_letter_exchange, &old.dead_letter_key) != (&new.dead_letter_exchange, &new.dead_letter_key) {
-            self.check_dead_letter_route(&new)?;
+            self.prepare_dead_letter_route(&new).await?;
         }
         self.check_upgraded()?;
         if self.check_has_leases().is_ok() {
@@ -180,13 +182,15 @@ impl QueueClient {
         Ok(queue)
     }
 
-    fn check_dead_letter_route(&self, queue: &QueueDefinition) -> Result<(), ClientError> {
+    /// Checks the client's permissions for a route, and makes its dead-letter queue permanent.
+    async fn prepare_dead_letter_route(&self, queue: &QueueDefinition) -> Result<(), ClientError> {
         let (name, Some(exchange)) = (&queue.name, &queue.dead_letter_exchange) else { return Ok(()) };
         self.check_queue(Operation::Read, name)?;
-        match &queue.dead_letter_key {
-            Some(key) if exchange.is_empty() => self.check_queue(Operation::Write, &name.sibling(key.clone())),
-            _ => self.check_exchange(Operation::Write, &name.sibling(exchange.clone())),
-        }
+        let Some(target) = queue.dead_letter_queue() else {
+            return self.check_exchange(Operation::Write, &name.sibling(exchange.clone()));
+        };
+        self.check_queue(Operation::Write, &target)?;
+        self.end_empty_timeout(&target).await
     }
 
     /// Counts the messages and consumers of a queue. This restarts its idle timeout.

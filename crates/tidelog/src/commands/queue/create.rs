@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use admin::{create_queue, import_definitions, own_topic_name, parse_duration};
+use admin::{AmqpQueue, create_queue, own_topic_name, parse_duration};
 use clap::{Args, ValueEnum};
 use client::Client;
 use queue_spec::{DeadLetterRoute, Kind, Name, QueueSpec, ShareSpec, Source};
@@ -60,9 +60,9 @@ pub(crate) struct Create {
     #[arg(long, conflicts_with_all = ["topic", "workers", "attempts", "dead_letters", "no_dead_letters", "backoff", "lock",
         "order", "prefetch", "from_beginning"])]
     list: bool,
-    /// Virtual host of the list, such as db1 for Redis's database 1 [default: /]
-    #[arg(long, value_name = "NAME", requires = "list")]
-    vhost: Option<String>,
+    /// Redis database of the list [default: 0]
+    #[arg(long, value_name = "N", requires = "list", value_parser = clap::value_parser!(u8).range(..16))]
+    database: Option<u8>,
     #[command(flatten)]
     output: Output,
     #[command(flatten)]
@@ -124,9 +124,10 @@ impl Create {
 
     async fn declare_list(&self, client: &Client) -> Result<(), Failure> {
         let queue = &self.queue;
-        let vhost = self.vhost.as_deref().unwrap_or("/");
-        let definitions = json!({ "queues": [{ "name": queue, "durable": true }] });
-        import_definitions(client, Some(vhost), definitions.to_string().into_bytes()).await?;
+        let vhost = self.database.filter(|number| *number > 0).map_or("/".to_owned(), |number| format!("db{number}"));
+        if AmqpQueue::declare(client, &vhost, queue).await?.is_none() {
+            return Err(format!("{queue} is a queue for Kafka clients, which is no list; choose another name").into());
+        }
         let mut report = self.output.step_report();
         report.step(
             &format!("{queue} is a list that stays when it is empty"),

@@ -114,6 +114,9 @@ async fn describe_amqp(client: &Client, queue: &AmqpQueue, status: &QueueStatus)
     for (heading, key) in [("exclusive", "exclusive"), ("auto delete", "auto_delete"), ("arguments", "arguments")] {
         details.field(heading, queue.details[key].clone());
     }
+    if let Some(timeout_ms) = queue.details["empty_timeout_ms"].as_u64() {
+        details.field("deleted when empty", format!("if it is unused for at least {} s", timeout_ms / 1000));
+    }
     if let Some(problem) = queue.problem() {
         details.field("problem", problem);
     }
