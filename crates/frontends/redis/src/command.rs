@@ -83,14 +83,18 @@ impl Command {
     /// Parses a request, whose first word is the command's name.
     pub(crate) fn parse(words: &[Bytes], database: &Database) -> Result<Self> {
         use {ListCommand::*, SessionCommand::*};
-        let name = words[0][..words[0].len().min(32)].to_ascii_lowercase();
+        let mut buffer = [0; 16]; // longer than any name
+        let name = &mut buffer[..words[0].len().min(16)];
+        name.copy_from_slice(&words[0][..name.len()]);
+        name.make_ascii_lowercase();
+        let name = &*name;
         let list = |key: &Bytes| database.name_of(key);
         let lists = |keys: &[Bytes]| keys.iter().map(list).collect::<Result<Vec<Name>>>();
-        let end = if matches!(name[..], [b'l', ..] | [b'b', b'l', ..]) { End::Left } else { End::Right };
+        let end = if matches!(name, [b'l', ..] | [b'b', b'l', ..]) { End::Left } else { End::Right };
         let moving = |key, target, from, to, wait| -> Result<Command> {
             Ok(Command::Pop(Pop::Move { list: list(key)?, from, target: list(target)?, to, wait }))
         };
-        Ok(match (&name[..], &words[1..]) {
+        Ok(match (name, &words[1..]) {
             (b"lpush" | b"rpush", [key, values @ ..]) if !values.is_empty() => {
                 Command::Push(Push { list: list(key)?, end, values: values.to_vec() })
             }

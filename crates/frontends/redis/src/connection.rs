@@ -69,7 +69,7 @@ enum Transaction {
 
 /// Serves a client until the connection ends.
 pub(crate) async fn serve(broker: &Broker, mut accepted: Accepted, stream: Box<dyn Stream>) {
-    let Some(stream) = accepted.encrypt_if_required(stream, "rediss").await else { return };
+    let Some(Some(stream)) = until_stop(broker, accepted.encrypt_if_required(stream, "rediss")).await else { return };
     let mut connection = Connection {
         socket: Socket::new(stream),
         parser: Parser::default(),
@@ -90,13 +90,23 @@ pub(crate) async fn serve(broker: &Broker, mut accepted: Accepted, stream: Box<d
         // The values in its output have returned to their lists.
         Closing::Revoked(_) => return,
     }
-    connection.socket.close().await;
+    until_stop(broker, connection.socket.close()).await;
+}
+
+/// Cancels work when the broker stops. While a client uses lists, [`QueueClient::revoked`] covers that.
+async fn until_stop<T>(broker: &Broker, work: impl Future<Output = T>) -> Option<T> {
+    tokio::select! {
+        biased;
+        result = work => Some(result),
+        () = broker.stop.requested() => None,
+    }
 }
 
 impl Connection<'_> {
     async fn run(&mut self, broker: &Broker) -> Step<std::convert::Infallible> {
         let too_late = |_| Closing::Rejected(format!("the client has not authenticated in {LOGIN_TIMEOUT:?}"));
-        timeout(LOGIN_TIMEOUT, Box::pin(self.await_login())).await.map_err(too_late)??;
+        let login = until_stop(broker, timeout(LOGIN_TIMEOUT, Box::pin(self.await_login()))).await;
+        login.ok_or(Closing::ByClient)?.map_err(too_late)??;
         loop {
             let connected = Box::pin(broker.queues.connect(self.session.peer.clone(), None)).await;
             let (queues, notices) = connected.map_err(|error| Closing::Rejected(error.to_string()))?;

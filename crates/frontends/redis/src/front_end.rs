@@ -41,12 +41,6 @@ impl Redis {
 
     fn spawn_connection(&self, accepted: Accepted, stream: Box<dyn Stream>) {
         let broker = self.broker.clone();
-        model::spawn(async move {
-            tokio::select! {
-                biased;
-                () = connection::serve(&broker, accepted, stream) => {}
-                () = broker.stop.requested() => {}
-            }
-        });
+        model::spawn(async move { connection::serve(&broker, accepted, stream).await });
     }
 }
