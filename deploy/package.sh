@@ -37,6 +37,7 @@ elif [ "$profile" = test ]; then
   cargo build --locked --profile test --features as-in-tests -p tidelog
   binary=$target/debug/tidelog
   wheel_for=(--features as-in-tests)
+  export CARGO=$PWD/tests/scripts/cargo.sh
 else
   cargo build --locked --profile "$profile" -p tidelog
   binary=$target/$profile/tidelog

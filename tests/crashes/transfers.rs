@@ -133,8 +133,15 @@ fn read(address: &str, topic: &str) -> BTreeMap<String, Vec<i64>> {
         let consumer = reader(address, topic, account, Offset::Beginning, &settings);
         // The last transaction's marker may still be on its way, and then comes after this end.
         let uncommitted = reader(address, topic, account, Offset::End, &[("isolation.level", "read_uncommitted")]);
-        let (_, end) = uncommitted.fetch_watermarks(topic, account, LIMIT).unwrap();
         let deadline = Instant::now() + LIMIT;
+        // The restarted broker takes its partitions back meanwhile, and librdkafka does not retry this request.
+        let end = loop {
+            match uncommitted.fetch_watermarks(topic, account, LIMIT) {
+                Ok((_, end)) => break end,
+                Err(err) => assert!(Instant::now() < deadline, "account {account} has no end: {err}"),
+            }
+            std::thread::sleep(Duration::from_millis(100));
+        };
         loop {
             assert!(Instant::now() < deadline, "account {account} was not read to {end}: {:?}", consumer.position());
             match consumer.poll(Duration::from_millis(100)) {
