@@ -46,7 +46,8 @@ done
 printf '%s\n' root:x:0:0::/data:/bin/bash appuser:x:1000:0::/data:/bin/bash rabbitmq:x:999:999::/var/lib/rabbitmq:/bin/bash >etc/passwd
 printf '%s\n' root:x:0: rabbitmq:x:999: >etc/group
 
-install -m 755 "$here/nc" "$here/kafka-tool" "$here/rabbitmq-tool" bin/
+install -m 755 "$here/nc" "$here/kafka-tool" "$here/rabbitmq-tool" "$here/rabbitmqadmin" bin/
+install -D -m 644 "$here/rabbitmq-api.sh" usr/lib/rabbitmq-api.sh
 # The tools in the second line of this list only say what to use instead.
 for tool in kafka-{broker-api-versions,cluster,configs,console-consumer,console-producer,consumer-groups,metadata-quorum} \
   kafka-{acls,delete-records,features,get-offsets,log-dirs,producer-perf-test,reassign-partitions,run-class} \

@@ -64,7 +64,8 @@ fn definitions_are_loaded_and_the_stand_ins_work() {
     Engine::test("rabbitmq::definitions_are_loaded_and_the_stand_ins_work", &["mq"], |engine| {
         let create = "req -x509 -newkey rsa:2048 -nodes -keyout - -subj /CN=mq -addext basicConstraints=CA:FALSE";
         let certificate = Program::new("openssl").args(create.split(' ')).run();
-        let conf = "load_definitions = /opt/all.json\nheartbeat = 5\nlisteners.ssl.default = 5671\nssl_options.certfile = /mq.pem";
+        let conf = "load_definitions = /opt/all.json\nheartbeat = 5\ndefault_queue_type = quorum\n\
+                    listeners.ssl.default = 5671\nssl_options.certfile = /mq.pem";
         let files = [("/etc/rabbitmq/rabbitmq.conf", conf), ("/opt/all.json", DEFINITIONS), ("/mq.pem", &certificate)];
         let mut container = engine.start(&Image::rabbitmq(), &service("mq", "", &files));
         container.wait_for(READY);
@@ -76,6 +77,7 @@ fn definitions_are_loaded_and_the_stand_ins_work() {
         assert!(!container.exec("rabbitmq-diagnostics check_port_listener 1883").finish().status.success());
         container.exec("rabbitmqctl await_startup && rabbitmqctl status").run();
         let log = container.process.printed();
+        assert!(log.contains("started TLS (SSL) listener on [::]:5671"), "{log}");
         assert!(log.contains("have no effect: heartbeat") && log.contains("x-ha-mode"), "{log}");
         assert_eq!(container.exec("stat -c %u /var/lib/rabbitmq/mnesia/tidelog/tidelog.meta").run(), "999\n");
 
@@ -88,14 +90,40 @@ fn definitions_are_loaded_and_the_stand_ins_work() {
         let script = r#"set -e; rabbitmqctl add_vhost new; rabbitmqctl add_user 'a"b' c; rabbitmqctl set_user_tags 'a"b' monitoring
             rabbitmqctl set_permissions -p new 'a"b' '^q\.' '.*' '.*'; rabbitmqctl set_policy -p new one ^q '{"max-length": 1}'"#;
         container.exec(script).run();
-        let statements =
-            "ch.queue_declare('q.1'); [ch.basic_publish('', 'q.1', it) for it in 'ab']; print(ch.basic_get('q.1')[2])";
+        let statements = "ch.queue_declare('q.1', durable=True); [ch.basic_publish('', 'q.1', it) for it in 'ab']; print(ch.basic_get('q.1')[2])";
         for mistake in
             ["add_user app other", "delete_user tidelog-node-1", "change_password ap other", "set_permissions ap a a a"]
         {
             assert!(!container.exec(&format!("rabbitmqctl {mistake}")).finish().status.success(), "{mistake}");
         }
         assert_eq!(pika("amqp://a%22b:c@localhost/new", statements), "b'b'\n");
+        for (command, expected) in [
+            ("-q list_queues -p new name type policy", "name\ttype\tpolicy\nq.1\tquorum\tone\n"),
+            ("-s list_queues -p shop name", "orders\n"),
+            ("list_queues --formatter json -p shop name", "[{\"name\":\"orders\"}]\n"),
+            ("list_vhosts --no-table-headers", "Listing vhosts ...\n/\nnew\nshop\n"),
+            ("-s list_user_permissions app", "shop\t\t.*\t^orders$\n"),
+        ] {
+            assert_eq!(container.exec(&format!("rabbitmqctl {command}")).run(), expected, "{command}");
+        }
+        let script = r#"set -e; rabbitmq-plugins is_enabled rabbitmq_management; rabbitmq-plugins is_enabled rabbitmq_mqtt && exit 1
+            admin() { rabbitmqadmin -q -u 'a"b' --password=c -V new "$@" >/dev/null; }
+            admin declare exchange name=q.x type=fanout
+            admin declare queue --name q.2 --durable true --arguments '{"x-max-length": 5}'
+            admin declare binding source=q.x destination=q.2 routing_key=a=b
+            rabbitmqadmin -V new declare queue name=q.3 && exit 1
+            rabbitmqctl -s list_bindings -p new; rabbitmqctl -s list_queues -p new name arguments | grep q.2"#;
+        let listed = container.exec(script).run();
+        assert!(
+            listed.starts_with("q.x\texchange\tq.2\tqueue\ta=b\t[]\nq.2\t{") && listed.contains("length\":5"),
+            "{listed}"
+        );
+        assert!(container.exec("rabbitmqctl list_queues memory").finish().stderr.contains("no column memory"));
+        engine.publish(15672, "mq", 15672);
+        let import = ["-sS", "-H", "Content-Type: application/json", "-d", r#"{"vhosts": [{"name": "more"}]}"#];
+        let refused =
+            Program::new("curl").args(import).args(["http://app:secret@localhost:15672/api/definitions"]).run();
+        assert!(refused.contains("not_authorised") && refused.contains("'more' is new"), "{refused}");
         container.stop();
 
         let edited = DEFINITIONS.replace("x-ha-mode\": \"all\"", "x-max-length\": 1");

@@ -131,6 +131,7 @@ fn a_mistake_is_reported_with_its_line_before_anything_changes() {
         ("schemas: [{subject: s, schema: {type: recrd}}]", "recrd"),
         ("schemas: [{subject: s, file: missing.avsc}]", "cannot read missing.avsc"),
         ("queues: [{name: b, protocol: kafka, topic: none}]", "no topic 'none'"),
+        ("queues: [{name: a, protocol: kafka, topic: b-dead}, {name: b, protocol: kafka, topic: a-dead}]", "cycle"),
         ("queues: [{name: 'a b', protocol: sqs}]", "alphanumeric"),
         ("  - {name: b, settings: {cleanup.policy: compact}, records: [value: a]}", "needs a key"),
         ("users: [{name: u, password-env: TIDELOG_OF_U}]", "are settings"),

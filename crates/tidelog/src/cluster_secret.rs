@@ -6,9 +6,8 @@
 use std::error::Error;
 use std::path::PathBuf;
 
+use cli::user_file;
 use model::{Random, SystemRandom};
-
-use crate::user_file;
 
 const HINT: &str = "set cluster.secret.file to a file with the cluster's secret, the same on each node";
 

@@ -4,6 +4,7 @@ use std::sync::{Arc, Weak};
 
 use axum::Router;
 use broker::{Broker, Running};
+use cli::ca;
 use client::Client;
 use config::{BrokerConfig, ListenerSecurity};
 use console::{
@@ -15,7 +16,6 @@ use model::{Clock, SystemClock, Times, spawn};
 use security::{read_trust_store, root_certificate};
 use tokio::time::sleep;
 
-use crate::ca;
 use crate::own_client::{OwnListener, read};
 
 /// Returns the console's router, or `None` if the console is disabled.

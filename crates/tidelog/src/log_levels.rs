@@ -49,6 +49,7 @@ const SHARED_LOGGERS: [(&str, &[&str]); 3] = [
             "access",
             "amqp",
             "backup_sync",
+            "cli",
             "groups",
             "health",
             "kafka",

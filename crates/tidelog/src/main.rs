@@ -7,15 +7,11 @@
 //! | `restore`, `transfer_progress` | `--restore`; the progress of a long download |
 //! | `console`, `own_client` | the console of a broker in this process; how it connects |
 //! | `parent`, `temp_dir` | the parent and the directory of a broker for tests |
-//! | `setup_file` | the file of `apply` |
 //! | `secure` | the first certificate and user of `--secure` |
-//! | `ca`, `password` | certificates and passwords |
-//! | `user_file` | files of the user who runs the program |
-//! | `commands` | all other commands |
+//! | `commands` | the other commands that need a broker's code; the rest are in the crate `cli` |
 //! | `reference` | the page `docs/reference/command-line.md` |
 
 mod arguments;
-mod ca;
 mod cluster_secret;
 mod commands;
 mod console;
@@ -23,16 +19,13 @@ mod log_levels;
 mod log_writer;
 mod own_client;
 mod parent;
-mod password;
 #[cfg(test)]
 mod reference;
 mod restore;
 mod secure;
 mod serve;
-mod setup_file;
 mod temp_dir;
 mod transfer_progress;
-mod user_file;
 mod watchdog;
 
 use std::io::Write;
@@ -65,34 +58,34 @@ enum Command {
     /// Start a broker (the default command)
     Serve(serve::Serve),
     /// Write records to a topic, from files or standard input
-    Produce(commands::Produce),
+    Produce(cli::Produce),
     /// Print the records of topics, and wait for new ones
-    Consume(commands::Consume),
+    Consume(cli::Consume),
     /// Create, list, describe, change and delete topics
     #[command(subcommand, alias = "topics")]
-    Topic(commands::Topic),
+    Topic(cli::Topic),
     /// List, describe and delete consumer groups, and reset their offsets
     #[command(subcommand, alias = "groups")]
-    Group(commands::Group),
+    Group(cli::Group),
     /// Create, list, describe, change and remove users
     #[command(subcommand, alias = "users")]
-    User(commands::User),
+    User(cli::User),
     /// List, add and remove ACLs
     #[command(subcommand)]
-    Acl(commands::Acl),
+    Acl(cli::Acl),
     /// Create and describe work queues, with an acknowledgement for each record; redrive dead letters
     #[command(subcommand, alias = "queues")]
-    Queue(commands::Queue),
+    Queue(cli::Queue),
     /// Register, list, show, check and delete schemas
     #[command(subcommand, alias = "schemas")]
-    Schema(commands::Schema),
+    Schema(cli::Schema),
     /// Show and change settings of topics, brokers and groups; print the settings that a broker would start with
     #[command(subcommand)]
     Config(commands::Config),
     /// Create the topics, queues, exchanges, schemas, users and ACLs that a setup file lists
-    Apply(commands::Apply),
+    Apply(cli::Apply),
     /// Print the setup file of a cluster, without passwords and records
-    Export(commands::Export),
+    Export(cli::Export),
     /// Run ephemeral brokers for a test, which can stop, kill, start and reset them through standard input
     Fixture(commands::Fixture),
     /// Show and change the cluster, or run one on this machine
@@ -100,12 +93,12 @@ enum Command {
     Cluster(commands::Cluster),
     /// Copy topics from Kafka or another Tidelog cluster with their offsets, and switch over
     #[command(subcommand, alias = "mirrors")]
-    Mirror(commands::Mirror),
+    Mirror(cli::Mirror),
     /// Open the console of a cluster in the browser: its topics, messages, groups, queues and users
     Console(commands::Console),
     /// Measure throughput and latency
     #[command(subcommand)]
-    Bench(commands::Bench),
+    Bench(cli::Bench),
     /// Show and verify the backups and tiered segments in a bucket
     #[command(subcommand)]
     Remote(commands::Remote),
@@ -118,8 +111,8 @@ enum Command {
 }
 
 fn main() -> ExitCode {
-    let cli = arguments::parse(&std::env::args_os().collect::<Vec<_>>()).unwrap_or_else(|err| err.exit());
-    let done = match cli.command.unwrap_or(Command::Serve(cli.serve)) {
+    let parsed = arguments::parse(&std::env::args_os().collect::<Vec<_>>()).unwrap_or_else(|err| err.exit());
+    let done = match parsed.command.unwrap_or(Command::Serve(parsed.serve)) {
         Command::Serve(serve) => serve.run(),
         Command::Produce(produce) => produce.run(),
         Command::Consume(consume) => consume.run(),

@@ -4,12 +4,11 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use access::Listener;
 use broker::Running;
+use cli::known_authorities;
 use client::{Options, Tls};
 use config::{BrokerConfig, ListenerSecurity, Pem};
 use model::{BrokerId, HostPort};
 use security::read_key_store;
-
-use crate::commands::login::known_authorities;
 
 /// The listener that such a client uses.
 pub(crate) struct OwnListener<'a> {

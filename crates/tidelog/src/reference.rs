@@ -63,7 +63,7 @@ fn print_command(command: &mut Command, name: &str, page: &mut String) {
         let help = help.lines().map(str::trim_end).collect::<Vec<_>>().join("\n");
         write!(page, "\n## {name}\n\n```text\n{help}\n```\n").unwrap();
     }
-    for subcommand in command.get_subcommands_mut() {
+    for subcommand in command.get_subcommands_mut().filter(|subcommand| !subcommand.is_hide_set()) {
         let name = format!("{name} {}", subcommand.get_name());
         print_command(subcommand, &name, page);
     }

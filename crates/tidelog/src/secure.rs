@@ -5,10 +5,9 @@ use std::error::Error;
 use std::path::Path;
 
 use broker::Broker;
+use cli::{ca, password};
 use config::{BrokerConfig, ListenerSecurity};
 use security::ANONYMOUS;
-
-use crate::{ca, password};
 
 /// The environment variable with the administrator's password.
 pub(crate) const PASSWORD: &str = "TIDELOG_ADMIN_PASSWORD";
@@ -62,7 +61,7 @@ pub(crate) fn password_from_environment() -> Option<String> {
 pub(crate) fn administrator_name(config: &BrokerConfig) -> Option<String> {
     let users = config.authorizer().map(|authorizer| &authorizer.super_users).into_iter().flatten();
     let mut users = users.filter(|user| *user != ANONYMOUS);
-    users.find_map(|user| user.strip_prefix("User:")).map(str::to_owned)
+    users.find_map(|user| security::user_of(user)).map(str::to_owned)
 }
 
 /// Creates the administrator, the first user in `super.users`, if there is none. A password from the file or the

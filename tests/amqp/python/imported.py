@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 import pika
-from checks import drain, error_of, http, tidelog
+from checks import drain, error_of, eventually, http, tidelog
 
 DIGEST = hashlib.sha256(b"salt" + b"secret").digest()
 EVERYTHING = {"user": "shop", "vhost": "/", "configure": ".*", "write": ".*", "read": ".*"}
@@ -50,6 +50,7 @@ if os.environ["PHASE"] == "import":
         ({"topic_permissions": [{"user": "shop", "vhost": "/", "write": "^a", "read": ".*"}]}, "topic permission"),
         ({"users": [{"name": "shop", "password_hash": "secret"}]}, "'shop' needs a password"),
         ({"users": [{"name": "admin", "password": "secret", "tags": ""}], "permissions": []}, "super.users"),
+        ({"bindings": [{"source": "", "destination": "orders", "destination_type": "queue"}]}, "binding of 'orders'"),
     ]:
         error = load(FILE | change, fails=True)
         assert "nothing was imported" in error and reason in error and "secret" not in error, error
@@ -58,6 +59,18 @@ if os.environ["PHASE"] == "import":
     tidelog("topic", "create", "events")
     url = json.loads(tidelog("user", "add", "new", "--produce", "orders", "--json"))[0]["amqp_url"]
     connect(url).basic_publish("", "orders", "with the printed URL")
+    tidelog("acl", "add", "new", "--allow", "describe", "--cluster")
+
+    # These messages must keep their TTLs until after the restart.
+    tidelog("queue", "policy", "set", "first", "^timed$", "message-ttl=600000")
+    channel = connect(os.environ["AMQP_URL"].replace("//", "//shop:secret@"))
+    channel.queue_declare("timed", durable=True)
+    channel.basic_publish("", "timed", "long")
+    tidelog("queue", "policy", "set", "second", "^timed$", "message-ttl=1", "--priority", "1")
+    channel.basic_publish("", "timed", "short")
+    tidelog("queue", "policy", "delete", "first", "second")
+    channel.basic_publish("", "timed", "unlimited")
+    tidelog("queue", "policy", "set", "third", "^timed$", "message-ttl=1")
 
 # The hash does not replace the password. Importing it again keeps what a login has added for SCRAM.
 as_shop("topic", "list", password=DIGEST.decode("latin-1").replace("\0", ""), fails=True)
@@ -81,6 +94,23 @@ def set_hash(user, password):
 
 
 assert not is_accepted("blank", "")
+
+if os.environ["PHASE"] == "restarted":
+    tidelog("produce", "timed", "--whole", __file__)
+    assert [channel.basic_get("timed", auto_ack=True)[2] for _ in "ab"] == [b"long", b"unlimited"]
+    eventually(lambda: channel.queue_declare("timed", passive=True).method.message_count == 0)
+
+# An export has the users. Importing it changes no password and no ACL, even of a user who has only a part of a tag.
+exported, acls = http("/api/definitions", login="admin:long-enough")[1], tidelog("acl", "list", "new")
+assert EVERYTHING in exported["permissions"] and "shop" in [user["name"] for user in exported["users"]], exported
+load(exported)
+assert is_accepted("shop", "secret") and tidelog("acl", "list", "new") == acls
+assert http("/api/definitions", login="shop:secret")[1]["users"] == []
+
+# A permission that becomes narrower says so, and is refused if it would exclude an existing queue.
+for read, status, text in [("ders", 400, "can't express"), ("zzz", 200, "allows only '^zzz.*'")]:
+    response = http("/api/permissions/%2F/blank", "PUT", EVERYTHING | {"read": read}, login="admin:long-enough")
+    assert response[0] == status and text in str(response[1]), response
 
 # A first login that races with a new password does not bring the old one back.
 with ThreadPoolExecutor() as pool:

@@ -96,11 +96,10 @@ impl Listing {
     /// # Errors
     /// Returns the cluster's error.
     pub async fn fetch(&self, client: &Client) -> Result<Vec<Value>, ClientError> {
-        match call(client, &format!("listing the {}", self.name), "GET", &[self.name], Vec::new()).await {
-            Ok(Some(Value::Array(objects))) => Ok(objects),
+        match list_objects(client, &[self.name]).await {
             // An earlier version may lack the list.
-            Err(error) if error.code() != Some(ErrorCode::UnknownTopicOrPartition) => Err(error),
-            _ => Ok(Vec::new()),
+            Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => Ok(Vec::new()),
+            result => result,
         }
     }
 
@@ -264,7 +263,10 @@ pub fn describe_import(counts: &Value) -> String {
 /// Returns the URL with which a user connects by AMQP, preferably with TLS. A port on all interfaces gets the first host
 /// in `bootstrap`. `None` if AMQP is off.
 pub async fn amqp_url(client: &Client, bootstrap: &str, user: &str, password: &str) -> Option<String> {
-    let overview = call(client, "asking for the AMQP port", "GET", &["overview"], Vec::new()).await.ok()??;
+    let overview =
+        call_target(client, "asking for the AMQP port", "GET", "overview?columns=listeners".into(), Vec::new())
+            .await
+            .ok()??;
     let listener = overview["listeners"].as_array()?.iter().max_by_key(|listener| listener["tls"] == true)?;
     let bound =
         listener["ip_address"].as_str().filter(|host| host.parse().is_ok_and(|ip: IpAddr| !ip.is_unspecified()));
@@ -287,12 +289,21 @@ pub async fn manage(client: &Client, what: &str, method: &str, path: &[&str], bo
     call(client, what, method, path, body).await?.map(drop).ok_or_else(no_amqp)
 }
 
-/// Deletes the object `name` below the path `parent` of the management API. `kind` names it in errors.
+/// Returns a list of the management API. It is empty in a cluster without AMQP.
 ///
 /// # Errors
 /// Returns the cluster's error.
-pub async fn delete_object(client: &Client, kind: &str, parent: &[&str], name: &str) -> Result<(), ClientError> {
-    manage(client, &format!("deleting the {kind} {name}"), "DELETE", &[parent, &[name]].concat(), &Value::Null).await
+pub async fn list_objects(client: &Client, path: &[&str]) -> Result<Vec<Value>, ClientError> {
+    let list = call(client, &format!("listing the {}", path.join(" ")), "GET", path, Vec::new()).await?;
+    Ok(if let Some(Value::Array(objects)) = list { objects } else { Vec::new() })
+}
+
+/// Deletes an object of the management API. `what` names it in errors, as in "policy a".
+///
+/// # Errors
+/// Returns the cluster's error.
+pub async fn delete_object(client: &Client, what: &str, path: &[&str]) -> Result<(), ClientError> {
+    manage(client, &format!("deleting the {what}"), "DELETE", path, &Value::Null).await
 }
 
 /// Parses `KEY=VALUE` for a policy. Only the name of an exchange and a routing key stay text if they look like numbers.
@@ -323,7 +334,17 @@ async fn call(
     body: Vec<u8>,
 ) -> Result<Option<Value>, ClientError> {
     let segments: Vec<String> = path.iter().map(|it| utf8_percent_encode(it, NON_ALPHANUMERIC).to_string()).collect();
-    let request = ManagementRequest { method: method.to_owned(), target: segments.join("/"), body: body.into() };
+    call_target(client, what, method, segments.join("/"), body).await
+}
+
+async fn call_target(
+    client: &Client,
+    what: &str,
+    method: &str,
+    target: String,
+    body: Vec<u8>,
+) -> Result<Option<Value>, ClientError> {
+    let request = ManagementRequest { method: method.to_owned(), target, body: body.into() };
     let Some(ManagementResponse { status, body }) = client.management(request).await? else { return Ok(None) };
     let body: Value = serde_json::from_slice(&body).unwrap_or_default();
     let code = match status {

@@ -32,7 +32,8 @@ mod time;
 mod user;
 
 pub use amqp::{
-    AmqpQueue, Listing, amqp_url, delete_object, describe_import, import_definitions, manage, parse_policy_setting,
+    AmqpQueue, Listing, amqp_url, delete_object, describe_import, import_definitions, list_objects, manage,
+    parse_policy_setting,
 };
 pub use config::{ATTEMPTS_SETTING, DEAD_LETTERS_SETTING, own_topic_name, parse_duration};
 pub use health::{ClusterState, Problem, UnderReplicated};

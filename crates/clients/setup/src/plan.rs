@@ -153,9 +153,9 @@ impl<'a> Planner<'a> {
 
     /// Like [`prune`](Self::prune), for a queue or an exchange. An earlier deletion may take it along.
     pub(crate) fn prune_named(&mut self, kind: &str, listing: &Listing, name: Name) {
-        let (what, list) = (format!("deleting the {kind} {name}"), listing.name);
+        let (what, list) = (format!("{kind} {name}"), listing.name);
         self.prune(format!("{kind} {}", shown(&name)), |client| async move {
-            match admin::manage(&client, &what, "DELETE", &[list, &name.vhost, &name.name], &Value::Null).await {
+            match admin::delete_object(&client, &what, &[list, &name.vhost, &name.name]).await {
                 Err(error) if error.code() == Some(model::ErrorCode::UnknownTopicOrPartition) => Ok(()),
                 deleted => Ok(deleted?),
             }

@@ -102,8 +102,7 @@ fn change_topology() -> impl Strategy<Value = ChangeTopology> {
         queue_id().prop_map(Change::KeepTopic),
         (name(), 0..2_i64, any::<bool>()).prop_map(|(name, priority, is_of_vhost)| {
             let (pattern, apply_to) = (amqp_routing::Pattern::new("^p").unwrap(), amqp_routing::ApplyTo::Queues);
-            let policy =
-                amqp_routing::Policy { pattern, apply_to, priority, settings: Table::EMPTY, ttl_history: Vec::new() };
+            let policy = amqp_routing::Policy { pattern, apply_to, priority, settings: Table::EMPTY };
             let vhost = Definition::Vhost(name.name.clone(), amqp_routing::Vhost::default());
             Change::Declare(if is_of_vhost { vhost } else { Definition::Policy(name, policy.into()) })
         }),

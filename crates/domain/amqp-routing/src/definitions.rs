@@ -178,7 +178,7 @@ impl QueueDefinition {
 
     /// Returns true if it was declared as one of RabbitMQ's quorum queues.
     pub fn is_quorum(&self) -> bool {
-        self.arguments.fields().get("x-queue-type") == Some(Value::Text(b"quorum"))
+        self.arguments.fields().get(crate::QUEUE_TYPE) == Some(Value::Text(b"quorum"))
     }
 
     /// Returns the queue that gets the dead letters, if they pass no exchange.

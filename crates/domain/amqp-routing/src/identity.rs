@@ -4,7 +4,7 @@
 //! original. The deduplication id is not: the next queue would take the message for a repeat, and drop it. A
 //! [`transfer_id`] replaces it.
 
-use push_queue::{DEDUPLICATION_HEADER, DUE_HEADER, DeadLetter, ID_HEADER, Message, QueueId};
+use push_queue::{DEDUPLICATION_HEADER, DUE_HEADER, DeadLetter, ID_HEADER, Message, POLICY_TTL_HEADER, QueueId};
 
 use crate::record::{DEAD_LETTER, DELIVERIES_HEADER, KEY_HEADER, OMITTED_HEADER, SENT_HEADER, is_reserved};
 
@@ -73,7 +73,8 @@ pub fn resent(message: &Message, transfer_id: Option<&str>, now_ms: i64) -> Mess
     if message.id().is_some() {
         return Message::new(now_ms, message.key(), message.body(), lasting_headers(message).chain(id));
     }
-    let headers = message.headers().filter(|(name, _)| ![DEDUPLICATION_HEADER, DUE_HEADER, DEAD_LETTER].contains(name));
+    let of_old_queue = [DEDUPLICATION_HEADER, DUE_HEADER, POLICY_TTL_HEADER, DEAD_LETTER];
+    let headers = message.headers().filter(|(name, _)| !of_old_queue.contains(name));
     Message::new(now_ms, message.key(), message.body(), headers.chain(id))
 }
 

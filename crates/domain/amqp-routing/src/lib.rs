@@ -51,3 +51,6 @@ pub use topology::{BUILT_IN_EXCHANGES, Change, ChangeError, Effects, Policies, T
 
 /// The prefix of the queue names that the server generates.
 pub const GENERATED_PREFIX: &str = "amq.gen-";
+
+/// The argument with the type of a queue.
+pub const QUEUE_TYPE: &str = "x-queue-type";

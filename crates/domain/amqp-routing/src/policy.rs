@@ -6,7 +6,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use push_queue::{Order, Overflow, PolicyTtl};
+use push_queue::{Order, Overflow};
 use serde::{Deserialize, Serialize};
 
 use crate::definitions::{Exchange, Name, QueueDefinition};
@@ -26,9 +26,6 @@ const OF_CLASSIC_QUEUES: &[&str] = &["ha-", "queue-master-locator", "queue-mode"
 const OF_QUORUM_QUEUES: &[&str] = &["dead-letter-strategy", "delivery-limit", "max-in-memory-", "target-group-size"];
 const OF_STREAMS: &[&str] = &["initial-cluster-size", "max-age", "stream-max-segment-size-bytes"];
 
-/// The number of patterns that a policy remembers.
-const MAX_HISTORY: usize = 8;
-
 /// A policy, without its name. It is stored in the cluster image, so its fields must keep their names.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Policy {
@@ -40,9 +37,6 @@ pub struct Policy {
     pub priority: i64,
     /// The settings, which are named like arguments without `x-`.
     pub settings: Table,
-    /// Its patterns since it has had a TTL, each with the time at which it was set, the newest first. The messages from before it
-    /// has matched their queue don't expire by it.
-    pub ttl_history: Vec<(Pattern, i64)>,
 }
 
 /// The kinds of things to which a policy applies.
@@ -106,12 +100,6 @@ impl Topology {
         matching.max_by_key(|(_, policy)| policy.priority)
     }
 
-    /// Returns the policies with a TTL that a policy without one may keep from applying.
-    pub fn ttls_hidden_by(&self, name: &Name) -> Vec<(&Name, &Policy)> {
-        let Some(upper) = self.policies.get(name).filter(|it| it.ttl_history.is_empty()) else { return Vec::new() };
-        self.policies_of(name).filter(|(_, it)| !it.ttl_history.is_empty() && it.priority <= upper.priority).collect()
-    }
-
     /// Returns the policies in the virtual host of a name.
     fn policies_of(&self, name: &Name) -> impl Iterator<Item = (&Name, &Policy)> + use<'_> {
         let vhost = name.vhost.clone();
@@ -123,23 +111,6 @@ impl Topology {
 }
 
 impl Policy {
-    /// Sets its history, for the moment in which it replaces a policy or none.
-    pub fn succeed(&mut self, old: Option<&Policy>, now_ms: i64) {
-        // With another scope, it may take over queues whose messages had no TTL.
-        let scope = |it: &Policy| {
-            (it.apply_to, it.priority, [OF_CLASSIC_QUEUES, OF_QUORUM_QUEUES, OF_STREAMS].map(|keys| it.has(keys)))
-        };
-        let history = old.filter(|old| scope(old) == scope(self)).map_or(&[][..], |old| &old.ttl_history);
-        let is_unchanged = history.first().is_some_and(|(pattern, _)| *pattern == self.pattern);
-        let all = (!is_unchanged).then(|| (self.pattern.clone(), now_ms)).into_iter().chain(history.iter().cloned());
-        self.ttl_history = all.take(if self.has(&["message-ttl"]) { MAX_HISTORY } else { 0 }).collect();
-    }
-
-    fn ttl_of(&self, queue: &str) -> Option<PolicyTtl> {
-        let matching = self.ttl_history.iter().take_while(|(pattern, _)| pattern.is_match(queue) == Some(true));
-        Some(PolicyTtl { since_ms: matching.last()?.1, ttl_ms: self.number("message-ttl")? })
-    }
-
     /// Returns the exchanges to which it lets queues and exchanges pass messages.
     pub(crate) fn next_exchanges(&self) -> impl Iterator<Item = Arc<str>> {
         ["alternate-exchange", "dead-letter-exchange"].into_iter().filter_map(|key| self.text(key))
@@ -153,7 +124,7 @@ impl Policy {
         queue.dead_letter_key = queue.dead_letter_key.or_else(|| self.text("dead-letter-routing-key"));
         let options = &mut queue.options;
         options.has_dead_letters = queue.dead_letter_exchange.is_some();
-        options.policy_ttl = self.ttl_of(&declared.name.name);
+        options.policy_ttl_ms = self.number("message-ttl");
         options.idle_timeout_ms = lower(options.idle_timeout_ms, self.number("expires"));
         options.max_messages = lower(options.max_messages, self.number("max-length"));
         options.max_bytes = lower(options.max_bytes, self.number("max-length-bytes"));

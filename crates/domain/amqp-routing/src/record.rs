@@ -7,7 +7,9 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use push_queue::{DEDUPLICATION_HEADER, DUE_HEADER, END_HEADER, ID_HEADER, Message, PRIORITY_HEADER, TTL_HEADER};
+use push_queue::{
+    DEDUPLICATION_HEADER, DUE_HEADER, END_HEADER, ID_HEADER, Message, POLICY_TTL_HEADER, PRIORITY_HEADER, TTL_HEADER,
+};
 
 use crate::properties::{Properties, Property};
 use crate::table::{Fields, Table, TableBuilder, Value};
@@ -187,6 +189,7 @@ pub(crate) fn is_reserved(name: &[u8]) -> bool {
     let of_queues = [
         PRIORITY_HEADER,
         TTL_HEADER,
+        POLICY_TTL_HEADER,
         DUE_HEADER,
         END_HEADER,
         ID_HEADER,

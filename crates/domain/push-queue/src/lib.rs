@@ -40,9 +40,10 @@ pub use gateway::{Gateway, Held, Inbox, Notice, Pending, Transport};
 pub use lease::{LeaseAction, LeaseError, LeaseRequest, Leased, MAX_LEASE_MS, Receipt, RunningLease};
 pub use list::{End, MAX_SELECTED, MAX_SELECTED_BYTES, Selected, Selection};
 pub use message::{
-    DEDUPLICATION_HEADER, DUE_HEADER, END_HEADER, Group, ID_HEADER, Message, PRIORITY_HEADER, TTL_HEADER,
+    DEDUPLICATION_HEADER, DUE_HEADER, END_HEADER, Group, ID_HEADER, Message, POLICY_TTL_HEADER, PRIORITY_HEADER,
+    TTL_HEADER,
 };
-pub use options::{Deduplication, Options, Order, Overflow, PolicyTtl};
+pub use options::{Deduplication, Options, Order, Overflow};
 pub use progress::{Progress, Snapshot};
 pub use protocol::{
     Command, Consumer, ConsumerId, Credit, Delivery, Envelope, Event, Position, QueueError, QueueId, Reply, Request,

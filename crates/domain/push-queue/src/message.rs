@@ -11,6 +11,9 @@ pub const PRIORITY_HEADER: &[u8] = b"queue.priority";
 /// The header with the milliseconds after its arrival at which a message expires, as a decimal number.
 pub const TTL_HEADER: &[u8] = b"queue.ttl.ms";
 
+/// The header with the TTL that the queue's policy had when the message arrived. The queue's owner adds it.
+pub const POLICY_TTL_HEADER: &[u8] = b"queue.policy.ttl.ms";
+
 /// The header with the time before which a message is not delivered, in milliseconds since 1970.
 pub const DUE_HEADER: &[u8] = b"queue.due.ms";
 
@@ -106,6 +109,12 @@ impl Message {
     /// Returns the value of a header that holds a decimal number.
     pub fn number(&self, name: &[u8]) -> Option<i64> {
         std::str::from_utf8(self.header(name)?).ok()?.trim().parse().ok()
+    }
+
+    /// Returns a copy with one more header, which holds a decimal number.
+    pub(crate) fn with_number(&self, name: &[u8], number: i64) -> Self {
+        let text = number.to_string();
+        Message::new(self.timestamp_ms(), self.key(), self.body(), self.headers().chain([(name, text.as_bytes())]))
     }
 
     fn fields(&self) -> impl Iterator<Item = &[u8]> + Clone {

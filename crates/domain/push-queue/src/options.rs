@@ -10,9 +10,9 @@ pub struct Options {
     pub order: Order,
     /// The maximum time that a message waits for a consumer. Only the next message to be delivered can expire.
     pub ttl_ms: Option<i64>,
-    /// A second such time, from a policy. It is not stored.
+    /// A second such time, from a policy. It is stored with each new message, so a change affects no waiting one.
     #[serde(skip)]
-    pub policy_ttl: Option<PolicyTtl>,
+    pub policy_ttl_ms: Option<i64>,
     /// The maximum number of ready messages.
     pub max_messages: Option<u64>,
     /// The maximum size of the bodies of all ready messages.
@@ -42,15 +42,6 @@ pub struct Options {
     /// The rule for repeated messages.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deduplication: Option<Deduplication>,
-}
-
-/// A TTL that does not apply to the messages from before it was set.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct PolicyTtl {
-    /// The maximum time that a message waits for a consumer.
-    pub ttl_ms: i64,
-    /// The time at which it was set.
-    pub since_ms: i64,
 }
 
 /// A publish with the [id](crate::DEDUPLICATION_HEADER) of a recent one is confirmed, but not stored.

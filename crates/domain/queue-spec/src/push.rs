@@ -68,7 +68,7 @@ impl QueueSpec {
         let options = Options {
             order,
             ttl_ms: push.ttl_ms,
-            policy_ttl: None,
+            policy_ttl_ms: None,
             max_messages: push.max_messages,
             max_bytes: push.max_bytes,
             overflow: push.overflow,

@@ -63,3 +63,16 @@ pub use token::{InvalidKeys, Token, TokenError, TokenKeys, TokenRules};
 
 /// The principal of an unauthenticated client.
 pub const ANONYMOUS: &str = "User:ANONYMOUS";
+
+/// The prefix of the user that a broker in RabbitMQ's image creates for itself. Its node id follows.
+pub const BROKER_USER_PREFIX: &str = "tidelog-node-";
+
+/// Returns the name of a user in ACLs.
+pub fn principal_of(user: &str) -> String {
+    format!("User:{user}")
+}
+
+/// Returns the user in a principal, unless that has another type.
+pub fn user_of(principal: &str) -> Option<&str> {
+    principal.strip_prefix("User:")
+}

@@ -115,7 +115,7 @@ impl From<ClientError> for Exception {
                 _ => Code::PreconditionFailed,
             },
             NotEnabled | NotUpgraded | NoVhost(_) => Code::NotAllowed,
-            Unavailable(_) | LoginExpired | KeyRevoked | OverQuota(_) => Code::ConnectionForced,
+            Unavailable(_) | LoginExpired | UserDeleted | KeyRevoked | OverQuota(_) => Code::ConnectionForced,
             // Clients reconnect after this code, and then declare and consume again.
             Queue(..) | Controller(_) | Unconfirmed(_) => Code::InternalError,
         };

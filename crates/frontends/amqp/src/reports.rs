@@ -99,4 +99,13 @@ pub(crate) struct ConsumerInfo {
     pub(crate) prefetch: u16,
     /// True if it does not acknowledge messages.
     pub(crate) no_ack: bool,
+    /// True if no other consumer may use its queue.
+    #[serde(default)]
+    pub(crate) is_exclusive: bool,
+    /// Its argument `x-priority`.
+    #[serde(default)]
+    pub(crate) priority: i32,
+    /// The time at which it started, in milliseconds since 1970.
+    #[serde(default)]
+    pub(crate) started_ms: i64,
 }

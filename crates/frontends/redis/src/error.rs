@@ -69,7 +69,7 @@ impl From<ClientError> for Error {
         };
         let effect = match error {
             Unavailable(queues::Unavailable::Stopping) => Effect::BrokerStops,
-            Unavailable(_) | LoginExpired => Effect::Close,
+            Unavailable(_) | LoginExpired | UserDeleted => Effect::Close,
             _ => Effect::Reply,
         };
         Error { text, effect }

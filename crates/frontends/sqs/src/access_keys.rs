@@ -15,7 +15,9 @@ pub(crate) async fn create(context: &Context, params: Params<'_>) -> Result<Valu
 
 pub(crate) async fn list(context: &Context) -> Result<Value> {
     let keys = context.broker.metadata.access_keys(context.queues.client()).await?.into_iter();
-    let keys = keys.map(|key| json!({ "AccessKeyId": key.id, "UserName": key.owner.strip_prefix("User:"), "CreateDate": key.issued_ms }));
+    let keys = keys.map(
+        |key| json!({ "AccessKeyId": key.id, "UserName": security::user_of(&key.owner), "CreateDate": key.issued_ms }),
+    );
     Ok(json!({ "AccessKeyMetadata": keys.collect::<Value>() }))
 }
 

@@ -196,9 +196,13 @@ impl From<ClientError> for Error {
                 return Kind::AccessDenied
                     .because(format!("{error}; Write for senders and Read for receivers include that"));
             }
-            Denied { .. } | NoAcl(_) | NotAdministrator | TopicDenied(..) | InternalExchange(_) | LoginExpired => {
-                Kind::AccessDenied
-            }
+            Denied { .. }
+            | NoAcl(_)
+            | NotAdministrator
+            | TopicDenied(..)
+            | InternalExchange(_)
+            | LoginExpired
+            | UserDeleted => Kind::AccessDenied,
             Invalid(ChangeError::Conflict) => Kind::ConcurrentAccess,
             Invalid(ChangeError::TooMany(..)) => Kind::OverLimit,
             Invalid(_) | NoTopic(..) | NoVhost(_) => Kind::InvalidParameterValueException,

@@ -57,7 +57,7 @@ impl Peer {
 
     /// Returns the name of the user, if the client has authenticated.
     pub fn user(&self) -> Option<&str> {
-        self.principal.as_deref()?.strip_prefix("User:")
+        security::user_of(self.principal.as_deref()?)
     }
 
     /// Sets the principal after authentication.

@@ -5,7 +5,9 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use config::Authorizer;
+use controller::ClusterImage;
 use node::{Descriptors, LogLimit, Node};
+use tokio::sync::watch;
 
 use crate::audit::Audit;
 use crate::budget::Budget;
@@ -25,6 +27,8 @@ pub struct AccessControl {
     pub(crate) authorizer: Option<Authorizer>,
     pub(crate) audit: Audit,
     pub(crate) quotas: Quotas,
+    /// The last cluster image. Its receivers wake up only if the users have changed.
+    pub(crate) users: watch::Sender<Arc<ClusterImage>>,
     pub(crate) connections: Arc<Connections>,
     pub(crate) accept_rate: AcceptRate,
     /// The limit for warnings about connections that this broker closes.
@@ -57,6 +61,7 @@ impl AccessControl {
             authorizer: config.authorizer().cloned(),
             audit: Audit::default(),
             quotas: Quotas::new(&config),
+            users: watch::Sender::new(node.image()),
             connections: Connections::new(descriptors.connections),
             accept_rate: AcceptRate::default(),
             connection_warnings: LogLimit::default(),
@@ -68,7 +73,7 @@ impl AccessControl {
             idle: Idle::default(),
             node,
         };
-        service.apply_quotas();
+        service.follow_image();
         Arc::new(service)
     }
 
@@ -82,14 +87,21 @@ impl AccessControl {
         self.authorizer.as_ref().is_some_and(|authorizer| authorizer.super_users.iter().any(|user| user == principal))
     }
 
+    /// Returns true for the user that this broker has created for itself.
+    pub fn is_broker_user(&self, user: &str) -> bool {
+        user.starts_with(security::BROKER_USER_PREFIX) && self.is_super_user(&security::principal_of(user))
+    }
+
     /// Returns false if no client has a quota.
     pub fn has_quotas(&self) -> bool {
         self.quotas.are_set()
     }
 
-    /// Applies the quotas in the current cluster image.
-    pub fn apply_quotas(&self) {
-        self.quotas.take(&self.image());
+    /// Applies the quotas and the users in the current cluster image to open connections.
+    pub fn follow_image(&self) {
+        let image = self.image();
+        self.quotas.take(&image);
+        self.users.send_if_modified(|known| !std::mem::replace(known, image.clone()).has_same_users(&image));
     }
 }
 

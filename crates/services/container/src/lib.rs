@@ -126,7 +126,9 @@ impl Container {
     /// Returns the line that scripts wait for. Each of Testcontainers' modules waits for one of its phrases.
     pub fn announcement(&self, config: &BrokerConfig) -> String {
         if self.rabbitmq.is_some() {
-            return "\nServer startup complete; Tidelog serves RabbitMQ's clients.\n".to_owned();
+            let port = config.amqp().map(|it| it.bind.port);
+            let tls = port.map(|port| format!("\nstarted TLS (SSL) listener on [::]:{port}")).unwrap_or_default();
+            return format!("{tls}\nServer startup complete; Tidelog serves RabbitMQ's clients.\n");
         }
         format!(
             "\n[KafkaServer id={}] started. Kafka Server started. Transitioning from RECOVERY to RUNNING.\n",

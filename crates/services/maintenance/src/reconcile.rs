@@ -39,7 +39,7 @@ pub(crate) async fn run(service: Arc<Maintenance>) {
     loop {
         let current = image.borrow_and_update().clone();
         service.take_settings();
-        service.access.apply_quotas();
+        service.access.follow_image();
         if !Arc::ptr_eq(&settings, &service.config()) {
             settings = service.config();
             done.clear(); // the defaults of all topics may have changed

@@ -30,7 +30,7 @@ impl MetadataService {
             let id = access_key_id(master, self.env.random.number());
             let key = DelegationToken {
                 id: id.clone(),
-                owner: format!("User:{user}"),
+                owner: security::principal_of(user),
                 requester: client.peer.principal().to_owned(),
                 renewers: Vec::new(),
                 issued_ms: self.env.clock.now_ms(),

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use access::Client;
 use backup_sync::Confirmed;
 use controller::{ClusterImage, QuotaChange, Rejection, SubmitError, UserChange};
-use security::{Acl, AclFilter, Operation};
+use model::ErrorCode;
+use security::{Acl, AclFilter, Operation, principal_of};
 
 use crate::service::{MetadataService, Results};
 
@@ -19,15 +20,21 @@ impl MetadataService {
     ) -> Confirmed<Result<Results<()>, Rejection>> {
         let change = async {
             client.require_on_cluster(Operation::Alter)?;
+            if let Some(UserChange { user, .. }) = changes.iter().find(|it| client.access.is_broker_user(&it.user)) {
+                let reason = format!("{user} is the broker's own user, whose password changes at each start");
+                return Err(Rejection::new(ErrorCode::PolicyViolation, reason));
+            }
             // The tokens go first: if that fails, the users are still there, and can be removed again.
             if ends_tokens {
                 self.remove_tokens_of_removed(client, &changes).await?;
             }
             let before = self.image();
             let results = self.controller.change_users(changes.clone()).await?;
-            for (change, _) in changes.iter().zip(&results).filter(|(_, result)| result.is_ok()) {
-                client.log_change(|| describe_user_change(change, &before, &self.image()));
-            }
+            let done = changes.iter().zip(&results).filter(|(_, result)| result.is_ok());
+            let mut lines: Vec<_> =
+                done.map(|(change, _)| describe_user_change(change, &before, &self.image())).collect();
+            lines.dedup(); // a user is created with a password for each mechanism
+            lines.into_iter().for_each(|line| client.log_change(|| line));
             Ok(results)
         };
         self.change_everywhere(change).await
@@ -35,7 +42,7 @@ impl MetadataService {
 
     async fn remove_tokens_of_removed(&self, client: Client<'_>, changes: &[UserChange]) -> Result<(), SubmitError> {
         let removed = changes.iter().filter(|change| change.credential.is_none());
-        let removed: BTreeSet<String> = removed.map(|change| format!("User:{}", change.user)).collect();
+        let removed: BTreeSet<String> = removed.map(|change| principal_of(&change.user)).collect();
         let image = self.current_image().await?;
         let tokens: Vec<_> = image.tokens().filter(|token| removed.contains(&token.owner)).collect();
         if !tokens.is_empty() {
@@ -118,7 +125,7 @@ impl MetadataService {
                 let rate = rate.map_or_else(|| "no limit".to_owned(), |rate| rate.to_string());
                 client.log_change(|| format!("set the quota {name} of {entity} to {rate}"));
             }
-            client.access.apply_quotas();
+            client.access.follow_image();
             Ok(())
         };
         self.change_everywhere(change).await

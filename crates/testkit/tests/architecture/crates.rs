@@ -18,6 +18,7 @@ const LAYERS: &[&str] = &[
     "clients",
     "services",
     "frontends",
+    "cli",
     "broker",
     "tidelog",
     "testkit",
@@ -142,7 +143,7 @@ fn libraries_are_used_only_by_the_crates_that_may() {
         ("libc", &["os"], "`unsafe` stands in one module"),
         (
             "rustix",
-            &["os", "disk", "node", "access", "container", "httpd", "tidelog", "testkit"],
+            &["os", "disk", "node", "access", "container", "httpd", "cli", "tidelog", "testkit"],
             "files are behind `disk`; sockets, host name, signals are not",
         ),
         (
@@ -180,18 +181,19 @@ fn libraries_are_used_only_by_the_crates_that_may() {
                 "httpd",
                 "mirror",
                 "client",
+                "cli",
                 "tidelog",
                 "testkit",
             ],
             "what computes or blocks on files is not asynchronous",
         ),
-        ("hyper", &["httpd", "sqs", "access", "bucket", "tidelog"], "two crates serve HTTP; the others are clients"),
+        ("hyper", &["httpd", "sqs", "access", "bucket", "cli"], "two crates serve HTTP; the others are clients"),
         (
             "axum",
             &["console", "http-common", "http-records", "schema-registry", "httpd", "tidelog"],
             "only front ends serve HTTP",
         ),
-        ("clap", &["tidelog", "testkit"], "only programs have a command line"),
+        ("clap", &["cli", "tidelog", "testkit"], "only programs have a command line"),
         ("tracing-subscriber", &["tidelog", "testkit"], "only programs decide where logs go"),
         ("testkit", &[], "nothing but tests depends on testkit"),
     ];

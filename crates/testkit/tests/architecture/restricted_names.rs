@@ -13,7 +13,7 @@ struct Rule {
 }
 
 /// The test tools and the command line are separate processes, which are never simulated.
-const PROCESSES: [&str; 2] = ["crates/testkit/", "crates/tidelog/"];
+const PROCESSES: [&str; 3] = ["crates/cli/", "crates/testkit/", "crates/tidelog/"];
 
 /// Fails if code uses a name in a place that neither its rule nor `exempt` allows.
 #[track_caller]
@@ -43,6 +43,7 @@ fn only_disk_touches_files() {
             "crates/base/text-file/src/files.rs",
             "crates/services/container/src/",
             "crates/storage/disk/src/",
+            "crates/cli/src/",
             "crates/tidelog/src/",
             "crates/storage/bucket/src/",
         ],
@@ -184,7 +185,7 @@ fn unsafe_stands_in_one_module() {
 fn only_the_binary_prints() {
     let rule = Rule {
         names: &["println!", "eprintln!", "print!", "eprint!", "process::exit"],
-        only: &["crates/tidelog/"],
+        only: &["crates/cli/", "crates/tidelog/"],
         reason: "a library tells by `tracing` or by an error:",
     };
     check(&[rule], &["crates/testkit/"]);

@@ -3,6 +3,10 @@
 use std::error::Error;
 
 use clap::{Args, Subcommand, ValueEnum};
+use cli::Failure;
+use cli::connect::Connect;
+use cli::output::{Output, Table};
+use cli::parse_setting;
 use client::{Client, Resource, Setting, SettingChange, SettingSource, nearest};
 use config::shown_value;
 use model::BrokerId;
@@ -10,10 +14,6 @@ use serde_json::json;
 
 mod effective;
 
-use super::Failure;
-use super::connect::Connect;
-use super::output::{Output, Table};
-use super::topic::parse_setting;
 use effective::Effective;
 
 /// Subcommands of `tidelog config`.

@@ -4,12 +4,11 @@ use std::error::Error;
 use std::process::{Command, Stdio};
 
 use clap::Args;
+use cli::Failure;
+use cli::connect::Connect;
 use client::{Client, ClientError};
 use console::{Access, ClusterCa};
 use tokio::net::TcpListener;
-
-use super::Failure;
-use super::connect::Connect;
 
 /// The programs that open an address in the browser.
 const OPENERS: [&str; 3] = ["xdg-open", "open", "wslview"];

@@ -8,8 +8,8 @@ use backup::{BrokerState, Verified};
 use broker::Env;
 use bucket::Bucket;
 use clap::{Args, Subcommand};
+use cli::output::{Details, Output, Table};
 
-use super::output::{Details, Output, Table};
 use crate::transfer_progress::TransferProgress;
 
 /// The commands about a bucket.

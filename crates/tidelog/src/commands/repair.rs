@@ -5,8 +5,8 @@ use std::error::Error;
 use admin::print_moment;
 use broker::{Env, Finding};
 use clap::Args;
+use cli::output::{Output, Table};
 
-use super::output::{Output, Table};
 use crate::serve::Settings;
 
 /// Arguments of `tidelog repair`.

@@ -6,8 +6,7 @@ use std::path::PathBuf;
 use clap::{Args, Command};
 use clap_complete::Shell;
 use clap_mangen::Man as Page;
-
-use super::output::print_text;
+use cli::output::print_text;
 
 /// Arguments of `tidelog completions`.
 #[derive(Args)]

@@ -6,10 +6,10 @@ use std::path::Path;
 
 use admin::print_size;
 use broker::{QueueProtocol, Running};
+use cli::output::count;
 use config::{BrokerConfig, Durability, ListenerSecurity, Protocol};
 use httpd::HttpPort;
 
-use crate::commands::count;
 use crate::secure::Administrator;
 
 /// Writes the startup banner. `is_new` is true if there was no data directory before.

@@ -4,6 +4,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use broker::{Broker, Running};
+use cli::SetupFile;
 use client::{Client, Login, Options};
 use container::Definitions;
 use controller::TopicSpec;
@@ -13,7 +14,6 @@ use tokio::time::{Instant, sleep};
 
 use crate::own_client::OwnListener;
 use crate::secure::Administrator;
-use crate::setup_file::SetupFile;
 
 /// The time for which a setup file waits for the brokers that its replication factors need.
 const WAIT_FOR_BROKERS: Duration = Duration::from_secs(60);

@@ -19,6 +19,8 @@ use std::sync::Arc;
 
 use broker::{Env, Running};
 use clap::Args;
+use cli::SetupFile;
+use cli::stop::{Stop, terminal_closed};
 use config::BrokerConfig;
 use container::Container;
 use disk::RealDisk;
@@ -28,13 +30,11 @@ pub(crate) use settings::Settings;
 
 use self::greeting::{greet, suggest};
 use self::initial::Initial;
-use crate::commands::stop::{Stop, terminal_closed};
 use crate::log_levels::LogLevels;
 use crate::log_writer::{self, LogWriter};
 use crate::parent::Parent;
 use crate::restore::Restore;
 use crate::secure::Administrator;
-use crate::setup_file::SetupFile;
 use crate::temp_dir::TempDir;
 use crate::watchdog::Watchdog;
 use crate::{console, secure};

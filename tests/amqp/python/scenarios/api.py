@@ -1,7 +1,7 @@
 """The management API."""
 
 from pika.exceptions import ConnectionClosedByBroker
-from scenario import TIMEOUT, scenario
+from scenario import TIMEOUT, scenario, until
 
 
 @scenario
@@ -102,3 +102,19 @@ def a_virtual_host_has_a_default_queue_type(s):
         s.see("closed", error.reply_code)
     s.status("GET", "queues/@v/durable")
     s.status("DELETE", "vhosts/@v")
+
+
+@scenario
+def consumers_are_listed_with_their_state(s):
+    single, other = s.queue(single_active_consumer=True), s.queue("other")
+    s.consume(single, consumer_tag="first")
+    s.consume(single, s.channel(), consumer_tag="second")
+    s.consume(other, consumer_tag="third", exclusive=True, arguments={"x-priority": 3})
+
+    def listed():
+        found = [it for it in s.api("GET", "consumers/%2F")[1] if it["queue"]["name"].startswith(s.prefix)]
+        return len(found) == 3 and sorted(found, key=lambda it: it["consumer_tag"])
+
+    s.see(
+        "consumers", [[it[key] for key in ["consumer_tag", "active", "exclusive", "arguments"]] for it in until(listed)]
+    )

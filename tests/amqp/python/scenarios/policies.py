@@ -73,6 +73,19 @@ def a_ttl_spares_the_messages_from_which_it_was_hidden(s):
 
 
 @scenario
+def a_message_keeps_the_ttl_with_which_it_has_arrived(s):
+    dead = s.queue("dead")
+    route = dict(dead_letter_exchange="", dead_letter_routing_key=dead)
+    slow, fast = s.queue("q1", **route), s.queue("q2", **route)
+    policy(s, "p", "q", message_ttl=600_000)
+    s.publish(slow, "kept")
+    policy(s, "p", "q", message_ttl=500)
+    s.publish(fast, "expires")
+    s.api("DELETE", "policies/%2F/@p")
+    s.see("dead, kept", [s.get(dead)[2].decode(), s.drain(slow)])
+
+
+@scenario
 def the_lower_limit_and_the_queues_own_route_apply(s):
     own, other = s.queue("own"), s.queue("other")
     policy(s, "p", "q", max_length=2, dead_letter_exchange="", dead_letter_routing_key=other)

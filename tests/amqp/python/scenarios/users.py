@@ -4,7 +4,7 @@ import base64
 import hashlib
 
 import pika
-from scenario import scenario
+from scenario import scenario, until
 
 
 def connect(s, user, password="pässword", vhost="v"):
@@ -99,3 +99,38 @@ def users_and_permissions_are_managed(s):
     for path in ["permissions/@v/@u"] * 2 + ["users/@u"] * 2:
         s.status("DELETE", path)
     s.see("login", connect(s, "u"))
+
+
+@scenario
+def a_deleted_user_is_disconnected(s):
+    load(s, [user(s, "u")])
+    connection = connect(s, "u")
+    s.status("DELETE", "users/@u")
+    try:
+        until(lambda: False, connection.process_data_events)
+    except pika.exceptions.ConnectionClosedByBroker as error:
+        s.see("closed", error.reply_code)
+
+
+@scenario
+def an_administrator_imports_a_file_that_takes_its_own_permissions(s):
+    load(s, [user(s, "boss", tags="administrator")])
+    nothing = {"user": s.name("boss"), "vhost": s.name("v")} | dict.fromkeys(["configure", "write", "read"], "^$")
+    file = {
+        "users": [user(s, "boss"), user(s, "later")],
+        "permissions": [nothing],
+        "policies": [{"name": "p", "vhost": s.name("v"), "pattern": "q", "definition": {"max-length": 1}}],
+        "queues": [{"name": "q", "vhost": s.name("v"), "durable": True, "auto_delete": False, "arguments": {}}],
+    }
+    s.see("imported", s.api("POST", "definitions", file, login=s.name("boss:pässword"))[0] < 300)
+    s.see("policy", until(lambda: s.api("GET", "queues/@v/q")[1].get("policy")))
+    s.see("tags", [s.api("GET", f"users/@{name}")[1]["tags"] for name in ["boss", "later"]])
+
+
+@scenario
+def the_aliveness_test_and_an_autoscaler_need_a_permission(s):
+    load(s, [user(s, "u")])
+    s.api("PUT", "vhosts/@w")
+    for path in ["aliveness-test/@{}", "queues/@{}?page=1&use_regex=true&name=q"]:
+        s.see(path, [s.api("GET", path.format(it), login=s.name("u:pässword"))[0] == 200 for it in "vw"])
+    s.see("connections", s.api("GET", "overview", login=s.name("u:pässword"))[1]["object_totals"]["connections"])

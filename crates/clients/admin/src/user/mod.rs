@@ -210,7 +210,7 @@ pub fn rule_of(user: &str, resource: ResourceType, name: &str, operation: Operat
 /// Returns the principal `User:NAME`. A name with a `:` is already a full principal (of a certificate, for example),
 /// and is returned unchanged.
 pub fn principal(user: &str) -> String {
-    if user.contains(':') { user.to_owned() } else { format!("User:{user}") }
+    if user.contains(':') { user.to_owned() } else { security::principal_of(user) }
 }
 
 #[cfg(test)]

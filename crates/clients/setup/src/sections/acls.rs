@@ -117,7 +117,7 @@ pub(crate) async fn export(client: &Client, omitted: &mut Vec<String>) -> Result
     let mut entries: BTreeMap<_, Vec<&str>> = BTreeMap::new();
     for acl in fetch(client).await?.unwrap_or_default() {
         let name = if acl.pattern == Pattern::Prefixed { format!("{}*", acl.name) } else { acl.name.clone() };
-        let user = acl.principal.strip_prefix("User:").filter(|user| !user.contains(':')).unwrap_or(&acl.principal);
+        let user = security::user_of(&acl.principal).filter(|user| !user.contains(':')).unwrap_or(&acl.principal);
         // In the file, a literal name that ends in `*` would match more.
         if rule_of(user, acl.resource, &name, acl.operation, acl.permission).pattern != acl.pattern {
             omitted.push(format!("the ACL `{acl}`, whose * is part of the name"));

@@ -220,6 +220,11 @@ impl ClusterImage {
         self.users.iter().map(|(name, credentials)| (name, credentials.as_ref()))
     }
 
+    /// Returns true if no command between two images has changed a user.
+    pub fn has_same_users(&self, other: &ClusterImage) -> bool {
+        self.users.ptr_eq(&other.users)
+    }
+
     pub(crate) fn user_count(&self) -> usize {
         self.users.len()
     }

@@ -16,6 +16,8 @@ pub(super) const SETTINGS: &[Setting] = &[
         .works("`host:port` on which RabbitMQ's clients connect (AMQP 0-9-1), or `off`; the same as `--amqp`. It has the TLS and the authentication of the most secure listener. If unset, a standalone broker without `listeners` uses localhost:5672, or 5671 with TLS, if the port is free. Otherwise it is off."),
     boolean("amqp.auto.create.vhosts.enable").default("true").cluster_wide()
         .works("`false` makes it an error to use a virtual host that was not declared or imported, and has no queue or exchange."),
+    string("amqp.default.queue.type").default("classic").one_of(&["classic", "quorum"]).cluster_wide()
+        .works("The default queue type of new virtual hosts, and of those that were not declared."),
     string("amqp.plaintext").rule(Rule::NotEmpty)
         .works("`host:port` on which AMQP clients log in without TLS, or `off`. It has the users of the most secure listener. Use it only on a trusted network. With it, `amqp` is off unless it is set."),
     long("broker.replacement.ms").default("1800000").at_least(0)

@@ -10,7 +10,7 @@ use crate::{BrokerConfig, TopicConfig, environment_name, is_reserved};
 const READ_BY_HAND: &[&str] = &[
     "access.key.secret",
     "amqp",
-    "amqp.auto.create.vhosts.enable",
+    "amqp.default.queue.type",
     "amqp.plaintext",
     "sqs",
     "redis",

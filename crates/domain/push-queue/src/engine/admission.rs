@@ -3,7 +3,7 @@
 use super::dispatch::MAX_LETTERS;
 use super::{DeadLetter, DeadReason, Origin, Queue};
 use crate::list::End;
-use crate::message::{Group, Message};
+use crate::message::{Group, Message, POLICY_TTL_HEADER};
 use crate::options::Overflow;
 use crate::progress::Fingerprint;
 use crate::protocol::{Event, Position, QueueError};
@@ -69,6 +69,9 @@ impl Queue {
             batch.origins.push((origin, count));
             batch.messages.push(first);
             batch.messages.extend(rest);
+        }
+        if let Some(ttl_ms) = self.options.policy_ttl_ms {
+            batch.messages.iter_mut().for_each(|message| *message = message.with_number(POLICY_TTL_HEADER, ttl_ms));
         }
         (bytes > 0).then_some(batch)
     }

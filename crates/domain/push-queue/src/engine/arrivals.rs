@@ -34,6 +34,11 @@ impl Arrivals {
         Arrivals { inherited, is_from_gateway, replayed: (0, 0), notes: VecDeque::new(), step_ms: MIN_STEP_MS }
     }
 
+    /// Returns true if a message has entered the log without passing the queue's owner.
+    pub(super) fn is_from_other_writer(&self, offset: i64, message: &Message) -> bool {
+        (offset < self.inherited.0 || self.noted_time(offset).is_some()) && !(self.is_from_gateway)(message)
+    }
+
     /// Returns the time at which a message arrived.
     pub(super) fn time_of(&self, offset: i64, message: &Message) -> i64 {
         if offset < self.replayed.0 {
@@ -43,8 +48,12 @@ impl Arrivals {
         if offset < inherited_to {
             return if (self.is_from_gateway)(message) { message.timestamp_ms().min(since_ms) } else { since_ms };
         }
+        self.noted_time(offset).unwrap_or(message.timestamp_ms())
+    }
+
+    fn noted_time(&self, offset: i64) -> Option<i64> {
         let note = self.notes.get(self.notes.partition_point(|(offsets, _)| offsets.end <= offset));
-        note.filter(|(offsets, _)| offsets.contains(&offset)).map_or(message.timestamp_ms(), |(_, time_ms)| *time_ms)
+        note.filter(|(offsets, _)| offsets.contains(&offset)).map(|(_, time_ms)| *time_ms)
     }
 
     /// Notes that all messages of the log arrive again.

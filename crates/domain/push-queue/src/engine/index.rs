@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use super::Queue;
 use super::ready::Entry;
-use crate::message::{DUE_HEADER, Message, PRIORITY_HEADER, TTL_HEADER};
+use crate::message::{DUE_HEADER, Message, POLICY_TTL_HEADER, PRIORITY_HEADER, TTL_HEADER};
 use crate::options::Order;
 
 /// The maximum number of ready messages in the index, at 32 bytes each. Priorities, delays and the limit of bytes
@@ -107,8 +107,11 @@ impl Queue {
 
     fn index(&mut self, offset: i64, message: &Message, committed_ms: Option<i64>, now_ms: i64) {
         let arrived_ms = || committed_ms.unwrap_or_else(|| self.arrivals.time_of(offset, message));
-        let of_policy = self.options.policy_ttl.filter(|ttl| ttl.since_ms <= arrived_ms()).map(|ttl| ttl.ttl_ms);
-        let ttl_ms = message.number(TTL_HEADER).into_iter().chain(self.options.ttl_ms).chain(of_policy).min();
+        let of_other_writer =
+            self.options.policy_ttl_ms.filter(|_| self.arrivals.is_from_other_writer(offset, message));
+        let ttls =
+            [message.number(TTL_HEADER), message.number(POLICY_TTL_HEADER), self.options.ttl_ms, of_other_writer];
+        let ttl_ms = ttls.into_iter().flatten().min();
         let expires_ms = ttl_ms.map_or(i64::MAX, |ms| arrived_ms().saturating_add(ms));
         let rank = match self.options.order {
             Order::Arrival | Order::Key => 0,

@@ -308,11 +308,7 @@ impl Queue {
     /// Changes the settings. They also apply to the messages that are already in the queue.
     pub fn set_options(&mut self, options: Options, now_ms: i64) {
         let before = std::mem::replace(&mut self.options, options);
-        // The messages that have arrived under one policy's TTL also expire under that of the next.
-        if let Some((ttl, replaced)) = self.options.policy_ttl.as_mut().zip(before.policy_ttl) {
-            ttl.since_ms = ttl.since_ms.min(replaced.since_ms);
-        }
-        let indexed = |options: &Options| (options.order, options.ttl_ms, options.policy_ttl);
+        let indexed = |options: &Options| (options.order, options.ttl_ms, options.policy_ttl_ms);
         if indexed(&before) != indexed(&self.options) {
             self.read_again(0);
         }

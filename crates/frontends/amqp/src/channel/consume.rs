@@ -29,6 +29,8 @@ pub(super) struct Consumer {
     /// The prefetch limit, or 0 for none.
     pub(super) prefetch: u16,
     pub(super) unacknowledged: u64,
+    is_exclusive: bool,
+    priority: i32,
     /// The totals that were sent to the client, and the limit that the queue knows.
     pub(super) delivered: Credit,
     pub(super) limit: Credit,
@@ -88,6 +90,8 @@ impl Channel {
             source,
             prefetch: self.consumer_prefetch,
             unacknowledged: 0,
+            is_exclusive,
+            priority,
             delivered: Credit::default(),
             limit: Credit::default(),
             is_started: false,
@@ -113,6 +117,9 @@ impl Channel {
             queue: consumer.source.readable.queue().name().name.clone(),
             prefetch: if consumer.prefetch == 0 { self.channel_prefetch } else { consumer.prefetch },
             no_ack: consumer.source.no_ack,
+            is_exclusive: consumer.is_exclusive,
+            priority: consumer.priority,
+            started_ms: shared.context.amqp.now_ms(),
         };
         shared.listed.set_consumer(id, Some(info));
         self.respond(shared, method, &self.consumers[&id].tag);

@@ -1,6 +1,6 @@
 //! Declares queues.
 
-use amqp_routing::{GENERATED_PREFIX, Name, OVERFLOWS, TableBuilder, Value};
+use amqp_routing::{GENERATED_PREFIX, Name, OVERFLOWS, QUEUE_TYPE, TableBuilder, Value};
 use queue_spec::{DeadLetterRoute, Kind, Order, PushSpec, QueueSpec};
 use queues::{ClientError, Queue, QueueCounts};
 
@@ -11,7 +11,6 @@ use crate::codec::DeclareQueue;
 use crate::context::Context;
 use crate::exception::Exception;
 
-const TYPE: &str = "x-queue-type";
 /// Some versions of RabbitMQ export this type.
 const NO_TYPE: &str = "undefined";
 const DEAD_LETTER_EXCHANGE: &str = "x-dead-letter-exchange";
@@ -19,7 +18,7 @@ const DEAD_LETTER_KEY: &str = "x-dead-letter-routing-key";
 
 /// The supported arguments. Only the first one has a default, so that its absence is no difference.
 pub(super) const SUPPORTED: &[&str] = &[
-    TYPE,
+    QUEUE_TYPE,
     DEAD_LETTER_EXCHANGE,
     DEAD_LETTER_KEY,
     "x-delivery-limit",
@@ -76,23 +75,28 @@ pub(super) async fn declare(context: &Context, mut declare: DeclareQueue) -> Res
 /// Gives a new queue the default type of its virtual host, if it can have that type.
 fn add_default_type(context: &Context, name: &Name, declare: &mut DeclareQueue) {
     let (topology, fields) = (context.queues.topology(), declare.arguments.fields());
-    let has_default = topology.vhosts().get(&name.vhost).is_some_and(|vhost| vhost.has_quorum_default);
+    let has_default = context.queues.vhost(&name.vhost).has_quorum_default;
     let fits = declare.is_durable && !declare.is_exclusive && !declare.is_auto_delete;
-    if has_default && fits && fields.get(TYPE).is_none() && topology.queue(name).is_none() {
-        declare.arguments = fields.fold(TableBuilder::default(), TableBuilder::copy).text(TYPE, "quorum").build();
+    if has_default && fits && fields.get(QUEUE_TYPE).is_none() && topology.queue(name).is_none() {
+        declare.arguments = fields.fold(TableBuilder::default(), TableBuilder::copy).text(QUEUE_TYPE, "quorum").build();
     }
 }
 
 /// Checks a declaration, and returns the queue that it asks for.
 fn define(context: &Context, name: &Name, declare: &DeclareQueue) -> Result<QueueSpec, Exception> {
     let arguments = Arguments::new(&declare.arguments, "queue", name)?;
-    if declare.arguments.fields().get(TYPE) == Some(Value::Text(b"stream")) {
-        return Err(arguments.invalid(TYPE, "streams are not supported; read a queue's topic with a Kafka client"));
+    if declare.arguments.fields().get(QUEUE_TYPE) == Some(Value::Text(b"stream")) {
+        return Err(
+            arguments.invalid(QUEUE_TYPE, "streams are not supported; read a queue's topic with a Kafka client")
+        );
     }
     arguments.check_supported(&context.amqp, SUPPORTED)?;
-    let is_quorum = arguments.choice(TYPE, &[("classic", false), ("quorum", true), (NO_TYPE, false)])? == Some(true);
+    let is_quorum =
+        arguments.choice(QUEUE_TYPE, &[("classic", false), ("quorum", true), (NO_TYPE, false)])? == Some(true);
     if is_quorum && (declare.is_exclusive || declare.is_auto_delete || !declare.is_durable) {
-        return Err(arguments.invalid(TYPE, "a quorum queue must be durable, and neither exclusive nor auto-delete"));
+        return Err(
+            arguments.invalid(QUEUE_TYPE, "a quorum queue must be durable, and neither exclusive nor auto-delete")
+        );
     }
     let (dead_letter_exchange, dead_letter_key) =
         (arguments.text(DEAD_LETTER_EXCHANGE)?, arguments.text(DEAD_LETTER_KEY)?);
@@ -140,7 +144,8 @@ fn check_equivalent(QueueSpec { name, kind, .. }: &QueueSpec, queue: &Queue) -> 
     arguments.check_same("auto_delete", declared.is_auto_delete, current.options.is_auto_delete)?;
     // An imported queue may have its type from the default of its virtual host, which its clients don't repeat.
     let [declared_type, current_type] = [&declared.arguments, &current.arguments]
-        .map(|it| it.fields().get(TYPE).and_then(Value::as_str).filter(|it| *it != NO_TYPE));
-    declared_type.map_or(Ok(()), |declared| arguments.check_same(TYPE, declared, current_type.unwrap_or("classic")))?;
+        .map(|it| it.fields().get(QUEUE_TYPE).and_then(Value::as_str).filter(|it| *it != NO_TYPE));
+    declared_type
+        .map_or(Ok(()), |declared| arguments.check_same(QUEUE_TYPE, declared, current_type.unwrap_or("classic")))?;
     arguments.check_same_arguments(&SUPPORTED[1..], &current.arguments)
 }

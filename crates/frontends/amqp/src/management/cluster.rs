@@ -33,6 +33,10 @@ impl Cluster {
         Ok(crate::definitions::execute(&context, method).await.map(drop)?)
     }
 
+    pub(super) fn user(&self) -> Option<&str> {
+        self.queues.client().peer.user()
+    }
+
     /// Returns true if the user may do something with the cluster. Logs nothing.
     pub(super) fn may(&self, operation: Operation) -> bool {
         self.queues.client().permissions(&self.amqp.image()).may(operation, ResourceType::Cluster, CLUSTER)

@@ -1,6 +1,6 @@
 //! The JSON that declares a queue, an exchange or a binding.
 
-use amqp_routing::{Name, TableBuilder};
+use amqp_routing::{Name, QUEUE_TYPE, TableBuilder};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
@@ -8,8 +8,6 @@ use crate::codec::{DeclareExchange, DeclareQueue, DefinitionMethod};
 use crate::management::bindings::Ends;
 use crate::management::json::{Arguments, lenient};
 use crate::management::request::{Error, name, short};
-
-const TYPE: &str = "x-queue-type";
 
 /// A method, with the queue or exchange that it is about.
 pub(super) type Step = (Name, DefinitionMethod);
@@ -58,9 +56,10 @@ impl Declaration {
     pub(super) fn queue(&self, name: Name) -> Result<Step, Error> {
         let mut arguments = self.arguments.table()?;
         if let Some(kind) =
-            self.kind.as_deref().filter(|kind| *kind != "classic" && self.arguments.0.get(TYPE).is_none())
+            self.kind.as_deref().filter(|kind| *kind != "classic" && self.arguments.0.get(QUEUE_TYPE).is_none())
         {
-            arguments = arguments.fields().fold(TableBuilder::default(), TableBuilder::copy).text(TYPE, kind).build();
+            arguments =
+                arguments.fields().fold(TableBuilder::default(), TableBuilder::copy).text(QUEUE_TYPE, kind).build();
         }
         let declare = DeclareQueue {
             name: name.name.clone(),

@@ -100,7 +100,7 @@ impl<'a> Import<'a> {
         let cluster = self.cluster;
         // Anybody may import queues, and a file from RabbitMQ has more.
         let may_administer = self.vhost.is_none() && cluster.may_administer();
-        self.check_vhosts(file)?;
+        self.check_vhosts(file, may_administer)?;
         for vhost in file.vhosts.iter().filter(|_| may_administer) {
             self.add(&vhost.name, vhost.check(cluster, &vhost.name)?);
         }
@@ -127,7 +127,14 @@ impl<'a> Import<'a> {
             self.add_method(file.keep_existing && topology.queue(&name).is_some(), it.queue(name)?);
         }
         for it in &file.bindings {
-            self.add_method(false, it.step(self.name_of(&it.vhost, &it.source)?, false)?);
+            let step = self.name_of(&it.vhost, &it.source).and_then(|source| it.step(source, false));
+            let invalid =
+                |reason: &str| format!("the binding of '{:.255}' to '{:.255}': {reason}", it.destination, it.source);
+            self.add_method(false, step.map_err(|error| error.map(invalid))?);
+        }
+        // The importer's own user comes last, since it may lose the tag that the other steps need.
+        for user in file.users.iter().filter(|it| imports_users && cluster.user() == Some(&it.name)) {
+            self.add(&user.name, user.check(cluster, &user.name)?);
         }
         Ok(json!({
             "exchanges": file.exchanges.len(),
@@ -141,16 +148,21 @@ impl<'a> Import<'a> {
         }))
     }
 
-    fn check_vhosts(&self, file: &File) -> Result<(), Error> {
+    fn check_vhosts(&self, file: &File, may_create: bool) -> Result<(), Error> {
+        if self.vhost.is_some() {
+            return Ok(());
+        }
+        let is_new = |vhost: &str| self.cluster.queues.check_vhost(vhost).is_err();
+        if let Some(NewVhost { name, .. }) = file.vhosts.iter().find(|it| !may_create && is_new(&it.name)) {
+            let refused = |error| Error::from(error).map(|reason| format!("the vhost '{name}' is new, and {reason}"));
+            self.cluster.queues.check_administrator().map_err(refused)?;
+        }
         let declarations = file.exchanges.iter().chain(&file.queues).map(|it| &it.vhost);
         let named = declarations
             .chain(file.policies.iter().map(|it| &it.vhost))
             .chain(file.bindings.iter().map(|it| &it.vhost));
-        let mut named =
-            named.flatten().chain(file.permissions.iter().map(|it| &it.vhost)).filter(|_| self.vhost.is_none());
-        let is_missing = |vhost: &&String| {
-            self.cluster.queues.check_vhost(vhost).is_err() && file.vhosts.iter().all(|it| it.name != **vhost)
-        };
+        let mut named = named.flatten().chain(file.permissions.iter().map(|it| &it.vhost));
+        let is_missing = |vhost: &&String| is_new(vhost) && file.vhosts.iter().all(|it| it.name != **vhost);
         named
             .find(is_missing)
             .map_or(Ok(()), |vhost| Err(Error::Invalid(format!("the vhost '{vhost}' is missing in \"vhosts\""))))
@@ -172,8 +184,12 @@ impl<'a> Import<'a> {
             self.warnings.extend(warnings);
             self.add(&permission.user, work);
         }
-        for user in &file.users {
-            self.add(&user.name, user.check(self.cluster, &user.name)?);
+        let cluster = self.cluster;
+        for user in file.users.iter().filter(|it| cluster.user() != Some(&it.name)) {
+            if user.keep_password && cluster.amqp.image().user(&user.name).is_none() {
+                self.warnings.push(format!("the user '{}' has no password yet: see `tidelog user passwd`", user.name));
+            }
+            self.add(&user.name, user.check(cluster, &user.name)?);
         }
         Ok(file.users.len())
     }
@@ -196,7 +212,11 @@ impl<'a> Import<'a> {
     }
 
     fn name_of(&self, vhost: &Option<String>, of: &str) -> Result<Name, Error> {
-        name(self.vhost.or(vhost.as_deref()).unwrap_or("/"), of)
+        let vhost = self.vhost.or(vhost.as_deref()).unwrap_or("/");
+        if vhost.is_empty() || of.is_empty() {
+            return Err(Error::Invalid(format!("the name '{of}' or its vhost '{vhost}' is empty")));
+        }
+        name(vhost, of)
     }
 
     /// Checks that all exchanges and queues with attributes exist, since an import can't set these. Returns their number.

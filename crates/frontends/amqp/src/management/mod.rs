@@ -39,6 +39,7 @@ use access::Peer;
 use cluster::Cluster;
 use request::{Error, Target};
 pub use request::{Request, Response};
+use serde_json::json;
 
 use crate::front_end::Amqp;
 
@@ -58,9 +59,12 @@ impl Amqp {
         if let Some(response) = status::fail_if_down(&self, &target.path()).await {
             return Ok(response);
         }
-        let (queues, mut notices) = self.broker.queues.client_for_request(peer, client_id).await?;
-        let cluster = Cluster { amqp: self, queues: Arc::new(queues) };
+        let (mut queues, mut notices) = self.broker.queues.client_for_request(peer, client_id).await?;
         let (method, path) = (request.method.as_str(), target.path());
+        if let ("POST", ["definitions", ..]) = (method, &path[..]) {
+            queues.act_as_administrator(); // the file may take the importer's permissions
+        }
+        let cluster = Cluster { amqp: self, queues: Arc::new(queues) };
         if method != "GET" {
             cluster.queues.check_enabled()?;
         }
@@ -81,6 +85,9 @@ impl Amqp {
             }
             ("POST", ["queues", vhost, queue, "get"]) => {
                 messages::get(&cluster, request::name(vhost, queue)?, &request).await
+            }
+            ("GET", ["overview"]) if target.query.columns == "listeners" => {
+                Ok(Response::ok(&json!({ "listeners": status::listeners(&cluster.amqp) })))
             }
             ("GET", ["aliveness-test" | "cluster-name" | "health" | "healthchecks" | "nodes", ..]) => {
                 status::answer(&cluster, &path).await

@@ -1,7 +1,7 @@
 //! The JSON of a queue, an exchange, a binding, a connection and a consumer. The keys are RabbitMQ's, except `topic`,
 //! `messages_unreadable`, `dead_letter_queues`, `missing_dead_letter_queue`, `attributes`, and the `protocol` of a consumer.
 
-use amqp_routing::{Attributes, Binding, Destination, Exchange, Name, Policy, QueueDefinition, Topology};
+use amqp_routing::{Attributes, Binding, Destination, Exchange, Name, Policy, QUEUE_TYPE, QueueDefinition, Topology};
 use model::BrokerId;
 use serde_json::{Value, json};
 
@@ -35,7 +35,7 @@ fn with_attributes(mut object: Value, attributes: &Attributes) -> Value {
 /// Returns a queue with its figures. They are missing if its owner has not reported them.
 pub(crate) fn live_queue(definition: &QueueDefinition, topic: Option<String>, report: Option<&QueueReport>) -> Value {
     let mut object = queue(definition);
-    object["type"] = object["arguments"].get("x-queue-type").cloned().unwrap_or("classic".into());
+    object["type"] = object["arguments"].get(QUEUE_TYPE).cloned().unwrap_or("classic".into());
     object["exclusive"] = definition.exclusive_to.is_some().into();
     object["topic"] = topic.into();
     object["state"] = if report.is_some() { "running" } else { "down" }.into();
@@ -112,13 +112,19 @@ pub(crate) fn connection(it: &ConnectionReport) -> Value {
     })
 }
 
-pub(crate) fn consumer(connection: &ConnectionReport, consumer: &ConsumerInfo) -> Value {
+pub(crate) fn consumer(connection: &ConnectionReport, consumer: &ConsumerInfo, is_active: bool) -> Value {
     json!({
         "queue": { "name": consumer.queue, "vhost": connection.client.vhost },
         "consumer_tag": consumer.tag,
         "ack_required": !consumer.no_ack,
         "prefetch_count": consumer.prefetch,
+        "active": is_active,
+        "exclusive": consumer.is_exclusive,
+        "arguments": if consumer.priority == 0 { json!({}) } else { json!({ "x-priority": consumer.priority }) },
+        "consumer_timeout": 0,
         "channel_details": {
+            "name": format!("{} ({})", connection.name, consumer.channel),
+            "node": node(connection.broker),
             "connection_name": connection.name,
             "number": consumer.channel,
             "user": connection.client.user,
@@ -135,8 +141,20 @@ pub(crate) fn session(SessionReport { queue, peer, member }: &SessionReport) -> 
         "consumer_tag": member,
         "ack_required": true,
         "prefetch_count": 1,
+        "active": true,
+        "exclusive": false,
+        "arguments": {},
+        "consumer_timeout": 0,
         "protocol": "Tidelog",
-        "channel_details": { "connection_name": "tidelog queue", "peer_host": peer.0, "peer_port": peer.1 },
+        "channel_details": {
+            "name": member,
+            "node": "",
+            "connection_name": "tidelog queue",
+            "number": 0,
+            "user": "",
+            "peer_host": peer.0,
+            "peer_port": peer.1,
+        },
     })
 }
 

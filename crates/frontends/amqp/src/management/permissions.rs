@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use amqp_routing::Name;
-use security::{Acl, Operation, Pattern, ResourceType};
+use security::{Acl, Operation, Pattern, ResourceType, principal_of};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::management::cluster::Cluster;
 use crate::management::permission_patterns::Names;
 use crate::management::request::{Error, Request, Response, short};
-use crate::management::users::{self, allow, principal_of};
+use crate::management::users::{self, allow};
 
 /// The keys of a permission, and their operations.
 const KINDS: [(&str, &[Operation]); 3] = [
@@ -54,9 +54,16 @@ pub(super) async fn answer(cluster: &Cluster, request: &Request, path: &[&str]) 
                 return Err(Error::Invalid(format!("there is no user '{user}', or no vhost '{vhost}'")));
             }
             let permission = Permission { user: user.to_owned(), vhost: vhost.to_owned(), ..request.parse()? };
-            let (work, warnings) = permission.check(cluster, Vec::new())?;
+            let topology = cluster.queues.topology();
+            let names = topology.queues().map(|it| &it.name).chain(topology.exchanges().map(|(name, _)| name));
+            let declared = names.filter(|it| *it.vhost == *vhost && !it.name.starts_with("amq.")).map(|it| &*it.name);
+            let (work, warnings) = permission.check(cluster, declared.collect())?;
+            work.await?;
+            if warnings.is_empty() {
+                return Ok(Response::stored(existing.is_none()));
+            }
             warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
-            work.await.map(|()| Response::stored(existing.is_none()))
+            Ok(Response::ok(&json!({ "warnings": warnings })))
         }
         ("GET", Some(permission)) => Ok(Response::ok(&permission)),
         ("DELETE", Some(_)) => {
@@ -68,10 +75,17 @@ pub(super) async fn answer(cluster: &Cluster, request: &Request, path: &[&str]) 
     }
 }
 
+/// Returns the permissions of existing users, for a definitions file.
+pub(super) fn export(cluster: &Cluster) -> Vec<Value> {
+    let (image, mut all) = (cluster.amqp.image(), list(cluster, None, None));
+    all.retain(|it| it["user"].as_str().is_some_and(|user| image.user(user).is_some()));
+    all
+}
+
 fn list(cluster: &Cluster, vhost: Option<&str>, user: Option<&str>) -> Vec<Value> {
     let mut all: BTreeMap<_, [Names; 3]> = BTreeMap::new();
     for acl in cluster.amqp.image().acls().iter() {
-        let Some((owner, name)) = part_of(&acl, vhost, user) else { continue };
+        let Some((owner, name)) = part_of(&acl, vhost, user).filter(|_| acl.host == "*") else { continue };
         let of_kinds = all.entry((owner.to_owned(), name.vhost)).or_default();
         for (names, _) in of_kinds.iter_mut().zip(KINDS).filter(|(_, (_, operations))| operations[0] == acl.operation) {
             names.allowed.insert((acl.pattern, name.name.to_string()));
@@ -86,7 +100,7 @@ fn list(cluster: &Cluster, vhost: Option<&str>, user: Option<&str>) -> Vec<Value
 
 /// Returns the user and the name in an ACL, if it is a part of a selected permission.
 fn part_of<'a>(acl: &'a Acl, vhost: Option<&str>, user: Option<&str>) -> Option<(&'a str, Name)> {
-    let (owner, name) = acl.principal.strip_prefix("User:").zip(Name::from_path(&acl.name))?;
+    let (owner, name) = security::user_of(&acl.principal).zip(Name::from_path(&acl.name))?;
     let is_selected = vhost.is_none_or(|vhost| *vhost == *name.vhost) && user.is_none_or(|user| user == owner);
     (is_selected && acl.resource == ResourceType::Topic && acl.permission == security::Permission::Allow)
         .then_some((owner, name))
@@ -103,8 +117,8 @@ pub(super) async fn remove_all(cluster: &Cluster, vhost: &str) -> Result<(), Err
 
 pub(super) async fn grant_to_creator(cluster: &Cluster, vhost: &str) -> Result<(), Error> {
     let access = &cluster.amqp.broker.access;
-    let user = cluster.queues.client().peer.user();
-    let Some(user) = user.filter(|user| access.has_acls() && !access.is_super_user(&principal_of(user))) else {
+    let Some(user) = cluster.user().filter(|user| access.has_acls() && !access.is_super_user(&principal_of(user)))
+    else {
         return Ok(());
     };
     let [configure, write, read] = [".*"; 3].map(str::to_owned);

@@ -97,13 +97,7 @@ impl NewPolicy {
         settings.choice(OVERFLOW, &OVERFLOWS)?;
         let pattern =
             Pattern::new(&self.pattern).map_err(|reason| invalid(format!("has an invalid pattern: {reason}")))?;
-        let policy = Policy {
-            pattern,
-            apply_to: self.apply_to,
-            priority: self.priority,
-            settings: table.sorted(),
-            ttl_history: Vec::new(),
-        };
+        let policy = Policy { pattern, apply_to: self.apply_to, priority: self.priority, settings: table.sorted() };
         Ok(async move { Ok(cluster.queues.set_policy(name, policy).await?) })
     }
 

@@ -2,7 +2,7 @@
 //!
 //! It collects the reports that a request needs, and then builds the JSON on another thread.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use amqp_routing::{BUILT_IN_EXCHANGES, Binding, Destination, Name, Pattern, QueueDefinition, Topology};
@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use crate::management::bindings::{Ends, properties_key};
 use crate::management::cluster::Cluster;
 use crate::management::request::{Error, Query, Response, Target, exchange_name, name};
-use crate::management::{objects, policies, status, vhosts};
+use crate::management::{objects, permissions, policies, status, users, vhosts};
 use crate::reports::{ConnectionReport, QueueReport, ReportRequest, SessionReport};
 
 /// The default and the maximum size of a page, as in RabbitMQ.
@@ -36,14 +36,21 @@ pub(crate) async fn answer(cluster: Cluster, target: Target) -> Result<Response,
     let mut view = View { cluster, topology, queues: BTreeMap::new(), connections: Vec::new(), sessions: Vec::new() };
     match target.path()[..] {
         ["queues", vhost, queue] => view.ask_for_queues(Some(view.queue(vhost, queue)?.id)).await,
-        ["queues"] | ["queues", _] => view.ask_for_queues(None).await,
+        ["queues"] => view.ask_for_queues(None).await,
+        ["queues", vhost] => {
+            if target.query.use_regex {
+                vhosts::check_access(&view.cluster, vhost)?; // an autoscaler would take an empty list for zero
+            }
+            view.ask_for_queues(None).await;
+        }
         ["overview"] => {
             view.ask_for_queues(None).await;
-            if view.cluster.may(Operation::Describe) {
-                view.ask_for_connections().await?;
-            }
+            view.ask_for_connections().await?;
         }
-        ["connections" | "consumers", ..] => view.ask_for_connections().await?,
+        ["connections" | "consumers", ..] => {
+            view.cluster.require(Operation::Describe)?;
+            view.ask_for_connections().await?;
+        }
         _ => {}
     }
     let render = move || view.render(&target).map_or_else(Response::from, |body| Response::ok(&body));
@@ -58,7 +65,6 @@ impl View {
     }
 
     async fn ask_for_connections(&mut self) -> Result<(), Error> {
-        self.cluster.require(Operation::Describe)?;
         for report in self.cluster.ask_all(ReportRequest::Connections).await {
             let report = report.map_err(Error::Unavailable)?;
             self.connections.extend(report.connections);
@@ -107,6 +113,9 @@ impl View {
             ["connections"] => {
                 list(query, self.connections.iter().collect(), |it| &it.name, |it| Ok(objects::connection(it)))
             }
+            ["connections", "username", user] => {
+                Ok(self.connections.iter().filter(|it| it.client.user == user).map(objects::connection).collect())
+            }
             ["connections", name] => {
                 let connection = self.connections.iter().find(|it| it.name == name).map(objects::connection);
                 connection.ok_or_else(|| Error::NotFound(format!("no connection '{name}'")))
@@ -115,6 +124,12 @@ impl View {
                 let consumers = self.consumers(vhost);
                 list(query, consumers.iter().collect(), |(queue, _)| &queue.name, |(_, object)| Ok(object.clone()))
             }
+            // Tidelog never has any of these.
+            [
+                "extensions" | "feature-flags" | "global-parameters" | "operator-policies" | "parameters"
+                | "topic-permissions" | "user-limits" | "vhost-limits",
+            ]
+            | ["operator-policies" | "parameters" | "user-limits" | "vhost-limits", _] => Ok(json!([])),
             _ => Err(Error::unsupported()),
         }
     }
@@ -122,11 +137,15 @@ impl View {
     fn consumers(&self, vhost: Option<&str>) -> Vec<(Name, Value)> {
         let sessions = self.sessions.iter().map(|session| (session.queue.clone(), objects::session(session)));
         let mut all: Vec<_> = sessions.collect();
-        for connection in &self.connections {
-            for consumer in &connection.consumers {
-                let queue = Name { vhost: connection.client.vhost.clone(), name: consumer.queue.clone() };
-                all.push((queue, objects::consumer(connection, consumer)));
-            }
+        let mut of_amqp: Vec<_> =
+            self.connections.iter().flat_map(|it| it.consumers.iter().map(move |consumer| (it, consumer))).collect();
+        of_amqp.sort_by_key(|(_, consumer)| consumer.started_ms);
+        let mut consumed = BTreeSet::new();
+        for (connection, consumer) in of_amqp {
+            let queue = Name { vhost: connection.client.vhost.clone(), name: consumer.queue.clone() };
+            let has_single = self.topology.queue(&queue).is_some_and(|it| it.options.has_single_active_consumer);
+            let is_active = !has_single || consumed.insert(queue.clone());
+            all.push((queue, objects::consumer(connection, consumer, is_active)));
         }
         all.retain(|(queue, _)| self.is_listed(queue, vhost));
         all
@@ -209,6 +228,8 @@ impl View {
         let queues: Vec<&QueueReport> = self.queues(None).iter().map(|it| self.report(it)).collect::<Result<_, _>>()?;
         let sum = |figure: fn(&QueueReport) -> u64| queues.iter().map(|queue| figure(queue)).sum::<u64>();
         let (ready, held) = (sum(|it| it.stats.ready), sum(|it| it.stats.held));
+        let counts_all = self.cluster.may(Operation::Describe);
+        let is_counted = |it: &&ConnectionReport| counts_all || self.cluster.user() == Some(&it.client.user);
         Ok(json!({
             "product_name": "Tidelog",
             "product_version": env!("CARGO_PKG_VERSION"),
@@ -221,7 +242,7 @@ impl View {
                 "queues": queues.len(),
                 "exchanges": self.exchanges(None).len(),
                 "consumers": sum(|it| it.stats.consumers),
-                "connections": self.cluster.may(Operation::Describe).then_some(self.connections.len()),
+                "connections": self.connections.iter().filter(is_counted).count(),
             },
         }))
     }
@@ -236,11 +257,12 @@ impl View {
             Destination::Exchange(_) => true,
         });
         let vhosts = vhosts::names(&self.cluster).into_iter().filter(|name| vhost.is_none_or(|vhost| *vhost == **name));
+        let has_users = vhost.is_none() && self.cluster.may_administer();
         json!({
             "vhosts": vhosts.map(|name| vhosts::object(&self.topology, &name)).collect::<Value>(),
             "policies": policies::list(&self.cluster, vhost),
-            "users": [],
-            "permissions": [],
+            "users": if has_users { users::export(&self.cluster) } else { Vec::new() },
+            "permissions": if has_users { permissions::export(&self.cluster) } else { Vec::new() },
             "parameters": [],
             "queues": queues.map(objects::queue).collect::<Value>(),
             "exchanges": exchanges.map(|(name, it)| objects::exchange(name, it)).collect::<Value>(),

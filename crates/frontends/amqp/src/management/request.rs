@@ -69,7 +69,7 @@ pub(crate) struct Target {
     pub(crate) query: Query,
 }
 
-/// The supported query parameters. Others, such as `columns`, only shorten RabbitMQ's responses, and are ignored.
+/// The supported query parameters. Others only shorten RabbitMQ's responses, and are ignored.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Query {
@@ -77,6 +77,7 @@ pub(crate) struct Query {
     pub(crate) page_size: Option<usize>,
     pub(crate) name: String,
     pub(crate) use_regex: bool,
+    pub(crate) columns: String,
     #[serde(rename = "if-unused")]
     pub(crate) if_unused: bool,
     #[serde(rename = "if-empty")]

@@ -1,5 +1,6 @@
 //! Health checks, and the nodes of the cluster.
 
+use controller::BrokerImage;
 use model::HostPort;
 use node::Effect;
 use security::Operation;
@@ -7,8 +8,8 @@ use serde_json::{Value, json};
 
 use crate::front_end::Amqp;
 use crate::management::cluster::Cluster;
-use crate::management::objects;
 use crate::management::request::{Error, Response};
+use crate::management::{objects, vhosts};
 
 const DAY_MS: i64 = 24 * 3600 * 1000;
 const UNITS: [(&str, i64); 4] =
@@ -23,7 +24,8 @@ pub(super) async fn answer(cluster: &Cluster, path: &[&str]) -> Result<Response,
             let node = nodes(cluster)?.into_iter().find(|node| node["name"] == *name);
             return node.map(|node| Response::ok(&node)).ok_or_else(|| Error::NotFound(format!("no node '{name}'")));
         }
-        ["aliveness-test", _] | ["healthchecks", "node"] => None,
+        ["aliveness-test", vhost] => vhosts::check_access(cluster, vhost).map(|()| None)?,
+        ["healthchecks", "node"] => None,
         ["health", "checks", check @ ..] => failure_of(&cluster.amqp, check).await?,
         _ => return Err(Error::unsupported()),
     };
@@ -88,9 +90,11 @@ async fn expiring_certificate(amqp: &Amqp, at_ms: i64) -> Option<String> {
 fn nodes(cluster: &Cluster) -> Result<Vec<Value>, Error> {
     cluster.require(Operation::Describe)?;
     let present = cluster.amqp.broker.queues.present_brokers();
-    let node =
-        |id| json!({ "name": objects::node(id), "type": "disc", "running": present.contains(&id), "partitions": [] });
-    Ok(cluster.amqp.image().brokers().map(|broker| node(broker.id)).collect())
+    let node = |BrokerImage { id, drained, .. }: &BrokerImage| {
+        let (name, is_running) = (objects::node(*id), present.contains(id));
+        json!({ "name": name, "type": "disc", "running": is_running, "being_drained": drained, "partitions": [] })
+    };
+    Ok(cluster.amqp.image().brokers().map(|broker| node(broker)).collect())
 }
 
 /// Returns the AMQP ports of this broker.

@@ -1,10 +1,14 @@
 //! `/api/users` and `/api/whoami`. A user's tags are stored as ACLs, and read back from them.
 
+use std::collections::BTreeSet;
+
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use controller::UserChange;
 use model::ErrorCode;
-use security::{Acl, CLUSTER, Credential, ImportedHash, Operation, Pattern, Permission, ResourceType, Scram};
+use security::{
+    Acl, CLUSTER, Credential, ImportedHash, Operation, Pattern, Permission, ResourceType, Scram, principal_of,
+};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -36,7 +40,7 @@ pub(super) struct NewUser {
     password_hash: Option<Value>,
     /// True if the password stays. As in RabbitMQ, a user without one otherwise loses it.
     #[serde(default)]
-    keep_password: bool,
+    pub(super) keep_password: bool,
     /// An array, or a string with commas. Without them, the tags stay.
     tags: Option<Value>,
     limits: Option<Value>,
@@ -53,7 +57,7 @@ enum Password {
 pub(super) async fn answer(cluster: &Cluster, request: &Request, path: &[&str]) -> Result<Response, Error> {
     let method = request.method.as_str();
     if let ("GET", ["whoami"]) = (method, path) {
-        let name = cluster.queues.client().peer.user().unwrap_or("ANONYMOUS");
+        let name = cluster.user().unwrap_or("ANONYMOUS");
         return Ok(Response::ok(&json!({ "name": name, "tags": tags(|operation| cluster.may(operation)) })));
     }
     cluster.require(Operation::Alter)?;
@@ -97,6 +101,31 @@ fn object(cluster: &Cluster, name: &str) -> Value {
     json!({ "name": name, "tags": tags(has), "limits": {}, "password_hash": "" })
 }
 
+/// Returns the users for a definitions file. Importing it changes no password, and grants no ACL that the user lacks.
+pub(super) fn export(cluster: &Cluster) -> Vec<Value> {
+    let (image, access) = (cluster.amqp.image(), &cluster.amqp.broker.access);
+    let all: BTreeSet<Acl> = image.acls().iter().collect();
+    let user = |name: &String| {
+        let mut object = json!({ "name": name, "keep_password": true });
+        let is_super_user = access.is_super_user(&principal_of(name));
+        let mut own = acls_of_tag(name, Some(ADMINISTRATOR));
+        own.retain(|acl| is_super_user || all.contains(acl));
+        if let Some(tag) =
+            [Some(ADMINISTRATOR), Some(MONITORING), None].into_iter().find(|tag| acls_of_tag(name, *tag) == own)
+        {
+            object["tags"] = json!(tag.as_slice());
+        }
+        object
+    };
+    image.users().map(|(name, _)| name).filter(|name| !access.is_broker_user(name)).map(user).collect()
+}
+
+fn acls_of_tag(user: &str, tag: Option<&str>) -> Vec<Acl> {
+    let has = |operation| tag == Some(ADMINISTRATOR) || (tag == Some(MONITORING) && operation == Operation::Describe);
+    let rules = OF_TAGS.into_iter().filter(|(operation, ..)| has(*operation));
+    rules.map(|(operation, resource, name)| allow(user, operation, resource, Pattern::Literal, name)).collect()
+}
+
 /// Every user may use this API, as far as its ACLs go.
 fn tags(may: impl Fn(Operation) -> bool) -> [&'static str; 1] {
     let mut all = [(Operation::Alter, ADMINISTRATOR), (Operation::Describe, MONITORING)].into_iter();
@@ -122,14 +151,9 @@ impl NewUser {
         if !self.has_tag(ADMINISTRATOR) && (self.tags.is_some() || cluster.amqp.image().user(name).is_none()) {
             check_can_be_limited(cluster, name)?;
         }
-        let acl = |(operation, resource, of): &(Operation, ResourceType, &str)| {
-            allow(name, *operation, *resource, Pattern::Literal, of)
-        };
-        let has = |it: &&(Operation, _, _)| {
-            self.has_tag(ADMINISTRATOR) || (self.has_tag(MONITORING) && it.0 == Operation::Describe)
-        };
-        let of_all_tags = OF_TAGS.iter().map(acl).collect::<Vec<_>>();
-        let acls = self.tags.as_ref().map(|_| OF_TAGS.iter().filter(has).map(acl).collect());
+        let tag = [ADMINISTRATOR, MONITORING].into_iter().find(|tag| self.has_tag(tag));
+        let (of_all_tags, acls) =
+            (acls_of_tag(name, Some(ADMINISTRATOR)), self.tags.as_ref().map(|_| acls_of_tag(name, tag)));
         Ok(async move {
             let (amqp, user) = (cluster.amqp.clone(), name.to_owned());
             let changes = cluster.amqp.env.blocking(move || password.changes(&amqp.broker.access, &user)).await;
@@ -221,10 +245,6 @@ pub(super) fn check_name(name: &str) -> Result<(), Error> {
         return Err(Error::Invalid(format!("'{name:.100}' can't be the name of a user")));
     }
     Ok(())
-}
-
-pub(super) fn principal_of(user: &str) -> String {
-    format!("User:{user}")
 }
 
 pub(super) fn allow(user: &str, operation: Operation, resource: ResourceType, pattern: Pattern, name: &str) -> Acl {

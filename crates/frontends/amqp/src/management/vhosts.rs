@@ -32,7 +32,7 @@ pub(super) async fn answer(cluster: &Cluster, request: &Request, path: &[&str]) 
         ("GET", []) => Ok(Response::ok(&names(cluster).iter().map(|vhost| object(&topology, vhost)).collect())),
         ("GET", [vhost]) => {
             cluster.queues.check_vhost(vhost)?;
-            let is_visible = cluster.may_see_setting(&name(vhost, DEFAULT_EXCHANGE)?);
+            let is_visible = may_see(cluster, &name(vhost, DEFAULT_EXCHANGE)?.vhost);
             Ok(Response::ok(&if is_visible { object(&topology, vhost) } else { json!({ "name": vhost }) }))
         }
         ("PUT", [vhost]) => put(cluster, vhost, request.parse()?).await.map(|()| Response::NO_CONTENT),
@@ -64,11 +64,25 @@ async fn put(cluster: &Cluster, vhost: &str, new: NewVhost) -> Result<(), Error>
 /// Returns the virtual hosts that were declared, or in which something is, as far as the user may see them.
 pub(super) fn names(cluster: &Cluster) -> BTreeSet<Arc<str>> {
     let topology = cluster.queues.topology();
-    let used = topology.queues().map(|it| &it.name).chain(topology.exchanges().map(|(name, _)| name));
-    let used = used.filter(|name| cluster.queues.may_see(name)).map(|name| name.vhost.clone());
-    let is_visible =
-        |vhost: &&Arc<str>| cluster.may_see_setting(&Name { vhost: Arc::clone(vhost), name: DEFAULT_EXCHANGE.into() });
-    used.chain(topology.vhosts().keys().filter(is_visible).cloned()).chain(["/".into()]).collect()
+    let declared = topology.vhosts().keys().filter(|vhost| may_see(cluster, vhost));
+    declared.chain(with_visible_content(cluster, &topology)).cloned().chain(["/".into()]).collect()
+}
+
+/// Fails unless the user may see a virtual host, or something in it.
+pub(super) fn check_access(cluster: &Cluster, vhost: &str) -> Result<(), Error> {
+    if may_see(cluster, vhost) || with_visible_content(cluster, &cluster.queues.topology()).any(|it| **it == *vhost) {
+        return Ok(());
+    }
+    Err(Error::Forbidden(format!("the user has no permission in vhost '{vhost}'")))
+}
+
+fn may_see(cluster: &Cluster, vhost: &str) -> bool {
+    cluster.may_see_setting(&Name { vhost: vhost.into(), name: DEFAULT_EXCHANGE.into() })
+}
+
+fn with_visible_content<'a>(cluster: &'a Cluster, topology: &'a Topology) -> impl Iterator<Item = &'a Arc<str>> {
+    let names = topology.queues().map(|it| &it.name).chain(topology.exchanges().map(|(name, _)| name));
+    names.filter(|name| cluster.queues.may_see(name)).map(|name| &name.vhost)
 }
 
 pub(super) fn object(topology: &Topology, name: &str) -> Value {
@@ -94,11 +108,11 @@ impl NewVhost {
         {
             return Err(invalid("is protected from deletion, which Tidelog lacks; remove that"));
         }
-        let old = cluster.queues.topology().vhosts().get(&vhost).cloned().unwrap_or_default();
+        let old = cluster.queues.vhost(&vhost);
         let has_quorum_default = match self.setting(|it| &it.default_queue_type) {
-            None => old.has_quorum_default,
+            None | Some("undefined") => old.has_quorum_default,
             Some("quorum") => true,
-            Some("classic" | "undefined") => false,
+            Some("classic") => false,
             Some(_) => return Err(invalid("needs the default queue type classic or quorum")),
         };
         let description = self.setting(|it| &it.description).map_or(old.description, str::to_owned);

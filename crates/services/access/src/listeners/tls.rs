@@ -131,7 +131,7 @@ fn principal(clients: &ClientCertificates, certificate: &[u8]) -> Result<Arc<str
     let user = clients.names.apply(&name);
     let user =
         user.ok_or_else(|| format!("no rule in ssl.principal.mapping.rules matches the certificate of {name}"))?;
-    Ok(format!("User:{user}").into())
+    Ok(security::principal_of(&user).into())
 }
 
 async fn read_all(

@@ -142,7 +142,7 @@ impl<'a> Login<'a> {
             Ok(Step::Challenge(challenge)) => Ok(Step::Challenge(challenge)),
             Ok(Step::Done(user, last)) => {
                 let lifetime_ms = self.lifetime_ms(&user);
-                let principal = format!("User:{}", user.name).into();
+                let principal = security::principal_of(&user.name).into();
                 Ok(Step::Done(
                     LoggedIn { principal, is_by_token: user.is_by_token, lifetime_ms, renewal: None, access_key: None },
                     last,
@@ -209,7 +209,7 @@ impl<'a> Login<'a> {
         let now_ms = self.access.env.clock.now_ms();
         let token = image.token(id).filter(|token| token.is_valid(now_ms));
         let token = token.ok_or_else(|| LoginError::Rejected(id.to_owned()))?;
-        let name = token.owner.strip_prefix("User:").unwrap_or(&token.owner).to_owned();
+        let name = security::user_of(&token.owner).unwrap_or(&token.owner).to_owned();
         Ok(User { name, expires_ms: Some(token.expires_ms), is_by_token: true })
     }
 
@@ -279,7 +279,7 @@ impl AccessControl {
             lifetimes_ms.into_iter().filter(|(name, _)| *name != Mechanism::Bearer.name()).map(|it| it.1).min();
         let renewal =
             lifetime_ms.map(|ms| Renewal { password: password.to_owned(), interval: Duration::from_millis(ms) });
-        let principal = format!("User:{user}").into();
+        let principal = security::principal_of(user).into();
         Some(LoggedIn { principal, is_by_token: false, lifetime_ms, renewal: renewal.map(Arc::new), access_key: None })
     }
 
@@ -291,6 +291,15 @@ impl AccessControl {
             if !self.is_password_of(peer, user, &renewal.password).await {
                 return;
             }
+        }
+    }
+
+    /// Returns when the user of a client is deleted. It never returns for a user without a stored password.
+    pub async fn user_deleted(&self, peer: &Peer) {
+        let mut changes = self.users.subscribe();
+        let exists = || peer.user().is_some_and(|user| self.image().user(user).is_some());
+        if !exists() || changes.wait_for(|_| !exists()).await.is_err() {
+            std::future::pending().await
         }
     }
 

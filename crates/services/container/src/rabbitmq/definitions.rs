@@ -47,9 +47,6 @@ impl Initial {
                 "/{DIRECTORY}/definitions.json is not loaded, as in RabbitMQ 4: set load_definitions in rabbitmq.conf"
             );
         }
-        if let Some((kind, _)) = conf.take("default_queue_type") {
-            files.iter_mut().for_each(|(_, file)| set_default_queue_type(file, &kind));
-        }
         let user = DefaultUser::take(conf, &vhost);
         let mut initial = Initial { files, default_user: None };
         if initial.files.len() == 1 || (user.is_configured && initial.users().next().is_none()) {
@@ -108,8 +105,10 @@ impl Initial {
             .collect()
     }
 
+    /// Omits the users of Tidelog's own exports. They have no passwords, so they can't replace the default user.
     fn users(&self) -> impl Iterator<Item = &Value> {
-        self.files.iter().filter_map(|(_, file)| file["users"].as_array()).flatten()
+        let all = self.files.iter().filter_map(|(_, file)| file["users"].as_array()).flatten();
+        all.filter(|user| user["keep_password"] != true)
     }
 }
 
@@ -134,19 +133,6 @@ impl DefaultUser {
             name,
             is_configured,
             has_own_password,
-        }
-    }
-}
-
-/// Gives the type to each virtual host of a file that has none.
-fn set_default_queue_type(file: &mut Value, kind: &str) {
-    for vhost in file.get_mut("vhosts").and_then(Value::as_array_mut).into_iter().flatten().filter(|it| it.is_object())
-    {
-        if [&*vhost, &vhost["metadata"]]
-            .iter()
-            .all(|it| it["default_queue_type"].as_str().is_none_or(|it| it == "undefined"))
-        {
-            vhost["default_queue_type"] = kind.into();
         }
     }
 }

@@ -25,6 +25,7 @@ use config::{BrokerConfig, Origin};
 pub use definitions::Definitions;
 use definitions::Initial;
 use model::{Random, SystemRandom};
+use security::{BROKER_USER_PREFIX, principal_of};
 
 use crate::properties::Properties;
 
@@ -58,10 +59,7 @@ const PROTECTIONS: [(&str, &[&str]); 17] = [
 
 const LOCAL_GUEST: &str = "loopback_users.guest";
 
-/// The prefix of the name of a broker's own user.
-const OWN_USER: &str = "tidelog-node-";
-
-/// The file with that user's login. Only the image with the stand-ins has its directory.
+/// The file with the login of the broker's own user. Only the image with the stand-ins has its directory.
 const LOGIN_FILE: &str = "run/rabbitmq/client.properties";
 
 /// The part of RabbitMQ's configuration that needs a running broker.
@@ -121,6 +119,7 @@ impl RabbitMq {
         check_protections(&mut conf, &initial)?;
         let mut settings = ports::translate(&mut conf, root)?;
         settings.extend([("secure", "true".to_owned()), ("amqp.auto.create.vhosts.enable", "false".to_owned())]);
+        settings.extend(conf.take("default_queue_type").map(|(kind, _)| ("amqp.default.queue.type", kind)));
         let (own_dir, base) = (conf.take("mnesia.dir"), conf.take("mnesia.base"));
         settings.extend(
             own_dir
@@ -150,14 +149,14 @@ impl RabbitMq {
                 config.origin("listeners")
             ));
         }
-        let default_user =
-            self.initial.super_user().filter(|name| !name.contains(';')).map(|name| format!(";User:{name}"));
-        Ok(format!("User:{OWN_USER}{}{}", config.node_id(), default_user.unwrap_or_default()))
+        let own = format!("{BROKER_USER_PREFIX}{}", config.node_id());
+        let users = [&*own].into_iter().chain(self.initial.super_user().filter(|name| !name.contains(';')));
+        Ok(users.map(principal_of).collect::<Vec<_>>().join(";"))
     }
 
     /// Returns the password of a user, if it is the broker's own.
     pub fn password_of(&self, user: &str) -> Option<&str> {
-        user.starts_with(OWN_USER).then_some(&self.password)
+        user.starts_with(BROKER_USER_PREFIX).then_some(&self.password)
     }
 
     /// Returns the definitions to import at this start.
@@ -171,7 +170,7 @@ impl RabbitMq {
                 "Tidelog can't honour {LOCAL_GUEST}, and the volume has that user: set it to false, and delete guest"
             ));
         }
-        Ok(self.initial.files(image.users().any(|(name, _)| !name.starts_with(OWN_USER))))
+        Ok(self.initial.files(image.users().any(|(name, _)| !name.starts_with(BROKER_USER_PREFIX))))
     }
 
     /// Completes the start after the import. Writes the file with which the stand-ins reach this broker, if the image has them.

@@ -64,14 +64,11 @@ fn definitions_with_users_replace_the_default_user() {
 }
 
 #[test]
-fn any_definitions_replace_guest_and_get_the_default_queue_type() {
-    let file = r#"{"vhosts": [{"name": "a"}, {"name": "b", "metadata": {"default_queue_type": "classic"}}]}"#;
-    let conf = "load_definitions = /a\ndefault_queue_type = quorum";
-    let (_, files) = load(&[], &[("etc/rabbitmq/rabbitmq.conf", conf), ("a", file)]).unwrap();
-    assert_eq!(
-        (files.len(), [0, 1].map(|at| files[1]["vhosts"][at]["default_queue_type"].as_str())),
-        (2, [Some("quorum"), None])
-    );
+fn any_definitions_replace_guest_but_an_export_of_tidelog_keeps_the_default_user() {
+    let file = ("a", r#"{"users": [{"name": "app", "keep_password": true}]}"#);
+    let count =
+        |variables| load(variables, &[("etc/rabbitmq/rabbitmq.conf", "load_definitions = /a"), file]).unwrap().1.len();
+    assert_eq!([count(&[]), count(&["RABBITMQ_DEFAULT_PASS=a"])], [2, 3]);
 }
 
 #[test]

@@ -42,7 +42,7 @@ pub(crate) fn check_principals(node: &Node, acls: &BTreeSet<Acl>) -> Result<(), 
         rules.extend(config.value(MAPPING_RULES).and_then(|rules| NameRules::parse(rules).ok()));
     }
     let mut subjects =
-        acls.iter().filter_map(|acl| acl.principal.strip_prefix("User:")).filter(|name| name.contains("CN="));
+        acls.iter().filter_map(|acl| security::user_of(&acl.principal)).filter(|name| name.contains("CN="));
     let is_renamed = |subject: &&str| rules.iter().any(|rules| rules.apply(subject).as_deref() != Some(subject));
     match subjects.find(is_renamed) {
         Some(subject) => Err(format!(

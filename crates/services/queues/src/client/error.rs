@@ -27,6 +27,8 @@ pub enum ClientError {
     TopicDenied(Name, TopicName),
     #[error("the login has expired (connections.max.reauth.ms), and its password is no longer valid")]
     LoginExpired,
+    #[error("the user was deleted")]
+    UserDeleted,
     #[error("this needs an ACL for Alter on the cluster")]
     NotAdministrator,
     #[error("vhost {0} not found; declare it with `tidelog queue vhost add`")]

@@ -68,6 +68,8 @@ pub struct QueueClient {
     lease: Option<LeaseEpoch>,
     /// The last version of the cluster image in which the client had an ACL for some topic.
     permitted_version: AtomicU64,
+    /// True if Alter on the cluster replaces the ACLs for queues and exchanges.
+    acts_as_administrator: bool,
     /// True once the client has accepted or rejected a message.
     has_finished_messages: AtomicBool,
     throttles: Throttles,
@@ -132,6 +134,7 @@ impl QueueClient {
             connection,
             lease: None,
             permitted_version: AtomicU64::new(u64::MAX),
+            acts_as_administrator: false,
             has_finished_messages: AtomicBool::new(false),
             throttles: Throttles::default(),
             permitted_input_bytes: AtomicUsize::new(0),
@@ -168,6 +171,7 @@ impl QueueClient {
                 reason.map_or(Unavailable::Stopping, |reason| reason.unwrap_or(Unavailable::Isolated)).into()
             }
             () = self.service.access.password_expired(&self.peer) => ClientError::LoginExpired,
+            () = self.service.access.user_deleted(&self.peer) => ClientError::UserDeleted,
         }
     }
 

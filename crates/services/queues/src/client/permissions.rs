@@ -17,12 +17,17 @@ use std::sync::atomic::Ordering;
 use amqp_routing::{DEFAULT_EXCHANGE, GENERATED_PREFIX, Name};
 use controller::ClusterImage;
 use model::TopicName;
-use security::{Operation, ResourceType};
+use security::{CLUSTER, Operation, ResourceType};
 
 use super::QueueClient;
 use super::error::ClientError;
 
 impl QueueClient {
+    /// Lets Alter on the cluster replace the ACLs for queues and exchanges. Its holder could grant them to itself anyway.
+    pub fn act_as_administrator(&mut self) {
+        self.acts_as_administrator = true;
+    }
+
     /// Returns true if the client may see that a queue or an exchange exists. Logs nothing.
     pub fn may_see(&self, name: &Name) -> bool {
         let client = self.client();
@@ -106,7 +111,9 @@ impl QueueClient {
 
     fn may(&self, image: &ClusterImage, operation: Operation, topic: &str, path: impl FnOnce() -> String) -> bool {
         let permissions = self.client().permissions(image);
-        permissions.may(operation, ResourceType::Topic, topic) || permissions.may_by_alias(operation, &path(), topic)
+        permissions.may(operation, ResourceType::Topic, topic)
+            || permissions.may_by_alias(operation, &path(), topic)
+            || (self.acts_as_administrator && permissions.may(Operation::Alter, ResourceType::Cluster, CLUSTER))
     }
 
     /// Returns the topic name whose ACLs decide on an operation.
@@ -148,7 +155,7 @@ impl QueueClient {
 
     /// Returns the user whose ACLs apply.
     fn user(&self) -> String {
-        self.peer.principal().trim_start_matches("User:").to_owned()
+        security::user_of(self.peer.principal()).unwrap_or_default().to_owned()
     }
 }
 

@@ -11,33 +11,21 @@ use super::error::ClientError;
 
 impl QueueClient {
     /// Creates or replaces a policy.
-    pub async fn set_policy(&self, name: Name, mut policy: Policy) -> Result<(), ClientError> {
+    pub async fn set_policy(&self, name: Name, policy: Policy) -> Result<(), ClientError> {
         self.check_vhost(&name.vhost)?;
-        self.check_administrator()?;
-        let old = self.topology().policies().get(&name).cloned();
-        policy.succeed(old.as_deref(), self.now_ms());
-        if old.as_deref() != Some(&policy) {
-            self.restart_hidden_ttls(&name).await?;
-        }
         self.set(Definition::Policy(name, Arc::new(policy))).await
     }
 
     /// Deletes a policy, if it exists.
     pub async fn delete_policy(&self, name: Name) -> Result<(), ClientError> {
         self.check_administrator()?;
-        self.restart_hidden_ttls(&name).await?;
         self.apply(Change::DeletePolicy(name), None).await
     }
 
-    /// Keeps the messages that have arrived under a policy without a TTL from expiring once another policy takes over.
-    async fn restart_hidden_ttls(&self, name: &Name) -> Result<(), ClientError> {
-        for (name, old) in self.topology().ttls_hidden_by(name) {
-            let mut new = old.clone();
-            new.succeed(None, self.now_ms());
-            let [old, new] = [old.clone(), new].map(|policy| Definition::Policy(name.clone(), Arc::new(policy)));
-            self.replace(old, new).await?;
-        }
-        Ok(())
+    /// Returns the settings of a virtual host, which are the defaults unless it was declared.
+    pub fn vhost(&self, name: &str) -> Vhost {
+        let has_quorum_default = self.service.config().value("amqp.default.queue.type") == Some("quorum");
+        self.topology().vhosts().get(name).cloned().unwrap_or(Vhost { has_quorum_default, description: String::new() })
     }
 
     /// Declares a virtual host, or changes its settings.

@@ -4,13 +4,12 @@ use std::error::Error;
 
 use admin::ClusterState;
 use clap::Args;
+use cli::Failure;
+use cli::confirm::Confirm;
+use cli::connect::Connect;
+use cli::output::Output;
 use client::Client;
 use serde_json::json;
-
-use crate::commands::Failure;
-use crate::commands::confirm::Confirm;
-use crate::commands::connect::Connect;
-use crate::commands::output::Output;
 
 /// Arguments of `tidelog cluster accept-loss`.
 #[derive(Args)]

@@ -4,13 +4,12 @@
 use std::error::Error;
 
 use clap::Args;
+use cli::Failure;
+use cli::connect::Connect;
+use cli::output::{Output, print_if_terminal, print_text};
 use client::{Client, Resource, Setting, SettingSource};
 use config::is_shared;
 use serde_json::json;
-
-use crate::commands::Failure;
-use crate::commands::connect::Connect;
-use crate::commands::output::{Output, print_if_terminal, print_text};
 
 /// Arguments of `tidelog cluster add`.
 #[derive(Args)]

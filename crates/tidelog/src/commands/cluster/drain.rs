@@ -5,14 +5,13 @@ use std::time::Duration;
 
 use admin::ClusterState;
 use clap::Args;
+use cli::Failure;
+use cli::connect::Connect;
+use cli::output::{Output, count, print_if_terminal};
 use client::Client;
 use model::BrokerId;
 use serde_json::json;
 use tokio::time::sleep;
-
-use crate::commands::Failure;
-use crate::commands::connect::Connect;
-use crate::commands::output::{Output, count, print_if_terminal};
 
 /// The interval at which `--wait` checks the progress.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);

@@ -4,10 +4,9 @@ use std::error::Error;
 
 use admin::manage;
 use clap::Args;
+use cli::connect::Connect;
 use model::HostPort;
 use serde_json::json;
-
-use crate::commands::connect::Connect;
 
 /// Arguments of `tidelog cluster reset`.
 #[derive(Args)]

@@ -3,12 +3,11 @@
 use std::error::Error;
 
 use clap::Args;
+use cli::Failure;
+use cli::connect::Connect;
+use cli::output::{Details, Output, Table};
 use client::{Client, Cluster as Described};
 use serde_json::{Map, Value};
-
-use crate::commands::Failure;
-use crate::commands::connect::Connect;
-use crate::commands::output::{Details, Output, Table};
 
 /// Arguments of `tidelog cluster info`.
 #[derive(Args)]

@@ -4,15 +4,15 @@ use std::error::Error;
 
 use admin::ClusterState;
 use clap::Args;
+use cli::Failure;
+use cli::confirm::Confirm;
+use cli::connect::Connect;
+use cli::output::{Output, print_if_terminal};
 use client::Client;
 use model::BrokerId;
 use serde_json::json;
 
 use super::drain::check_broker_exists;
-use crate::commands::Failure;
-use crate::commands::confirm::Confirm;
-use crate::commands::connect::Connect;
-use crate::commands::output::{Output, print_if_terminal};
 
 /// Arguments of `tidelog cluster remove`.
 #[derive(Args)]

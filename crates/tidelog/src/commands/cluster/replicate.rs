@@ -4,13 +4,12 @@ use std::error::Error;
 use std::time::Duration;
 
 use clap::Args;
+use cli::Failure;
+use cli::connect::Connect;
+use cli::output::{Output, print_if_terminal};
 use client::{Client, Partition, Topic};
 use serde_json::json;
 use tokio::time::sleep;
-
-use crate::commands::Failure;
-use crate::commands::connect::Connect;
-use crate::commands::output::{Output, print_if_terminal};
 
 /// The smallest replication factor that survives the loss of a broker.
 const REPLICAS: u8 = 3;

@@ -9,15 +9,15 @@ use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
 use clap::Args;
+use cli::Failure;
+use cli::output::{Output, Table};
+use cli::stop::Stop;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::{Child, Command};
 use tokio::time::{Instant, sleep};
 
-use crate::commands::Failure;
-use crate::commands::output::{Output, Table};
-use crate::commands::stop::Stop;
 use crate::secure;
 use crate::serve::Settings;
 

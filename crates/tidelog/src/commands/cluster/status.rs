@@ -4,14 +4,14 @@ use std::error::Error;
 
 use admin::{ClusterState, Problem};
 use clap::Args;
+use cli::Failure;
+use cli::connect::Connect;
+use cli::output::{Details, Output, Table, count, print_text};
 use client::{Client, Quorum};
 use model::BrokerId;
 use serde_json::Value;
 
 use super::upgrade::{possible_upgrades, upgrade_table, upgrade_text};
-use crate::commands::Failure;
-use crate::commands::connect::Connect;
-use crate::commands::output::{Details, Output, Table, count, print_text};
 
 /// The most under-replicated partitions that text lists. JSON has all of them.
 const MAX_PARTITIONS_SHOWN: usize = 20;

@@ -3,12 +3,11 @@
 use std::error::Error;
 
 use clap::Args;
+use cli::Failure;
+use cli::connect::Connect;
+use cli::output::{Output, Table};
 use client::{Client, FeatureUpgrade};
 use serde_json::json;
-
-use crate::commands::Failure;
-use crate::commands::connect::Connect;
-use crate::commands::output::{Output, Table};
 
 /// Arguments of `tidelog cluster upgrade`.
 #[derive(Args)]

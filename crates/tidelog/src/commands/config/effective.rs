@@ -3,9 +3,9 @@
 use std::error::Error;
 
 use clap::Args;
+use cli::output::{Output, Table, print_text};
 use config::{EffectiveValue, Origin};
 
-use super::super::output::{Output, Table, print_text};
 use crate::serve::Settings;
 
 /// Arguments of `tidelog config effective`.

@@ -1,7 +1,7 @@
 //! The queues of AMQP. A list of Redis is one without arguments.
 
 use admin::Listing;
-use amqp_routing::{Name, vhost_of_database};
+use amqp_routing::{Name, QUEUE_TYPE, vhost_of_database};
 use serde_json::{Value, json};
 
 use crate::Result;
@@ -37,7 +37,7 @@ pub(super) fn plan(
     // Declaring a list that a push has created makes it permanent.
     if let Some(existing) = existing.filter(|queue| queue["empty_timeout_ms"].is_null()) {
         // Without a type in the file, the queue may have that of its virtual host.
-        let is_default = |kind: &Value| kind == "classic" || declaration["arguments"]["x-queue-type"].is_null();
+        let is_default = |kind: &Value| kind == "classic" || declaration["arguments"][QUEUE_TYPE].is_null();
         return check_same(line, &what, &without_type(declaration, is_default), &without_type(existing, is_default));
     }
     let mut item = declaration.clone();
@@ -49,7 +49,7 @@ pub(super) fn plan(
 fn without_type(queue: &Value, is_omitted: impl Fn(&Value) -> bool) -> Value {
     let mut queue = queue.clone();
     if let Some(Value::Object(arguments)) = queue.get_mut("arguments") {
-        arguments.retain(|key, value| key != "x-queue-type" || !is_omitted(value));
+        arguments.retain(|key, value| key != QUEUE_TYPE || !is_omitted(value));
     }
     queue
 }

@@ -16,6 +16,7 @@ use admin::Listing;
 use amqp_routing::Name;
 use client::Client;
 use config::own_topic_name;
+use model::ErrorCode;
 use queue_spec::QueueSpec;
 use serde_json::Value;
 
@@ -69,29 +70,36 @@ impl Queue {
 }
 
 impl Rules {
+    /// Returns the topic that the queue reads, if the file names one.
+    fn source(&self) -> Option<&str> {
+        if let Rules::Kafka(rules) = self { rules.topic.as_deref() } else { None }
+    }
+
     /// Returns the topics that are created with the queue.
     fn new_topics(&self, name: &Name) -> Vec<String> {
         if let Rules::Kafka(rules) = self { rules.new_topics(name) } else { vec![name.topic_name().to_string()] }
     }
 }
 
-/// Sorts the queues so that each follows the one whose topic it reads.
-fn in_order(queues: &[Queue]) -> Vec<&Queue> {
+/// Sorts the queues so that each follows the one whose topic it reads. Also returns the first queue of each cycle, with
+/// the topic that it reads.
+fn in_order(queues: &[Queue]) -> (Vec<&Queue>, BTreeMap<&Name, &str>) {
     let mut creators = BTreeMap::new();
     for queue in queues.iter().rev() {
         creators.extend(queue.rules.new_topics(&queue.name).into_iter().map(|topic| (topic, queue)));
     }
-    let source_of = |queue: &&Queue| match &queue.rules {
-        Rules::Kafka(rules) => creators.get(rules.topic.as_ref()?).copied(),
-        _ => None,
-    };
-    let (mut ordered, mut seen) = (Vec::new(), BTreeSet::new());
+    let source_of = |queue: &&Queue| creators.get(queue.rules.source()?).copied();
+    let (mut ordered, mut seen, mut cycles) = (Vec::new(), BTreeSet::new(), BTreeMap::new());
     for queue in queues {
-        let start = ordered.len();
-        ordered.extend(std::iter::successors(Some(queue), source_of).take_while(|it| seen.insert(&it.name)));
-        ordered[start..].reverse();
+        let mut chain: Vec<&Queue> =
+            std::iter::successors(Some(queue), source_of).take_while(|it| seen.insert(&it.name)).collect();
+        chain.reverse();
+        let is_in_chain = |source: &Queue| chain.iter().any(|it| it.name == source.name);
+        let first = chain.first().filter(|first| source_of(first).is_some_and(is_in_chain));
+        cycles.extend(first.and_then(|first| Some((&first.name, first.rules.source()?))));
+        ordered.extend(chain);
     }
-    ordered
+    (ordered, cycles)
 }
 
 pub(crate) async fn plan(planner: &mut Planner<'_>, wanted: Option<&[Queue]>) -> Result<()> {
@@ -102,7 +110,14 @@ pub(crate) async fn plan(planner: &mut Planner<'_>, wanted: Option<&[Queue]>) ->
     let of_kafka = kafka::fetch(planner.client, topics).await?;
     let others = planner.queues().await?;
     let mut later = Vec::new();
-    for Queue { line, name, rules } in in_order(wanted) {
+    let (ordered, cycles) = in_order(wanted);
+    for Queue { line, name, rules } in ordered {
+        if let Some(topic) = cycles.get(name).filter(|topic| !planner.created.topics.contains(**topic))
+            && planner.client.topic(topic).await.is_err_and(|it| it.code() == Some(ErrorCode::UnknownTopicOrPartition))
+        {
+            let problem = format!("the queue {} reads {topic}, whose queue can only be created after it", shown(name));
+            return Err(SetupError::from(format!("{problem}; remove one `topic` of this cycle")).or_at(*line));
+        }
         let planned = match (rules, of_kafka.get(name), others.get(name)) {
             (Rules::Kafka(rules), existing, None) => rules.plan(planner, *line, name, existing).await,
             (Rules::Amqp(declaration), None, existing) => amqp::plan(planner, *line, name, declaration, existing),

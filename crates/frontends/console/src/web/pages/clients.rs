@@ -100,7 +100,7 @@ fn view(clients: &Clients, listed: &Listed) -> Markup {
                 } }
                 tbody { @for it in &clients.clients { tr {
                     td { (or_unknown(&it.client_id)) small { (or_unknown(&it.software)) } }
-                    td { (it.user.strip_prefix("User:").unwrap_or(&it.user)) small { (it.host) } }
+                    td { (security::user_of(&it.user).unwrap_or(&it.user)) small { (it.host) } }
                     td.number { (it.connections) }
                     td.number { (span(it.age_ms)) }
                     td.number { (number(it.requests.cast_signed())) }

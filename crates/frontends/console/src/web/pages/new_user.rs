@@ -76,13 +76,19 @@ pub(crate) async fn create(headers: HeaderMap, Change(context, new): Change<New>
     let is_local = !access.is_public && is_this_machine(host_name(origin.unwrap_or(host(&headers))));
     let download = access.ca.pem.as_ref().map(|_| CA_FILE.into());
     let ca_file = if is_local { access.ca.path.clone().or(download) } else { download.or(access.ca.path.clone()) };
+    let amqp_url = admin::amqp_url(&context.client, &bootstrap, &name, &password).await;
     let settings = user.settings(password.clone(), bootstrap, ca_file, context.client.options().tls.is_some());
     let settings = ClientSettings { ca_pem: access.ca.pem.clone(), ..settings };
-    let created = Created { user: name, password, settings: settings.all(None), ca_certificate: access.ca.pem.clone() };
-    context.show("New user", &created, |_| view(&settings))
+    let created = Created {
+        user: name,
+        password,
+        settings: settings.all(amqp_url.as_deref()),
+        ca_certificate: access.ca.pem.clone(),
+    };
+    context.show("New user", &created, |_| view(&settings, amqp_url.as_deref()))
 }
 
-fn view(settings: &ClientSettings) -> Markup {
+fn view(settings: &ClientSettings, amqp_url: Option<&str>) -> Markup {
     html! {
         h1 { "The user " (settings.user) " was created" }
         p { "The password is shown only once. Copy the settings that the user's clients need." }
@@ -100,6 +106,11 @@ fn view(settings: &ClientSettings) -> Markup {
             }
             (copy_button())
             pre tabindex="0" { (settings.of(kind)) }
+        }
+        @if let Some(url) = amqp_url {
+            h2 { "RabbitMQ's clients" }
+            (copy_button())
+            pre tabindex="0" { (url) }
         }
         p { a href="/users" { "Back to all users" } }
     }

@@ -48,12 +48,12 @@ pub(crate) async fn show(context: RequestContext, Query(listed): Query<Listed>) 
         rules.iter().flatten().filter(|rule| rule.acl.principal == principal).cloned().collect()
     };
     let user = |user: client::User| User {
-        rules: rules_of(&format!("User:{}", user.name)),
+        rules: rules_of(&security::principal_of(&user.name)),
         mechanisms: user.mechanisms.iter().map(|mechanism| mechanism.name()).collect(),
         name: user.name,
     };
     let all: Vec<User> = users?.into_iter().map(user).collect();
-    let is_of_user = |rule: &&Rule| all.iter().any(|user| rule.acl.principal == format!("User:{}", user.name));
+    let is_of_user = |rule: &&Rule| all.iter().any(|user| rule.acl.principal == security::principal_of(&user.name));
     let others = rules.as_ref().map(|rules| rules.iter().filter(|rule| !is_of_user(rule)).cloned().collect());
     let chosen: Vec<User> = all.iter().filter(|user| listed.matches(&user.name)).cloned().collect();
     let users = Users { count: chosen.len(), users: listed.cut(&chosen), others };
