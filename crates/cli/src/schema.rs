@@ -60,7 +60,7 @@ struct FromFile {
     #[arg(long = "type", value_name = "TYPE", value_parser = parse_format)]
     kind: Option<Format>,
     /// A schema that this one refers to; may be given several times
-    #[arg(long = "reference", value_name = "NAME=SUBJECT:VERSION", value_parser = parse_reference)]
+    #[arg(long = "reference", value_name = "NAME=SUBJECT:VERSION")]
     references: Vec<Reference>,
     /// Ignore the order of the schema's parts when it is compared and stored
     #[arg(long)]
@@ -276,12 +276,4 @@ impl Delete {
 
 fn parse_format(text: &str) -> Result<Format, String> {
     Format::parse(text).ok_or_else(|| "use avro, json or protobuf".to_owned())
-}
-
-fn parse_reference(text: &str) -> Result<Reference, String> {
-    let parts = text.split_once('=').and_then(|(name, target)| Some((name, target.rsplit_once(':')?)));
-    let reference = parts.and_then(|(name, (subject, version))| {
-        Some(Reference { name: name.to_owned(), subject: subject.to_owned(), version: version.parse().ok()? })
-    });
-    reference.ok_or_else(|| "use NAME=SUBJECT:VERSION, such as other.proto=other:1".to_owned())
 }

@@ -207,7 +207,7 @@ impl Add {
             transactional_id: self.transactional_id.clone(),
             ..NewUser::default()
         };
-        new.find_queues(&client).await;
+        new.complete(&client).await;
         if let Some(queue) = new.queues.first().filter(|_| new.group.is_empty()) {
             eprintln!(
                 "{queue} is a queue, which is read in a group: allow one with `tidelog acl add {} --allow read --group NAME`",

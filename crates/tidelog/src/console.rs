@@ -42,6 +42,7 @@ pub(crate) fn router(config: &BrokerConfig, running: &Running, port: &HttpPort) 
         has_tls: port.has_tls(),
         allows_plaintext_login: config.http_plaintext_login_enable(),
         hosts: config.console_hosts(),
+        allowed_origins: config.http_allowed_origins(),
         advertised_hosts: listeners.iter().map(|listener| listener.advertised.host.clone()).collect(),
         ca: if chain.is_empty() { ClusterCa::default() } else { cluster_ca(security, &chain) },
     };
@@ -66,14 +67,15 @@ pub(crate) fn router(config: &BrokerConfig, running: &Running, port: &HttpPort) 
 async fn remember(broker: Weak<Broker>, past: BrokerHistory) {
     let mut before = Times::default();
     while let Some(running) = broker.upgrade() {
-        let Pulse { writes, disk, behind } = running.metrics.pulse().await;
+        let Pulse { writes, disk, data_bytes, behind } = running.metrics.pulse().await;
         drop(running);
         let offsets = behind.iter().map(|it| (it.group.as_str(), &it.offsets[..]));
         past.note_offsets(&offsets.collect::<Vec<_>>());
         past.note(BrokerSample {
             at_ms: SystemClock.now_ms(),
             write_time: writes.since(&before).quantile(0.99),
-            disk_used: disk.and_then(|disk| disk.total_bytes?.checked_sub(disk.available_bytes)),
+            disk_used: Some(data_bytes),
+            disk_free: disk.map(|disk| disk.available_bytes),
             groups: behind.into_iter().map(|it| GroupLag { group: it.group.into(), records: it.records }).collect(),
         });
         before = writes;

@@ -27,6 +27,8 @@ async function copiesAValue(page) {
 async function sendsWithASchema(page) {
   await page.goto("/topics/odd/send");
   assert.equal(await page.isVisible(".without-schema"), false);
+  await page.click("text=Start with a sample value");
+  assert.equal(await page.inputValue("[name=value]"), "0");
   await page.fill("[name=value]", '{"not": "an int"}');
   await page.click("button.main:has-text('Send')");
   await page.locator("label:has([name=value]) .error").waitFor();

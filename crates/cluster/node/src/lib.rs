@@ -51,6 +51,7 @@ pub use changes::reserved_names::ReservedNames;
 pub use copies::repair_requests::RepairRequests;
 pub use dead_letter_topics::{accepts_dead_letters, check_dead_letter_topic, check_keeps_dead_letters};
 pub use directory::Lock;
+pub use directory::journal_dir::folder as journal_folder;
 pub use directory::meta::{FORMAT, Meta};
 pub use directory::permissions::{first_denied, hint as hint_for_denied};
 pub use directory::repair::{Finding, repair};

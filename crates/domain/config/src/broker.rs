@@ -302,6 +302,11 @@ impl BrokerConfig {
         self.names("console.hosts")
     }
 
+    /// The origins in `http.allowed.origins`.
+    pub fn http_allowed_origins(&self) -> Vec<String> {
+        self.names("http.allowed.origins")
+    }
+
     /// The names in `certificate.hosts`.
     pub fn certificate_hosts(&self) -> Vec<String> {
         self.names("certificate.hosts")

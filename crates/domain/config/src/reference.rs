@@ -66,7 +66,7 @@ check.interval.ms = 60000
 
 A file whose name ends in `.properties` is read in Kafka's own format. So `tidelog serve --config server.properties` accepts the file of a Kafka broker. Listeners in `controller.listener.names` are ignored. The log lists unknown settings, and settings without an effect, with the reason. A setting that is not safe to ignore, such as an authorizer, prevents the start. `log.dirs` must be a directory without Kafka's data.
 
-Names, types and bounds are those of Apache Kafka 4.4.0. The defaults are the same too, except for `listeners` (this machine only), `max.decompressed.message.bytes` (smaller), `log.dir` (see `data-dir`), and `node.id`, `process.roles`, `controller.listener.names` (which Kafka requires).
+Names, types, defaults and bounds are those of Apache Kafka 4.4.0, with these exceptions. Other defaults: `listeners` (this machine only), `max.decompressed.message.bytes` (smaller), `socket.listen.backlog.size` (larger), `log.dir` (see `data-dir`), and `node.id`, `process.roles`, `controller.listener.names` (which Kafka requires). Higher limits, for long jobs: `group.share.max.partition.max.record.locks`, `group.share.max.record.lock.duration.ms`, `group.share.partition.max.record.locks`, `group.share.record.lock.duration.ms`.
 
 *Changes*: a **start** setting can only change when the broker starts. A **cluster** setting can change while the broker runs, for all brokers or for one. A **listener** setting can change while the broker runs, for one listener of one broker, with the prefix `listener.name.NAME.` and the name in lower case.
 

@@ -2,6 +2,10 @@
 //!
 //! The messages are those of `org.apache.kafka.common.config.ConfigDef`, because tools print them unchanged.
 
+/// Describes the values that [`Rule::Origins`] allows.
+pub(crate) const ORIGINS: &str =
+    "origins such as https://shop.example.com, without a path, a wildcard or a default port";
+
 use std::fmt;
 
 /// A rule for a setting's values, in addition to the type.
@@ -25,6 +29,8 @@ pub enum Rule {
     NotEmpty,
     /// `*`, or `partition:broker` pairs.
     ThrottledReplicas,
+    /// The origins of web pages.
+    Origins,
     /// The start position of a share group (KIP-932).
     ShareAutoOffsetReset,
 }
@@ -47,7 +53,11 @@ impl Rule {
     }
 
     pub(crate) fn allows_elements(self, elements: &[&str]) -> bool {
-        self != Rule::ThrottledReplicas || throttled_replicas(elements)
+        match self {
+            Rule::ThrottledReplicas => throttled_replicas(elements),
+            Rule::Origins => elements.iter().all(|element| is_origin(element)),
+            _ => true,
+        }
     }
 
     pub(crate) fn rejects_text(self, text: &str) -> bool {
@@ -77,6 +87,7 @@ impl Rule {
             Rule::OneOf(words) => format!("String must be one of: {}", words.join(", ")),
             Rule::OneOfAnyCase(words) => format!("String must be one of (case insensitive): {}", words.join(", ")),
             Rule::NotEmpty => "String must be non-empty".to_owned(),
+            Rule::Origins => format!("The list must have {ORIGINS}"),
             Rule::ThrottledReplicas => format!(
                 "{name} must be the literal '*' or a list of replicas in the following format: \
                  [partitionId]:[brokerId],[partitionId]:[brokerId],..."
@@ -101,10 +112,20 @@ impl fmt::Display for Rule {
             Rule::OneOf(words) => f.write_str(&words.join(", ")),
             Rule::OneOfAnyCase(words) => f.write_str(&words.join(", ").to_lowercase()),
             Rule::NotEmpty => f.write_str("not empty"),
+            Rule::Origins => f.write_str("`scheme://host[:port],...`"),
             Rule::ThrottledReplicas => f.write_str("`*` or `partition:broker,...`"),
             Rule::ShareAutoOffsetReset => f.write_str("latest, earliest, `by_duration:PnDTnHnMn.nS`"),
         }
     }
+}
+
+/// Returns true for an origin as browsers send it.
+fn is_origin(text: &str) -> bool {
+    let has_default_port = [("http:", ":80"), ("https:", ":443")]
+        .iter()
+        .any(|(scheme, port)| text.starts_with(scheme) && text.ends_with(port));
+    !has_default_port
+        && text.split_once("://").is_some_and(|(_, host)| !host.is_empty() && !host.contains(['/', '*', ' ']))
 }
 
 fn throttled_replicas(elements: &[&str]) -> bool {

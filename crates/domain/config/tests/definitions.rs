@@ -91,6 +91,7 @@ fn every_setting_of_kafka_has_kafkas_bounds() {
             Rule::OneOfAnyCase(words) => format!("(case insensitive) [{}]", words.join(", ")),
             Rule::NotEmpty => "non-empty string".to_owned(),
             Rule::ThrottledReplicas => "[partitionId]:[brokerId],[partitionId]:[brokerId],...".to_owned(),
+            Rule::Origins => "no setting of Kafka has this rule".to_owned(),
             Rule::ShareAutoOffsetReset => "[latest, earliest, by_duration:PnDTnHnMn.nS]".to_owned(),
         };
         let is_not_printed = match definition.allowed {
@@ -118,4 +119,13 @@ fn there_are_as_many_settings_as_in_kafka_and_ours_are_few() {
     assert_eq!((config::TOPIC.len() - own_of(config::TOPIC), config::GROUP.len() - own_of(config::GROUP)), (38, 27));
     let (_, own) = config::BROKER_BY_SUBJECT[0];
     assert_eq!(config::broker_settings().len(), 350 + own.len());
+}
+
+#[test]
+fn the_reference_names_each_difference_from_kafka() {
+    let page = config::reference_page();
+    let exceptions = page.lines().find(|line| line.contains("with these exceptions")).unwrap();
+    for (name, ..) in OUR_DEFAULTS.iter().chain(OUR_MAXIMA) {
+        assert!(exceptions.contains(&format!("`{name}`")), "{name}");
+    }
 }

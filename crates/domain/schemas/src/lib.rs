@@ -22,6 +22,7 @@
 //! |---|---|
 //! | `schema` | a schema of any format: parsing, compatibility checks, encoding and decoding values |
 //! | `avro`, `json_schema`, `protobuf` | the formats |
+//! | `sample` | a sample value of a schema |
 //! | `identity` | recognizing a stored schema by the text that its producer sends |
 //! | `difference` | the reasons why one schema can't read the data of another |
 //! | `registry` | the state, queries, and changes |
@@ -42,6 +43,7 @@ mod protobuf;
 mod record;
 mod registry;
 mod rejection;
+mod sample;
 mod schema;
 pub mod subject;
 

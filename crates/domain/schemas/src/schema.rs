@@ -1,6 +1,7 @@
 //! A schema in any of the three formats.
 
 use std::fmt;
+use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
@@ -57,6 +58,19 @@ pub struct Reference {
     pub subject: String,
     /// The version within that subject. -1 means the latest.
     pub version: i32,
+}
+
+impl FromStr for Reference {
+    type Err = &'static str;
+
+    /// Parses `NAME=SUBJECT:VERSION`.
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let parts = text.split_once('=').and_then(|(name, target)| Some((name, target.rsplit_once(':')?)));
+        let reference = parts.and_then(|(name, (subject, version))| {
+            Some(Reference { name: name.to_owned(), subject: subject.to_owned(), version: version.parse().ok()? })
+        });
+        reference.ok_or("use NAME=SUBJECT:VERSION, such as other.proto=other:1")
+    }
 }
 
 /// A parsed schema, together with the schemas that it references.

@@ -8,7 +8,9 @@ use axum::http::header::{LOCATION, REFRESH};
 use axum::http::{HeaderMap, StatusCode};
 use axum::middleware::Next;
 use axum::response::{Html, IntoResponse, Response};
-use http_common::{Endpoint, Failure, Session, Site, accepts, add_response_headers, admit, confluent, wants_json};
+use http_common::{
+    AllowedOrigin, Endpoint, Failure, Session, Site, accepts, add_response_headers, admit, confluent, wants_json,
+};
 use serde_json::json;
 
 use crate::management::is_management_path;
@@ -22,6 +24,11 @@ pub(crate) async fn guard(State(site): State<Arc<Site>>, request: Request, next:
     let format = ErrorFormat::of(endpoint, &parts.headers);
     let is_read = parts.method.is_safe();
     let is_browser = parts.headers.contains_key("sec-fetch-site") || endpoint == Endpoint::Login;
+    let is_for_records = http_records::is_request_for_records(&parts.method, uri.path());
+    let origin = is_for_records.then(|| AllowedOrigin::mark(&site.access, &mut parts)).flatten();
+    if let Some(response) = origin.as_ref().and_then(|origin| origin.preflight(&parts)) {
+        return response;
+    }
     let admitted = admit(&site, endpoint, &mut parts).await;
     let session = parts.extensions.get::<Arc<Session>>().cloned();
     let mut response = match admitted {
@@ -39,6 +46,9 @@ pub(crate) async fn guard(State(site): State<Arc<Site>>, request: Request, next:
         *location = target;
     }
     add_response_headers(&mut response, is_browser);
+    if let Some(origin) = origin {
+        origin.allow(&mut response);
+    }
     response
 }
 

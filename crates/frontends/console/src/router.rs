@@ -18,8 +18,8 @@ use crate::web::broker_history::BrokerHistory;
 use crate::web::layout::{SCRIPT, STYLES};
 use crate::web::pages::{
     access, amqp, api, clients, cluster, dead_letters, download, group, groups, login, mirrors, move_offsets,
-    new_queue, new_user, overview, queue, queue_actions, queues, record, records, send, settings, subject, subjects,
-    topic, topics, transactions, users,
+    new_queue, new_user, overview, queue, queue_actions, queues, record, records, schema_actions, send, settings,
+    subject, subjects, topic, topics, transactions, users,
 };
 
 /// The time for which a page retries a lookup. After that, it shows what is available.
@@ -96,6 +96,8 @@ impl Console {
             .route("/amqp/queues/{vhost}/{queue}/delete", get(queue_actions::delete_form).post(queue_actions::delete))
             .route("/registry", get(subjects::show).post(subjects::set_default_compatibility))
             .route("/registry/{subject}", get(subject::show).post(subject::set_compatibility))
+            .route("/registry/{subject}/delete", get(schema_actions::delete_form).post(schema_actions::delete))
+            .route("/new/schema", get(schema_actions::form).post(schema_actions::register))
             .route("/clients", get(clients::show))
             .route("/mirrors", get(mirrors::show))
             .route("/transactions", get(transactions::show))

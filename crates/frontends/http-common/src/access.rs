@@ -19,6 +19,8 @@ pub struct Access {
     pub allows_plaintext_login: bool,
     /// The host names in `console.hosts`, such as that of a reverse proxy.
     pub hosts: Vec<String>,
+    /// The origins in `http.allowed.origins`.
+    pub allowed_origins: Vec<String>,
     /// The host names that the broker advertises to Kafka clients. Browsers may use them too.
     pub advertised_hosts: Vec<String>,
     /// The CA for the client settings of new users.

@@ -7,6 +7,7 @@ use axum::response::Response;
 
 use crate::access::{Access, host, host_name};
 use crate::context::authenticate;
+use crate::cors::AllowedOrigin;
 use crate::failure::Failure;
 use crate::site::Site;
 
@@ -78,6 +79,9 @@ fn check_origin(access: &Access, endpoint: Endpoint, request: &Parts, is_known_h
              name to console.hosts"
         )));
     }
+    if request.extensions.get::<AllowedOrigin>().is_some() {
+        return Ok(());
+    }
     // A proxy may have replaced the Host header. Browsers say whether the page is the console's own, but only over
     // HTTPS and on localhost. Elsewhere, the operator must have listed the proxy. Another site may use another port of
     // that host, so the port must match too, unless the request is a form with a CSRF token.
@@ -91,7 +95,7 @@ fn check_origin(access: &Access, endpoint: Endpoint, request: &Parts, is_known_h
     match headers.get(ORIGIN).and_then(|origin| origin.to_str().ok()) {
         Some(origin) if !request.method.is_safe() && !is_own(origin) => Err(Failure::Forbidden(format!(
             "a cross-origin request from {origin} may not change anything; if this is a proxy in front of the \
-             console, add its host name and port to console.hosts"
+             console, add its host name and port to console.hosts; to let its pages use records, add it to http.allowed.origins"
         ))),
         _ => Ok(()),
     }

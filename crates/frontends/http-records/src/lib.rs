@@ -19,6 +19,7 @@ mod write;
 use std::sync::Arc;
 
 use axum::Router;
+use axum::http::Method;
 use axum::routing::{get, post};
 use http_common::Site;
 
@@ -42,4 +43,11 @@ pub fn is_write_path(path: &str) -> bool {
 /// Returns true for a path of the v3 API, whose errors use the REST proxy's format.
 pub fn is_v3_path(path: &str) -> bool {
     path.starts_with("/v3/") || path.starts_with("/kafka/v3/")
+}
+
+/// Returns true if a request is for one of the [`routes`]. `GET /topics/TOPIC` is a page of the console.
+pub fn is_request_for_records(method: &Method, path: &str) -> bool {
+    let is_of_records =
+        path.strip_prefix("/topics/").and_then(|rest| rest.split_once('/')).is_some_and(|it| it.1 == "records");
+    is_of_records || is_v3_path(path) || (is_write_path(path) && [Method::POST, Method::OPTIONS].contains(method))
 }

@@ -18,6 +18,8 @@ pub struct Pulse {
     pub writes: Times,
     /// The disk's size and free space, or `None` if unknown.
     pub disk: Option<DiskUsage>,
+    /// The size of the broker's local segments and of its journal.
+    pub data_bytes: u64,
     /// The consumer groups with lag.
     pub behind: Vec<GroupBehind>,
 }
@@ -52,10 +54,19 @@ impl Metrics {
                     .map(|it| it.2)
                     .unwrap_or_default(),
                 disk: service.maintenance.disk_usage(),
+                data_bytes: service.data_bytes(),
                 behind: service.behind(there.into_iter().flatten().chain([here]).collect()),
             }
         };
         self.env.blocking(put_together).await
+    }
+
+    /// Blocks.
+    fn data_bytes(&self) -> u64 {
+        let partitions = self.shards.load().values().flat_map(|here| here.shard.view().all()).collect::<Vec<_>>();
+        let journal = self.env.disk.list(&node::journal_folder(&self.config())).unwrap_or_default();
+        let of_journal = journal.into_iter().map(|file| file.len);
+        partitions.iter().map(|partition| partition.log.local_bytes()).chain(of_journal).sum()
     }
 
     fn behind(&self, report: Vec<LeaderReport>) -> Vec<GroupBehind> {

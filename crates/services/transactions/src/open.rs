@@ -75,7 +75,7 @@ impl Transactions {
             let led = self.led(&image, topic, index)?;
             let Some(open) = led.partition.open_transaction(producer.id) else { return Ok(()) };
             let query = HasOpenRequest { producer_id: producer.id, topic: topic.name.to_string(), partition: index };
-            if self.is_transaction_open(query).await {
+            if self.is_transaction_open(query).await? {
                 return Err(ErrorCode::InvalidTxnState);
             }
             let end = EndTransaction {
@@ -91,11 +91,16 @@ impl Transactions {
         self.backups.confirmed(change).await
     }
 
-    /// Returns true if a coordinator still has the transaction open, and so will write its marker to this partition. A
-    /// broker that does not respond is treated as having no such transaction.
-    async fn is_transaction_open(self: &Arc<Self>, request: HasOpenRequest) -> bool {
-        let brokers: Vec<_> = self.image().brokers().map(|broker| broker.id).collect();
-        let answers = join_all(brokers.into_iter().map(|id| request.clone().send(self, id))).await;
-        answers.into_iter().any(|answer| answer.unwrap_or(false))
+    /// Returns true if a coordinator still has the transaction open, and so will write its marker to this partition. Fails if
+    /// a live broker does not respond, because it may be that coordinator.
+    async fn is_transaction_open(self: &Arc<Self>, request: HasOpenRequest) -> Result<bool, ErrorCode> {
+        let image = self.image();
+        let brokers: Vec<_> = image.brokers().collect();
+        let answers = join_all(brokers.iter().map(|broker| request.clone().send(self, broker.id))).await;
+        if answers.iter().any(|answer| matches!(answer, Ok(true))) {
+            return Ok(true);
+        }
+        let is_unknown = brokers.iter().zip(&answers).any(|(broker, answer)| !broker.fenced && answer.is_err());
+        if is_unknown { Err(ErrorCode::RequestTimedOut) } else { Ok(false) }
     }
 }

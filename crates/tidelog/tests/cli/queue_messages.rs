@@ -98,6 +98,19 @@ fn a_job_that_fails_is_retried_becomes_a_dead_letter_and_can_be_redriven() {
 }
 
 #[test]
+fn the_dead_letter_of_a_large_record_has_its_content() {
+    let broker = start_with_queues();
+    let at = &broker.address();
+    run(at, &["topic", "create", "videos", "--set", "max.message.bytes=3000000"]);
+    run(at, &["queue", "create", "cuts", "--topic", "videos", "--attempts", "2", "--backoff", "1ms"]);
+    let (video, mut file) = ("x".repeat(2_999_000), tempfile::NamedTempFile::new().unwrap());
+    file.write_all(video.as_bytes()).unwrap();
+    run(at, &["produce", "videos", "--whole", file.path().to_str().unwrap()]);
+    fail_jobs_until(at, "cuts", "dead", 1);
+    assert_eq!(run(at, &["consume", "cuts-dead", "--from-beginning", "--count", "1"]).trim_end().len(), video.len());
+}
+
+#[test]
 fn a_stopped_worker_finishes_its_jobs_and_a_killed_one_returns_them() {
     let broker = start_with_queues();
     let at = &broker.address();

@@ -57,6 +57,24 @@ impl Secure {
 }
 
 #[test]
+fn a_new_user_may_read_schemas_if_its_topics_have_one() {
+    let secure = Secure::start();
+    let file = secure.home.path().join("order.avsc");
+    std::fs::write(&file, r#""long""#).unwrap();
+    secure.admin(&["schema", "register", "orders-value", file.to_str().unwrap()]);
+    for (user, rights, may_read) in
+        [("a", ["--consume", "orders"], true), ("b", ["--produce", "ord*"], true), ("c", ["--consume", "order"], false)]
+    {
+        let created = secure.admin(&[&["user", "add", user, "--json"], &rights[..]].concat());
+        let created: serde_json::Value = serde_json::from_str(&created).unwrap();
+        let succeeds =
+            |command: &[&str]| secure.finish(user, created[0]["password"].as_str().unwrap(), command).status.success();
+        assert_eq!(succeeds(&["schema", "show", "orders-value"]), may_read, "{user}");
+        assert!(!succeeds(&["schema", "delete", "orders-value"]), "{user}");
+    }
+}
+
+#[test]
 fn a_new_user_can_do_what_it_was_created_for_and_nothing_else() {
     let secure = Secure::start();
     secure.admin(&["topic", "create", "orders", "other"]);

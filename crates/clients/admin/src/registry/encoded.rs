@@ -58,6 +58,8 @@ impl<'a> Encoded<'a> {
 
     fn new(part: &'static str, bytes: &'a [u8], header: Option<&'a [u8]>) -> Option<Self> {
         let (id, indexes, payload) = match header {
+            // This is a 64-bit number. Registries assign ids from 1.
+            None if matches!(bytes, [0, 0, 0, 0, 0, _, _, _]) => return None,
             None => payload::split(bytes).map(|(id, bytes)| (SchemaId::Number(id), &[][..], bytes))?,
             Some([1, rest @ ..]) => {
                 rest.split_first_chunk().map(|(guid, indexes)| (SchemaId::Guid(*guid), indexes, bytes))?

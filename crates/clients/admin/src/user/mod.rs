@@ -2,11 +2,12 @@
 
 use std::path::PathBuf;
 
-use client::{Client, ClientError, User};
+use client::{Client, ClientError, Resource, User};
 use model::{Random, SystemRandom};
+use schemas::Shown;
 use security::{Acl, AclFilter, Operation, Pattern, PatternFilter, Permission, ResourceType};
 
-use crate::source_topic;
+use crate::{Schemas, source_topic};
 
 mod settings;
 
@@ -24,8 +25,10 @@ pub struct NewUser {
     pub produce: Vec<String>,
     /// The topics to read.
     pub consume: Vec<String>,
-    /// The topics in `consume` that are queues. [`find_queues`](Self::find_queues) fills this in.
+    /// The topics in `consume` that are queues. [`complete`](Self::complete) fills this in.
     pub queues: Vec<String>,
+    /// True if one of the topics has a schema. [`complete`](Self::complete) sets this.
+    pub reads_schemas: bool,
     /// The groups to join.
     pub group: Vec<String>,
     /// The transactional ids to use.
@@ -33,8 +36,18 @@ pub struct NewUser {
 }
 
 impl NewUser {
-    /// Finds the queues among the topics, and adds the topics whose records they deliver: clients need both.
-    pub async fn find_queues(&mut self, client: &Client) {
+    /// Adds what the clients of the topics need too: the sources of queues, and the schemas.
+    pub async fn complete(&mut self, client: &Client) {
+        self.find_queues(client).await;
+        let registry = Schemas::default().now(client).await.unwrap_or_default();
+        let prefix = |topic: &String| topic.strip_suffix('*').map_or(format!("{topic}-"), str::to_owned);
+        let prefixes: Vec<String> = self.produce.iter().chain(&self.consume).map(prefix).collect();
+        let is_of_a_topic = |subject: &&str| prefixes.iter().any(|prefix| subject.starts_with(prefix));
+        self.reads_schemas =
+            registry.subjects("", Shown::All).iter().any(is_of_a_topic) && !are_schemas_open(client).await;
+    }
+
+    async fn find_queues(&mut self, client: &Client) {
         for name in std::mem::take(&mut self.produce) {
             let source = source_topic(client, &name).await.ok().flatten();
             for topic in source.into_iter().chain([name]) {
@@ -69,7 +82,10 @@ impl NewUser {
                 operations.iter().map(rule)
             })
         });
-        rules.collect()
+        let of_schemas = self
+            .reads_schemas
+            .then(|| rule_of(&self.name, ResourceType::Topic, schemas::TOPIC, Read, Permission::Allow));
+        rules.chain(of_schemas).collect()
     }
 
     /// Returns the settings for the user's clients. `bootstrap` and `authority` are those of [`ClientSettings`].
@@ -135,6 +151,25 @@ impl NewUser {
         }
         Ok(())
     }
+}
+
+/// Returns true if everybody may read the schemas. Their first ACL would then lock the others out.
+async fn are_schemas_open(client: &Client) -> bool {
+    let filter = AclFilter {
+        resource: Some(ResourceType::Topic),
+        name: Some(schemas::TOPIC.to_owned()),
+        pattern: PatternFilter::Match,
+        ..AclFilter::default()
+    };
+    let is_open = async {
+        let Some(broker) = client.live_brokers().await?.pop() else { return Ok(false) };
+        let settings = client.settings(&Resource::Broker(broker)).await?;
+        let allows = settings
+            .iter()
+            .any(|it| it.name == "allow.everyone.if.no.acl.found" && it.value.as_deref() == Some("true"));
+        Ok::<_, ClientError>(client.acls(&filter).await?.is_empty() && allows)
+    };
+    is_open.await.unwrap_or(false)
 }
 
 /// Returns the user with this name.

@@ -26,7 +26,7 @@ const REMAINS: &str = "journal.old";
 const PIECE_BYTES: usize = 1 << 20;
 
 /// Returns the folder with the journal's files.
-pub(crate) fn folder(config: &BrokerConfig) -> PathBuf {
+pub fn folder(config: &BrokerConfig) -> PathBuf {
     config.journal_dir().map_or_else(|| config.data_dir(), Path::to_owned).join(FOLDER)
 }
 

@@ -231,6 +231,7 @@ fn allowed_values(setting: &Setting) -> String {
         (Kind::Double, Rule::Fraction(least, most)) => format!("a number from {least} to {most}"),
         (Kind::Double, _) => "a number".to_owned(),
         (Kind::List, Rule::OneOf(words)) => format!("a list, separated by commas, of: {}", words.join(", ")),
+        (Kind::List, Rule::Origins) => format!("a list of {}", crate::rule::ORIGINS),
         (Kind::List, _) => "a list without empty elements, separated by commas".to_owned(),
         (_, Rule::OneOf(words) | Rule::OneOfAnyCase(words)) => format!("one of: {}", words.join(", ")),
         (_, Rule::NotEmpty) => "at least one character".to_owned(),

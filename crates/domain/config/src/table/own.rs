@@ -64,6 +64,8 @@ pub(super) const SETTINGS: &[Setting] = &[
         .works("`fsync` acknowledges a record when it is on disk. `relaxed` acknowledges a record when the kernel has it, so a power cut may lose acknowledged records."),
     string("http").default("localhost:9644").rule(Rule::NotEmpty)
         .works("`host:port` of the HTTP server for the console, metrics and health checks, or `off`; the same as `--http`. If it is unset and the default port is in use, the broker runs without HTTP."),
+    list("http.allowed.origins").default("").rule(Rule::Origins)
+        .works("Origins, such as `https://shop.example.com`, whose pages may produce and consume records over HTTP from a browser."),
     boolean("http.plaintext.login.enable").default("false")
         .works("`true` lets users on other machines send their passwords to the HTTP port without TLS. Use it only on a trusted network."),
     boolean("http.tls.enable").default("false")

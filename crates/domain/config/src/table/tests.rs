@@ -34,6 +34,7 @@ const READ_BY_HAND: &[&str] = &[
     "cluster.ssl.truststore.certificates.file",
     "connections.max.reauth.ms",
     "console.hosts",
+    "http.allowed.origins",
     "data-dir",
     "delegation.token.secret.key",
     "drained.brokers", // read by the controller, from the cluster image

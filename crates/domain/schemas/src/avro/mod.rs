@@ -11,7 +11,7 @@ mod parse;
 mod print;
 mod value;
 
-use value::Logical;
+pub(crate) use value::{Binary, Logical};
 
 /// A schema with the types that it defines, and those that it refers to.
 #[derive(Clone, Debug)]

@@ -93,7 +93,7 @@ impl Protobuf {
 
     /// Returns the message type at these message indexes: the first selects a top-level message, and each further one a
     /// nested message.
-    fn message(&self, places: &[usize]) -> Option<MessageDescriptor> {
+    pub(crate) fn message(&self, places: &[usize]) -> Option<MessageDescriptor> {
         let (first, rest) = places.split_first()?;
         let first = self.file()?.messages().nth(*first)?;
         rest.iter().try_fold(first, |message, place| message.child_messages().nth(*place))

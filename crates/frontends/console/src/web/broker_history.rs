@@ -32,8 +32,10 @@ pub struct BrokerSample {
     pub at_ms: i64,
     /// The p99 latency of the writes since the previous sample. `None` if there were no writes.
     pub write_time: Option<Duration>,
-    /// The used bytes of the disk.
+    /// The size of the broker's data.
     pub disk_used: Option<u64>,
+    /// The free bytes of its disk.
+    pub disk_free: Option<u64>,
     /// The groups that have lag.
     pub groups: Vec<GroupLag>,
 }

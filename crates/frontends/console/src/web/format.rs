@@ -1,10 +1,9 @@
-//! Formatting helpers for pages: numbers, times, sizes, and paginated lists.
+//! Formatting helpers for pages: numbers, times and sizes.
 
 use admin::print_moment;
 pub(crate) use admin::print_size as size;
 use maud::{Markup, html};
 use model::{Clock, SystemClock};
-use serde::Deserialize;
 
 /// The maximum number of rows of a list on one page.
 pub(crate) const ROWS: usize = 50;
@@ -105,64 +104,6 @@ pub(crate) fn or_dash<T>(value: Option<T>, view: impl FnOnce(T) -> String) -> Ma
     match value {
         Some(value) => html! { (view(value)) },
         None => dash(),
-    }
-}
-
-/// The query parameters of a list page: a search term and the page number.
-#[derive(Clone, Debug, Default, Deserialize)]
-pub(crate) struct Listed {
-    #[serde(default)]
-    pub(crate) find: String,
-    #[serde(default)]
-    pub(crate) page: usize,
-    /// True to show internal topics, too.
-    #[serde(default)]
-    pub(crate) internal: bool,
-}
-
-impl Listed {
-    /// Returns true if a name contains the search term, ignoring case.
-    pub(crate) fn matches(&self, name: &str) -> bool {
-        name.to_lowercase().contains(&self.find.to_lowercase())
-    }
-
-    /// Returns the rows of this page.
-    pub(crate) fn cut<T: Clone>(&self, all: &[T]) -> Vec<T> {
-        all.iter().skip(self.page.saturating_mul(ROWS)).take(ROWS).cloned().collect()
-    }
-
-    /// Returns the search form.
-    pub(crate) fn form(&self, what: &str) -> Markup {
-        html! {
-            form.find role="search" {
-                input type="search" name="find" value=(self.find) placeholder={ "Find " (what) } aria-label={ "Find " (what) } autocomplete="off";
-                button { "Find" }
-            }
-        }
-    }
-
-    /// Returns the links to the pages before and after this one.
-    pub(crate) fn pages(&self, rows: usize) -> Markup {
-        let link = |page: usize| {
-            let mut fields = vec![("page", page.to_string())];
-            if !self.find.is_empty() {
-                fields.push(("find", self.find.clone()));
-            }
-            if self.internal {
-                fields.push(("internal", "true".to_owned()));
-            }
-            format!("?{}", serde_urlencoded::to_string(fields).unwrap_or_default())
-        };
-        let last = rows.div_ceil(ROWS).saturating_sub(1);
-        html! {
-            @if last > 0 {
-                p.pages {
-                    @if self.page > 0 { a href=(link(self.page - 1)) rel="prev" { "Previous" } }
-                    span { "Page " (self.page.saturating_add(1)) " of " (last + 1) }
-                    @if self.page < last { a href=(link(self.page + 1)) rel="next" { "Next" } }
-                }
-            }
-        }
     }
 }
 

@@ -44,6 +44,7 @@ fn navigation(url: &str, login: Option<(&str, &str)>) -> Markup {
     let current = match url {
         "/new/topic" => "topics",
         "/new/queue" => "queues",
+        _ if url.starts_with("/new/schema") => "registry",
         _ if url.starts_with("/amqp") => "queues",
         _ => url.split(['/', '?']).nth(1).unwrap_or_default(),
     };

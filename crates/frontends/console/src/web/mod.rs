@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `pages` | one module for each page |
 //! | `respond`, `form`, `urls` | responses; submitted forms; links, and names in them |
-//! | `layout`, `format`, `plot` | the layout of a page, and its parts |
+//! | `layout`, `format`, `listed`, `plot` | the layout of a page, and its parts |
 //! | `browse` | reading, searching, showing and editing records |
 //! | `health` | the checks of the cluster, its groups, transactions and queues |
 //! | `lag_history`, `broker_history` | the last minutes of a group's lag; the last hours of the broker |
@@ -20,6 +20,7 @@ mod format;
 mod health;
 mod lag_history;
 pub(crate) mod layout;
+mod listed;
 pub(crate) mod pages;
 mod plot;
 mod respond;

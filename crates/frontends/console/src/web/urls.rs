@@ -40,6 +40,12 @@ fn percent_encode(text: &str) -> String {
     encoded.trim_start_matches('=').replace('+', "%20")
 }
 
+/// Returns a path with the query parameters that are not empty.
+pub(crate) fn with_query(path: &str, fields: &[(&str, &str)]) -> String {
+    let fields: Vec<_> = fields.iter().filter(|(_, value)| !value.is_empty()).collect();
+    format!("{path}?{}", serde_urlencoded::to_string(fields).unwrap_or_default())
+}
+
 /// Returns the URL of a record's page.
 pub(crate) fn record_url(topic: &str, partition: i32, offset: i64) -> String {
     format!("/topics/{}/{partition}/{offset}", part(topic))

@@ -138,3 +138,49 @@ async fn a_download_needs_the_schemas_only_for_the_part_that_its_filter_reads() 
     assert_eq!((status, lines.lines().count()), (200, 1));
     assert_eq!(site.request(&download("key=7"), "").await.0, 403);
 }
+
+#[tokio::test]
+async fn a_count_needs_no_permission_for_schemas() {
+    let site = site(Access::default()).await;
+    site.create_topic("_schemas", 1).await;
+    site.client.add_acls(&[only_for_others()]).await.unwrap();
+    let topic = site.create_topic("t", 1).await;
+    let login = format!("authorization: basic {}", STANDARD.encode("shop:first"));
+    let download =
+        async |query: &str| site.request(&format!("GET /topics/t/download?find=7{query}\n{login}"), "").await.0;
+    // The second number begins like a value with the schema id 1.
+    for (count, status) in [(7_i64, 200), (1 << 24, 403)] {
+        let mut batch = BatchBuilder::new();
+        batch.push(1000, None, Some(&count.to_be_bytes()), &[]);
+        site.client.append(&topic, 0, batch.build().unwrap()).await.unwrap();
+        assert_eq!([download("").await, download("&value_as=int64").await], [status, 200]);
+    }
+}
+
+#[tokio::test]
+async fn an_allowed_origin_uses_only_records_and_only_with_its_own_login() {
+    const SHOP: &str = "https://shop.example";
+    let site = site(Access { allowed_origins: vec![SHOP.to_owned()], ..Access::default() }).await;
+    let send = async |head: &str, origin: &str| {
+        let response = site.send(0, &format!("{head}\norigin: {origin}"), "a").await;
+        (
+            response.status().as_u16(),
+            response.headers().get("access-control-allow-origin").is_some_and(|it| it == origin),
+        )
+    };
+    let login = site.send(0, "POST /login", "user=shop&password=first").await;
+    let cookie = login.headers()["set-cookie"].to_str().unwrap().split(';').next().unwrap();
+    let write = write_as("shop:first");
+    let instead = |request: &str| write.replace("POST /topics/t/records", request);
+    for (head, origin, expected) in [
+        ("OPTIONS /topics/t/records", SHOP, (204, true)),
+        (&write, SHOP, (200, true)),
+        (&instead("GET /topics/t/records"), SHOP, (200, true)),
+        (&format!("POST /topics/t/records\ncookie: {cookie}"), SHOP, (401, true)),
+        (&write, "https://shop.example.evil", (403, false)),
+        (&instead("GET /topics/t"), SHOP, (200, false)),
+        (&instead("POST /topics/t/delete"), SHOP, (403, false)),
+    ] {
+        assert_eq!(send(head, origin).await, expected, "{head} from {origin}");
+    }
+}

@@ -178,3 +178,30 @@ async fn the_earlier_urls_of_the_forms_work_until_their_name_is_taken() {
     site.create_topic("new", 1).await;
     assert_eq!(site.json("/topics/new").await["topic"], "new");
 }
+
+#[tokio::test]
+async fn a_schema_is_checked_registered_and_deleted() {
+    let site = Site::start().await;
+    site.create_topic("t", 1).await;
+    let submit = async |schema: &str, check: &str| {
+        site.submit("/new/schema", &[("subject", "t-value"), ("format", "AVRO"), ("schema", schema), ("check", check)])
+            .await
+    };
+    let versions = async || site.request("GET /subjects/t-value/versions", "").await;
+    assert!(submit(ORDER, "true").await.1.contains("\"is_compatible\":true"));
+    assert_eq!(versions().await.0, 404, "a check registers nothing");
+    assert_eq!(submit(ORDER, "false").await.0, 200);
+    assert!(submit(r#""int""#, "true").await.1.contains("\"is_compatible\":false"));
+    for rejected in [r#""int""#, "{", " "] {
+        assert_eq!(submit(rejected, "false").await.0, 400, "{rejected}");
+    }
+    assert_eq!(submit(&ORDER.replace("\"NEW\"", "\"NEW\", \"LOST\""), "false").await.0, 200);
+    let (_, form) = site.request("GET /topics/t/send\naccept: text/html", "").await;
+    assert!(form.contains("&quot;state&quot;: &quot;NEW&quot;"), "the form has a sample: {form}");
+
+    assert_eq!(site.submit("/registry/t-value/delete?version=2", &[("name", "t")]).await.0, 400);
+    site.change("/registry/t-value/delete?version=2", &[("name", "t-value")]).await;
+    assert_eq!(versions().await.1, "[1]");
+    site.change("/registry/t-value/delete", &[("name", "t-value")]).await;
+    assert_eq!(versions().await.0, 404);
+}

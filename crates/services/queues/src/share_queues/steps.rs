@@ -17,6 +17,9 @@ use super::error::Failed;
 use crate::service::Queues;
 use crate::topics::topic_created_for;
 
+/// The room for the headers that a dead letter has besides those of its record.
+const DEAD_LETTER_HEADER_BYTES: i32 = 4096;
+
 /// The partition count or replication factor that stands for the broker's default.
 pub(super) const DEFAULT: i16 = -1;
 
@@ -78,6 +81,12 @@ impl Queues {
     ) -> Result<Option<TopicSpec>, Rejection> {
         let Some(name) = parts.dead_letters() else { return Ok(None) };
         let settings = DEAD_LETTER_TOPIC.map(|(name, value)| (name.to_owned(), value.to_owned()));
+        let source_limit =
+            self.image().topic(&parts.source).map(|it| self.topics.settings(it).config.max_message_bytes);
+        let is_raised = |bytes: &i32| *bytes > self.config().topic_defaults().max_message_bytes;
+        let limit = source_limit.filter(is_raised).map(|bytes| bytes.saturating_add(DEAD_LETTER_HEADER_BYTES));
+        let settings =
+            settings.into_iter().chain(limit.map(|bytes| ("max.message.bytes".to_owned(), bytes.to_string())));
         let spec = self.plan_topic(client, name, (DEFAULT.into(), replicas), settings)?;
         if let Some(existing) = self.image().topic(name) {
             if !accepts_dead_letters(existing) {

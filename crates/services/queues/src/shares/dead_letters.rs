@@ -160,6 +160,14 @@ impl SharePartition {
                 break;
             }
             // A record that is too large for the topic gets a dead letter without its content, as in Kafka.
+            if record.is_some() && bytes >= max_bytes {
+                let problem = format!(
+                    "a dead letter has no content, because its record exceeds max.message.bytes of {}; raise that setting, and \
+                     redrive it before retention deletes the record",
+                    target.topic
+                );
+                tracing::warn!(topic = %self.partition.topic, offset = one.offset, "{problem}");
+            }
             let record = record.filter(|_| bytes < max_bytes);
             let copied_ms = record.filter(|_| target.copies_headers).map(|record| record.timestamp);
             let timestamp = copied_ms.filter(|copied_ms| keeps(topic, *copied_ms, now_ms)).unwrap_or(now_ms);

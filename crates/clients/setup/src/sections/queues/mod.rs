@@ -14,9 +14,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use admin::Listing;
 use amqp_routing::Name;
-use client::Client;
+use client::{Client, ClientError};
 use config::own_topic_name;
-use model::ErrorCode;
 use queue_spec::QueueSpec;
 use serde_json::Value;
 
@@ -113,7 +112,7 @@ pub(crate) async fn plan(planner: &mut Planner<'_>, wanted: Option<&[Queue]>) ->
     let (ordered, cycles) = in_order(wanted);
     for Queue { line, name, rules } in ordered {
         if let Some(topic) = cycles.get(name).filter(|topic| !planner.created.topics.contains(**topic))
-            && planner.client.topic(topic).await.is_err_and(|it| it.code() == Some(ErrorCode::UnknownTopicOrPartition))
+            && let Err(ClientError::UnknownTopic { .. }) = planner.client.topic(topic).await
         {
             let problem = format!("the queue {} reads {topic}, whose queue can only be created after it", shown(name));
             return Err(SetupError::from(format!("{problem}; remove one `topic` of this cycle")).or_at(*line));

@@ -13,7 +13,7 @@ mod encode;
 mod logical;
 mod temporal;
 
-pub(crate) use logical::Logical;
+pub(crate) use logical::{Binary, Logical};
 
 /// The maximum number of values to decode in one record. Without a limit, a few bytes could expand to any number of
 /// zero-length values.

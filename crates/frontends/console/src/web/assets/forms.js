@@ -64,5 +64,14 @@ document.addEventListener('input', ({ target }) => {
   const tombstone = target.form?.elements.tombstone
   if (tombstone && target.name === 'value') tombstone.checked = false
 })
+document.addEventListener('click', (event) => {
+  // A sample goes into its field if that is empty. Otherwise it only unfolds.
+  const summary = event.target.closest('.sample summary')
+  const field = summary?.closest('form').elements[summary.dataset.field]
+  if (field?.value !== '') return
+  event.preventDefault()
+  field.value = summary.nextElementSibling.textContent
+  field.focus()
+})
 // A page that the browser shows again after "Back" can be used again.
 addEventListener('pageshow', () => document.querySelector('form[aria-busy]')?.removeAttribute('aria-busy'))

@@ -24,10 +24,18 @@ const DELIMITERS: &str = "=!<>~&|()[]{}*,\"'";
 /// The maximum depth of objects and arrays that a condition enters.
 const MAX_DEPTH: usize = 64;
 
+/// The place of a field in a JSON value.
+#[derive(Clone)]
+pub(super) struct FieldPath {
+    /// The path as it was typed.
+    pub(super) text: String,
+    /// Field names and array indexes.
+    steps: Vec<String>,
+}
+
 /// A comparison of one field with a constant.
 pub(super) struct Condition {
-    /// Field names and array indexes.
-    path: Vec<String>,
+    pub(super) field: FieldPath,
     satisfied_by: &'static [Option<Ordering>],
     constant: Json,
 }
@@ -47,24 +55,57 @@ impl Condition {
 
     /// Returns true if the field exists and satisfies the condition. In an array, any element may do so.
     pub(super) fn matches(&self, value: &RawValue) -> bool {
-        self.matches_at(value.get(), &self.path, MAX_DEPTH)
+        let satisfies = |value: Json| self.satisfied_by.contains(&compare(&value, &self.constant));
+        any_at(value.get(), &self.field.steps, MAX_DEPTH, &mut |json| Json::parse(json).is_ok_and(satisfies))
+    }
+}
+
+impl FieldPath {
+    /// Parses paths that are separated by commas.
+    pub(super) fn parse_all(text: &str) -> Result<Vec<Self>, String> {
+        let (mut parser, mut all) = (Parser(text.trim()), Vec::new());
+        let invalid = || "write the names of fields with commas between them, such as amount, customer.city".to_owned();
+        while !parser.0.is_empty() {
+            all.push(parser.field().map_err(|_| invalid())?);
+            if !parser.skip(",") && !parser.0.is_empty() {
+                return Err(invalid());
+            }
+        }
+        Ok(all)
     }
 
-    fn matches_at(&self, json: &str, path: &[String], depth: usize) -> bool {
-        let enter = |value: &RawValue, path: &[String]| depth > 0 && self.matches_at(value.get(), path, depth - 1);
-        if json.starts_with('[') {
-            let items: Vec<&RawValue> = serde_json::from_str(json).unwrap_or_default();
-            return match path.first().and_then(|index| index.parse::<usize>().ok()) {
-                Some(index) => items.get(index).is_some_and(|item| enter(item, &path[1..])),
-                None => items.iter().any(|item| enter(item, path)),
-            };
-        }
-        let Some((name, rest)) = path.split_first() else {
-            return Json::parse(json).is_ok_and(|value| self.satisfied_by.contains(&compare(&value, &self.constant)));
-        };
-        serde_json::from_str(json)
-            .is_ok_and(|JsonFields(all)| all.iter().any(|(key, it)| key == name && enter(it, rest)))
+    /// Returns the text of a path with one name.
+    pub(super) fn text_of(name: &str) -> String {
+        let is_plain = Parser(name).word(".").is_some_and(|word| word == name && name != "$");
+        if is_plain { name.to_owned() } else { Json::from(name).to_string() }
     }
+
+    /// Returns the JSON of the field, or of its elements if the path meets an array.
+    pub(super) fn values<'a>(&self, value: &'a RawValue) -> Vec<&'a str> {
+        let mut found = Vec::new();
+        any_at(value.get(), &self.steps, MAX_DEPTH, &mut |json| {
+            found.push(json);
+            false
+        });
+        found
+    }
+}
+
+/// Returns true if `test` holds for a value at a path.
+fn any_at<'a>(json: &'a str, path: &[String], depth: usize, test: &mut dyn FnMut(&'a str) -> bool) -> bool {
+    if path.is_empty() && !json.starts_with('[') {
+        return test(json);
+    }
+    let mut enter = |value: &'a RawValue, path: &[String]| depth > 0 && any_at(value.get(), path, depth - 1, test);
+    if json.starts_with('[') {
+        let items: Vec<&RawValue> = serde_json::from_str(json).unwrap_or_default();
+        return match path.first().and_then(|index| index.parse::<usize>().ok()) {
+            Some(index) => items.get(index).is_some_and(|item| enter(item, &path[1..])),
+            None => items.iter().any(|item| enter(item, path)),
+        };
+    }
+    serde_json::from_str(json)
+        .is_ok_and(|JsonFields(all)| all.iter().any(|(key, it)| *key == path[0] && enter(it, &path[1..])))
 }
 
 fn compare(value: &Json, constant: &Json) -> Option<Ordering> {
@@ -81,24 +122,29 @@ fn compare(value: &Json, constant: &Json) -> Option<Ordering> {
 struct Parser<'a>(&'a str);
 
 impl<'a> Parser<'a> {
-    fn condition(&mut self) -> Result<Condition, String> {
+    fn field(&mut self) -> Result<FieldPath, String> {
+        let start = self.0;
         let _is_json_path = self.skip("$.") || self.skip(".");
-        let mut path = vec![self.name()?];
+        let mut steps = vec![self.name()?];
         loop {
             let is_index = self.skip("[");
             if !is_index && !self.skip(".") {
-                break;
+                return Ok(FieldPath { text: start[..start.len() - self.0.len()].trim_end().to_owned(), steps });
             }
-            path.push(self.name()?);
+            steps.push(self.name()?);
             if is_index && !self.skip("]") {
                 return Err(self.expected("']'"));
             }
         }
+    }
+
+    fn condition(&mut self) -> Result<Condition, String> {
+        let field = self.field()?;
         let operator = OPERATORS.iter().find(|(operator, _)| self.skip(operator));
         let (_, satisfied_by) = operator.ok_or_else(|| self.expected("one of = != < <= > >="))?;
         let bare = |word: &str| Json::parse(word).unwrap_or_else(|_| word.into());
         let constant = self.quoted().map(Json::String).or_else(|| self.word("").map(bare));
-        Ok(Condition { path, satisfied_by, constant: constant.ok_or_else(|| self.expected("a value"))? })
+        Ok(Condition { field, satisfied_by, constant: constant.ok_or_else(|| self.expected("a value"))? })
     }
 
     fn name(&mut self) -> Result<String, String> {

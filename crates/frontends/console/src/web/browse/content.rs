@@ -6,6 +6,7 @@ use maud::{Markup, html};
 use serde::ser::{Serialize, SerializeMap, Serializer};
 use serde_json::value::RawValue;
 
+use super::reading::Reading;
 use crate::web::format::size;
 use admin::JsonFields;
 
@@ -67,7 +68,7 @@ impl Content {
             (Some(json), _) => html! { div.json { (tree(None, json, MAX_DEPTH)) } },
             (None, Some("")) => html! { p.none { "empty" } },
             (None, Some(text)) => html! { pre tabindex="0" { code { (text) } } },
-            (None, None) => html! { (schema(&self.bytes)) (self.hex_dump()) },
+            (None, None) => html! { (guess(&self.bytes)) (self.hex_dump()) },
         }
     }
 
@@ -142,13 +143,14 @@ fn tree(name: Option<&str>, value: &RawValue, depth: usize) -> Markup {
     }
 }
 
-/// Shows the schema id of a value that starts with the prefix of Confluent's serializers.
-fn schema(bytes: &[u8]) -> Markup {
-    let id = match bytes {
-        [0, id @ ..] => id.first_chunk().map(|id| u32::from_be_bytes(*id)),
-        _ => None,
-    };
-    html! { @if let Some(id) = id.filter(|id| *id < 10_000_000) { p { "The first bytes suggest that this was encoded with schema id " (id) " of a schema registry." } } }
+/// Says what binary data may be: a number, or a value with the prefix of Confluent's serializers.
+fn guess(bytes: &[u8]) -> Markup {
+    let number = [Reading::Int32, Reading::Int64].into_iter().find_map(|it| Some((it.label(), it.convert(bytes)?)));
+    let id = schemas::payload::split(bytes).map(|(id, _)| id).filter(|id| (1..10_000_000).contains(id));
+    html! {
+        @if let Some((label, number)) = number { p { "As a " (label) ", this is " (number) "." } }
+        @else if let Some(id) = id { p { "The first bytes suggest that this was encoded with schema id " (id) " of a schema registry." } }
+    }
 }
 
 /// Returns bytes as pairs of hex digits, separated by spaces.

@@ -6,10 +6,14 @@ use http_common::Failure;
 use memchr::{memchr, memchr2_iter, memmem};
 use schemas::Json;
 
-use super::condition::Condition;
-use super::content::{parse_hex, readable};
+use super::condition::{Condition, FieldPath};
+use super::content::{hex, parse_hex, readable};
 use super::query::RecordQuery;
 use super::row::{Decoded, Part};
+use super::summary::Excerpt;
+
+/// The number of bytes around a match in binary data. It is more than an excerpt keeps, so that it marks what it omits.
+const HEX_CONTEXT_BYTES: usize = 100;
 
 /// The search terms and conditions that a record must all match. An empty term matches everything.
 #[derive(Default)]
@@ -81,14 +85,42 @@ impl Filter {
         let Some(key) = it.shown(Part::Key) else { return false };
         let is_same = |key: Json| key.as_str() == Some(&self.exact_key) || Json::parse(&self.exact_key) == Ok(key);
         key == self.exact_key.as_bytes()
-            || it.json(Part::Key).is_some_and(|json| Json::parse(json).is_ok_and(is_same))
+            || it.converted(Part::Key).is_some_and(|json| Json::parse(json).is_ok_and(is_same))
             || readable(key).is_none() && parse_hex(&self.exact_key).as_deref() == Some(key)
     }
 
     fn meets_conditions(&self, it: &Decoded<'_>) -> bool {
-        let value = it.shown(Part::Value).unwrap_or_default();
-        let value = serde_json::from_slice(value.strip_prefix("\u{feff}".as_bytes()).unwrap_or(value));
-        value.is_ok_and(|value| self.conditions.iter().all(|condition| condition.matches(value)))
+        it.json_value().is_some_and(|value| self.conditions.iter().all(|condition| condition.matches(value)))
+    }
+
+    /// Returns the fields that the conditions test.
+    pub(super) fn fields(&self) -> impl Iterator<Item = &FieldPath> {
+        self.conditions.iter().map(|condition| &condition.field)
+    }
+
+    /// Returns the place where a search term is in the key or the value.
+    pub(super) fn excerpt(&self, it: &Decoded<'_>, part: Part) -> Option<Excerpt> {
+        let own = if part == Part::Key { &self.key } else { &self.value };
+        own.excerpt(it.shown(part)?).or_else(|| self.anywhere.excerpt(it.shown(part)?))
+    }
+
+    /// Returns the first header in which a search term is.
+    pub(super) fn header_excerpt(&self, it: &Decoded<'_>) -> Option<Excerpt> {
+        let (name, in_header) = &self.header;
+        let is_filtered = !name.is_empty() || !in_header.is_empty();
+        it.record.headers.iter().find_map(|header| {
+            let (key, value) = (header.key, header.value.unwrap_or_default());
+            let [in_key, in_value] = if is_filtered && name.is_in(key) && in_header.is_in(value) {
+                [name, in_header]
+            } else {
+                [&self.anywhere; 2]
+            };
+            let named = |excerpt: Excerpt| excerpt.after_text(&format!("{:.100}: ", String::from_utf8_lossy(key)));
+            in_value
+                .excerpt(value)
+                .map(named)
+                .or_else(|| in_key.is_in(key).then(|| in_key.excerpt(&[key, b": ", value].concat()))?)
+        })
     }
 }
 
@@ -115,6 +147,45 @@ impl Term {
             || self.bytes.as_ref().is_some_and(is_in_binary)
     }
 
+    /// Returns the first match with its surroundings, in any of the forms that [`is_in`](Self::is_in) searches.
+    fn excerpt(&self, content: &[u8]) -> Option<Excerpt> {
+        if self.is_empty() {
+            return None;
+        }
+        let in_text = |bytes: &[u8]| {
+            let text = String::from_utf8_lossy(bytes);
+            Some(Excerpt::new(&text, self.spellings.iter().find_map(|spelling| self.find(spelling, &text))?))
+        };
+        let in_binary = || {
+            let bytes = self.bytes.as_ref()?;
+            let start = memmem::find(content, bytes)?;
+            let from = start.saturating_sub(HEX_CONTEXT_BYTES);
+            let shown = hex(&content[from..content.len().min(start + bytes.len() + HEX_CONTEXT_BYTES)]);
+            Some(Excerpt::new(&shown, 3 * (start - from)..3 * (start - from + bytes.len()) - 1))
+        };
+        in_text(content)
+            .or_else(|| in_text(&unescape_json(content)))
+            .or_else(|| readable(content).is_none().then(in_binary)?)
+    }
+
+    fn find(&self, spelling: &str, text: &str) -> Option<Range<usize>> {
+        if !self.ignores_case {
+            return text.find(spelling).map(|start| start..start + spelling.len());
+        }
+        text.char_indices().find_map(|(start, _)| {
+            let mut wanted = spelling.chars();
+            for (at, character) in text[start..].char_indices() {
+                if !folded(character).all(|it| wanted.next().is_none_or(|wanted| wanted == it)) {
+                    return None;
+                }
+                if wanted.as_str().is_empty() {
+                    return Some(start..start + at + character.len_utf8());
+                }
+            }
+            None
+        })
+    }
+
     fn is_in_text(&self, text: &[u8]) -> bool {
         self.spellings.iter().any(|spelling| match spelling.as_bytes() {
             term if !self.ignores_case => memmem::find(text, term).is_some(),
@@ -125,9 +196,13 @@ impl Term {
     }
 }
 
-/// Converts to lower case. Greek has two lower-case sigmas.
 fn fold_case(text: &str) -> String {
-    text.to_lowercase().replace('ς', "σ")
+    text.chars().flat_map(folded).collect()
+}
+
+/// Converts to lower case. Greek has two lower-case sigmas.
+fn folded(character: char) -> impl Iterator<Item = char> {
+    character.to_lowercase().map(|it| if it == 'ς' { 'σ' } else { it })
 }
 
 /// Replaces the escape sequences in the JSON strings of a text with their characters.
@@ -148,7 +223,9 @@ mod tests {
     use super::*;
 
     fn is_in(term: &str, text: &str) -> bool {
-        Term::new(term).is_in(text.as_bytes())
+        let (term, content) = (Term::new(term), text.as_bytes());
+        assert_eq!(term.excerpt(content).is_some(), term.is_in(content) && !term.is_empty(), "each match can be shown");
+        term.is_in(content)
     }
 
     #[test]

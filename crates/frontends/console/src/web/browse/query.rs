@@ -9,8 +9,10 @@ use serde::Deserialize;
 
 use super::filter::Filter;
 use super::reader::TopicReader;
+use super::reading::Reading;
 use super::scan::RemainingRanges;
 use crate::web::form::{optional, position};
+use crate::web::urls::{record_url, with_query};
 
 /// A time range ends at the first record after it, but late records may follow. They are searched without being asked
 /// for if at most this many offsets follow.
@@ -46,6 +48,10 @@ pub(crate) struct RecordQuery {
     pub(crate) until: String,
     /// `oldest` to begin with the oldest records.
     pub(crate) order: String,
+    /// The fields of the value that get columns of their own.
+    pub(crate) columns: String,
+    pub(crate) key_as: Reading,
+    pub(crate) value_as: Reading,
     /// The offset ranges that an earlier request has not scanned yet.
     pub(crate) left: String,
     /// The number of offsets in the whole search, if `left` is set.
@@ -59,6 +65,13 @@ pub(crate) struct RecordQuery {
 }
 
 impl RecordQuery {
+    /// Opens a topic with the chosen readings.
+    pub(crate) async fn open(&self, context: &RequestContext, topic: &str) -> Result<TopicReader, Failure> {
+        let mut reader = TopicReader::open(context, topic).await?;
+        reader.readings = [self.key_as, self.value_as];
+        Ok(reader)
+    }
+
     pub(crate) async fn select(&self, context: &RequestContext, reader: &TopicReader) -> Result<Selection, Failure> {
         let target = |field, text: &str, default| match text.trim() {
             "" => Ok(Target::Offset(default)),
@@ -101,16 +114,27 @@ impl RecordQuery {
         Ok(Selection { filter, ranges: RemainingRanges(existing.collect()), unavailable, omits_late })
     }
 
-    /// Returns the URL of the same search under another path, with further parameters.
-    pub(crate) fn url(&self, path: &str, more: &[(&str, &str)]) -> String {
-        let mut fields = [&[("find", self.find.as_str())], &self.advanced_fields()[..], more].concat();
+    /// Returns the URL of the same search under another path. `changes` replace or add parameters.
+    pub(crate) fn url(&self, path: &str, changes: &[(&str, &str)]) -> String {
+        let mut fields = [&[("find", self.find.as_str())], &self.advanced_fields()[..]].concat();
         fields.extend(self.late.then_some(("late", "true")));
-        fields.retain(|(_, value)| !value.is_empty());
-        format!("{path}?{}", serde_urlencoded::to_string(fields).unwrap_or_default())
+        fields.retain(|(name, _)| changes.iter().all(|(changed, _)| changed != name));
+        with_query(path, &[&fields, changes].concat())
+    }
+
+    /// Returns the URL of a record's page, with the chosen readings.
+    pub(crate) fn record_url(&self, topic: &str, partition: i32, offset: i64) -> String {
+        let url = with_query(&record_url(topic, partition, offset), &self.reading_fields());
+        url.trim_end_matches('?').to_owned()
+    }
+
+    fn reading_fields(&self) -> [(&'static str, &'static str); 2] {
+        [("key_as", self.key_as.name()), ("value_as", self.value_as.name())]
     }
 
     /// Returns the fields that the search form shows only on demand.
-    pub(crate) fn advanced_fields(&self) -> [(&str, &str); 9] {
+    pub(crate) fn advanced_fields(&self) -> [(&str, &str); 12] {
+        let [key_as, value_as] = self.reading_fields();
         [
             ("key", &self.key),
             ("exact_key", &self.exact_key),
@@ -121,6 +145,9 @@ impl RecordQuery {
             ("from", &self.from),
             ("until", &self.until),
             ("order", &self.order),
+            ("columns", &self.columns),
+            key_as,
+            value_as,
         ]
     }
 }

@@ -8,6 +8,7 @@ use client::{Client, ClientError, Fetched, OffsetAt, Outcome, Topic};
 use http_common::{Failure, RequestContext, reject_queue};
 use tokio::time::{Instant, sleep};
 
+use super::reading::Reading;
 use super::row::{Decoded, Row};
 use crate::web::format::id_list;
 
@@ -25,6 +26,8 @@ pub(crate) struct TopicReader {
     /// The start and end offsets of the partitions whose leaders have responded.
     pub(crate) bounds: BTreeMap<i32, (i64, i64)>,
     pub(crate) decoder: Decoder,
+    /// The readings of keys and of values.
+    pub(crate) readings: [Reading; 2],
     /// The reason why records with a schema id are not decoded.
     pub(crate) schema_error: Option<ClientError>,
 }
@@ -46,7 +49,14 @@ impl TopicReader {
             if bounds.len() == topic.partitions.len() || started.elapsed() > LEADER_TIMEOUT {
                 // Fetches get the full timeout, because tiered storage may be slow.
                 let client = client.with_retry_timeout(client.options().timeout);
-                return Ok(TopicReader { client, topic, bounds, decoder, schema_error: None });
+                return Ok(TopicReader {
+                    client,
+                    topic,
+                    bounds,
+                    decoder,
+                    readings: Default::default(),
+                    schema_error: None,
+                });
             }
             sleep(LEADER_BACKOFF).await;
             topic = client.topic(name).await?;
@@ -71,7 +81,7 @@ impl TopicReader {
         let mut fetched = self.client.fetch_with_outcomes(&self.topic, &positions).await?;
         fetched.iter_mut().for_each(|it| it.truncate(ranges[&it.partition()].1));
         if self.schema_error.is_none() {
-            self.schema_error = self.decoder.learn(&self.topic.name, &schemas_in(&fetched)).await.err();
+            self.schema_error = self.decoder.learn(&self.topic.name, &schemas_in(&fetched, self.readings)).await.err();
         }
         Ok(fetched)
     }
@@ -127,11 +137,12 @@ impl TopicReader {
 }
 
 /// Returns the schemas that records use, including aborted records.
-fn schemas_in(fetched: &[Fetched]) -> BTreeSet<SchemaUse> {
+fn schemas_in(fetched: &[Fetched], readings: [Reading; 2]) -> BTreeSet<SchemaUse> {
     let mut schemas = BTreeSet::new();
     for fetched in fetched {
         let read = fetched.for_each_with_outcome(&mut |record, _| {
-            schemas.extend(Encoded::in_record(&record).iter().flatten().map(|encoded| encoded.schema));
+            let decoded = Encoded::in_record(&record).into_iter().zip(readings).filter(|(_, it)| *it == Reading::Auto);
+            schemas.extend(decoded.filter_map(|(encoded, _)| Some(encoded?.schema)));
         });
         read.ok(); // corruption is reported when the records are shown
     }

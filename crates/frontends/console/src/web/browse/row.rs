@@ -7,9 +7,12 @@ use client::Outcome;
 use maud::{Markup, html};
 use record::{Header, RecordView};
 use serde::{Serialize, Serializer};
+use serde_json::value::RawValue;
 
 use super::content::Content;
 use super::reader::TopicReader;
+use super::reading::Reading;
+use super::summary::Summary;
 
 /// The key or the value of a record.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -35,7 +38,7 @@ pub(crate) struct Decoded<'a> {
     partition: i32,
     pub(crate) record: RecordView<'a>,
     pub(crate) outcome: Option<Outcome>,
-    json: [OnceCell<Option<String>>; 2],
+    converted: [OnceCell<Option<String>>; 2],
 }
 
 /// A record that a page keeps.
@@ -51,6 +54,13 @@ pub(crate) struct Row {
     value_schema: Option<UsedSchema>,
     #[serde(serialize_with = "serialize_outcome")]
     pub(crate) transaction: Option<Outcome>,
+    /// The stored key and value, if others are shown.
+    #[serde(skip)]
+    stored: [Option<Content>; 2],
+    #[serde(skip)]
+    readings: [Reading; 2],
+    #[serde(flatten)]
+    pub(crate) summary: Summary,
 }
 
 /// A header of a record.
@@ -73,9 +83,6 @@ pub(crate) struct UsedSchema {
     pub(crate) id: i32,
     pub(crate) subject: String,
     pub(crate) version: i32,
-    /// The bytes before decoding.
-    #[serde(skip)]
-    raw: Content,
 }
 
 impl<'a> Decoded<'a> {
@@ -85,23 +92,34 @@ impl<'a> Decoded<'a> {
         record: RecordView<'a>,
         outcome: Option<Outcome>,
     ) -> Self {
-        Decoded { reader, partition, record, outcome, json: Default::default() }
+        Decoded { reader, partition, record, outcome, converted: Default::default() }
     }
 
-    /// Returns the bytes that a page shows: JSON if they have a known schema, and otherwise the stored bytes.
+    /// Returns the bytes that a page shows.
     pub(crate) fn shown(&self, part: Part) -> Option<&[u8]> {
-        self.json(part).map(str::as_bytes).or(self.raw(part))
+        self.converted(part).map(str::as_bytes).or(self.raw(part))
     }
 
-    /// Returns the key or the value as JSON, if it has a known schema.
-    pub(super) fn json(&self, part: Part) -> Option<&str> {
-        let decode = || Some(self.reader.decoder.decode(&self.reader.topic.name, &self.encoded(part)?)?.to_string());
-        self.json[part as usize].get_or_init(decode).as_deref()
+    /// Returns the key or the value in the chosen reading, or as JSON if it has a known schema.
+    pub(super) fn converted(&self, part: Part) -> Option<&str> {
+        let convert = || match self.reader.readings[part as usize] {
+            Reading::Auto => {
+                Some(self.reader.decoder.decode(&self.reader.topic.name, &self.encoded(part)?)?.to_string())
+            }
+            reading => reading.convert(self.raw(part)?),
+        };
+        self.converted[part as usize].get_or_init(convert).as_deref()
+    }
+
+    /// Returns the value if it is JSON.
+    pub(super) fn json_value(&self) -> Option<&RawValue> {
+        let value = self.shown(Part::Value)?;
+        serde_json::from_slice(value.strip_prefix("\u{feff}".as_bytes()).unwrap_or(value)).ok()
     }
 
     /// Returns true if a key or a value was looked at that has a schema id, and was not decoded.
     pub(crate) fn has_missed_a_schema(&self) -> bool {
-        let is_missed = |part: Part| self.json[part as usize].get() == Some(&None) && self.encoded(part).is_some();
+        let is_missed = |part: Part| self.converted[part as usize].get() == Some(&None) && self.encoded(part).is_some();
         is_missed(Part::Key) || is_missed(Part::Value)
     }
 
@@ -110,7 +128,9 @@ impl<'a> Decoded<'a> {
     }
 
     fn encoded(&self, part: Part) -> Option<Encoded<'a>> {
-        Encoded::in_record(&self.record)[part as usize].take()
+        Encoded::in_record(&self.record)[part as usize]
+            .take()
+            .filter(|_| self.reader.readings[part as usize] == Reading::Auto)
     }
 
     /// Creates a row that keeps up to `max_bytes` of the key, the value and each header.
@@ -118,9 +138,9 @@ impl<'a> Decoded<'a> {
         let content = |bytes: &[u8]| Content::of(bytes, max_bytes);
         let schema = |part: Part| {
             let used =
-                self.json(part).and(self.reader.decoder.version(&self.reader.topic.name, &self.encoded(part)?))?;
+                self.converted(part).and(self.reader.decoder.version(&self.reader.topic.name, &self.encoded(part)?))?;
             let (format, subject) = (used.format.name(), used.subject.clone());
-            Some(UsedSchema { format, id: used.id, subject, version: used.version, raw: content(self.raw(part)?) })
+            Some(UsedSchema { format, id: used.id, subject, version: used.version })
         };
         let headers = self.record.headers.iter();
         Row {
@@ -133,6 +153,9 @@ impl<'a> Decoded<'a> {
             key_schema: schema(Part::Key),
             value_schema: schema(Part::Value),
             transaction: self.outcome,
+            stored: [Part::Key, Part::Value].map(|part| self.converted(part).and(self.raw(part)).map(content)),
+            readings: self.reader.readings,
+            summary: Summary::default(),
         }
     }
 }
@@ -149,7 +172,12 @@ impl Row {
 
     /// Returns the key or the value as it is stored.
     pub(crate) fn raw(&self, part: Part) -> Option<&Content> {
-        self.schema(part).map(|schema| &schema.raw).or(self.shown(part))
+        self.stored[part as usize].as_ref().or(self.shown(part))
+    }
+
+    /// Returns the chosen reading, if it has changed the key or the value.
+    pub(crate) fn reading(&self, part: Part) -> Option<Reading> {
+        Some(self.readings[part as usize]).filter(|it| *it != Reading::Auto && self.stored[part as usize].is_some())
     }
 
     /// Keeps only the beginning of long keys, values and headers.
@@ -162,11 +190,15 @@ impl Row {
 
     /// Returns the key or the value for a list, with the format of its schema.
     pub(crate) fn line(&self, part: Part) -> Markup {
+        let is_no_number =
+            self.readings[part as usize].is_number() && self.shown(part).is_some() && self.reading(part).is_none();
         html! {
             @if let Some(schema) = self.schema(part) { span.badge { (format_label(schema.format)) } " " }
-            @match self.shown(part) {
-                Some(content) => (content.line()),
-                None => span.none { "none" },
+            @if is_no_number { span.badge.notice { "no " (self.readings[part as usize].label()) } " " }
+            @match (self.summary.excerpt(part), self.shown(part)) {
+                (Some(excerpt), _) => (excerpt.view()),
+                (None, Some(content)) => (content.line()),
+                (None, None) => span.none { "none" },
             }
         }
     }

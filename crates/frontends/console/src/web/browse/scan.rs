@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use super::filter::Filter;
 use super::reader::TopicReader;
-use super::row::Row;
+use super::row::{Decoded, Row};
 
 /// The initial and the maximum number of offsets in one chunk of a partition. A search uses large chunks, because few
 /// records match.
@@ -66,8 +66,8 @@ pub(crate) struct Scan<'a> {
     pub(crate) newest_first: bool,
     /// The maximum number of records to return.
     pub(crate) limit: usize,
-    /// The maximum number of bytes to keep of each key, value and header.
-    pub(crate) max_bytes: usize,
+    /// Returns the part of a matching record that is kept.
+    pub(crate) to_row: &'a (dyn Fn(&Decoded<'_>) -> Row + Sync),
     /// The time after which the scan returns what it has found so far.
     pub(crate) time: Duration,
 }
@@ -186,7 +186,7 @@ impl Scan<'_> {
             // One row more than a page is enough: it marks where the next scan continues.
             if (self.newest_first || rows.len() <= self.limit) && self.filter.matches(it) {
                 rows.drain(..rows.len().saturating_sub(self.limit));
-                rows.push_back(it.to_row(self.max_bytes));
+                rows.push_back((self.to_row)(it));
             }
         });
         match read {

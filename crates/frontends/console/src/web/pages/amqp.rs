@@ -11,8 +11,9 @@ use serde_json::{Value, json};
 
 use super::queues;
 use crate::web::History;
-use crate::web::format::{Listed, dash, live, number};
+use crate::web::format::{dash, live, number};
 use crate::web::layout::{scope, sentence};
+use crate::web::listed::Listed;
 use crate::web::respond::Respond;
 use crate::web::urls::amqp_queue_url;
 
@@ -43,28 +44,29 @@ pub(crate) async fn list(
 async fn show(context: RequestContext, listing: &Listing, listed: Listed) -> HttpResult {
     let mut all = listing.fetch(&context.client).await?;
     all.retain(|object| listing.row(object).iter().filter_map(Value::as_str).any(|text| listed.matches(text)));
-    let shown = listed.cut(&all);
+    let shown = listed.cut(&all)?;
     context.show(&label(listing.name), &json!({ "count": all.len(), listing.name: shown }), |_| html! {
         (queues::heading(&format!("/amqp/{}", listing.name)))
         (listed.form(listing.name))
         (live("amqp", 3, &html! {
             @if all.is_empty() {
                 p.none { "There are no AMQP " (listing.name) @if !listed.find.is_empty() { " that match this filter" } ". " @if listing.name == Listing::POLICIES.name { code { "tidelog queue policy set" } " creates one." } @else { "RabbitMQ's clients create them." } }
-            } @else { (table(listing, &shown)) }
+            } @else { (table(listing, &shown, Some(&listed))) }
             (listed.pages(all.len()))
         }))
         (scope(&context))
     })
 }
 
-/// Shows objects in the columns of their list.
-pub(super) fn table(listing: &Listing, objects: &[Value]) -> Markup {
+/// Shows objects in the columns of their list. With `listed`, the headings sort it.
+pub(super) fn table(listing: &Listing, objects: &[Value], listed: Option<&Listed>) -> Markup {
     let rows: Vec<Vec<Value>> = objects.iter().map(|object| listing.row(object)).collect();
     let is_number = |column: usize| rows.iter().any(|row| row[column].is_number());
     html! {
         table {
-            thead { tr { @for (column, (heading, _)) in listing.columns.iter().enumerate() {
-                th.number[is_number(column)] { (label(heading)) }
+            thead { tr { @for (column, (heading, pointer)) in listing.columns.iter().enumerate() {
+                @if let Some(listed) = listed { (listed.heading(&label(heading), &pointer[1..], is_number(column))) }
+                @else { th.number[is_number(column)] { (label(heading)) } }
             } } }
             tbody { @for row in &rows { tr { @for (column, value) in row.iter().enumerate() {
                 td.number[is_number(column)] { @match (listing.columns[column].0, value.as_str(), row[1].as_str()) {

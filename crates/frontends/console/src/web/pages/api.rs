@@ -18,6 +18,8 @@ struct Address {
 
 /// The query parameters of list pages.
 const LISTED: &[(&str, &str)] = &[("find", "a string to find in the name"), ("page", "the page number, from 0")];
+const SORTED: &[(&str, &str)] =
+    &[LISTED[0], LISTED[1], ("sort", "a key of the rows; with - before it, the highest comes first")];
 
 const RECORDS: &[(&str, &str)] = &[
     ("find", "a string to find in the key, the value or a header"),
@@ -31,11 +33,14 @@ const RECORDS: &[(&str, &str)] = &[
     ("until", "the exclusive end: an offset, or a time"),
     ("late", "true to search a time range up to the end of the topic, for records that arrived late"),
     ("order", "set to oldest to list the oldest records first"),
+    ("columns", "JSON fields to extract: amount, customer.city"),
+    ("key_as", "text, json, hex, int32, int64, float or double"),
+    ("value_as", "the same for values"),
 ];
 
 const ADDRESSES: &[Address] = &[
     Address { path: "/", what: "Problems, brokers, and write throughput", fields: &[] },
-    Address { path: "/topics", what: "Topics with their record counts, sizes and write rates", fields: LISTED },
+    Address { path: "/topics", what: "Topics with their record counts, sizes and write rates", fields: SORTED },
     Address {
         path: "/topics/{topic}",
         what: "Records, the newest first. If a search is not finished, `next` has the URL that continues it",
@@ -55,7 +60,7 @@ const ADDRESSES: &[Address] = &[
     Address { path: "/topics/{topic}/partitions", what: "Partitions with their offsets and replicas", fields: &[] },
     Address { path: "/topics/{topic}/readers", what: "Consumer groups that read the topic", fields: &[] },
     Address { path: "/topics/{topic}/settings", what: "Settings of the topic", fields: LISTED },
-    Address { path: "/groups", what: "Consumer groups and their lag", fields: LISTED },
+    Address { path: "/groups", what: "Consumer groups and their lag", fields: SORTED },
     Address {
         path: "/groups/{group}",
         what: "A consumer group: its lag, the causes of the lag, and its members",
@@ -69,31 +74,31 @@ const ADDRESSES: &[Address] = &[
     Address {
         path: "/queues",
         what: "All queues, with their messages by state, rates, workers and dead letters. `url` is the page of each",
-        fields: LISTED,
+        fields: SORTED,
     },
     Address {
         path: "/queues/{queue}",
         what: "A queue or a share group, with its workers and dead letters. POST to its `/purge`, `/redrive`, `/replay` or `/delete` to change it",
         fields: &[],
     },
-    Address { path: "/amqp", what: "Only the AMQP queues, with RabbitMQ's keys", fields: LISTED },
+    Address { path: "/amqp", what: "Only the AMQP queues, with RabbitMQ's keys", fields: SORTED },
     Address {
         path: "/amqp/{list}",
         what: "AMQP's queues, exchanges, bindings, connections or consumers",
-        fields: LISTED,
+        fields: SORTED,
     },
     Address {
         path: "/amqp/queues/{vhost}/{queue}",
         what: "An AMQP queue, with the same keys and actions as any other queue. `queue` has RabbitMQ's keys",
         fields: &[],
     },
-    Address { path: "/registry", what: "Subjects of the schema registry", fields: LISTED },
+    Address { path: "/registry", what: "Subjects of the schema registry", fields: SORTED },
     Address {
         path: "/registry/{subject}",
-        what: "A version of a subject, and its differences from another version",
+        what: "A version of a subject, and its differences from another version. POST to its `/delete` to delete it, and to `/new/schema` to register or check one",
         fields: &[("version", "the version; by default the latest"), ("compare", "the version to compare it with")],
     },
-    Address { path: "/clients", what: "Connected clients, with their user, library and traffic", fields: LISTED },
+    Address { path: "/clients", what: "Connected clients, with their user, library and traffic", fields: SORTED },
     Address { path: "/transactions", what: "Open transactions", fields: &[] },
     Address { path: "/mirrors", what: "Mirrors, with their lag", fields: &[] },
     Address { path: "/users", what: "Users and their ACLs", fields: LISTED },
@@ -156,7 +161,7 @@ mod tests {
     #[test]
     fn every_page_with_data_is_described() {
         // Forms, files and the way in have no data of their own.
-        const OTHERS: [&str; 21] = [
+        const OTHERS: [&str; 23] = [
             "/amqp/queues/{vhost}/{queue}/redrive",
             "/amqp/queues/{vhost}/{queue}/purge",
             "/amqp/queues/{vhost}/{queue}/delete",
@@ -175,6 +180,8 @@ mod tests {
             "/queues/{queue}/purge",
             "/queues/{queue}/delete",
             "/users/new",
+            "/new/schema",
+            "/registry/{subject}/delete",
             "/users/{user}/remove",
             "/api",
             "/api/openapi.json",

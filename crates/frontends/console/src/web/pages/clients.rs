@@ -10,8 +10,9 @@ use http_common::{HttpResult, RequestContext};
 use maud::{Markup, html};
 use serde::Serialize;
 
-use crate::web::format::{Listed, count, live, number, size, span};
+use crate::web::format::{count, live, number, size, span};
 use crate::web::layout::notice;
+use crate::web::listed::Listed;
 use crate::web::respond::Respond;
 
 #[derive(Serialize)]
@@ -63,7 +64,7 @@ pub(crate) async fn show(context: RequestContext, Query(listed): Query<Listed>) 
     }
     connections.retain(|it| [&it.client_id, &it.user, &it.software, &it.host].iter().any(|text| listed.matches(text)));
     let rows = rows(connections);
-    let clients = Clients { count: rows.len(), clients: listed.cut(&rows), missing };
+    let clients = Clients { count: rows.len(), clients: listed.cut(&rows)?, missing };
     context.show("Clients", &clients, |clients| view(clients, &listed))
 }
 
@@ -95,8 +96,9 @@ fn view(clients: &Clients, listed: &Listed) -> Markup {
             @for message in &clients.missing { (notice(message)) }
             @if clients.count > 0 { table {
                 thead { tr {
-                    th { "Client and library" } th { "User and host" } th.number { "Connections" }
-                    th.number { "Age" } th.number { "Requests" } th.number { "Sent" } th.number { "Received" }
+                    (listed.text("Client and library", "client_id")) (listed.text("User and host", "user"))
+                    (listed.number("Connections", "connections")) (listed.number("Age", "age_ms"))
+                    (listed.number("Requests", "requests")) (listed.number("Sent", "bytes_in")) (listed.number("Received", "bytes_out"))
                 } }
                 tbody { @for it in &clients.clients { tr {
                     td { (or_unknown(&it.client_id)) small { (or_unknown(&it.software)) } }

@@ -43,7 +43,7 @@ pub(crate) async fn download(
     Path(name): Path<String>,
     Query(query): Query<RecordQuery>,
 ) -> HttpResult {
-    let reader = TopicReader::open(&context, &name).await?;
+    let reader = query.open(&context, &name).await?;
     let Selection { filter, ranges: remaining, unavailable, .. } = query.select(&context, &reader).await?;
     if !unavailable.is_empty() {
         let reason = reader.unavailable(&unavailable);

@@ -8,9 +8,10 @@ use http_common::{Failure, HttpResult, RequestContext};
 use maud::{Markup, html};
 use serde::Serialize;
 
-use crate::web::format::{Listed, count, live, number, or_dash};
+use crate::web::format::{count, live, number, or_dash};
 use crate::web::health::cluster::missing_coordinators;
 use crate::web::layout::{notice, scope};
+use crate::web::listed::Listed;
 use crate::web::respond::Respond;
 use crate::web::urls::part;
 
@@ -48,7 +49,7 @@ pub(crate) async fn show(context: RequestContext, Query(listed): Query<Listed>) 
     let all = context.client.groups().await?;
     let chosen: Vec<GroupListing> =
         all.into_iter().filter(|group| !is_share(&group.kind) && listed.matches(&group.id)).collect();
-    let rows = rows(&context, &listed.cut(&chosen)).await?;
+    let rows = listed.arrange(rows(&context, listed.needed(&chosen)?).await?)?;
     let groups = Groups {
         count: chosen.len(),
         groups: rows,
@@ -101,7 +102,10 @@ fn view(groups: &Groups, listed: &Listed) -> Markup {
                 p.none hidden[groups.missing.is_some()] { @if listed.find.is_empty() { "There are no consumer groups yet. A consumer with a " code { "group.id" } " creates one." } @else { "No group matches this filter." } }
             } @else {
                 table {
-                    thead { tr { th { "Group" } th { "State" } th { "Topics" } th.number { "Lag" } } }
+                    thead { tr {
+                        (listed.text("Group", "group")) (listed.text("State", "state")) (listed.text("Topics", "topics"))
+                        (listed.number("Lag", "lag"))
+                    } }
                     tbody { @for group in &groups.groups { tr {
                         td { a href={ "/groups/" (part(&group.group)) } { (group.group) } }
                         td { (state(&group.state)) }

@@ -22,6 +22,7 @@ mod queue_figures;
 pub(crate) mod queues;
 pub(crate) mod record;
 pub(crate) mod records;
+pub(crate) mod schema_actions;
 pub(crate) mod send;
 pub(crate) mod settings;
 mod storage;

@@ -64,7 +64,7 @@ pub(crate) async fn create(headers: HeaderMap, Change(context, new): Change<New>
         group: names(&new.group),
         ..NewUser::default()
     };
-    user.find_queues(&context.client).await;
+    user.complete(&context.client).await;
     // Look up the brokers first. The password is shown only once, so nothing may fail after the user is created.
     let brokers = context.client.describe_cluster().await?.brokers;
     let bootstrap = brokers.iter().map(|broker| broker.address.to_string()).collect::<Vec<_>>().join(",");

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use admin::ClusterState;
+use admin::{ClusterState, sources_of_queues};
 use axum::Extension;
 use client::{Client, LogDir, OffsetAt, Topic};
 use http_common::{Failure, HttpResult, RequestContext};
@@ -83,7 +83,9 @@ struct Shown {
 struct Lines {
     /// The p99 write latency, in microseconds.
     write_us: Vec<(i64, i64)>,
+    /// The size of this broker's data, and the free space of its disk.
     disk_used: Vec<(i64, i64)>,
+    disk_free: Vec<(i64, i64)>,
     /// The total lag of the groups that this user may see.
     lag: Vec<(i64, i64)>,
 }
@@ -105,6 +107,9 @@ struct Broker {
     address: String,
     serves: bool,
     leads: usize,
+    /// The size of its partitions.
+    partition_bytes: Option<i64>,
+    /// These two are about its whole file system.
     disk_used: Option<i64>,
     disk_total: Option<i64>,
 }
@@ -146,10 +151,13 @@ async fn gather(client: Client) -> Result<Overview, Failure> {
     let is_own = |topic: &&Topic| !topic.is_internal;
     let (topics, partitions) =
         state.topics.iter().filter(is_own).fold((0, 0), |(topics, sum), it| (topics + 1, sum + it.partitions.len()));
-    let own: Vec<Topic> =
-        if partitions <= MAX_PARTITIONS { state.topics.iter().filter(is_own).cloned().collect() } else { Vec::new() };
+    let counted = if partitions <= MAX_PARTITIONS { &state.topics[..] } else { &[] };
+    let mut own: Vec<Topic> = counted.iter().filter(is_own).cloned().collect();
+    // The records of a queue's topic only refer to those of its source.
+    let queues = sources_of_queues(&client, &own).await;
+    own.retain(|topic| !queues.contains_key(&topic.name));
     let now = now_ms();
-    let (dirs, ends) = tokio::join!(client.log_dirs(&[]), client.known_offsets(&own, OffsetAt::End));
+    let (dirs, ends) = tokio::join!(client.log_dirs(counted), client.known_offsets(&own, OffsetAt::End));
     let (a_minute_ago, written) = tokio::join!(
         client.known_offsets(&own, OffsetAt::Timestamp(now - 60_000)),
         Written::count(&client, &own, &ends, SPAN_MS, now),
@@ -171,7 +179,7 @@ async fn gather(client: Client) -> Result<Overview, Failure> {
         unchecked,
         problems,
         notices,
-        brokers: brokers(&state, &dirs.unwrap_or_default()),
+        brokers: brokers(&state, &dirs.unwrap_or_default(), partitions <= MAX_PARTITIONS),
         topics,
         partitions,
         records_last_minute: (partitions <= MAX_PARTITIONS).then_some(records_last_minute),
@@ -191,11 +199,12 @@ fn past(history: &History, attention: Option<&Attention>) -> Lines {
     Lines {
         write_us: past.each(|it| it.write_time.map(|time| number(time.as_micros()))),
         disk_used: past.each(|it| it.disk_used.map(|bytes| number(bytes.into()))),
+        disk_free: past.each(|it| it.disk_free.map(|bytes| number(bytes.into()))),
         lag: past.each(lag),
     }
 }
 
-fn brokers(state: &ClusterState, dirs: &[LogDir]) -> Vec<Broker> {
+fn brokers(state: &ClusterState, dirs: &[LogDir], has_sizes: bool) -> Vec<Broker> {
     let broker = |(broker, serves): (&client::ClusterBroker, bool)| {
         let own: Vec<&LogDir> = dirs.iter().filter(|dir| dir.broker == broker.id).collect();
         let sum = |bytes: fn(&LogDir) -> Option<i64>| {
@@ -208,6 +217,7 @@ fn brokers(state: &ClusterState, dirs: &[LogDir]) -> Vec<Broker> {
             address: broker.address.to_string(),
             serves,
             leads: leads.count(),
+            partition_bytes: sum(|dir| Some(dir.replicas.values().sum())).filter(|_| has_sizes),
             disk_used: total.zip(free).map(|(total, free)| total - free),
             disk_total: total,
         }
@@ -218,6 +228,8 @@ fn brokers(state: &ClusterState, dirs: &[LogDir]) -> Vec<Broker> {
 fn view(context: &RequestContext, shown: &Shown) -> Markup {
     let it = &shown.overview;
     let groups = shown.attention.as_ref().and_then(|it| it.visible.as_ref());
+    let free =
+        shown.past.disk_free.last().map(|(_, bytes)| format!(", with {} free", size(*bytes))).unwrap_or_default();
     let content = html! {
         (view_status(shown))
         (scope(context))
@@ -231,18 +243,22 @@ fn view(context: &RequestContext, shown: &Shown) -> Markup {
             @if let Some(written) = &it.written { (written.plot()) }
             div.plots {
                 (line_plot("Write latency, p99", &shown.past.write_us, |us| format!("{:.1} ms", us as f64 / 1000.0)))
-                (line_plot("Disk usage of this broker", &shown.past.disk_used, size))
+                (line_plot(&format!("Data of this broker{free}"), &shown.past.disk_used, size))
                 (line_plot("Total consumer lag", &shown.past.lag, number))
             }
             div.columns { (view_lag(shown.attention.as_deref())) (view_busiest(&it.busiest)) }
         }
         h2 { "Brokers" }
         table {
-            thead { tr { th { "Broker" } th { "Address" } th.number { "Partitions led, with internal" } th.number { "Disk" } } }
+            thead { tr {
+                th { "Broker" } th { "Address" } th.number { "Partitions led, with internal" } th.number { "Size of partitions" }
+                th.number { "Disk" }
+            } }
             tbody { @for broker in &it.brokers { tr {
                 td { (broker.id) @if !broker.serves { " " span.state.wrong { "offline" } } }
                 td { (broker.address) }
                 td.number { (number(broker.leads as i64)) }
+                td.number { (or_dash(broker.partition_bytes, size)) }
                 td.number { (disk(broker)) }
             } } }
         }
@@ -323,7 +339,7 @@ fn disk(broker: &Broker) -> Markup {
     match (broker.disk_used, broker.disk_total) {
         (Some(used), Some(total)) => html! {
             meter min="0" max=(total) value=(used) high=(total * 9 / 10) aria-label="disk usage" {}
-            " " (size(used)) " of " (size(total))
+            " " (size(total - used)) " free of " (size(total))
         },
         _ => crate::web::format::dash(),
     }

@@ -188,7 +188,7 @@ fn view(context: &RequestContext, queue: &Queue, page: &Page) -> Markup {
             (in_flight(&page.locked))
             @if let Some(dead) = &details.dead_letters { (dead_letters::view(context, &figures.url, dead)) }
             @if let Queue::Amqp(queue) = queue { (dead_letters::view_amqp(queue, &figures.url, page.dead_letter_count)) }
-            @if !details.bindings.is_empty() { h2 { "Bindings" } (amqp::table(&Listing::BINDINGS, &details.bindings)) }
+            @if !details.bindings.is_empty() { h2 { "Bindings" } (amqp::table(&Listing::BINDINGS, &details.bindings, None)) }
         }))
         (queue_actions::view(context, queue))
     }

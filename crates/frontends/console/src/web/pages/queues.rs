@@ -13,9 +13,10 @@ use serde::Serialize;
 
 use super::queue_figures::Figures;
 use crate::web::History;
-use crate::web::format::{Listed, count, live, number, or_dash, rate, span};
+use crate::web::format::{count, live, number, or_dash, rate, span};
 use crate::web::health::cluster::missing_coordinators;
 use crate::web::layout::{notice, scope};
+use crate::web::listed::Listed;
 use crate::web::respond::Respond;
 
 /// The URL and the label of each tab.
@@ -26,6 +27,18 @@ const TABS: [(&str, &str); 6] = [
     ("/amqp/policies", "Policies"),
     ("/amqp/connections", "Connections"),
     ("/amqp/consumers", "Consumers"),
+];
+
+/// The heading and the JSON key of each column with a number.
+const FIGURES: [(&str, &str); 8] = [
+    ("Workers", "connected_workers"),
+    ("Ready", "ready"),
+    ("In flight", "in_work"),
+    ("Delayed", "delayed"),
+    ("Oldest", "oldest_ms"),
+    ("Dead letters", "dead_letters"),
+    ("New/s", "written_per_second"),
+    ("Finished/s", "finished_per_second"),
 ];
 
 #[derive(Serialize)]
@@ -56,7 +69,7 @@ pub(crate) async fn show(
     let missing_amqp = error.map(|err| format!("AMQP queues are missing from this list: {err}"));
     let queues = Queues {
         count: all.len(),
-        queues: rows(client, &history, &listed.cut(&all)).await,
+        queues: listed.arrange(rows(client, &history, listed.needed(&all)?).await)?,
         missing: missing_coordinators(client, "__consumer_offsets").await.or(missing_amqp),
     };
     context.show("Queues", &queues, |queues| html! { (view(queues, &listed)) (scope(&context)) })
@@ -108,10 +121,10 @@ fn view(queues: &Queues, listed: &Listed) -> Markup {
             } @else {
                 table {
                     thead { tr {
-                        th { "Queue" } @if has_vhosts { th { "Virtual host" } }
-                        th { "Topic" } th.number { "Workers" } th.number { "Ready" } th.number { "In flight" }
-                        th.number { "Delayed" } th.number { "Oldest" } th.number { "Dead letters" } th.number { "New/s" }
-                        th.number { "Finished/s" } th {}
+                        (listed.text("Queue", "queue")) @if has_vhosts { (listed.text("Virtual host", "vhost")) }
+                        (listed.text("Topic", "topics"))
+                        @for (label, key) in FIGURES { (listed.number(label, key)) }
+                        th {}
                     } }
                     tbody { @for row in &queues.queues { (view_row(row, has_vhosts)) } }
                 }

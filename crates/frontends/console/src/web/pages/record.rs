@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use axum::extract::Path;
+use axum::extract::{Path, Query};
 use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::IntoResponse;
 use http_common::{Failure, HttpResult, RequestContext};
@@ -12,6 +12,7 @@ use maud::{Markup, html};
 use super::topic::heading;
 use crate::web::browse::content::{Content, hex};
 use crate::web::browse::filter::Filter;
+use crate::web::browse::query::RecordQuery;
 use crate::web::browse::reader::TopicReader;
 use crate::web::browse::row::{Part, Row, format_label, outcome_name};
 use crate::web::browse::scan::{RemainingRanges, Scan};
@@ -29,15 +30,16 @@ const NEIGHBOR_TIMEOUT: Duration = Duration::from_secs(1);
 pub(crate) async fn show(
     context: RequestContext,
     Path((name, partition, offset)): Path<(String, i32, i64)>,
+    Query(query): Query<RecordQuery>,
 ) -> HttpResult {
-    let mut reader = TopicReader::open(&context, &name).await?;
+    let mut reader = query.open(&context, &name).await?;
     let (start, end) = reader.bounds_of(partition)?;
     let title = format!("{name}-{partition} at {offset}");
     let mut row = reader.record(partition, offset).await;
     row.iter_mut().for_each(|row| row.truncate(MAX_BYTES));
     let content = match row {
         row if context.wants_json() => return context.show(&title, &row?, |_| html! {}),
-        Ok(row) => view(&name, &row),
+        Ok(row) => view(&name, &query, &row),
         // A committed offset, or the link to an old record, may lead here.
         Err(Failure::Missing(reason)) if context.is_browser && (0..=end).contains(&offset) => {
             html! { p.message { (sentence(&reason)) } }
@@ -52,8 +54,8 @@ pub(crate) async fn show(
         @if let Some(error) = schema_error { (notice(&format!("schemas could not be loaded: {error}"))) }
         article.record { (content) }
         p.pages {
-            @if let Some(at) = previous { a href=(record_url(&name, partition, at)) rel="prev" { "← Offset " (at) } }
-            @if let Some(at) = next { a href=(record_url(&name, partition, at)) rel="next" { "Offset " (at) " →" } }
+            @if let Some(at) = previous { a href=(query.record_url(&name, partition, at)) rel="prev" { "← Offset " (at) } }
+            @if let Some(at) = next { a href=(query.record_url(&name, partition, at)) rel="next" { "Offset " (at) " →" } }
         }
     })
 }
@@ -61,11 +63,11 @@ pub(crate) async fn show(
 /// Returns the offset of the first or the last record in a range.
 async fn neighbor(reader: &mut TopicReader, partition: i32, range: (i64, i64), newest_first: bool) -> Option<i64> {
     let filter = &Filter::default();
-    let mut scan = Scan { reader, filter, newest_first, limit: 1, max_bytes: 0, time: NEIGHBOR_TIMEOUT };
+    let mut scan = Scan { reader, filter, newest_first, limit: 1, to_row: &|it| it.to_row(0), time: NEIGHBOR_TIMEOUT };
     Some(scan.run(RemainingRanges(BTreeMap::from([(partition, range)]))).await.ok()?.rows.first()?.offset)
 }
 
-fn view(topic: &str, row: &Row) -> Markup {
+fn view(topic: &str, query: &RecordQuery, row: &Row) -> Markup {
     let url = record_url(topic, row.partition, row.offset);
     let header = |content: &Content| {
         html! {
@@ -92,7 +94,7 @@ fn view(topic: &str, row: &Row) -> Markup {
         div.actions {
             a.button href={ "/topics/" (part(topic)) "/send?like=" (row.partition) ":" (row.offset) } { "Send again…" }
             @if row.value.is_some() { a href={ (url) "/value" } download { "Download the value" } }
-            a href=(url) { "Link to this record" }
+            a href=(query.record_url(topic, row.partition, row.offset)) { "Link to this record" }
         }
     }
 }
@@ -112,7 +114,8 @@ fn view_part(row: &Row, which: Part) -> Markup {
                 @if let Some(it) = row.schema(which) {
                     (format_label(it.format)) ", "
                     a href={ "/registry/" (part(&it.subject)) "?version=" (it.version) } { "schema id " (it.id) }
-                } @else if shown.json().is_some() { "JSON" } @else if shown.text().is_some() { "text" } @else { "binary" }
+                } @else if let Some(reading) = row.reading(which) { (reading.label()) }
+                @else if shown.json().is_some() { "JSON" } @else if shown.text().is_some() { "text" } @else { "binary" }
                 ", " (raw.readable_size()) @if !is_whole { "; only the beginning is shown" }
             }
             @if is_whole { button.quiet.copy type="button" data-text=(copied) hidden { "Copy" } }

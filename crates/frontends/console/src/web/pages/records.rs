@@ -11,14 +11,15 @@ use serde::Serialize;
 use super::topic::{heading, tabs};
 use super::topics;
 use crate::web::browse::query::{RecordQuery, Selection};
-use crate::web::browse::reader::TopicReader;
+use crate::web::browse::reading::Reading;
 use crate::web::browse::row::{Part, Row};
 use crate::web::browse::scan::Scan;
+use crate::web::browse::summary::Summarizer;
 use crate::web::form::{field_error, position_input};
 use crate::web::format::{ROWS, date_time, live, number};
 use crate::web::layout::notice;
 use crate::web::respond::Respond;
-use crate::web::urls::{part, record_url};
+use crate::web::urls::part;
 
 /// The maximum number of bytes of a key or a value in a list, and in the same list as JSON.
 const LINE_BYTES: usize = 300;
@@ -42,6 +43,12 @@ struct Records {
     /// The partitions that could not be read.
     unavailable: Vec<i32>,
     omits_late: bool,
+    /// The names of the fields in each record's `columns`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    columns: Vec<String>,
+    /// The names of further fields.
+    #[serde(skip)]
+    offered: Vec<String>,
     #[serde(skip)]
     is_search: bool,
 }
@@ -71,13 +78,22 @@ pub(crate) async fn show(
 }
 
 async fn search(context: &RequestContext, name: &str, query: &RecordQuery) -> Result<Records, Failure> {
-    let mut reader = TopicReader::open(context, name).await?;
+    let mut reader = query.open(context, name).await?;
     let Selection { filter, ranges, unavailable, omits_late } = query.select(context, &reader).await?;
     let of = ranges.count().max(if query.left.is_empty() { 0 } else { query.of });
     let max_bytes = if context.wants_json() { JSON_BYTES } else { LINE_BYTES };
     let newest_first = query.order != "oldest";
-    let mut scan = Scan { reader: &mut reader, filter: &filter, newest_first, limit: ROWS, max_bytes, time: TIME };
+    let summarizer = Summarizer::new(&filter, &query.columns, max_bytes)?;
+    let mut scan = Scan {
+        reader: &mut reader,
+        filter: &filter,
+        newest_first,
+        limit: ROWS,
+        to_row: &|it| summarizer.row(it),
+        time: TIME,
+    };
     let mut found = scan.run(ranges).await?;
+    let (columns, offered) = summarizer.into_names();
     if !unavailable.is_empty() {
         found.corruption.push(format!("records are missing from this list: {}", reader.unavailable(&unavailable)));
     }
@@ -102,6 +118,8 @@ async fn search(context: &RequestContext, name: &str, query: &RecordQuery) -> Re
         corruption: found.corruption,
         unavailable,
         omits_late,
+        columns,
+        offered,
         is_search: !filter.is_empty(),
     })
 }
@@ -127,6 +145,7 @@ fn form(topic: &Topic, query: &RecordQuery, failure: Option<&Failure>) -> Markup
         ("Value contains", "value", &query.value, ""),
         ("Header", "header", &query.header, "name=text"),
         ("Partition", "partition", &query.partition, "all"),
+        ("Columns", "columns", &query.columns, "amount, customer.city"),
     ];
     html! {
         (heading(topic, html! { a.button href={ "/topics/" (part(&topic.name)) "/send" } { "Send a record" } }))
@@ -153,6 +172,11 @@ fn form(topic: &Topic, query: &RecordQuery, failure: Option<&Failure>) -> Markup
                         option value="" { "newest first" }
                         option value="oldest" selected[query.order == "oldest"] { "oldest first" }
                     } }
+                    @for (label, name, chosen) in [("Read keys as", "key_as", query.key_as), ("Read values as", "value_as", query.value_as)] {
+                        label { (label) select name=(name) { @for (reading, value, label) in Reading::ALL {
+                            option value=(value) selected[reading == chosen] { (label) }
+                        } } }
+                    }
                 }
             }
         }
@@ -162,15 +186,30 @@ fn form(topic: &Topic, query: &RecordQuery, failure: Option<&Failure>) -> Markup
 fn view(query: &RecordQuery, found: &Records) -> Markup {
     // A list of the newest records shows new ones as they come. A search and its further pages stay as they are.
     let is_live = !found.is_search && query.left.is_empty() && query.until.is_empty() && query.order.is_empty();
+    let with_columns = |names: Vec<&String>| {
+        query.url("", &[("columns", &names.into_iter().map(String::as_str).collect::<Vec<_>>().join(","))])
+    };
     let results = html! {
         div #missing { @for message in &found.corruption { (notice(message)) } }
         @if found.records.is_empty() && found.next.is_none() && found.corruption.is_empty() {
             p.none { @if found.is_search { "No record matches." } @else { "There are no records here." } }
         }
-        table.records #records hidden[found.records.is_empty()] {
-            thead { tr { th { "Time" } th.number { "Partition" } th.number { "Offset" } th.key { "Key" } th { "Value" } } }
-            tbody { @for row in &found.records { (line(&found.topic, row)) } }
-        }
+        @if !found.offered.is_empty() { p.offered { "Add a column:" @for name in &found.offered {
+            " " a.badge href=(with_columns(found.columns.iter().chain([name]).collect())) { (name) }
+        } } }
+        div.scroll { table.records #records hidden[found.records.is_empty()] {
+            thead { tr {
+                th { "Time" } th.number { "Partition" } th.number { "Offset" } th.key { "Key" }
+                @for name in &found.columns { th.field title=(name) {
+                    @if !query.columns.is_empty() {
+                        a.remove href=(with_columns(found.columns.iter().filter(|it| *it != name).collect())) aria-label={ "Remove the column " (name) } {}
+                    }
+                    (name)
+                } }
+                th { "Value" }
+            } }
+            tbody { @for row in &found.records { (line(&found.topic, query, row)) } }
+        } }
         p.progress #progress data-search[found.is_search] {
             @if found.is_search {
                 span { "Searched " (number(found.looked_at)) " of " (number(found.of)) " offsets." }
@@ -202,17 +241,19 @@ fn view(query: &RecordQuery, found: &Records) -> Markup {
     }
 }
 
-fn line(topic: &str, row: &Row) -> Markup {
+fn line(topic: &str, query: &RecordQuery, row: &Row) -> Markup {
     html! {
         tr {
             td { (date_time(row.timestamp)) }
             td.number { (row.partition) }
-            td.number { a.open href=(record_url(topic, row.partition, row.offset)) { (row.offset) } }
+            td.number { a.open href=(query.record_url(topic, row.partition, row.offset)) { (row.offset) } }
             td.text { (row.line(Part::Key)) }
+            @for field in &row.summary.columns { td.text { @if let Some(field) = field { (field.line()) } @else { span.none { "none" } } } }
             td.text {
                 @if row.transaction == Some(Outcome::Aborted) { span.badge.wrong { "aborted" } " " }
                 @if row.transaction == Some(Outcome::Open) { span.badge.notice { "open transaction" } " " }
                 (row.line(Part::Value))
+                @if let Some(header) = &row.summary.header { small { span.badge { "header" } " " (header.view()) } }
             }
         }
     }

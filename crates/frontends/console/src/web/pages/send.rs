@@ -107,11 +107,14 @@ fn fields(topic: &Topic, source: Option<&Source>, registry: &Registry) -> Markup
         Some(partition) => format!("{partition}, unless you edit the key"),
         None => "chosen by the key".to_owned(),
     };
+    let sample = |part| sample(&topic.name, part, registry).filter(|_| source.is_none()).unwrap_or_default();
     html! {
         label { "Key" (text_area("key", 2, draft.field(Part::Key).0)) }
         (format(Part::Key))
+        (sample(Part::Key))
         label { "Value" (text_area("value", 12, draft.field(Part::Value).0)) }
         (format(Part::Value))
+        (sample(Part::Value))
         label.check {
             input type="checkbox" name="tombstone" value="true" checked[draft.tombstone.is_some()];
             "Tombstone: send no value, to remove the key from a compacted topic"
@@ -122,6 +125,16 @@ fn fields(topic: &Topic, source: Option<&Source>, registry: &Registry) -> Markup
             input name="partition" type="number" min="0" max=(topic.partitions.len().saturating_sub(1)) placeholder=(partition);
         }
     }
+}
+
+/// Offers a sample of the topic's latest schema. The script can insert it into the field.
+fn sample(topic: &str, which: Part, registry: &Registry) -> Option<Markup> {
+    let latest = registry.version(&format!("{topic}-{}", which.name()), Selector::Latest, Shown::Live).ok()?;
+    let text = serde_json::to_string_pretty(&registry.parsed(latest).ok()?.sample()?).ok()?;
+    Some(html! { details.sample {
+        summary data-field=(which.name()) { "Start with a sample " (which.name()) }
+        pre tabindex="0" { (text) }
+    } })
 }
 
 /// Returns the choice of a format. If `selected` is empty, the default is the topic's latest schema, or else text.

@@ -10,8 +10,9 @@ use serde::{Deserialize, Serialize};
 
 use super::topic::{heading, tabs};
 use crate::web::form::Change;
-use crate::web::format::{Listed, readable_setting};
+use crate::web::format::readable_setting;
 use crate::web::layout::token;
+use crate::web::listed::Listed;
 use crate::web::respond::Respond;
 use crate::web::urls::part;
 

@@ -17,7 +17,7 @@ use crate::web::browse::row::format_label;
 use crate::web::form::Change;
 use crate::web::layout::{copy_button, notice};
 use crate::web::respond::Respond;
-use crate::web::urls::{Name, part};
+use crate::web::urls::{Name, part, with_query};
 
 /// The time after which a diff is no longer minimized.
 const DIFF_TIMEOUT: Duration = Duration::from_millis(200);
@@ -78,7 +78,7 @@ pub(crate) async fn show(
 }
 
 /// Returns a schema as indented text. A Protobuf schema may be stored as a binary descriptor.
-fn formatted(registry: &Registry, version: &Version) -> String {
+pub(super) fn formatted(registry: &Registry, version: &Version) -> String {
     let text = match version.format {
         Format::Protobuf if version.schema.contains('\n') => None,
         Format::Protobuf => registry.parsed(version).ok().map(|schema| schema.canonical()),
@@ -125,7 +125,7 @@ fn view(it: &Subject<'_>, compatibility: &Markup) -> Markup {
         }
     };
     html! {
-        h1 { (it.subject) }
+        header { h1 { (it.subject) } a.button href=(with_query("/new/schema", &[("subject", it.subject)])) { "New version" } }
         nav.tabs aria-label="Versions" { @for version in it.versions.iter().rev() {
             a href={ "?version=" (version) } aria-current=[(*version == it.version).then_some("page")] { (label(version)) }
         } }
@@ -160,6 +160,11 @@ fn view(it: &Subject<'_>, compatibility: &Markup) -> Markup {
                 h2 { "Compatibility" }
                 (compatibility)
             }
+        }
+        p.danger {
+            @let url = format!("/registry/{}/delete", part(it.subject));
+            @if !it.deleted_versions.contains(&it.version) { a href={ (url) "?version=" (it.version) } { "Delete this version…" } " " }
+            @if it.deleted_versions.len() < it.versions.len() { a href=(url) { "Delete all versions…" } }
         }
     }
 }

@@ -8,8 +8,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::web::browse::row::format_label;
 use crate::web::form::Change;
-use crate::web::format::{Listed, count};
+use crate::web::format::count;
 use crate::web::layout::token;
+use crate::web::listed::Listed;
 use crate::web::respond::Respond;
 use crate::web::urls::part;
 
@@ -41,15 +42,16 @@ pub(crate) async fn show(context: RequestContext, Query(listed): Query<Listed>) 
         let (format, compatibility) = (latest.format.name(), registry.level(name).name());
         Some(Row { subject: name.to_owned(), format, version: latest.version, id: latest.id, compatibility })
     };
-    let subjects = listed.cut(&names).into_iter().filter_map(row).collect();
+    let subjects = listed.arrange(listed.needed(&names)?.iter().copied().filter_map(row).collect())?;
     let subjects = Subjects { count: names.len(), subjects, compatibility: registry.level("").name() };
     context.show("Schemas", &subjects, |it| html! {
-        h1 { "Schemas" }
+        header { h1 { "Schemas" } a.button href="/new/schema" { "New schema" } }
         p.none { "A subject holds the versions of a schema. Serializers register them, by default as TOPIC-value." }
         (listed.form("a subject"))
         @if it.count > 0 { table {
             thead { tr {
-                th { "Subject" } th { "Format" } th { "Compatibility" } th.number { "Latest version" } th.number { "Schema id" }
+                (listed.text("Subject", "subject")) (listed.text("Format", "format")) (listed.text("Compatibility", "compatibility"))
+                (listed.number("Latest version", "version")) (listed.number("Schema id", "id"))
             } }
             tbody { @for row in &it.subjects { tr {
                 td { a href={ "/registry/" (part(&row.subject)) } { (row.subject) } }

@@ -43,6 +43,7 @@ pub(super) fn tabs(topic: &Topic, here: &str) -> Markup {
             @for (suffix, name) in PARTS {
                 a href={ "/topics/" (part(&topic.name)) (suffix) } aria-current=[(suffix == here).then_some("page")] { (name) }
             }
+            a.delete href={ "/topics/" (part(&topic.name)) "/delete" } { "Delete the topic…" }
         }
     }
 }
@@ -125,8 +126,7 @@ fn view_partitions(context: &RequestContext, topic: &Topic, found: &Partitions) 
             }
         }
         p.danger {
-            a href={ "/topics/" (part(&topic.name)) "/empty" } { "Delete all records…" } " "
-            a href={ "/topics/" (part(&topic.name)) "/delete" } { "Delete the topic…" }
+            a href={ "/topics/" (part(&topic.name)) "/empty" } { "Delete all records…" }
         }
     }
 }
@@ -254,7 +254,8 @@ pub(crate) async fn delete_form(context: RequestContext, Path(name): Path<String
     let queues = related_queues(&context, &name).await?;
     context.show("Delete a topic", &BTreeMap::from([("records", records)]), |_| {
         let about = html! { (queues) p { "The topic, its settings and its " strong { (records.map(number).unwrap_or_default()) " records" } " in "
-        (count(topic.partitions.len(), "partition")) " will be deleted. This can't be undone." } };
+        (count(topic.partitions.len(), "partition")) " will be deleted. This can't be undone." }
+        p { "To keep the topic, " a href={ "/topics/" (part(&name)) "/empty" } { "delete only its records" } "." } };
         confirm(&context, &name, &format!("Delete the topic {name}?"), about, "Delete the topic")
     })
 }

@@ -10,8 +10,9 @@ use maud::{Markup, html};
 use serde::{Deserialize, Serialize};
 
 use crate::web::form::{Change, optional};
-use crate::web::format::{Listed, count, live, now_ms, number, or_dash, rate, size};
+use crate::web::format::{count, live, now_ms, number, or_dash, rate, size};
 use crate::web::layout::{scope, token};
+use crate::web::listed::Listed;
 use crate::web::respond::Respond;
 use crate::web::urls::part;
 
@@ -61,13 +62,24 @@ pub(crate) async fn show(context: RequestContext, Query(listed): Query<Listed>) 
     let chosen: Vec<Topic> = all
         .into_iter()
         .filter(|topic| (listed.internal || !topic.is_internal) && listed.matches(&topic.name))
+        .filter(|topic| !listed.hide_tools || topic.is_internal || !belongs_to_a_tool(&topic.name))
         .collect();
-    let topics = listed.cut(&chosen);
-    let topics = Topics { count: chosen.len(), topics: rows(&context.client, &topics).await };
+    let rows = rows(&context.client, listed.needed(&chosen)?).await;
+    let topics = Topics { count: chosen.len(), topics: listed.arrange(rows)? };
     context.show("Topics", &topics, |topics| html! { (view(topics, &listed)) (scope(&context)) })
 }
 
-/// Looks up the record counts, write rates and sizes of the topics on one page.
+/// Returns true for the names that Kafka Streams, Kafka Connect and schema registries give to their own topics.
+fn belongs_to_a_tool(name: &str) -> bool {
+    const SUFFIXES: [&str; 4] =
+        ["-changelog", "-repartition", "-subscription-registration-topic", "-subscription-response-topic"];
+    name.starts_with('_')
+        || name.contains("-KTABLE-FK-JOIN-")
+        || SUFFIXES.iter().any(|suffix| name.ends_with(suffix))
+        || ["connect-configs", "connect-offsets", "connect-status"].contains(&name)
+}
+
+/// Looks up the record counts, write rates and sizes of topics.
 async fn rows(client: &Client, topics: &[Topic]) -> Vec<Row> {
     let (starts, ends, a_minute_ago, dirs, queues) = tokio::join!(
         client.known_offsets(topics, OffsetAt::Start),
@@ -122,14 +134,19 @@ fn view(topics: &Topics, listed: &Listed) -> Markup {
             a.button href="/new/topic" { "New topic" }
         }
         (listed.form("a topic"))
+        p.choices {
+            a href=(listed.url(|it| it.internal ^= true)) { @if listed.internal { "Hide" } @else { "Show" } " internal topics" }
+            a href=(listed.url(|it| it.hide_tools ^= true)) { @if listed.hide_tools { "Show" } @else { "Hide" } " the topics of Streams and other tools" }
+        }
         (live("topics", 5, &html! {
             @if topics.count == 0 {
-                p.none { @if listed.find.is_empty() { "There are no topics yet. Create one here, with a client, or with " code { "tidelog topic create" } "." } @else { "No topic matches this filter." } }
+                p.none { @if listed.find.is_empty() && !listed.hide_tools { "There are no topics yet. Create one here, with a client, or with " code { "tidelog topic create" } "." } @else { "No topic matches this filter." } }
             } @else {
                 table {
                     thead { tr {
-                        th { "Topic" } th.number { "Records" } th.number { "Records per second" } th.number { "Local size" }
-                        th.number { "Partitions" } th.number { "Replicas" }
+                        (listed.text("Topic", "name")) (listed.number("Records", "records"))
+                        (listed.number("Records per second", "records_last_minute")) (listed.number("Local size", "bytes"))
+                        (listed.number("Partitions", "partitions")) (listed.number("Replicas", "replicas"))
                     } }
                     tbody {
                         @for topic in &topics.topics {
@@ -149,8 +166,7 @@ fn view(topics: &Topics, listed: &Listed) -> Markup {
                 }
             }
             (listed.pages(topics.count))
-            p.none { (count(topics.count, "topic")) ". Record counts include transaction markers and compacted records. "
-                @if listed.internal { a href="?" { "Hide internal topics" } } @else { a href="?internal=true" { "Show internal topics" } } }
+            p.none { (count(topics.count, "topic")) ". Record counts include transaction markers and compacted records." }
         }))
     }
 }

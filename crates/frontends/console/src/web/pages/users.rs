@@ -12,7 +12,8 @@ use serde::Serialize;
 use super::access::{add_form, remove_form};
 use super::topic::{Confirmed, confirm};
 use crate::web::form::Change;
-use crate::web::format::{Listed, count};
+use crate::web::format::count;
+use crate::web::listed::Listed;
 use crate::web::respond::Respond;
 use crate::web::urls::{Name, escape, part};
 
@@ -56,7 +57,7 @@ pub(crate) async fn show(context: RequestContext, Query(listed): Query<Listed>) 
     let is_of_user = |rule: &&Rule| all.iter().any(|user| rule.acl.principal == security::principal_of(&user.name));
     let others = rules.as_ref().map(|rules| rules.iter().filter(|rule| !is_of_user(rule)).cloned().collect());
     let chosen: Vec<User> = all.iter().filter(|user| listed.matches(&user.name)).cloned().collect();
-    let users = Users { count: chosen.len(), users: listed.cut(&chosen), others };
+    let users = Users { count: chosen.len(), users: listed.cut(&chosen)?, others };
     context.show("Users", &users, |users| view(&context, users, &listed))
 }
 

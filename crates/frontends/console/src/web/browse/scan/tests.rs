@@ -62,7 +62,14 @@ async fn every_record_is_found_once_however_little_time_a_page_has() {
         let filter = Filter::new(&RecordQuery { find: find.to_owned(), ..RecordQuery::default() }).unwrap();
         for (newest_first, time_ms) in [(true, 0), (true, 1_000), (false, 0), (false, 1_000)] {
             let time = Duration::from_millis(time_ms);
-            let mut scan = Scan { reader: &mut reader, filter: &filter, newest_first, limit: 50, max_bytes: 100, time };
+            let mut scan = Scan {
+                reader: &mut reader,
+                filter: &filter,
+                newest_first,
+                limit: 50,
+                to_row: &|it| it.to_row(100),
+                time,
+            };
             let rows = all(&mut scan).await;
             let mut offsets: Vec<(i32, i64)> = rows.iter().map(|row| (row.partition, row.offset)).collect();
             offsets.sort_unstable();

@@ -1,0 +1,165 @@
+//! A sample value of a schema, which a user can edit.
+
+use prost_reflect::{FieldDescriptor, MessageDescriptor};
+
+use crate::avro::{Avro, Binary, Body, Kind, Logical, Type};
+use crate::json::Json;
+use crate::schema::{Parsed, Schema};
+
+/// Optional parts are left out below this depth, because types can be recursive.
+const OPTIONAL_DEPTH: usize = 4;
+
+/// The limits of a sample's depth, of its number of values, and of the length of one value.
+const MAX_DEPTH: usize = 32;
+const MAX_VALUES: usize = 2000;
+const MAX_LENGTH: u64 = 1024;
+
+const TEXT: &str = "text";
+const TIME: &str = "2026-01-01T00:00:00Z";
+const UUID: &str = "00000000-0000-0000-0000-000000000000";
+
+/// The number of values that a sample has so far.
+struct Sampler(usize);
+
+impl Schema {
+    /// Returns a value with all fields, or `None` if it would be too large. It may violate the patterns and other
+    /// conditions of a JSON Schema.
+    pub fn sample(&self) -> Option<Json> {
+        let mut sampler = Sampler(0);
+        match &self.0 {
+            Parsed::Avro(avro) => sampler.avro(avro, &avro.root, 0),
+            Parsed::Json(json) => {
+                let document = json.canonical();
+                sampler.json(&document, &document, 0)
+            }
+            Parsed::Protobuf(protobuf) => sampler.message(&protobuf.message(&[0])?, 0),
+        }
+    }
+}
+
+impl Sampler {
+    fn count(&mut self, depth: usize) -> Option<()> {
+        self.0 += 1;
+        (self.0 <= MAX_VALUES && depth <= MAX_DEPTH).then_some(())
+    }
+
+    fn avro(&mut self, avro: &Avro, of: &Type, depth: usize) -> Option<Json> {
+        self.count(depth)?;
+        let is_deep = depth >= OPTIONAL_DEPTH;
+        let mut inner = |of: &Type| self.avro(avro, of, depth + 1);
+        Some(match (&of.logical, &of.kind) {
+            (Some(Logical::Binary(Binary::Uuid)), _) => UUID.into(),
+            (Some(Logical::Binary(Binary::Duration)), _) => Json::Object(Vec::new()),
+            (Some(Logical::Binary(_)), _) => "0".into(),
+            (_, Kind::Null) => Json::Null,
+            (_, Kind::Boolean) => Json::Bool(false),
+            (_, Kind::Int | Kind::Long | Kind::Float | Kind::Double) => 0.into(),
+            (_, Kind::Bytes | Kind::String) => TEXT.into(),
+            (_, Kind::Array(_)) if is_deep => Json::Array(Vec::new()),
+            (_, Kind::Array(item)) => Json::Array(vec![inner(item)?]),
+            (_, Kind::Map(_)) if is_deep => Json::Object(Vec::new()),
+            (_, Kind::Map(value)) => Json::Object(vec![("key".to_owned(), inner(value)?)]),
+            (_, Kind::Union(all)) => inner(all.iter().find(|it| (it.kind == Kind::Null) == is_deep).or(all.first())?)?,
+            (_, Kind::Named(index)) => match &avro.named[*index].body {
+                Body::Enum { symbols, .. } => symbols.first()?.as_str().into(),
+                Body::Fixed { size } => "0".repeat((*size <= MAX_LENGTH).then_some(*size)? as usize).into(),
+                Body::Record { fields, .. } => Json::Object(
+                    fields.iter().map(|it| Some((it.name.clone(), inner(&it.kind)?))).collect::<Option<_>>()?,
+                ),
+            },
+        })
+    }
+
+    fn json(&mut self, document: &Json, schema: &Json, depth: usize) -> Option<Json> {
+        self.count(depth)?;
+        let first = |keyword: &str| schema.get(keyword)?.items().first();
+        if let Some(given) = schema.get("const").or(first("examples")).or(schema.get("default")).or(first("enum")) {
+            return Some(given.clone());
+        }
+        let path = schema.get("$ref").and_then(|it| it.as_str()?.strip_prefix('#'));
+        let referenced = path.and_then(|path| path.split('/').skip(1).try_fold(document, |at, name| at.get(name)));
+        let other = referenced.or(first("oneOf")).or(first("anyOf")).or(first("allOf"));
+        if let Some(other) = other.filter(|_| schema.get("properties").is_none()) {
+            return self.json(document, other, depth + 1);
+        }
+        let listed = || schema.get("type")?.items().iter().filter_map(Json::as_str).find(|it| *it != "null");
+        let is_deep = depth >= 2 * OPTIONAL_DEPTH; // a reference counts as a level
+        Some(match schema.get("type").and_then(Json::as_str).or_else(listed) {
+            Some("null") => Json::Null,
+            Some("boolean") => Json::Bool(false),
+            Some("integer" | "number") => schema.get("minimum").cloned().unwrap_or(0.into()),
+            Some("string") => match schema.get("format").and_then(Json::as_str) {
+                Some("date-time") => TIME.into(),
+                Some("uuid") => UUID.into(),
+                _ => TEXT.into(),
+            },
+            Some("array") => match schema.get("items").filter(|_| !is_deep) {
+                Some(item) => Json::Array(vec![self.json(document, item, depth + 1)?]),
+                None => Json::Array(Vec::new()),
+            },
+            _ => {
+                let is_required =
+                    |name: &str| schema.get("required").is_some_and(|it| it.items().contains(&name.into()));
+                let all = schema.get("properties").map(Json::fields).unwrap_or_default();
+                let wanted = all.iter().filter(|(name, _)| !is_deep || is_required(name));
+                let fields = wanted.map(|(name, it)| Some((name.clone(), self.json(document, it, depth + 1)?)));
+                Json::Object(fields.collect::<Option<_>>()?)
+            }
+        })
+    }
+
+    fn message(&mut self, message: &MessageDescriptor, depth: usize) -> Option<Json> {
+        let mut fields = Vec::new();
+        for field in message.fields() {
+            self.count(depth)?;
+            let is_alternative = field.containing_oneof().is_some_and(|it| it.fields().next().as_ref() != Some(&field));
+            let Some(value) = (!is_alternative).then(|| self.field(&field, depth)).flatten() else { continue };
+            fields.push((field.name().to_owned(), if field.is_list() { Json::Array(vec![value]) } else { value }));
+        }
+        Some(Json::Object(fields))
+    }
+
+    /// Returns `None` for a field that is left out.
+    fn field(&mut self, field: &FieldDescriptor, depth: usize) -> Option<Json> {
+        use prost_reflect::Kind;
+        Some(match field.kind() {
+            _ if field.is_map() => Json::Object(Vec::new()),
+            Kind::Message(it) if it.full_name() == "google.protobuf.Timestamp" => TIME.into(),
+            // These have JSON forms of their own.
+            Kind::Message(it) if it.package_name() == "google.protobuf" || depth >= OPTIONAL_DEPTH => return None,
+            Kind::Message(it) => self.message(&it, depth + 1)?,
+            Kind::Enum(it) => it.default_value().name().into(),
+            Kind::Bool => Json::Bool(false),
+            Kind::String | Kind::Bytes => TEXT.into(),
+            _ => 0.into(),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::{Format, Schema};
+
+    #[test]
+    fn a_sample_can_be_encoded_even_if_its_type_is_recursive() {
+        let avro = r#"{"type": "record", "name": "r", "fields": [{"name": "next", "type": ["null", "r"]},
+            {"name": "price", "type": {"type": "bytes", "logicalType": "decimal", "precision": 5, "scale": 2}},
+            {"name": "id", "type": {"type": "fixed", "name": "u", "size": 16, "logicalType": "uuid"}},
+            {"name": "day", "type": {"type": "int", "logicalType": "date"}},
+            {"name": "tags", "type": {"type": "map", "values": {"type": "enum", "name": "e", "symbols": ["A"]}}}]}"#;
+        let json = r##"{"type": "object", "required": ["price"], "properties": {"next": {"$ref": "#"},
+            "price": {"type": ["null", "number"], "minimum": 5}, "tags": {"type": "array", "items": {"enum": ["A"]}}}}"##;
+        let protobuf = r#"syntax = "proto3"; import "google/protobuf/timestamp.proto"; import "google/protobuf/any.proto";
+            message R { R next = 1; oneof one { double price = 2; string free = 3; } repeated bytes tags = 4;
+            map<string, int32> counts = 5; google.protobuf.Timestamp at = 6; google.protobuf.Any more = 7; }"#;
+        for (format, text) in [(Format::Avro, avro), (Format::Json, json), (Format::Protobuf, protobuf)] {
+            let schema = Schema::parse(format, text, &[], true).unwrap();
+            let sample = schema.sample().unwrap();
+            assert!(sample.get("next").unwrap().get("price").is_some(), "{sample}");
+            schema.encode(&sample).unwrap_or_else(|error| panic!("{sample}: {error}"));
+        }
+        let endless =
+            r#"{"type": "record", "name": "r", "fields": [{"name": "a", "type": "r"}, {"name": "b", "type": "r"}]}"#;
+        assert_eq!(Schema::parse(Format::Avro, endless, &[], true).unwrap().sample(), None);
+    }
+}
