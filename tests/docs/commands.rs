@@ -32,6 +32,18 @@ impl Commands {
         support::packages::install_npm_package(self.folder.path());
     }
 
+    /// Provides the Kafka clients for Java and Go in the folder.
+    pub(crate) fn add_libraries(&self) {
+        symlink(require::tool("java").join("client/lib"), self.folder.path().join("libs")).unwrap();
+        for file in ["go.mod", "go.sum"] {
+            fs::copy(
+                Path::new(env!("CARGO_MANIFEST_DIR")).join("clients/go").join(file),
+                self.folder.path().join(file),
+            )
+            .unwrap();
+        }
+    }
+
     pub(crate) fn new(broker: &TestBroker) -> Self {
         let folder = tempfile::Builder::new().prefix("tidelog-docs-").tempdir().unwrap();
         let bin = folder.path().join("bin");

@@ -1,5 +1,4 @@
-//! The commands of `README.md`, `docs/start.md` and the pages about queues and migration, run unchanged against a broker for each
-//! page.
+//! The commands of `README.md` and of the manual's pages with examples, run unchanged against a broker for each page.
 //!
 //! The blocks of a page are handled from top to bottom:
 //!
@@ -45,6 +44,8 @@ fn run_beside(page: &str, least: usize, kafka: Option<&Kafka>) {
     let commands = Commands::new(&broker);
     if page == "docs/testing.md" {
         commands.install_packages();
+    } else if page == "docs/clients.md" {
+        commands.add_libraries();
     }
     let (mut printed, mut run) = (None, 0);
     for Block { language, line, text } in blocks(&text) {
@@ -73,12 +74,24 @@ fn run_beside(page: &str, least: usize, kafka: Option<&Kafka>) {
 
 #[test]
 fn the_commands_of_the_readme_do_what_it_says() {
-    run("README.md", 3);
+    run("README.md", 1);
 }
 
 #[test]
 fn the_commands_of_the_first_hour_do_what_it_says() {
     run("docs/start.md", 6);
+    run("docs/running.md", 1);
+}
+
+#[test]
+fn the_first_program_of_each_language_does_what_its_page_says() {
+    require::program("go");
+    run("docs/clients.md", 7);
+}
+
+#[test]
+fn the_examples_of_the_patterns_do_what_they_say() {
+    run("docs/patterns.md", 7);
 }
 
 #[test]

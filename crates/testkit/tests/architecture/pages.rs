@@ -36,12 +36,13 @@ fn anchors(page: &str) -> impl Iterator<Item = String> {
 }
 
 #[test]
-fn the_readme_lists_every_page_of_the_manual() {
-    let readme = text("README.md");
+fn the_index_lists_every_page_of_the_manual() {
+    let index = text("docs/README.md");
     let is_manual = |path: &String| !path.starts_with("docs/architecture/") && path != "docs/README.md";
-    let unlisted =
-        files("docs", ".md").into_iter().filter(|path| is_manual(path) && !readme.contains(&format!("]({path})")));
-    assert_no_offences("add the page to the table in README.md:", unlisted.collect());
+    let unlisted = files("docs", ".md")
+        .into_iter()
+        .filter(|path| is_manual(path) && !index.contains(&format!("]({})", &path["docs/".len()..])));
+    assert_no_offences("add the page to the index in docs/README.md:", unlisted.collect());
 }
 
 #[test]
