@@ -109,8 +109,9 @@ fn definitions_are_loaded_and_the_stand_ins_work() {
         let script = r#"set -e; rabbitmq-plugins is_enabled rabbitmq_management; rabbitmq-plugins is_enabled rabbitmq_mqtt && exit 1
             admin() { rabbitmqadmin -q -u 'a"b' --password=c -V new "$@" >/dev/null; }
             admin declare exchange name=q.x type=fanout
-            admin declare queue --name q.2 --durable true --arguments '{"x-max-length": 5}'
+            admin queues declare --name q.2 --durable true --arguments '{"x-max-length": 5}'
             admin declare binding source=q.x destination=q.2 routing_key=a=b
+            echo '{"queues": [{"name": "q.4"}]}' >/tmp/more; admin import /tmp/more; rabbitmqctl list_queues -p new | grep -q q.4
             rabbitmqadmin -V new declare queue name=q.3 && exit 1
             rabbitmqctl -s list_bindings -p new; rabbitmqctl -s list_queues -p new name arguments | grep q.2"#;
         let listed = container.exec(script).run();

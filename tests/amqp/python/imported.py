@@ -21,7 +21,7 @@ FILE = {
     ],
     "permissions": [EVERYTHING],
     "policies": [{"name": "short", "vhost": "/", "pattern": "^orders$", "definition": {"max-length": 1}}],
-    "queues": [{"name": "orders", "vhost": "/"}, {"name": "payroll", "vhost": "other"}],
+    "queues": [{"name": "orders", "vhost": "/"}, {"name": "payroll", "vhost": "other", "type": "classic"}],
 }
 
 
@@ -59,7 +59,6 @@ if os.environ["PHASE"] == "import":
     tidelog("topic", "create", "events")
     url = json.loads(tidelog("user", "add", "new", "--produce", "orders", "--json"))[0]["amqp_url"]
     connect(url).basic_publish("", "orders", "with the printed URL")
-    tidelog("acl", "add", "new", "--allow", "describe", "--cluster")
 
     # These messages must keep their TTLs until after the restart.
     tidelog("queue", "policy", "set", "first", "^timed$", "message-ttl=600000")
@@ -100,15 +99,12 @@ if os.environ["PHASE"] == "restarted":
     assert [channel.basic_get("timed", auto_ack=True)[2] for _ in "ab"] == [b"long", b"unlimited"]
     eventually(lambda: channel.queue_declare("timed", passive=True).method.message_count == 0)
 
-# An export has the users. Importing it changes no password and no ACL, even of a user who has only a part of a tag.
-exported, acls = http("/api/definitions", login="admin:long-enough")[1], tidelog("acl", "list", "new")
-assert EVERYTHING in exported["permissions"] and "shop" in [user["name"] for user in exported["users"]], exported
-load(exported)
-assert is_accepted("shop", "secret") and tidelog("acl", "list", "new") == acls
-assert http("/api/definitions", login="shop:secret")[1]["users"] == []
+assert http("/api/queues/other/payroll", login="admin:long-enough")[1]["type"] == "classic"
+exported = http("/api/definitions", login="admin:long-enough")[1]
+assert exported["users"] == [] and "users" in exported["omitted"][0], exported
 
 # A permission that becomes narrower says so, and is refused if it would exclude an existing queue.
-for read, status, text in [("ders", 400, "can't express"), ("zzz", 200, "allows only '^zzz.*'")]:
+for read, status, text in [("ders", 400, "'orders'"), ("zzz", 200, "allows only '^zzz.*'")]:
     response = http("/api/permissions/%2F/blank", "PUT", EVERYTHING | {"read": read}, login="admin:long-enough")
     assert response[0] == status and text in str(response[1]), response
 

@@ -26,7 +26,9 @@ pub(crate) async fn answer(cluster: &Cluster, request: &Request, target: &Target
     let (path, if_unused, if_empty) = (target.path(), target.query.if_unused, target.query.if_empty);
     let (Name { vhost, .. }, method) = match (request.method.as_str(), &path[..]) {
         ("DELETE", ["connections", name]) => return close(cluster, name).await,
-        ("PUT", ["queues", vhost, queue]) => request.parse::<Declaration>()?.queue(name(vhost, queue)?)?,
+        ("PUT", ["queues", vhost, queue]) => request
+            .parse::<Declaration>()?
+            .queue(name(vhost, queue)?, cluster.queues.vhost(vhost).has_quorum_default)?,
         ("PUT", ["exchanges", vhost, exchange]) => request.parse::<Declaration>()?.exchange(name(vhost, exchange)?)?,
         ("DELETE", ["bindings"]) => request.parse::<Binding>()?.removal()?, // for `tidelog apply --prune`
         ("POST", ["bindings", vhost, "e", source, kind, destination]) => {

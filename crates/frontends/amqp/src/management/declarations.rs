@@ -53,10 +53,13 @@ pub(super) enum DestinationType {
 }
 
 impl Declaration {
-    pub(super) fn queue(&self, name: Name) -> Result<Step, Error> {
+    /// The type `classic` becomes an argument only where it is not the default.
+    pub(super) fn queue(&self, name: Name, has_quorum_default: bool) -> Result<Step, Error> {
         let mut arguments = self.arguments.table()?;
-        if let Some(kind) =
-            self.kind.as_deref().filter(|kind| *kind != "classic" && self.arguments.0.get(QUEUE_TYPE).is_none())
+        if let Some(kind) = self
+            .kind
+            .as_deref()
+            .filter(|kind| (*kind != "classic" || has_quorum_default) && self.arguments.0.get(QUEUE_TYPE).is_none())
         {
             arguments =
                 arguments.fields().fold(TableBuilder::default(), TableBuilder::copy).text(QUEUE_TYPE, kind).build();

@@ -124,7 +124,9 @@ impl<'a> Import<'a> {
         }
         for it in &file.queues {
             let name = self.name_of(&it.vhost, &it.name)?;
-            self.add_method(file.keep_existing && topology.queue(&name).is_some(), it.queue(name)?);
+            let has_quorum_default = cluster.queues.vhost(&name.vhost).has_quorum_default
+                || file.vhosts.iter().any(|vhost| *vhost.name == *name.vhost && vhost.has_other_default());
+            self.add_method(file.keep_existing && topology.queue(&name).is_some(), it.queue(name, has_quorum_default)?);
         }
         for it in &file.bindings {
             let step = self.name_of(&it.vhost, &it.source).and_then(|source| it.step(source, false));
@@ -186,9 +188,6 @@ impl<'a> Import<'a> {
         }
         let cluster = self.cluster;
         for user in file.users.iter().filter(|it| cluster.user() != Some(&it.name)) {
-            if user.keep_password && cluster.amqp.image().user(&user.name).is_none() {
-                self.warnings.push(format!("the user '{}' has no password yet: see `tidelog user passwd`", user.name));
-            }
             self.add(&user.name, user.check(cluster, &user.name)?);
         }
         Ok(file.users.len())

@@ -75,13 +75,6 @@ pub(super) async fn answer(cluster: &Cluster, request: &Request, path: &[&str]) 
     }
 }
 
-/// Returns the permissions of existing users, for a definitions file.
-pub(super) fn export(cluster: &Cluster) -> Vec<Value> {
-    let (image, mut all) = (cluster.amqp.image(), list(cluster, None, None));
-    all.retain(|it| it["user"].as_str().is_some_and(|user| image.user(user).is_some()));
-    all
-}
-
 fn list(cluster: &Cluster, vhost: Option<&str>, user: Option<&str>) -> Vec<Value> {
     let mut all: BTreeMap<_, [Names; 3]> = BTreeMap::new();
     for acl in cluster.amqp.image().acls().iter() {
@@ -155,8 +148,10 @@ impl Permission {
             }
             if names.is_narrower {
                 let exact = amqp_routing::Pattern::new(text).map_err(|_| refused())?;
-                if declared.iter().any(|name| exact.is_match(name) == Some(true) && !names.allows(name)) {
-                    return Err(refused());
+                if let Some(name) =
+                    declared.iter().find(|name| exact.is_match(name) == Some(true) && !names.allows(name))
+                {
+                    return Err(refused().map(|reason| format!("{reason}: a narrower pattern would exclude '{name}'")));
                 }
                 warnings.push(format!("{what} allows only '{}'", names.to_pattern()));
             }

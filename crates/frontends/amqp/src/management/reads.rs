@@ -14,12 +14,15 @@ use serde_json::{Value, json};
 use crate::management::bindings::{Ends, properties_key};
 use crate::management::cluster::Cluster;
 use crate::management::request::{Error, Query, Response, Target, exchange_name, name};
-use crate::management::{objects, permissions, policies, status, users, vhosts};
+use crate::management::{objects, policies, status, vhosts};
 use crate::reports::{ConnectionReport, QueueReport, ReportRequest, SessionReport};
 
 /// The default and the maximum size of a page, as in RabbitMQ.
 const PAGE_SIZE: usize = 100;
 const MAX_PAGE_SIZE: usize = 500;
+
+/// RabbitMQ would remove the password of a user that is exported without a hash, and its permissions can't express every ACL.
+const OMITTED: &str = "users and permissions, which `tidelog export` prints";
 
 /// The data for one response.
 struct View {
@@ -257,12 +260,12 @@ impl View {
             Destination::Exchange(_) => true,
         });
         let vhosts = vhosts::names(&self.cluster).into_iter().filter(|name| vhost.is_none_or(|vhost| *vhost == **name));
-        let has_users = vhost.is_none() && self.cluster.may_administer();
         json!({
             "vhosts": vhosts.map(|name| vhosts::object(&self.topology, &name)).collect::<Value>(),
             "policies": policies::list(&self.cluster, vhost),
-            "users": if has_users { users::export(&self.cluster) } else { Vec::new() },
-            "permissions": if has_users { permissions::export(&self.cluster) } else { Vec::new() },
+            "users": [],
+            "permissions": [],
+            "omitted": self.cluster.amqp.broker.access.has_acls().then_some(OMITTED).as_slice(),
             "parameters": [],
             "queues": queues.map(objects::queue).collect::<Value>(),
             "exchanges": exchanges.map(|(name, it)| objects::exchange(name, it)).collect::<Value>(),

@@ -1,7 +1,5 @@
 //! `/api/users` and `/api/whoami`. A user's tags are stored as ACLs, and read back from them.
 
-use std::collections::BTreeSet;
-
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use controller::UserChange;
@@ -40,7 +38,7 @@ pub(super) struct NewUser {
     password_hash: Option<Value>,
     /// True if the password stays. As in RabbitMQ, a user without one otherwise loses it.
     #[serde(default)]
-    pub(super) keep_password: bool,
+    keep_password: bool,
     /// An array, or a string with commas. Without them, the tags stay.
     tags: Option<Value>,
     limits: Option<Value>,
@@ -99,25 +97,6 @@ fn object(cluster: &Cluster, name: &str) -> Value {
         cluster.amqp.broker.access.is_super_user(&principal) || acls.any(allows)
     };
     json!({ "name": name, "tags": tags(has), "limits": {}, "password_hash": "" })
-}
-
-/// Returns the users for a definitions file. Importing it changes no password, and grants no ACL that the user lacks.
-pub(super) fn export(cluster: &Cluster) -> Vec<Value> {
-    let (image, access) = (cluster.amqp.image(), &cluster.amqp.broker.access);
-    let all: BTreeSet<Acl> = image.acls().iter().collect();
-    let user = |name: &String| {
-        let mut object = json!({ "name": name, "keep_password": true });
-        let is_super_user = access.is_super_user(&principal_of(name));
-        let mut own = acls_of_tag(name, Some(ADMINISTRATOR));
-        own.retain(|acl| is_super_user || all.contains(acl));
-        if let Some(tag) =
-            [Some(ADMINISTRATOR), Some(MONITORING), None].into_iter().find(|tag| acls_of_tag(name, *tag) == own)
-        {
-            object["tags"] = json!(tag.as_slice());
-        }
-        object
-    };
-    image.users().map(|(name, _)| name).filter(|name| !access.is_broker_user(name)).map(user).collect()
 }
 
 fn acls_of_tag(user: &str, tag: Option<&str>) -> Vec<Acl> {

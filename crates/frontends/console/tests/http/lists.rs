@@ -60,7 +60,7 @@ async fn keys_and_values_are_read_and_searched_in_the_chosen_format() {
     let record = page(&site, "/topics/t/0/0").await;
     assert!(record.contains("As a 64-bit integer, this is 42") && !record.contains("schema id"), "{record}");
     let (_, download) = site.request("GET /topics/t/download?key_as=int32&exact_key=-2", "").await;
-    assert!(download.lines().count() == 1 && download.contains("AAAAAAAAACo="), "it has the stored bytes: {download}");
+    assert!(download.lines().count() == 1 && download.contains("/////g=="), "it has the stored bytes: {download}");
 }
 
 #[tokio::test]

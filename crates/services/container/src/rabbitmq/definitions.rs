@@ -105,10 +105,8 @@ impl Initial {
             .collect()
     }
 
-    /// Omits the users of Tidelog's own exports. They have no passwords, so they can't replace the default user.
     fn users(&self) -> impl Iterator<Item = &Value> {
-        let all = self.files.iter().filter_map(|(_, file)| file["users"].as_array()).flatten();
-        all.filter(|user| user["keep_password"] != true)
+        self.files.iter().filter_map(|(_, file)| file["users"].as_array()).flatten()
     }
 }
 

@@ -64,11 +64,11 @@ fn definitions_with_users_replace_the_default_user() {
 }
 
 #[test]
-fn any_definitions_replace_guest_but_an_export_of_tidelog_keeps_the_default_user() {
-    let file = ("a", r#"{"users": [{"name": "app", "keep_password": true}]}"#);
-    let count =
-        |variables| load(variables, &[("etc/rabbitmq/rabbitmq.conf", "load_definitions = /a"), file]).unwrap().1.len();
-    assert_eq!([count(&[]), count(&["RABBITMQ_DEFAULT_PASS=a"])], [2, 3]);
+fn any_definitions_replace_guest_and_the_default_queue_type_is_a_setting() {
+    let files = [("etc/rabbitmq/rabbitmq.conf", "load_definitions = /a\ndefault_queue_type = quorum"), ("a", "{}")];
+    assert_eq!(load(&[], &files).unwrap().1.len(), 2);
+    let (config, _) = load_in(root_with(&files).path(), &[]).unwrap();
+    assert_eq!(config.value("amqp.default.queue.type"), Some("quorum"));
 }
 
 #[test]
