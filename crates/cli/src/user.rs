@@ -21,6 +21,9 @@ use super::deletion::IfExists;
 use super::output::{Details, Output, Table, print_text};
 use crate::{ca, password};
 
+/// The number of brokers that a new user's settings name, besides the one that the command was given.
+const MAX_OTHER_BROKERS: usize = 3;
+
 /// Subcommands of `tidelog user`.
 #[derive(Subcommand)]
 pub enum User {
@@ -220,7 +223,16 @@ impl Add {
         if !has_tls && client.options().login.is_none() {
             eprintln!("this broker has asked for no login, so it may check no passwords yet: start it with --secure");
         }
-        let settings = new.settings(password, connection.bootstrap, connection.ca_file, has_tls);
+        // With one address, clients could not start while that broker is down.
+        let mut bootstrap = connection.bootstrap;
+        let brokers = client.describe_cluster().await.map(|cluster| cluster.brokers).unwrap_or_default();
+        if brokers.len() > 1 && !bootstrap.contains(',') {
+            let others =
+                brokers.iter().map(|broker| broker.address.to_string()).filter(|address| *address != bootstrap);
+            bootstrap =
+                [bootstrap.clone()].into_iter().chain(others.take(MAX_OTHER_BROKERS)).collect::<Vec<_>>().join(",");
+        }
+        let settings = new.settings(password, bootstrap, connection.ca_file, has_tls);
         if let Some(kind) = self.kind {
             return Ok(print_text(&settings.of(kind.into()))?);
         }

@@ -251,7 +251,7 @@ fn a_secure_cluster_on_one_machine_shows_the_login_to_all_its_brokers() {
     let [clients, brokers, http] = [first, first + 3, first + 6].map(|port| port.to_string());
     let ports = ["--port", &clients, "--cluster-port", &brokers, "--http-port", &http];
     let ops = ["--set", "super.users=User:ops"];
-    let mut start = command("", &[&["cluster", "start", "--secure"], &ports[..], &ops].concat());
+    let mut start = command("", &[&["cluster", "start", "--secure", "--output", "table"], &ports[..], &ops].concat());
     let mut cluster = Child::spawn(start.env("XDG_CONFIG_HOME", &config).current_dir(home.path())).unwrap();
     let password = |line: &str| line.split_once("TIDELOG_USER=ops TIDELOG_PASSWORD=").map(|(_, it)| it.to_owned());
     let password = cluster.wait_for_line("show the password", LIMIT, password).unwrap();
@@ -265,6 +265,17 @@ fn a_secure_cluster_on_one_machine_shows_the_login_to_all_its_brokers() {
     std::fs::write(&value, "coffee").unwrap();
     run(1, &["produce", "orders", &value.display().to_string()]);
     assert_eq!(run(2, &["consume", "orders", "--from-beginning", "--no-follow"]), "coffee\n");
+    let settings = run(0, &["user", "add", "shop", "--for", "java"]);
+    assert!((first..first + 3).all(|port| settings.contains(&format!("localhost:{port}"))), "{settings}");
+
+    // A second start must not let the missing broker join with a new password.
+    let pid = |line: &str| line.split_whitespace().last().filter(|_| line.contains("node-1.log")).map(str::to_owned);
+    let pid = cluster.wait_for_line("show the process id", LIMIT, pid).unwrap();
+    assert!(Command::new("kill").args(["-9", &pid]).status().unwrap().success());
+    cluster.wait_for_lines("to start it again: tidelog serve --node-id 1", 1, LIMIT).unwrap();
+    let again = Child::spawn(&mut start).unwrap().finish(LIMIT).unwrap();
+    assert!(again.stderr.contains("still running"), "{}", again.stderr);
+    run(1, &["user", "list"]);
     cluster.terminate(LIMIT).unwrap();
 }
 

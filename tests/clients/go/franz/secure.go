@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"os"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
@@ -16,7 +17,7 @@ func secure(ctx context.Context) {
 	authority := check.Authority()
 	user := scram.Auth{User: os.Getenv("TIDELOG_USER"), Pass: os.Getenv("TIDELOG_PASSWORD")}
 	settings := []kgo.Opt{
-		kgo.SeedBrokers(os.Getenv("TIDELOG_BOOTSTRAP")),
+		kgo.SeedBrokers(strings.Split(os.Getenv("TIDELOG_BOOTSTRAP"), ",")...),
 		kgo.DialTLSConfig(&tls.Config{RootCAs: authority}),
 		kgo.SASL(user.AsSha512Mechanism()),
 	}

@@ -10,9 +10,10 @@ use crate::table;
 
 const PREFIX: &str = "TIDELOG_";
 
-/// Variables with this prefix that are not settings: the command line and its log read them.
+/// Variables with this prefix that are not settings: the command line, its log and the fixtures read them.
 const RESERVED: &[&str] = &[
     "TIDELOG_ADMIN_PASSWORD",
+    "TIDELOG_BINARY",
     "TIDELOG_BOOTSTRAP",
     "TIDELOG_CA",
     "TIDELOG_CERTIFICATE",

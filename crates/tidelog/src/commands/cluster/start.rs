@@ -1,9 +1,11 @@
 //! `tidelog cluster start`: several brokers on this machine, to try out a cluster.
 
 use std::error::Error;
+use std::ffi::OsString;
 use std::fs::{self, File};
 use std::net::{Ipv4Addr, TcpListener};
 use std::os::unix::fs::DirBuilderExt;
+use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
@@ -85,20 +87,21 @@ impl Start {
         let mut stop = Stop::new()?;
         let nodes = self.nodes()?;
         let new_login = self.new_login(&nodes)?;
+        let founders = self.founders(&nodes)?;
         let mut processes = Vec::new();
         for node in &nodes {
-            processes.push(self.spawn(node, &nodes, new_login.as_ref())?);
+            processes.push(spawn(node, &self.arguments(node, &founders), new_login.as_ref())?);
         }
         let started = tokio::select! {
             () = stop.next_signal() => Ok(false),
             ready = ready(&nodes, &mut processes) => ready.map(|()| true),
         };
         if let Ok(true) = started {
-            print(&nodes, self.output)?;
+            print(&nodes, &processes, self.output)?;
             if let Some(login) = new_login {
-                print_login(&login);
+                print_login(&login, &nodes);
             }
-            report_exits(&nodes, &mut processes, &mut stop).await;
+            report_exits(&nodes, &mut processes, &mut stop, |node| self.arguments(node, &founders)).await;
         }
         end(processes).await;
         started.map(drop)
@@ -107,6 +110,13 @@ impl Start {
     fn nodes(&self) -> Result<Vec<Node>, Failure> {
         let nodes = (1..=self.nodes).map(|id| {
             let port = self.port.checked_add(id - 1).ok_or("--port is too high for this number of brokers")?;
+            // Otherwise a broker could join a cluster that is still running, and change the administrator's password.
+            if !is_free(port) {
+                return Err(format!(
+                    "port {port} is in use; if the cluster is still running, stop it first, or choose another --port"
+                )
+                .into());
+            }
             let dir = self.dir.join(format!("node-{id}"));
             fs::DirBuilder::new()
                 .recursive(true)
@@ -144,23 +154,28 @@ impl Start {
         Ok(addresses.collect::<Result<Vec<_>, _>>()?.join(","))
     }
 
-    fn spawn(&self, node: &Node, nodes: &[Node], new_login: Option<&NewLogin>) -> Result<Child, Failure> {
-        match fs::remove_file(&node.ready) {
-            Err(err) if err.kind() != std::io::ErrorKind::NotFound => return Err(err.into()),
-            _ => {}
-        }
-        let log = File::options().create(true).append(true).open(&node.log)?;
-        let mut command = Command::new(std::env::current_exe()?);
-        command.arg("serve").args(["--node-id", &node.id.to_string(), "--cluster", &self.founders(nodes)?]);
-        command.args(["--listen", &node.clients]).arg("--data-dir").arg(&node.dir).arg("--ready-file").arg(&node.ready);
-        // The user's settings follow, so they override this one.
-        command.args(["--set", &format!("http={}", node.http.as_deref().unwrap_or("off"))]);
-        command.args(self.secure.then_some("--secure"));
-        command.envs(new_login.map(|login| (secure::PASSWORD, &login.password)));
-        command.args(self.set.iter().flat_map(|setting| ["--set", setting]));
-        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log).kill_on_drop(true);
-        Ok(command.spawn()?)
+    /// Returns the arguments with which a broker starts.
+    fn arguments(&self, node: &Node, founders: &str) -> Vec<OsString> {
+        let (id, http) = (node.id.to_string(), format!("http={}", node.http.as_deref().unwrap_or("off")));
+        // The user's settings follow, so they override the one for HTTP.
+        let words = ["serve", "--node-id", &id, "--cluster", founders, "--listen", &node.clients, "--set", &http];
+        let words = words.into_iter().chain(self.secure.then_some("--secure"));
+        let words = words.chain(self.set.iter().flat_map(|setting| ["--set", setting])).chain(["--data-dir"]);
+        words.map(OsString::from).chain([node.dir.clone().into()]).collect()
     }
+}
+
+fn spawn(node: &Node, arguments: &[OsString], new_login: Option<&NewLogin>) -> Result<Child, Failure> {
+    match fs::remove_file(&node.ready) {
+        Err(err) if err.kind() != std::io::ErrorKind::NotFound => return Err(err.into()),
+        _ => {}
+    }
+    let log = File::options().create(true).append(true).open(&node.log)?;
+    let mut command = Command::new(std::env::current_exe()?);
+    command.args(arguments).arg("--ready-file").arg(&node.ready);
+    command.envs(new_login.map(|login| (secure::PASSWORD, &login.password)));
+    command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log).kill_on_drop(true);
+    Ok(command.spawn()?)
 }
 
 /// Returns true if this port on localhost is free.
@@ -188,42 +203,58 @@ async fn ready(nodes: &[Node], processes: &mut [Child]) -> Result<(), Failure> {
     Ok(())
 }
 
-fn print(nodes: &[Node], output: Output) -> Result<(), Failure> {
-    let mut table = Table::new("brokers", &["broker", "clients", "data", "log", "http"]);
-    for node in nodes {
+fn print(nodes: &[Node], processes: &[Child], output: Output) -> Result<(), Failure> {
+    let mut table = Table::new("brokers", &["broker", "clients", "data", "log", "http", "pid"]).columns_in_pipe(5);
+    for (node, process) in nodes.iter().zip(processes) {
         let path = |path: &Path| path.display().to_string();
         let http = node.http.as_deref().into();
-        table.row([node.id.into(), node.clients.as_str().into(), path(&node.dir).into(), path(&node.log).into(), http]);
+        table.row([
+            node.id.into(),
+            node.clients.as_str().into(),
+            path(&node.dir).into(),
+            path(&node.log).into(),
+            http,
+            process.id().into(),
+        ]);
     }
     output.print_table(&table)?;
     if !output.is_json() {
-        let all: Vec<&str> = nodes.iter().map(|node| node.clients.as_str()).collect();
         eprintln!("\nTry, in another terminal:");
         eprintln!(
             "  tidelog topic create greetings --replication-factor {} --bootstrap {}",
             nodes.len().min(3),
-            all[0]
+            nodes[0].clients
         );
-        eprintln!("  tidelog cluster info --bootstrap {}", all.join(","));
+        eprintln!("  tidelog cluster info --bootstrap {}", bootstrap(nodes));
     }
     Ok(())
 }
 
 /// Prints the administrator's new password. Each start generates a new one, which replaces the stored one.
-fn print_login(NewLogin { user, password }: &NewLogin) {
+fn print_login(NewLogin { user, password }: &NewLogin, nodes: &[Node]) {
     eprintln!("\nFirst log in as the administrator. This password is valid until the next start:");
     eprintln!("  export TIDELOG_USER={user} TIDELOG_PASSWORD={password}");
+    eprintln!("  export TIDELOG_BOOTSTRAP={}", bootstrap(nodes));
+}
+
+fn bootstrap(nodes: &[Node]) -> String {
+    nodes.iter().map(|node| node.clients.as_str()).collect::<Vec<_>>().join(",")
 }
 
 /// Reports each broker that exits, until the user stops the command or all brokers have exited.
-async fn report_exits(nodes: &[Node], processes: &mut [Child], stop: &mut Stop) {
+async fn report_exits(
+    nodes: &[Node],
+    processes: &mut [Child],
+    stop: &mut Stop,
+    arguments: impl Fn(&Node) -> Vec<OsString>,
+) {
     let mut running: FuturesUnordered<_> =
         nodes.iter().zip(processes).map(|(node, process)| async move { (node, process.wait().await) }).collect();
     loop {
         tokio::select! {
             () = stop.next_signal() => return,
             next = running.next() => match next {
-                Some((node, Ok(status))) => eprintln!("{}", exit_message(node, status)),
+                Some((node, Ok(status))) => eprintln!("{}\nto start it again: tidelog {}", exit_message(node, status), as_typed(&arguments(node))),
                 Some((node, Err(err))) => eprintln!("broker {}: {err}", node.id),
                 None => return,
             },
@@ -232,7 +263,22 @@ async fn report_exits(nodes: &[Node], processes: &mut [Child], stop: &mut Stop) 
 }
 
 fn exit_message(node: &Node, status: ExitStatus) -> String {
-    format!("broker {} has exited ({status}){}", node.id, last_log_line(&node.log))
+    let reason = if status.signal() == Some(Signal::KILL.as_raw()) { String::new() } else { last_log_line(&node.log) };
+    format!("broker {} has exited ({status}){reason}", node.id)
+}
+
+/// Returns arguments as a shell needs them. The value of a secret setting is left for the user to fill in.
+fn as_typed(arguments: &[OsString]) -> String {
+    let word = |argument: &OsString| {
+        let text = argument.to_string_lossy();
+        let is_plain = text.chars().all(|it| it.is_ascii_alphanumeric() || "-_.,:/=".contains(it));
+        match text.split_once('=') {
+            Some((name, _)) if config::is_secret(name) => format!("{name}=..."),
+            _ if is_plain => text.into_owned(),
+            _ => format!("'{}'", text.replace('\'', r"'\''")),
+        }
+    };
+    arguments.iter().map(word).collect::<Vec<_>>().join(" ")
 }
 
 /// Returns the last line of a broker's log.

@@ -112,12 +112,14 @@ fn shards(state: &ClusterState) -> Table {
 fn under_replicated(state: &ClusterState, output: Output) -> Table {
     let mut table = Table::new("under replicated partitions", &["partition", "leader", "not in sync"]);
     let limit = if output.is_json() { usize::MAX } else { MAX_PARTITIONS_SHOWN };
-    for partition in state.under_replicated().take(limit) {
+    let mut all: Vec<_> = state.under_replicated().collect();
+    all.sort_by_key(|partition| !output.is_json() && partition.topic.starts_with("__"));
+    let more = all.len().saturating_sub(limit);
+    for partition in all.into_iter().take(limit) {
         let missing: Vec<i32> = partition.missing.iter().map(|id: &BrokerId| id.0).collect();
         let name = format!("{}-{}", partition.topic, partition.index);
         table.row([name.into(), partition.leader.map(|id| id.0).into(), missing.into()]);
     }
-    let more = state.under_replicated().count().saturating_sub(limit);
     if more > 0 {
         table.row([format!("and {more} more").into(), Value::Null, Value::Null]);
     }

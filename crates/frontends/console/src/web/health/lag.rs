@@ -120,6 +120,11 @@ pub(crate) async fn transactions_ahead(
     open.into_iter().filter(|it| it.partitions.iter().any(waits)).collect()
 }
 
+/// Returns true if rates cover enough time to explain a lag.
+pub(crate) fn is_measured(speed: &Speed) -> bool {
+    speed.span >= MIN_RATE_SPAN
+}
+
 /// Returns the causes of a lag, as far as they can be told.
 pub(crate) fn causes(
     group: &Group,
@@ -170,14 +175,17 @@ pub(crate) fn causes(
             max_lag * 100 / lag
         ));
     }
-    if let Some(Speed { read, written, span: over }) = speed.filter(|it| it.span >= MIN_RATE_SPAN) {
+    let is_uneven = !causes.is_empty();
+    if let Some(Speed { read, written, span: over }) = speed.filter(is_measured) {
         let over = span(i64::try_from(over.as_millis()).unwrap_or(i64::MAX));
         if read == 0.0 {
             causes.push(format!(
                 "No offset was committed in the last {over}, although the group has members: they hang, fail, or don't commit."
             ));
         } else if read <= written {
-            let advice = if group.members.len() < progress.len() {
+            let advice = if is_uneven {
+                "More consumers or partitions don't help with one key: spread the keys, or make that consumer faster."
+            } else if group.members.len() < progress.len() {
                 "Add consumers, up to one per partition."
             } else {
                 "Each partition has a consumer, so make them faster, or add partitions."

@@ -18,7 +18,7 @@ use crate::web::History;
 use crate::web::form::Change;
 use crate::web::format::{count, live, now_ms, number, or_dash, span};
 use crate::web::health::Warning;
-use crate::web::health::lag::{Unread, beyond_end, causes, lost, transactions_ahead};
+use crate::web::health::lag::{Unread, beyond_end, causes, is_measured, lost, transactions_ahead};
 use crate::web::layout::notice;
 use crate::web::plot::line_plot;
 use crate::web::respond::Respond;
@@ -46,6 +46,9 @@ struct Shown {
     warnings: Vec<Warning>,
     /// The causes of the lag, in words.
     causes: Vec<String>,
+    /// True if the page must stay open for longer to tell the rates.
+    #[serde(skip)]
+    is_measuring: bool,
     read_per_second: Option<f64>,
     written_per_second: Option<f64>,
     /// The lag over the last minutes, as pairs of a sample's age in seconds and the lag in records.
@@ -110,6 +113,7 @@ pub(crate) async fn show(
         uncommitted: progress.values().filter(|it| it.committed.is_none() && it.end > Some(0)).count(),
         unavailable: progress.keys().filter(is_unavailable).count(),
         causes: lost.into_iter().chain(causes(&group, &progress, &unread, speed, &held_up)).collect(),
+        is_measuring: lag > 0 && !group.members.is_empty() && speed.filter(is_measured).is_none(),
         state: group.state,
         assignor: group.assignor,
         coordinator: group.coordinator.0,
@@ -140,7 +144,10 @@ fn view(it: &Shown) -> Markup {
                 (notice(&format!("the lag omits {} for which no leader responds", count(it.unavailable, "partition"))))
             }
             @if it.uncommitted > 0 {
-                (notice(&format!("the lag omits {} without a committed offset", count(it.uncommitted, "partition"))))
+                (notice(&format!(
+                    "the lag omits {} without a committed offset. If that lasts, the consumers don't commit, or fail on their first record",
+                    count(it.uncommitted, "partition")
+                )))
             }
             @for warning in &it.warnings { (warning.view("notice")) }
             dl.numbers {
@@ -151,6 +158,7 @@ fn view(it: &Shown) -> Markup {
             }
             @if lag == Some(0) { p { "The group has no lag." } }
             @for cause in &it.causes { p.cause { (cause) } }
+            @if it.is_measuring { p.none { "Measuring the rates of reading and writing. Keep this page open for about 20 s." } }
             (line_plot("Lag", &it.past, number))
             table {
                 thead { tr {
