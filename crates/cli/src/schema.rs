@@ -226,10 +226,10 @@ impl Check {
     async fn check(&self, client: Client) -> Result<(), Failure> {
         let (new, subject) = (self.new.read()?, &self.new.subject);
         let registry = Schemas::default().now(&client).await?;
-        let reasons = registry.check(subject, None, &new, self.new.normalize)?;
+        let verdict = registry.check(subject, None, &new, self.new.normalize)?;
         let level = registry.level(subject);
-        if !reasons.is_empty() {
-            return Err(format!("the schema is incompatible with {subject}: {}", reasons.join(", ")).into());
+        if !verdict.is_compatible() {
+            return Err(format!("the schema is incompatible with {subject}: {}", verdict.messages().join(", ")).into());
         }
         print_if_terminal(&match level {
             Level::None => format!("{subject} accepts any schema"),

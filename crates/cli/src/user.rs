@@ -217,6 +217,9 @@ impl Add {
                 new.name
             );
         }
+        if new.reads_schemas {
+            eprintln!("{} may also read the schemas of all topics, because one of its own has a schema", new.name);
+        }
         let password = self.password.get()?;
         new.create(&client, &password).await?;
         let has_tls = client.options().tls.is_some();

@@ -50,6 +50,6 @@ pub mod subject;
 pub use difference::Difference;
 pub use json::{Json, Number};
 pub use record::{REPLICAS, Record, TOPIC};
-pub use registry::{Change, Level, Mode, NewSchema, Registered, Registry, Selector, Shown, Version};
+pub use registry::{Change, Level, Mode, NewSchema, Registered, Registry, Selector, Shown, Verdict, Version};
 pub use rejection::Rejection;
 pub use schema::{Format, Reference, Schema};

@@ -4,6 +4,7 @@ use prost_reflect::{FieldDescriptor, MessageDescriptor};
 
 use crate::avro::{Avro, Binary, Body, Kind, Logical, Type};
 use crate::json::Json;
+use crate::json_schema::JsonSchema;
 use crate::schema::{Parsed, Schema};
 
 /// Optional parts are left out below this depth, because types can be recursive.
@@ -18,29 +19,54 @@ const TEXT: &str = "text";
 const TIME: &str = "2026-01-01T00:00:00Z";
 const UUID: &str = "00000000-0000-0000-0000-000000000000";
 
-/// The number of values that a sample has so far.
-struct Sampler(usize);
+/// The maximum number of optional fields that are tried one by one.
+const MAX_TRIED: usize = 100;
+
+#[derive(Default)]
+struct Sampler {
+    /// The number of values so far.
+    values: usize,
+    /// True to leave out all that a JSON Schema does not require.
+    is_minimal: bool,
+}
 
 impl Schema {
-    /// Returns a value with all fields, or `None` if it would be too large. It may violate the patterns and other
-    /// conditions of a JSON Schema.
+    /// Returns a value with as many fields as possible, or `None` if it would be too large. It may violate a JSON Schema
+    /// whose required fields have patterns or other conditions.
     pub fn sample(&self) -> Option<Json> {
-        let mut sampler = Sampler(0);
+        let mut sampler = Sampler::default();
         match &self.0 {
             Parsed::Avro(avro) => sampler.avro(avro, &avro.root, 0),
-            Parsed::Json(json) => {
-                let document = json.canonical();
-                sampler.json(&document, &document, 0)
-            }
+            Parsed::Json(json) => json_sample(json),
             Parsed::Protobuf(protobuf) => sampler.message(&protobuf.message(&[0])?, 0),
         }
     }
 }
 
+/// Starts with the required fields, and adds each other one that keeps the value valid.
+fn json_sample(schema: &JsonSchema) -> Option<Json> {
+    let document = schema.canonical();
+    let [full, minimal] =
+        [false, true].map(|is_minimal| Sampler { values: 0, is_minimal }.json(&document, &document, 0));
+    let is_valid = |value: &Json| schema.validate(value).is_ok();
+    if full.as_ref().is_some_and(is_valid) || !minimal.as_ref().is_some_and(is_valid) {
+        return full.or(minimal);
+    }
+    let mut value = minimal?;
+    for field in full.iter().flat_map(Json::fields).take(MAX_TRIED) {
+        let others = value.fields().iter().filter(|(name, _)| *name != field.0);
+        let larger = Json::Object(others.chain([field]).cloned().collect());
+        if is_valid(&larger) {
+            value = larger;
+        }
+    }
+    Some(value)
+}
+
 impl Sampler {
     fn count(&mut self, depth: usize) -> Option<()> {
-        self.0 += 1;
-        (self.0 <= MAX_VALUES && depth <= MAX_DEPTH).then_some(())
+        self.values += 1;
+        (self.values <= MAX_VALUES && depth <= MAX_DEPTH).then_some(())
     }
 
     fn avro(&mut self, avro: &Avro, of: &Type, depth: usize) -> Option<Json> {
@@ -54,6 +80,7 @@ impl Sampler {
             (_, Kind::Null) => Json::Null,
             (_, Kind::Boolean) => Json::Bool(false),
             (_, Kind::Int | Kind::Long | Kind::Float | Kind::Double) => 0.into(),
+            (_, Kind::String) if of.props.contains(&("logicalType".to_owned(), "uuid".into())) => UUID.into(),
             (_, Kind::Bytes | Kind::String) => TEXT.into(),
             (_, Kind::Array(_)) if is_deep => Json::Array(Vec::new()),
             (_, Kind::Array(item)) => Json::Array(vec![inner(item)?]),
@@ -83,7 +110,7 @@ impl Sampler {
             return self.json(document, other, depth + 1);
         }
         let listed = || schema.get("type")?.items().iter().filter_map(Json::as_str).find(|it| *it != "null");
-        let is_deep = depth >= 2 * OPTIONAL_DEPTH; // a reference counts as a level
+        let is_deep = self.is_minimal || depth >= 2 * OPTIONAL_DEPTH; // a reference counts as a level
         Some(match schema.get("type").and_then(Json::as_str).or_else(listed) {
             Some("null") => Json::Null,
             Some("boolean") => Json::Bool(false),
@@ -148,16 +175,18 @@ mod tests {
             {"name": "day", "type": {"type": "int", "logicalType": "date"}},
             {"name": "tags", "type": {"type": "map", "values": {"type": "enum", "name": "e", "symbols": ["A"]}}}]}"#;
         let json = r##"{"type": "object", "required": ["price"], "properties": {"next": {"$ref": "#"},
-            "price": {"type": ["null", "number"], "minimum": 5}, "tags": {"type": "array", "items": {"enum": ["A"]}}}}"##;
+            "price": {"type": ["null", "number"], "minimum": 5}, "zip": {"type": "string", "pattern": "^[0-9]+$"}, "tags": {"type": "array", "items": {"enum": ["A"]}}}}"##;
         let protobuf = r#"syntax = "proto3"; import "google/protobuf/timestamp.proto"; import "google/protobuf/any.proto";
             message R { R next = 1; oneof one { double price = 2; string free = 3; } repeated bytes tags = 4;
             map<string, int32> counts = 5; google.protobuf.Timestamp at = 6; google.protobuf.Any more = 7; }"#;
         for (format, text) in [(Format::Avro, avro), (Format::Json, json), (Format::Protobuf, protobuf)] {
             let schema = Schema::parse(format, text, &[], true).unwrap();
             let sample = schema.sample().unwrap();
-            assert!(sample.get("next").unwrap().get("price").is_some(), "{sample}");
+            assert!(["price", "tags"].iter().all(|name| sample.get(name).is_some()), "{sample}");
             schema.encode(&sample).unwrap_or_else(|error| panic!("{sample}: {error}"));
         }
+        let uuid = Schema::parse(Format::Avro, r#"{"type": "string", "logicalType": "uuid"}"#, &[], true).unwrap();
+        assert_eq!(uuid.sample(), Some(super::UUID.into()));
         let endless =
             r#"{"type": "record", "name": "r", "fields": [{"name": "a", "type": "r"}, {"name": "b", "type": "r"}]}"#;
         assert_eq!(Schema::parse(Format::Avro, endless, &[], true).unwrap().sample(), None);

@@ -45,8 +45,12 @@ pub fn is_v3_path(path: &str) -> bool {
     path.starts_with("/v3/") || path.starts_with("/kafka/v3/")
 }
 
-/// Returns true if a request is for one of the [`routes`]. `GET /topics/TOPIC` is a page of the console.
+/// Returns true if a request is for one of the [`routes`]. `GET /topics/TOPIC` is a page of the console. Topics that begin with
+/// `_`, such as `_schemas`, hold the state of the cluster and its tools, and don't count.
 pub fn is_request_for_records(method: &Method, path: &str) -> bool {
+    if ["/topics/_", "/topics/%5f", "/topics/%5F"].iter().any(|start| path.contains(start)) {
+        return false;
+    }
     let is_of_records =
         path.strip_prefix("/topics/").and_then(|rest| rest.split_once('/')).is_some_and(|it| it.1 == "records");
     is_of_records || is_v3_path(path) || (is_write_path(path) && [Method::POST, Method::OPTIONS].contains(method))

@@ -75,9 +75,9 @@ pub(crate) async fn handle(
         ("POST", ["compatibility", "subjects", name, "versions", rest @ ..]) if rest.len() <= 1 => {
             let against = rest.first().map(|number| Selector::parse(number)).transpose()?;
             let registry = schemas.now(client).await?;
-            let reasons = registry.check(&query.subject(name), against, &new_schema(content)?, normalize)?;
-            let messages = query.is_set("verbose").then(|| reasons.clone());
-            json(&Comparison { is_compatible: reasons.is_empty(), messages })
+            let verdict = registry.check(&query.subject(name), against, &new_schema(content)?, normalize)?;
+            let messages = query.is_set("verbose").then(|| verdict.messages());
+            json(&Comparison { is_compatible: verdict.is_compatible(), messages })
         }
         ("DELETE", ["subjects", name]) => {
             let subject = query.subject(name);

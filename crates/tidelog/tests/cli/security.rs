@@ -273,7 +273,10 @@ fn a_secure_cluster_on_one_machine_shows_the_login_to_all_its_brokers() {
     let pid = cluster.wait_for_line("show the process id", LIMIT, pid).unwrap();
     assert!(Command::new("kill").args(["-9", &pid]).status().unwrap().success());
     cluster.wait_for_lines("to start it again: tidelog serve --node-id 1", 1, LIMIT).unwrap();
-    let again = Child::spawn(&mut start).unwrap().finish(LIMIT).unwrap();
+    let mut again =
+        command("", &[&["cluster", "start", "--secure", "--port", &free_ports().to_string()], &ops[..]].concat());
+    let again =
+        Child::spawn(again.env("XDG_CONFIG_HOME", &config).current_dir(home.path())).unwrap().finish(LIMIT).unwrap();
     assert!(again.stderr.contains("still running"), "{}", again.stderr);
     run(1, &["user", "list"]);
     cluster.terminate(LIMIT).unwrap();

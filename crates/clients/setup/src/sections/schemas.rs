@@ -183,7 +183,7 @@ pub(crate) async fn export(client: &Client, omitted: &mut Vec<String>) -> Result
         let mut new =
             NewSchema { format: *format, schema: schema.clone(), references: renumbered, ..NewSchema::default() };
         simulate(&mut copy, |copy| copy.change_settings(subject, &with_level(level)))?;
-        new.force = copy.check(subject, None, &new, false).is_ok_and(|conflicts| !conflicts.is_empty());
+        new.force = copy.check(subject, None, &new, false).is_ok_and(|verdict| !verdict.is_compatible());
         simulate(&mut copy, |copy| copy.register(subject, &new, false)).ok(); // applying the file reports an invalid schema
         let reference = |it: &Reference| {
             let key = if entry_of(it) == it.version { "version" } else { "entry" };

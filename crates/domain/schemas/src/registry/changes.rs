@@ -6,7 +6,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 
 use super::lookup::stored_text;
-use super::{Mode, Registry, Selector, Shown, Version, guid, hash, metadata};
+use super::{Mode, Registry, Selector, Shown, Verdict, Version, guid, hash, metadata};
 use crate::json::Json;
 use crate::record::{Record, SchemaValue};
 use crate::rejection::Rejection;
@@ -98,15 +98,15 @@ impl Registry {
         }
         let parsed = self.parse_new(&subject, new, !is_import && self.validates(&subject))?;
         if !is_import && !new.force {
-            let reasons = self.conflicts(&parsed, &live, self.level(&subject))?;
-            if !reasons.is_empty() {
+            let verdict = self.compare(&parsed, &live, self.level(&subject))?;
+            if !verdict.is_compatible() {
                 // The producer of a schema that is stored with rounded numbers must not be locked out.
                 if let Some(version) = self.matching_rounded(&subject, &asked, new, &parsed, normalize) {
                     return Ok(Change { records: Vec::new(), answer: Arc::clone(version).into() });
                 }
                 let reason = format!(
                     "Schema being registered is incompatible with an earlier schema for subject \"{subject}\", details: [{}]",
-                    reasons.join(", ")
+                    verdict.messages().join(", ")
                 );
                 return Err(Rejection::new(40901, reason));
             }
@@ -202,8 +202,8 @@ impl Registry {
         }
     }
 
-    /// Returns the reasons why a schema is incompatible with the version `against` or, if that is `None`, with all
-    /// versions that the subject's compatibility level covers.
+    /// Compares a schema with the version `against` or, if that is `None`, with all versions that the subject's
+    /// compatibility level covers.
     ///
     /// # Errors
     /// Fails if there is no such version, or if the schema is invalid.
@@ -213,7 +213,7 @@ impl Registry {
         against: Option<Selector>,
         new: &NewSchema,
         normalize: bool,
-    ) -> Result<Vec<String>, Rejection> {
+    ) -> Result<Verdict, Rejection> {
         let live = self.versions(subject, Shown::Live).unwrap_or_default();
         let earlier = match against {
             None => live.clone(),
@@ -229,9 +229,9 @@ impl Registry {
             // Build tools submit arbitrary text here and display the messages in the response. So when checking against
             // all versions of an existing subject, a parse error becomes one of those messages.
             Err(err) if against.is_some() || earlier.is_empty() => return Err(err),
-            Err(err) => return Ok(vec![err.message]),
+            Err(err) => return Ok(Verdict::Invalid(err.message)),
         };
-        self.conflicts(&parsed, &earlier, self.level(subject))
+        self.compare(&parsed, &earlier, self.level(subject))
     }
 
     /// Returns a record with the highest id of each context, so that ids are not reused after their schemas are

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::{Registry, Version};
+use crate::difference::Difference;
 use crate::rejection::Rejection;
 use crate::schema::Schema;
 
@@ -69,34 +70,68 @@ impl Level {
     }
 }
 
-impl Registry {
-    /// Returns the reasons why `new` violates the compatibility level, or an empty list if it is compatible. `earlier`
-    /// holds the versions to compare with, oldest first.
-    pub(super) fn conflicts(
-        &self,
-        new: &Schema,
-        earlier: &[&Arc<Version>],
+/// The result of comparing a new schema with a subject's versions.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Verdict {
+    /// The subject accepts the schema.
+    Compatible,
+    /// The text is not a schema, for this reason.
+    Invalid(String),
+    /// The schema violates the subject's level.
+    Incompatible {
+        /// The newest version that it conflicts with.
+        version: i32,
+        /// The subject's level.
         level: Level,
-    ) -> Result<Vec<String>, Rejection> {
+        /// The differences from that version.
+        differences: Vec<Difference>,
+    },
+}
+
+impl Verdict {
+    /// Returns true if the subject accepts the schema.
+    pub fn is_compatible(&self) -> bool {
+        *self == Verdict::Compatible
+    }
+
+    /// Returns the reasons for a rejection in the format of the registry's API.
+    pub fn messages(&self) -> Vec<String> {
+        match self {
+            Verdict::Compatible => Vec::new(),
+            Verdict::Invalid(reason) => vec![reason.clone()],
+            Verdict::Incompatible { version, level, differences } => {
+                let context =
+                    [format!("{{oldSchemaVersion: {version}}}"), format!("{{compatibility: '{}'}}", level.name())];
+                differences.iter().map(ToString::to_string).chain(context).collect()
+            }
+        }
+    }
+
+    /// Returns the reasons for a rejection in plain words.
+    pub fn sentences(&self) -> Vec<String> {
+        let Verdict::Incompatible { version, differences, .. } = self else { return self.messages() };
+        differences.iter().map(|it| format!("Against version {version}, at {}: {}", it.path, it.reason)).collect()
+    }
+}
+
+impl Registry {
+    /// Checks `new` against `earlier`, which holds the versions to compare with, oldest first.
+    pub(super) fn compare(&self, new: &Schema, earlier: &[&Arc<Version>], level: Level) -> Result<Verdict, Rejection> {
         let compared = if level.is_transitive() { earlier } else { &earlier[earlier.len().saturating_sub(1)..] };
-        let mut reasons = Vec::new();
         // Check the newest version first, because it is the one that users compare with.
         for version in compared.iter().rev().filter(|_| level != Level::None) {
             let old = self.parsed(version)?;
-            let mut found = Vec::new();
+            let mut differences = Vec::new();
             if level.checks_new_reader() {
-                found.extend(new.unreadable(&old).into_iter().map(|it| it.named("new", "old")));
+                differences.extend(new.unreadable(&old).into_iter().map(|it| it.named("new", "old")));
             }
             if level.checks_old_reader() {
-                found.extend(old.unreadable(new).into_iter().map(|it| it.named("old", "new")));
+                differences.extend(old.unreadable(new).into_iter().map(|it| it.named("old", "new")));
             }
-            if !found.is_empty() {
-                reasons.extend(found.iter().map(ToString::to_string));
-                reasons.push(format!("{{oldSchemaVersion: {}}}", version.version));
-                reasons.push(format!("{{compatibility: '{}'}}", level.name()));
-                return Ok(reasons);
+            if !differences.is_empty() {
+                return Ok(Verdict::Incompatible { version: version.version, level, differences });
             }
         }
-        Ok(reasons)
+        Ok(Verdict::Compatible)
     }
 }

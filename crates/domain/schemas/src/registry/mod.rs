@@ -23,7 +23,7 @@ mod reads;
 mod settings;
 
 pub use changes::{Change, NewSchema, Registered};
-pub use compatibility::Level;
+pub use compatibility::{Level, Verdict};
 pub use reads::{Selector, Shown};
 pub use settings::Mode;
 

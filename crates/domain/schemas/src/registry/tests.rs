@@ -197,7 +197,8 @@ fn each_level_compares_the_versions_that_it_names() {
         let mut registry = Written::default();
         registry.register("s", &record(&["a"])).unwrap();
         registry.set("", &format!(r#"{{"compatibility":"{}"}}"#, level.name())).unwrap();
-        let fits = |schema: &str| registry.state.check("s", Option::None, &avro(schema), false).unwrap().is_empty();
+        let fits =
+            |schema: &str| registry.state.check("s", Option::None, &avro(schema), false).unwrap().is_compatible();
         assert_eq!(
             (fits(&record(&["a", "b"])), fits(&record(&[])), fits(&with_default("b"))),
             (adds, removes, adds_optional),
@@ -212,9 +213,11 @@ fn only_a_transitive_level_looks_further_back_than_the_last_version() {
     let optional = r#"{"type":"record","name":"r","fields":[{"name":"a","type":"int","default":0}]}"#;
     registry.register("s", &record(&[])).unwrap();
     registry.register("s", optional).unwrap();
-    assert!(registry.state.check("s", None, &avro(&record(&["a"])), false).unwrap().is_empty());
+    assert!(registry.state.check("s", None, &avro(&record(&["a"])), false).unwrap().is_compatible());
     registry.set("s", r#"{"compatibility":"backward_transitive"}"#).unwrap();
-    let reason = registry.state.check("s", None, &avro(&record(&["a"])), false).unwrap();
+    let verdict = registry.state.check("s", None, &avro(&record(&["a"])), false).unwrap();
+    assert!(matches!(&verdict.sentences()[..], [only] if only.starts_with("Against version 1, at /")), "{verdict:?}");
+    let reason = verdict.messages();
     assert!(
         reason[0].contains("READER_FIELD_MISSING_DEFAULT_VALUE") && reason[0].contains("'a' in the new schema"),
         "{reason:?}"

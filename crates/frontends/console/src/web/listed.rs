@@ -45,8 +45,14 @@ impl Listed {
         Ok(all)
     }
 
-    /// Returns the rows of this page, from those of the [`needed`](Self::needed) items. Unknown values come last.
+    /// Returns the rows of this page, from those of the [`needed`](Self::needed) items.
     pub(crate) fn arrange<T: Serialize>(&self, rows: Vec<T>) -> Result<Vec<T>, Failure> {
+        let skipped = if self.sort.is_empty() { 0 } else { self.page.saturating_mul(ROWS) };
+        Ok(self.sorted(rows)?.into_iter().skip(skipped).take(ROWS).collect())
+    }
+
+    /// Returns rows in the chosen order. Unknown values come last.
+    pub(crate) fn sorted<T: Serialize>(&self, rows: Vec<T>) -> Result<Vec<T>, Failure> {
         if self.sort.is_empty() {
             return Ok(rows);
         }
@@ -65,7 +71,7 @@ impl Listed {
             [Some(one), Some(other)] => compare(one, other),
             [one, other] => one.is_none().cmp(&other.is_none()),
         });
-        Ok(keyed.into_iter().skip(self.page.saturating_mul(ROWS)).take(ROWS).map(|(_, row)| row).collect())
+        Ok(keyed.into_iter().map(|(_, row)| row).collect())
     }
 
     /// Returns the rows of this page, if all rows are known.

@@ -118,6 +118,8 @@ async fn every_link_leads_to_a_page_and_no_page_changes_anything() {
         "This topic is a queue",
         "Redrive 1 dead letter",
         "Redrive the dead letters of mails?",
+        "This topic holds all schemas",
+        "This topic holds the messages of the queue",
         "Purge the queue new?",
         "Remove the user access?",
         "<h1>a/b.proto",

@@ -47,6 +47,7 @@ async fn keys_and_values_are_read_and_searched_in_the_chosen_format() {
         ("key_as=int32", "key", json!(["-2", "a"])),
         ("key_as=hex", "key", json!(["ff ff ff fe", "61"])),
         ("value_as=int64&exact_key=ff+ff+ff+fe", "value", json!(["42"])),
+        ("key_as=hex&find=FFFE", "key", json!(["ff ff ff fe"])),
         ("value_as=double&value=3.125", "value", json!(["3.125"])),
     ] {
         assert_eq!(

@@ -179,6 +179,7 @@ async fn an_allowed_origin_uses_only_records_and_only_with_its_own_login() {
         (&format!("POST /topics/t/records\ncookie: {cookie}"), SHOP, (401, true)),
         (&write, "https://shop.example.evil", (403, false)),
         (&instead("GET /topics/t"), SHOP, (200, false)),
+        (&instead("POST /topics/%5Fschemas/records"), SHOP, (403, false)),
         (&instead("POST /topics/t/delete"), SHOP, (403, false)),
     ] {
         assert_eq!(send(head, origin).await, expected, "{head} from {origin}");

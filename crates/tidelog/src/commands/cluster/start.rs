@@ -3,6 +3,7 @@
 use std::error::Error;
 use std::ffi::OsString;
 use std::fs::{self, File};
+use std::io::ErrorKind;
 use std::net::{Ipv4Addr, TcpListener};
 use std::os::unix::fs::DirBuilderExt;
 use std::os::unix::process::ExitStatusExt;
@@ -10,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
+use broker::Env;
 use clap::Args;
 use cli::Failure;
 use cli::output::{Output, Table};
@@ -110,19 +112,20 @@ impl Start {
     fn nodes(&self) -> Result<Vec<Node>, Failure> {
         let nodes = (1..=self.nodes).map(|id| {
             let port = self.port.checked_add(id - 1).ok_or("--port is too high for this number of brokers")?;
-            // Otherwise a broker could join a cluster that is still running, and change the administrator's password.
-            if !is_free(port) {
-                return Err(format!(
-                    "port {port} is in use; if the cluster is still running, stop it first, or choose another --port"
-                )
-                .into());
-            }
             let dir = self.dir.join(format!("node-{id}"));
             fs::DirBuilder::new()
                 .recursive(true)
                 .mode(0o700)
                 .create(&dir)
                 .map_err(|err| format!("cannot create {}: {err}", dir.display()))?;
+            // Otherwise another broker could join the running cluster, and change the administrator's password.
+            if Env::real().disk.lock(&dir.join("LOCK")).is_err_and(|err| err.kind() == ErrorKind::WouldBlock) {
+                return Err(format!(
+                    "broker {id} of {} is still running; stop it first, or choose another --dir",
+                    self.dir.display()
+                )
+                .into());
+            }
             let log = self.dir.join(format!("node-{id}.log"));
             let ready = self.dir.join(format!("node-{id}.ready"));
             let http = self.http_port.checked_add(id - 1).filter(|port| is_free(*port));
@@ -167,7 +170,7 @@ impl Start {
 
 fn spawn(node: &Node, arguments: &[OsString], new_login: Option<&NewLogin>) -> Result<Child, Failure> {
     match fs::remove_file(&node.ready) {
-        Err(err) if err.kind() != std::io::ErrorKind::NotFound => return Err(err.into()),
+        Err(err) if err.kind() != ErrorKind::NotFound => return Err(err.into()),
         _ => {}
     }
     let log = File::options().create(true).append(true).open(&node.log)?;
@@ -273,7 +276,7 @@ fn as_typed(arguments: &[OsString]) -> String {
         let text = argument.to_string_lossy();
         let is_plain = text.chars().all(|it| it.is_ascii_alphanumeric() || "-_.,:/=".contains(it));
         match text.split_once('=') {
-            Some((name, _)) if config::is_secret(name) => format!("{name}=..."),
+            Some((name, _)) if config::is_secret(name) => format!("{name}=YOUR-SECRET"),
             _ if is_plain => text.into_owned(),
             _ => format!("'{}'", text.replace('\'', r"'\''")),
         }

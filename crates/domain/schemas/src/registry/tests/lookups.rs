@@ -27,7 +27,7 @@ fn a_stored_schema_is_found_even_if_it_would_be_rejected_as_a_new_one() {
         let sent = NewSchema { schema: new.schema.replace(',', ", "), ..new };
         assert_eq!(registry.state.find("s", &sent, false, Shown::Live).unwrap().id, 7);
         assert_eq!(registry.submit("s", &sent), Ok((7, 1)));
-        assert_eq!(registry.state.check("s", Some(Selector::Latest), &sent, false), Ok(vec![]));
+        assert_eq!(registry.state.check("s", Some(Selector::Latest), &sent, false), Ok(crate::Verdict::Compatible));
         assert_eq!(code(registry.submit("t", &sent)), 42201);
     }
     assert_eq!(migrated(avro("unparsable")).register("s", "unparsable"), Ok((7, 1)));

@@ -9,6 +9,7 @@ use schemas::Json;
 use super::condition::{Condition, FieldPath};
 use super::content::{hex, parse_hex, readable};
 use super::query::RecordQuery;
+use super::reading::Reading;
 use super::row::{Decoded, Part};
 use super::summary::Excerpt;
 
@@ -45,9 +46,9 @@ impl Filter {
     pub(super) fn new(query: &RecordQuery) -> Result<Self, Failure> {
         let (name, in_header) = query.header.split_once('=').unwrap_or((&query.header, ""));
         Ok(Filter {
-            anywhere: Term::new(&query.find),
-            key: Term::new(&query.key),
-            value: Term::new(&query.value),
+            anywhere: Term::new(&query.find).for_reading(query.key_as).for_reading(query.value_as),
+            key: Term::new(&query.key).for_reading(query.key_as),
+            value: Term::new(&query.value).for_reading(query.value_as),
             header: (Term::new(name), Term::new(in_header)),
             times: None,
             exact_key: query.exact_key.clone(),
@@ -101,7 +102,7 @@ impl Filter {
     /// Returns the place where a search term is in the key or the value.
     pub(super) fn excerpt(&self, it: &Decoded<'_>, part: Part) -> Option<Excerpt> {
         let own = if part == Part::Key { &self.key } else { &self.value };
-        own.excerpt(it.shown(part)?).or_else(|| self.anywhere.excerpt(it.shown(part)?))
+        own.excerpt(it.shown(part)?, part).or_else(|| self.anywhere.excerpt(it.shown(part)?, part))
     }
 
     /// Returns the first header in which a search term is.
@@ -117,9 +118,9 @@ impl Filter {
             };
             let named = |excerpt: Excerpt| excerpt.after_text(&format!("{:.100}: ", String::from_utf8_lossy(key)));
             in_value
-                .excerpt(value)
+                .excerpt(value, Part::Value)
                 .map(named)
-                .or_else(|| in_key.is_in(key).then(|| in_key.excerpt(&[key, b": ", value].concat()))?)
+                .or_else(|| in_key.is_in(key).then(|| in_key.excerpt(&[key, b": ", value].concat(), Part::Value))?)
         })
     }
 }
@@ -135,6 +136,14 @@ impl Term {
         Term { spellings, ignores_case, bytes }
     }
 
+    /// Hex is shown with spaces, and may be typed without them.
+    fn for_reading(mut self, reading: Reading) -> Self {
+        if let Some(bytes) = self.bytes.as_ref().filter(|bytes| reading == Reading::Hex && !bytes.is_empty()) {
+            self.spellings.push(hex(bytes));
+        }
+        self
+    }
+
     fn is_empty(&self) -> bool {
         self.spellings.is_empty()
     }
@@ -148,20 +157,20 @@ impl Term {
     }
 
     /// Returns the first match with its surroundings, in any of the forms that [`is_in`](Self::is_in) searches.
-    fn excerpt(&self, content: &[u8]) -> Option<Excerpt> {
+    fn excerpt(&self, content: &[u8], part: Part) -> Option<Excerpt> {
         if self.is_empty() {
             return None;
         }
         let in_text = |bytes: &[u8]| {
             let text = String::from_utf8_lossy(bytes);
-            Some(Excerpt::new(&text, self.spellings.iter().find_map(|spelling| self.find(spelling, &text))?))
+            Some(Excerpt::new(&text, self.spellings.iter().find_map(|spelling| self.find(spelling, &text))?, part))
         };
         let in_binary = || {
             let bytes = self.bytes.as_ref()?;
             let start = memmem::find(content, bytes)?;
             let from = start.saturating_sub(HEX_CONTEXT_BYTES);
             let shown = hex(&content[from..content.len().min(start + bytes.len() + HEX_CONTEXT_BYTES)]);
-            Some(Excerpt::new(&shown, 3 * (start - from)..3 * (start - from + bytes.len()) - 1))
+            Some(Excerpt::new(&shown, 3 * (start - from)..3 * (start - from + bytes.len()) - 1, part))
         };
         in_text(content)
             .or_else(|| in_text(&unescape_json(content)))
@@ -224,7 +233,11 @@ mod tests {
 
     fn is_in(term: &str, text: &str) -> bool {
         let (term, content) = (Term::new(term), text.as_bytes());
-        assert_eq!(term.excerpt(content).is_some(), term.is_in(content) && !term.is_empty(), "each match can be shown");
+        assert_eq!(
+            term.excerpt(content, Part::Value).is_some(),
+            term.is_in(content) && !term.is_empty(),
+            "each match can be shown"
+        );
         term.is_in(content)
     }
 

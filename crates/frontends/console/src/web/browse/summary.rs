@@ -19,6 +19,7 @@ const MAX_OFFERED: usize = 24;
 
 /// The number of characters before a match, which must leave room for it in a narrow column, and the limit for the rest.
 const CHARS_BEFORE: usize = 12;
+const CHARS_BEFORE_IN_KEY: usize = 3;
 const MAX_CHARS: usize = 80;
 
 /// Makes the rows of a list.
@@ -102,8 +103,9 @@ impl Summary {
 }
 
 impl Excerpt {
-    pub(super) fn new(text: &str, found: Range<usize>) -> Self {
-        let start = text[..found.start].char_indices().nth_back(CHARS_BEFORE - 1).map_or(0, |(at, _)| at);
+    pub(super) fn new(text: &str, found: Range<usize>, part: Part) -> Self {
+        let before = if part == Part::Key { CHARS_BEFORE_IN_KEY } else { CHARS_BEFORE };
+        let start = text[..found.start].char_indices().nth_back(before - 1).map_or(0, |(at, _)| at);
         let beginning = |text: &str| match text.char_indices().nth(MAX_CHARS) {
             Some((end, _)) => format!("{}…", &text[..end]),
             None => text.to_owned(),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use admin::{PartitionProgress, group_positions};
 use axum::Extension;
-use axum::extract::Path;
+use axum::extract::{Path, Query};
 use client::{OffsetAt, Topic, TopicPartition};
 use futures::future::join_all;
 use http_common::{HttpResult, RequestContext};
@@ -20,6 +20,7 @@ use crate::web::format::{count, live, now_ms, number, or_dash, span};
 use crate::web::health::Warning;
 use crate::web::health::lag::{Unread, beyond_end, causes, is_measured, lost, transactions_ahead};
 use crate::web::layout::notice;
+use crate::web::listed::Listed;
 use crate::web::plot::line_plot;
 use crate::web::respond::Respond;
 use crate::web::urls::{Name, part, record_url};
@@ -78,6 +79,7 @@ pub(crate) async fn show(
     context: RequestContext,
     Extension(history): Extension<Arc<History>>,
     Path(Name(name)): Path<Name>,
+    Query(listed): Query<Listed>,
 ) -> HttpResult {
     let client = &context.client;
     let group = client.group(&name).await?;
@@ -124,14 +126,14 @@ pub(crate) async fn show(
         written_per_second: speed.map(|speed| speed.written),
         trend: lags.iter().map(|(at, lag)| ((now_ms() - at) / 1000, *lag)).collect(),
         past: if past.len() > MIN_BROKER_SAMPLES { past } else { lags },
-        partitions: partitions.collect(),
+        partitions: listed.sorted(partitions.collect())?,
         warnings: unread.stuck.into_iter().chain(invalid).collect(),
         group: name,
     };
-    context.show(&shown.group, &shown, view)
+    context.show(&shown.group, &shown, |shown| view(shown, &listed))
 }
 
-fn view(it: &Shown) -> Markup {
+fn view(it: &Shown, listed: &Listed) -> Markup {
     let base_url = format!("/groups/{}", part(&it.group));
     let lag = Some(it.lag).filter(|lag| *lag > 0 || it.unavailable + it.uncommitted + it.warnings.len() == 0);
     html! {
@@ -162,8 +164,9 @@ fn view(it: &Shown) -> Markup {
             (line_plot("Lag", &it.past, number))
             table {
                 thead { tr {
-                    th { "Topic" } th.number { "Partition" } th.number { "Committed" } th.number { "End" } th.number { "Lag" } th.number { "Next record" }
-                    th { "Consumer" }
+                    (listed.text("Topic", "topic")) (listed.number("Partition", "partition")) (listed.number("Committed", "committed"))
+                    (listed.number("End", "end")) (listed.number("Lag", "lag")) (listed.number("Next record", "lag_ms"))
+                    (listed.text("Consumer", "client_id"))
                 } }
                 tbody { @for row in &it.partitions { tr {
                     td { a href={ "/topics/" (part(&row.topic)) } { (row.topic) } }

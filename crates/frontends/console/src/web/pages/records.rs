@@ -97,7 +97,10 @@ async fn search(context: &RequestContext, name: &str, query: &RecordQuery) -> Re
     if !unavailable.is_empty() {
         found.corruption.push(format!("records are missing from this list: {}", reader.unavailable(&unavailable)));
     }
-    found.corruption.extend(reader.schema_error.map(|error| format!("records with a schema are not decoded: {error}")));
+    if let Some(error) = reader.schema_error {
+        let hint = "if they are numbers, choose that under More filters";
+        found.corruption.push(format!("records with a schema are not decoded: {error}; {hint}"));
+    }
     if query.incomplete && found.corruption.is_empty() {
         found
             .corruption

@@ -81,15 +81,15 @@ pub(crate) async fn register(Change(context, draft): Change<Draft>) -> HttpResul
         return context.done(&format!("/registry/{}?version={}", part(subject), done.version));
     }
     let registry = schemas.now(&context.client).await?;
-    let reasons = registry.check(subject, None, &new, false).map_err(|rejection| of_schema(rejection.into()))?;
+    let verdict = registry.check(subject, None, &new, false).map_err(|rejection| of_schema(rejection.into()))?;
     let result = html! {
-        @for reason in &reasons { (notice(reason)) }
+        @for reason in verdict.sentences() { (notice(&reason)) }
         p.message {
-            (subject) @if reasons.is_empty() { " accepts" } @else { " rejects" } " this schema under the rule "
+            (subject) @if verdict.is_compatible() { " accepts" } @else { " rejects" } " this schema under the rule "
             (registry.level(subject).name()) ". Nothing was registered."
         }
     };
-    let outcome = json!({ "is_compatible": reasons.is_empty(), "messages": reasons });
+    let outcome = json!({ "is_compatible": verdict.is_compatible(), "messages": verdict.messages() });
     context.show("New schema", &outcome, |_| view(&context, &draft, result))
 }
 

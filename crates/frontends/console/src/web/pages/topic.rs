@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use admin::sources_of_queues;
-use axum::extract::Path;
+use admin::{Listing, sources_of_queues};
+use axum::extract::{Path, Query};
 use client::{GroupListing, OffsetAt, Topic};
 use http_common::{Failure, HttpResult, RequestContext};
 use maud::{Markup, html};
@@ -13,9 +13,10 @@ use serde::{Deserialize, Serialize};
 use crate::web::form::Change;
 use crate::web::format::{count, id_list, live, now_ms, number, or_dash};
 use crate::web::layout::{scope, token};
+use crate::web::listed::Listed;
 use crate::web::plot::Written;
 use crate::web::respond::Respond;
-use crate::web::urls::part;
+use crate::web::urls::{amqp_queue_url, part};
 
 /// The time span of one bar of the plot. All bars together cover the last three hours.
 const SPAN_MS: i64 = 180_000;
@@ -63,10 +64,15 @@ struct Partition {
     in_sync: Vec<i32>,
     start: Option<i64>,
     end: Option<i64>,
+    records: Option<i64>,
     bytes: Option<i64>,
 }
 
-pub(crate) async fn partitions(context: RequestContext, Path(name): Path<String>) -> HttpResult {
+pub(crate) async fn partitions(
+    context: RequestContext,
+    Path(name): Path<String>,
+    Query(listed): Query<Listed>,
+) -> HttpResult {
     let topic = context.client.topic(&name).await?;
     let topics = std::slice::from_ref(&topic);
     let (starts, ends, dirs) = tokio::join!(
@@ -85,15 +91,19 @@ pub(crate) async fn partitions(context: RequestContext, Path(name): Path<String>
             in_sync: ids(&it.in_sync),
             start: starts.get(&key).copied(),
             end: ends.get(&key).copied(),
+            records: ends.get(&key).zip(starts.get(&key)).map(|(end, start)| end - start),
             bytes: dirs.iter().flatten().filter_map(|dir| dir.replicas.get(&key)).copied().max(),
         }
     };
-    let found =
-        Partitions { topic: name.clone(), partitions: topic.partitions.iter().map(partition).collect(), written };
-    context.show(&name, &found, |found| view_partitions(&context, &topic, found))
+    let found = Partitions {
+        topic: name.clone(),
+        partitions: listed.sorted(topic.partitions.iter().map(partition).collect())?,
+        written,
+    };
+    context.show(&name, &found, |found| view_partitions(&context, &topic, found, &listed))
 }
 
-fn view_partitions(context: &RequestContext, topic: &Topic, found: &Partitions) -> Markup {
+fn view_partitions(context: &RequestContext, topic: &Topic, found: &Partitions, listed: &Listed) -> Markup {
     html! {
         (heading(topic, html! {}))
         (tabs(topic, "/partitions"))
@@ -101,14 +111,15 @@ fn view_partitions(context: &RequestContext, topic: &Topic, found: &Partitions) 
             @if let Some(written) = &found.written { (written.plot()) }
             table {
                 thead { tr {
-                    th.number { "Partition" } th.number { "First offset" } th.number { "End" } th.number { "Records" } th.number { "Local size" }
-                    th { "Leader" } th { "Replicas" }
+                    (listed.number("Partition", "partition")) (listed.number("First offset", "start")) (listed.number("End", "end"))
+                    (listed.number("Records", "records")) (listed.number("Local size", "bytes"))
+                    (listed.text("Leader", "leader")) (listed.text("Replicas", "replicas"))
                 } }
                 tbody { @for it in &found.partitions { tr {
                     td.number { a href={ "/topics/" (part(&topic.name)) "?partition=" (it.partition) } { (it.partition) } }
                     td.number { (or_dash(it.start, |offset| offset.to_string())) }
                     td.number { (or_dash(it.end, |offset| offset.to_string())) }
-                    td.number { (or_dash(it.end.zip(it.start).map(|(end, start)| end - start), number)) }
+                    td.number { (or_dash(it.records, number)) }
                     td.number { (or_dash(it.bytes, crate::web::format::size)) }
                     td { @if let Some(leader) = it.leader { "broker " (leader) } @else { span.state.wrong { "none" } } }
                     td { (id_list(&it.replicas)) @if it.in_sync.len() < it.replicas.len() { " " span.state.wrong { "in sync: " (id_list(&it.in_sync)) } } }
@@ -154,7 +165,11 @@ struct Reader {
 }
 
 /// Shows the groups that have committed offsets of this topic.
-pub(crate) async fn readers(context: RequestContext, Path(name): Path<String>) -> HttpResult {
+pub(crate) async fn readers(
+    context: RequestContext,
+    Path(name): Path<String>,
+    Query(listed): Query<Listed>,
+) -> HttpResult {
     let client = &context.client;
     let topic = client.topic(&name).await?;
     let all = client.groups().await?;
@@ -172,7 +187,8 @@ pub(crate) async fn readers(context: RequestContext, Path(name): Path<String>) -
     };
     let mut readers: Vec<Reader> = all.iter().filter_map(reader).collect();
     readers.sort_by_key(|reader| -reader.lag.unwrap_or(i64::MAX));
-    let queues = related_queues(&context, &name).await?;
+    let readers = listed.sorted(readers)?;
+    let queues = dependents(&context, &name).await?;
     context.show(&name, &readers, |readers| {
         html! {
             (heading(&topic, html! {}))
@@ -183,7 +199,9 @@ pub(crate) async fn readers(context: RequestContext, Path(name): Path<String>) -
                 p.none { "No consumer group has committed an offset for this topic." }
             } @else {
                 table {
-                    thead { tr { th { "Group" } th { "State" } th { "Type" } th.number { "Lag" } } }
+                    thead { tr {
+                        (listed.text("Group", "group")) (listed.text("State", "state")) (listed.text("Type", "kind")) (listed.number("Lag", "lag"))
+                    } }
                     tbody { @for reader in readers { tr {
                         td { a href={ "/groups/" (part(&reader.group)) } { (reader.group) } }
                         td { (reader.state) } td { (reader.kind) }
@@ -195,11 +213,18 @@ pub(crate) async fn readers(context: RequestContext, Path(name): Path<String>) -
     })
 }
 
-/// Names the queues that depend on a topic. They commit no offsets in it, so it would otherwise look unused.
-async fn related_queues(context: &RequestContext, topic: &str) -> Result<Markup, Failure> {
+/// Names the queues and the registry that depend on a topic. They commit no offsets in it, so it would otherwise look unused.
+async fn dependents(context: &RequestContext, topic: &str) -> Result<Markup, Failure> {
     let sources = sources_of_queues(&context.client, &context.client.topics().await?).await;
     let link = |queue: &str| html! { a href={ "/queues/" (part(queue)) } { (queue) } };
-    Ok(html! { @for (queue, source) in &sources {
+    let mut of_amqp = Listing::QUEUES.fetch(&context.client).await.unwrap_or_default();
+    of_amqp.retain(|queue| queue["topic"] == topic);
+    let of_amqp = of_amqp.iter().filter_map(|queue| queue["vhost"].as_str().zip(queue["name"].as_str()));
+    Ok(html! { @if topic == schemas::TOPIC { p.cause {
+        "This topic holds all schemas. Without them, records can't be decoded, or are decoded with a later schema that gets the same id."
+    } } @for (vhost, queue) in of_amqp { p.cause {
+        "This topic holds the messages of the queue " a href=(amqp_queue_url(vhost, queue)) { (queue) } ", which is deleted with it."
+    } } @for (queue, source) in &sources {
         @if source == topic { p.cause { "The records of this topic are the jobs of the queue " (link(queue)) "." } }
         @if queue == topic { p.cause {
             "This topic is the queue " (link(queue)) ", and its workers need it. The jobs are stored in " (source) "."
@@ -251,7 +276,7 @@ async fn records(context: &RequestContext, topic: &Topic) -> Option<i64> {
 pub(crate) async fn delete_form(context: RequestContext, Path(name): Path<String>) -> HttpResult {
     let topic = context.client.topic(&name).await?;
     let records = records(&context, &topic).await;
-    let queues = related_queues(&context, &name).await?;
+    let queues = dependents(&context, &name).await?;
     context.show("Delete a topic", &BTreeMap::from([("records", records)]), |_| {
         let about = html! { (queues) p { "The topic, its settings and its " strong { (records.map(number).unwrap_or_default()) " records" } " in "
         (count(topic.partitions.len(), "partition")) " will be deleted. This can't be undone." }
@@ -269,7 +294,7 @@ pub(crate) async fn delete(Path(name): Path<String>, Change(context, confirmed):
 pub(crate) async fn empty_form(context: RequestContext, Path(name): Path<String>) -> HttpResult {
     let topic = context.client.topic(&name).await?;
     let records = records(&context, &topic).await;
-    let queues = related_queues(&context, &name).await?;
+    let queues = dependents(&context, &name).await?;
     context.show("Delete all records", &BTreeMap::from([("records", records)]), |_| {
         let about = html! { (queues) p { "The topic and its settings are kept, and it still accepts new records. The " strong { (records.map(number).unwrap_or_default()) " records" }
             " that it has now will be deleted. This can't be undone." } };

@@ -75,7 +75,9 @@ fn belongs_to_a_tool(name: &str) -> bool {
         ["-changelog", "-repartition", "-subscription-registration-topic", "-subscription-response-topic"];
     name.starts_with('_')
         || name.contains("-KTABLE-FK-JOIN-")
-        || SUFFIXES.iter().any(|suffix| name.ends_with(suffix))
+        || SUFFIXES
+            .iter()
+            .any(|suffix| name.strip_suffix(suffix).is_some_and(|app_and_store| app_and_store.contains('-')))
         || ["connect-configs", "connect-offsets", "connect-status"].contains(&name)
 }
 
