@@ -219,6 +219,11 @@ impl Add {
         }
         if new.reads_schemas {
             eprintln!("{} may also read the schemas of all topics, because one of its own has a schema", new.name);
+        } else if new.may_need_schemas {
+            eprintln!(
+                "the schemas could not be read; if these topics have one, also run `tidelog acl add {} --allow read --topic _schemas`",
+                new.name
+            );
         }
         let password = self.password.get()?;
         new.create(&client, &password).await?;

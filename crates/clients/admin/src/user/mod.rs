@@ -29,6 +29,8 @@ pub struct NewUser {
     pub queues: Vec<String>,
     /// True if one of the topics has a schema. [`complete`](Self::complete) sets this.
     pub reads_schemas: bool,
+    /// True if [`complete`](Self::complete) could not read the schemas, and so can't tell.
+    pub may_need_schemas: bool,
     /// The groups to join.
     pub group: Vec<String>,
     /// The transactional ids to use.
@@ -39,7 +41,9 @@ impl NewUser {
     /// Adds what the clients of the topics need too: the sources of queues, and the schemas.
     pub async fn complete(&mut self, client: &Client) {
         self.find_queues(client).await;
-        let registry = Schemas::default().now(client).await.unwrap_or_default();
+        let registry = Schemas::default().now(client).await;
+        self.may_need_schemas = registry.is_err() && self.produce.len() + self.consume.len() > 0;
+        let registry = registry.unwrap_or_default();
         let prefix = |topic: &String| topic.strip_suffix('*').map_or(format!("{topic}-"), str::to_owned);
         let prefixes: Vec<String> = self.produce.iter().chain(&self.consume).map(prefix).collect();
         let is_of_a_topic = |subject: &&str| prefixes.iter().any(|prefix| subject.starts_with(prefix));

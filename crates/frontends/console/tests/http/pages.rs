@@ -192,7 +192,7 @@ async fn a_schema_is_checked_registered_and_deleted() {
     assert_eq!(versions().await.0, 404, "a check registers nothing");
     assert_eq!(submit(ORDER, "false").await.0, 200);
     assert!(submit(r#""int""#, "true").await.1.contains("\"is_compatible\":false"));
-    for rejected in [r#""int""#, "{", " "] {
+    for rejected in [r#""int""#, "{", " ", ORDER] {
         assert_eq!(submit(rejected, "false").await.0, 400, "{rejected}");
     }
     assert_eq!(submit(&ORDER.replace("\"NEW\"", "\"NEW\", \"LOST\""), "false").await.0, 200);

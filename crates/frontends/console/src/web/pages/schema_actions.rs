@@ -73,6 +73,11 @@ fn view(context: &RequestContext, draft: &Draft, result: Markup) -> Markup {
 pub(crate) async fn register(Change(context, draft): Change<Draft>) -> HttpResult {
     let (subject, new) = (draft.subject.trim(), draft.parse()?);
     let schemas = &context.site.schemas;
+    let registry = schemas.now(&context.client).await?;
+    if let Some(known) = registry.register(subject, &new, false).ok().filter(|change| change.records.is_empty()) {
+        let reason = format!("this schema is already version {} of {subject}", known.answer.version);
+        return Err(Failure::Field("schema", reason));
+    }
     if !draft.check {
         let done = schemas
             .change(&context.client, |registry| registry.register(subject, &new, false))
@@ -80,7 +85,6 @@ pub(crate) async fn register(Change(context, draft): Change<Draft>) -> HttpResul
             .map_err(of_schema)?;
         return context.done(&format!("/registry/{}?version={}", part(subject), done.version));
     }
-    let registry = schemas.now(&context.client).await?;
     let verdict = registry.check(subject, None, &new, false).map_err(|rejection| of_schema(rejection.into()))?;
     let result = html! {
         @for reason in verdict.sentences() { (notice(&reason)) }
