@@ -2,11 +2,11 @@
 //!
 //! The messages are those of `org.apache.kafka.common.config.ConfigDef`, because tools print them unchanged.
 
+use std::fmt;
+
 /// Describes the values that [`Rule::Origins`] allows.
 pub(crate) const ORIGINS: &str =
     "origins such as https://shop.example.com, without a path, a wildcard or a default port";
-
-use std::fmt;
 
 /// A rule for a setting's values, in addition to the type.
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -95,7 +95,8 @@ fn check_origin(access: &Access, endpoint: Endpoint, request: &Parts, is_known_h
     match headers.get(ORIGIN).and_then(|origin| origin.to_str().ok()) {
         Some(origin) if !request.method.is_safe() && !is_own(origin) => Err(Failure::Forbidden(format!(
             "a cross-origin request from {origin} may not change anything; if this is a proxy in front of the \
-             console, add its host name and port to console.hosts; to let its pages use records, add it to http.allowed.origins"
+             console, add its host name and port to console.hosts; \
+             http.allowed.origins only opens the records of topics that don't begin with _"
         ))),
         _ => Ok(()),
     }

@@ -192,6 +192,7 @@ async fn a_schema_is_checked_registered_and_deleted() {
     assert_eq!(versions().await.0, 404, "a check registers nothing");
     assert_eq!(submit(ORDER, "false").await.0, 200);
     assert!(submit(r#""int""#, "true").await.1.contains("\"is_compatible\":false"));
+    assert!(submit(r#""int""#, "false").await.1.contains("Against version 1, at /"));
     for rejected in [r#""int""#, "{", " ", ORDER] {
         assert_eq!(submit(rejected, "false").await.0, 400, "{rejected}");
     }

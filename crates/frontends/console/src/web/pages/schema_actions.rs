@@ -74,18 +74,22 @@ pub(crate) async fn register(Change(context, draft): Change<Draft>) -> HttpResul
     let (subject, new) = (draft.subject.trim(), draft.parse()?);
     let schemas = &context.site.schemas;
     let registry = schemas.now(&context.client).await?;
-    if let Some(known) = registry.register(subject, &new, false).ok().filter(|change| change.records.is_empty()) {
+    let planned = registry.register(subject, &new, false);
+    if let Some(known) = planned.as_ref().ok().filter(|change| change.records.is_empty()) {
         let reason = format!("this schema is already version {} of {subject}", known.answer.version);
         return Err(Failure::Field("schema", reason));
     }
+    let verdict = registry.check(subject, None, &new, false).map_err(|rejection| of_schema(rejection.into()))?;
     if !draft.check {
+        if planned.is_err() && !verdict.is_compatible() {
+            return Err(Failure::Field("schema", verdict.sentences().join("; ")));
+        }
         let done = schemas
             .change(&context.client, |registry| registry.register(subject, &new, false))
             .await
             .map_err(of_schema)?;
         return context.done(&format!("/registry/{}?version={}", part(subject), done.version));
     }
-    let verdict = registry.check(subject, None, &new, false).map_err(|rejection| of_schema(rejection.into()))?;
     let result = html! {
         @for reason in verdict.sentences() { (notice(&reason)) }
         p.message {

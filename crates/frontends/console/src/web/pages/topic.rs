@@ -223,7 +223,7 @@ async fn dependents(context: &RequestContext, topic: &str) -> Result<Markup, Fai
     Ok(html! { @if topic == schemas::TOPIC { p.cause {
         "This topic holds all schemas. Without them, records can't be decoded, or are decoded with a later schema that gets the same id."
     } } @for (vhost, queue) in of_amqp { p.cause {
-        "This topic holds the messages of the queue " a href=(amqp_queue_url(vhost, queue)) { (queue) } ", which is deleted with it."
+        "This topic holds the messages of the queue " a href=(amqp_queue_url(vhost, queue)) { (queue) } ". Deleting the topic deletes the queue."
     } } @for (queue, source) in &sources {
         @if source == topic { p.cause { "The records of this topic are the jobs of the queue " (link(queue)) "." } }
         @if queue == topic { p.cause {
