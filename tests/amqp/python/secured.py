@@ -124,9 +124,14 @@ assert error_of(subscriber.start_consuming)[0] == 403
 caller = connect("shop", "tea-and-biscuits")
 replies = caller.queue_declare("", exclusive=True).method.queue
 caller.basic_consume(replies, lambda *delivery: sys.exit(f"a user without access got {delivery}"))
-tidelog("user", "remove", "shop", "--yes", "--user", "admin")
+idle = connect("shop", "tea-and-biscuits")
+tidelog("acl", "remove", "shop", "--allow", "all", "--topic", "shop.*", "--user", "admin")
 for channel, queue in [(shop, "shop.orders"), (caller, replies)]:
     admin.basic_publish("", queue, "coffee")
     assert error_of(channel.start_consuming)[0] == 403
 assert drain(admin, "shop.orders") == ["coffee"]
+
+# A deleted user is disconnected, as in RabbitMQ.
+tidelog("user", "remove", "shop", "--yes", "--user", "admin")
+assert error_of(lambda: idle.connection.sleep(60))[0] == 320
 print("done")
