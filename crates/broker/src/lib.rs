@@ -14,7 +14,7 @@ pub use access::QueueProtocol;
 pub use broker_core::Broker;
 pub use management::AfterReset;
 pub use node::{
-    Descriptors, Env, FORMAT, Finding, Incoming, Memory, Meta, RestoreEvent, RestoreOptions, Restored, StableClock,
-    StartError, bind_sockets, open_bucket, raise_descriptor_limit, repair, restore,
+    Descriptors, Env, FORMAT, Finding, Incoming, LOCK_FILE, Memory, Meta, RestoreEvent, RestoreOptions, Restored,
+    StableClock, StartError, bind_sockets, open_bucket, raise_descriptor_limit, repair, restore,
 };
 pub use running::Running;

@@ -95,7 +95,6 @@ type Offsets = BTreeMap<TopicPartition, i64>;
 
 impl Consume {
     /// Prints records until the requested end, or until Ctrl-C.
-    /// Runs the command.
     pub fn run(mut self) -> Result<(), Box<dyn Error>> {
         self.topics.sort();
         self.topics.dedup();

@@ -40,9 +40,12 @@ pub struct NewUser {
 impl NewUser {
     /// Adds what the clients of the topics need too: the sources of queues, and the schemas.
     pub async fn complete(&mut self, client: &Client) {
+        if self.produce.is_empty() && self.consume.is_empty() {
+            return;
+        }
         self.find_queues(client).await;
         let registry = Schemas::default().now(client).await;
-        self.may_need_schemas = registry.is_err() && self.produce.len() + self.consume.len() > 0;
+        self.may_need_schemas = registry.is_err();
         let registry = registry.unwrap_or_default();
         let prefix = |topic: &String| topic.strip_suffix('*').map_or(format!("{topic}-"), str::to_owned);
         let prefixes: Vec<String> = self.produce.iter().chain(&self.consume).map(prefix).collect();

@@ -37,7 +37,7 @@ pub(super) fn open(disk: &dyn Disk, data_dir: &Path, journal_dir: &Path, is_new:
     let failed = |reason: io::Error| rejected(format!("{reason}; fix the problem, or choose another journal.dir"));
     disk.create_dir_all(journal_dir).map_err(failed)?;
     journal_dir.parent().map_or(Ok(()), |parent| disk.sync_dir(parent)).map_err(failed)?;
-    let lock = disk.lock(&journal_dir.join("LOCK")).map_err(|reason| match reason.kind() {
+    let lock = disk.lock(&journal_dir.join(super::LOCK_FILE)).map_err(|reason| match reason.kind() {
         ErrorKind::WouldBlock => rejected("it is in use; give each broker its own directory".to_owned()),
         _ => failed(reason),
     })?;

@@ -40,6 +40,9 @@ use crate::error::StartError;
 use crate::host::env::Env;
 use meta::Meta;
 
+/// The file that a running broker locks in each of its directories.
+pub const LOCK_FILE: &str = "LOCK";
+
 /// The folders with a broker's data.
 const FOLDERS: [&str; 3] = ["groups", journal_dir::FOLDER, "topics"];
 
@@ -51,7 +54,7 @@ pub type Lock = Box<dyn Send + Sync>;
 
 /// Returns the lock files of the data directory and of `journal.dir`.
 fn lock_files(config: &BrokerConfig) -> Vec<PathBuf> {
-    [Some(&*config.data_dir()), config.journal_dir()].into_iter().flatten().map(|dir| dir.join("LOCK")).collect()
+    [Some(&*config.data_dir()), config.journal_dir()].into_iter().flatten().map(|dir| dir.join(LOCK_FILE)).collect()
 }
 
 /// Returns the directory with the manifest of a group.
@@ -90,7 +93,7 @@ pub(crate) fn checkpointed(disk: &dyn Disk, data_dir: &Path, group: RaftGroupId)
 pub(crate) fn open(env: &Env, config: &BrokerConfig, node_id: Option<i32>) -> Result<(Lock, Option<Meta>), StartError> {
     let (disk, dir) = (&*env.disk, &config.data_dir());
     let failed = |reason| StartError::DataDirectory { path: dir.to_owned(), reason };
-    let lock_file = dir.join("LOCK");
+    let lock_file = dir.join(LOCK_FILE);
     if let Some(path) = permissions::first_denied(disk, config, MAX_CHECKED_AT_START) {
         return Err(StartError::Denied { path, hint: permissions::hint(config) });
     }

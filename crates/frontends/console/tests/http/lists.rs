@@ -1,4 +1,4 @@
-//! What lists show: matches, columns and readings of records; the order of other rows.
+//! Search matches, columns and formats in lists of records, and the sorting of other lists.
 
 use serde_json::{Value, json};
 

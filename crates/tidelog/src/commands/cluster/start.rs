@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
-use broker::Env;
+use broker::{Env, LOCK_FILE};
 use clap::Args;
 use cli::Failure;
 use cli::output::{Output, Table};
@@ -119,7 +119,7 @@ impl Start {
                 .create(&dir)
                 .map_err(|err| format!("cannot create {}: {err}", dir.display()))?;
             // Otherwise another broker could join the running cluster, and change the administrator's password.
-            if Env::real().disk.lock(&dir.join("LOCK")).is_err_and(|err| err.kind() == ErrorKind::WouldBlock) {
+            if Env::real().disk.lock(&dir.join(LOCK_FILE)).is_err_and(|err| err.kind() == ErrorKind::WouldBlock) {
                 return Err(format!(
                     "broker {id} of {} is still running; stop it first, or choose another --dir",
                     self.dir.display()

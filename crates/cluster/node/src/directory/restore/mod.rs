@@ -110,7 +110,7 @@ pub async fn restore(
         bucket.set_read_only(host::bucket::DRILL);
     }
     disk.create_dir_all(&dir).map_err(unusable)?;
-    let _lock = disk.lock(&dir.join("LOCK")).map_err(|reason| match reason.kind() {
+    let _lock = disk.lock(&dir.join(super::LOCK_FILE)).map_err(|reason| match reason.kind() {
         ErrorKind::WouldBlock => StartError::InUse(dir.clone()),
         _ => unusable(reason),
     })?;

@@ -31,7 +31,7 @@ pub(crate) struct Summarizer<'a> {
     offered: OnceLock<Vec<String>>,
 }
 
-/// What a list shows of a record, besides the beginning of its key and value.
+/// The extra columns and the search matches in a record's row.
 #[derive(Clone, Debug, Default, Serialize)]
 pub(crate) struct Summary {
     /// The chosen fields. The elements of an array are joined by commas.

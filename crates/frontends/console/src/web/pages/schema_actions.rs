@@ -135,7 +135,7 @@ pub(crate) async fn delete_form(
         deleted.version.map_or(format!("all versions of {name}"), |version| format!("version {version} of {name}"));
     let about = html! { p {
         "Existing records can still be read, but serializers no longer find a deleted version. Only "
-        code { "tidelog schema delete --permanent" } " removes it for good."
+        code { "tidelog schema delete --permanent" } " removes it permanently."
     } };
     context.show("Delete a schema", &(), |()| confirm(&context, &name, &format!("Delete {what}?"), about, "Delete"))
 }
