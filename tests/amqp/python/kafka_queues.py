@@ -157,6 +157,13 @@ eventually(lambda: counts("parked")["ready"] == 2)
 tidelog("queue", "redrive", "fragile", "--from", "parked")
 assert (drain(channel, "fragile"), drain(channel, "parked")) == (["first", "second"], [])
 
+# Without ACLs, so does a queue on an existing topic.
+create("borrowed")
+channel.queue_declare("brittle", durable=True, arguments={"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "borrowed"})
+channel.basic_publish("", "brittle", "kept")
+channel.basic_reject(channel.basic_get("brittle")[0].delivery_tag, requeue=False)
+eventually(lambda: counts("borrowed")["ready"] == 1)
+
 # A dead letter that waits for its queue counts as dropped when that queue is deleted.
 channel.basic_publish("", "fragile", "x" * 2_000_000)
 channel.basic_reject(channel.basic_get("fragile")[0].delivery_tag, requeue=False)

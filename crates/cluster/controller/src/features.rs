@@ -27,7 +27,7 @@ pub const FEATURES: &[Feature] = &[
     Feature { name: GROUP_VERSION, min: 0, max: 1, kafka: 1 },
     Feature { name: METADATA_VERSION, min: 7, max: 33, kafka: 33 },
     Feature { name: MIRROR_VERSION, min: 0, max: 2, kafka: 0 },
-    Feature { name: QUEUE_VERSION, min: 0, max: 4, kafka: 0 },
+    Feature { name: QUEUE_VERSION, min: 0, max: 5, kafka: 0 },
     Feature { name: SHARE_VERSION, min: 0, max: 2, kafka: 2 },
     Feature { name: STREAMS_VERSION, min: 0, max: 1, kafka: 1 },
     Feature { name: TRANSACTION_VERSION, min: 0, max: 2, kafka: 2 },

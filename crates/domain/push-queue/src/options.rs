@@ -13,6 +13,9 @@ pub struct Options {
     /// A second such time, from a policy. It is stored with each new message, so a change affects no waiting one.
     #[serde(skip)]
     pub policy_ttl_ms: Option<i64>,
+    /// True if all brokers can read the time of a replay in the stored progress, which needs `queue.version` 5.
+    #[serde(skip)]
+    pub stores_replay: bool,
     /// The maximum number of ready messages.
     pub max_messages: Option<u64>,
     /// The maximum size of the bodies of all ready messages.

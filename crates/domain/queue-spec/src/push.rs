@@ -69,6 +69,7 @@ impl QueueSpec {
             order,
             ttl_ms: push.ttl_ms,
             policy_ttl_ms: None,
+            stores_replay: false,
             max_messages: push.max_messages,
             max_bytes: push.max_bytes,
             overflow: push.overflow,

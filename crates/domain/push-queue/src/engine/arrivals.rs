@@ -7,6 +7,7 @@ use std::collections::VecDeque;
 use std::ops::Range;
 
 use crate::message::Message;
+use crate::progress::Replay;
 
 /// The maximum number of notes. At this number, the precision is halved.
 const MAX_NOTES: usize = 4096;
@@ -20,8 +21,7 @@ pub(super) struct Arrivals {
     inherited: (i64, i64),
     /// Tells the messages from gateways among the inherited ones.
     is_from_gateway: fn(&Message) -> bool,
-    /// The end of the log at the last seek, and its time.
-    replayed: (i64, i64),
+    pub(super) replay: Replay,
     /// The offsets from other writers, in order, with their times.
     notes: VecDeque<(Range<i64>, i64)>,
     /// New times are rounded up to a multiple of this, so that one note covers many writes.
@@ -29,9 +29,9 @@ pub(super) struct Arrivals {
 }
 
 impl Arrivals {
-    pub(super) fn new(log_end: i64, is_from_gateway: fn(&Message) -> bool, now_ms: i64) -> Self {
+    pub(super) fn new(log_end: i64, replay: Replay, is_from_gateway: fn(&Message) -> bool, now_ms: i64) -> Self {
         let inherited = (log_end, now_ms);
-        Arrivals { inherited, is_from_gateway, replayed: (0, 0), notes: VecDeque::new(), step_ms: MIN_STEP_MS }
+        Arrivals { inherited, is_from_gateway, replay, notes: VecDeque::new(), step_ms: MIN_STEP_MS }
     }
 
     /// Returns true if a message has entered the log without passing the queue's owner.
@@ -41,8 +41,8 @@ impl Arrivals {
 
     /// Returns the time at which a message arrived.
     pub(super) fn time_of(&self, offset: i64, message: &Message) -> i64 {
-        if offset < self.replayed.0 {
-            return self.replayed.1;
+        if offset < self.replay.log_end {
+            return self.replay.at_ms;
         }
         let (inherited_to, since_ms) = self.inherited;
         if offset < inherited_to {
@@ -54,11 +54,6 @@ impl Arrivals {
     fn noted_time(&self, offset: i64) -> Option<i64> {
         let note = self.notes.get(self.notes.partition_point(|(offsets, _)| offsets.end <= offset));
         note.filter(|(offsets, _)| offsets.contains(&offset)).map(|(_, time_ms)| *time_ms)
-    }
-
-    /// Notes that all messages of the log arrive again.
-    pub(super) fn replay(&mut self, log_end: i64, now_ms: i64) {
-        self.replayed = (log_end, now_ms);
     }
 
     /// Notes offsets from another writer, and forgets those below `first_unfinished`.
@@ -89,7 +84,8 @@ mod tests {
 
     #[test]
     fn a_long_backlog_has_few_notes_and_no_early_time() {
-        let (mut arrivals, message) = (Arrivals::new(0, |_| false, 0), Message::new(0, b"", b"", std::iter::empty()));
+        let (mut arrivals, message) =
+            (Arrivals::new(0, Replay::default(), |_| false, 0), Message::new(0, b"", b"", std::iter::empty()));
         (0..360_000).for_each(|offset| arrivals.note(offset..offset + 1, 0, 10 * offset));
         assert!(arrivals.notes.len() < MAX_NOTES);
         assert!((0..360_000).all(|offset| (0..2000).contains(&(arrivals.time_of(offset, &message) - 10 * offset))));

@@ -7,6 +7,7 @@ use super::Queue;
 use super::ready::Entry;
 use crate::message::{DUE_HEADER, Message, POLICY_TTL_HEADER, PRIORITY_HEADER, TTL_HEADER};
 use crate::options::Order;
+use crate::progress::Replay;
 
 /// The maximum number of ready messages in the index, at 32 bytes each. Priorities, delays and the limit of bytes
 /// ignore the messages behind them.
@@ -182,7 +183,10 @@ impl Queue {
 
     /// Continues at an offset of the log, which may be before finished messages.
     pub(super) fn seek(&mut self, offset: i64, now_ms: i64) {
-        self.arrivals.replay(self.log_end, now_ms);
+        self.arrivals.replay = Replay { log_end: self.log_end, at_ms: now_ms };
+        if self.options.stores_replay {
+            self.progress.replay = self.arrivals.replay;
+        }
         self.inherited_to = self.inherited_to.max(self.progress.end());
         self.purge();
         let offset = offset.clamp(self.log_start, self.log_end);

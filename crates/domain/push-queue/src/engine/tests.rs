@@ -195,6 +195,22 @@ fn a_replay_restarts_the_ttl() {
 }
 
 #[test]
+fn the_next_owner_counts_the_ttl_from_a_stored_replay() {
+    for stores_replay in [false, true] {
+        let mut stored = Fixture::new(Options { ttl_ms: Some(1000), stores_replay, ..Options::default() }, 1);
+        stored.now_ms = 5000;
+        stored.request(Request::Seek(0)).unwrap();
+        stored.request(Request::Flush).unwrap();
+        stored.now_ms = 5999;
+        stored.change_owner();
+        GATEWAYS.into_iter().for_each(|gateway| drop(stored.attach(gateway, &[])));
+        assert_eq!(stored.count(), u64::from(stores_replay));
+        stored.now_ms = 6000;
+        assert_eq!(stored.count(), 0);
+    }
+}
+
+#[test]
 fn the_ttl_of_another_writers_message_counts_from_its_arrival_whatever_its_timestamp() {
     for changes_owner in [false, true] {
         let mut stored = Fixture::new(Options { ttl_ms: Some(1000), ..Options::default() }, 0);

@@ -39,6 +39,10 @@ const LAST_DUE: i64 = 4 << 60;
 /// The key of a third number, which needs `queue.version` 4.
 const CLOSED: i64 = 5 << 60;
 
+/// The keys of the two numbers of the last replay, which need `queue.version` 5.
+const REPLAY_END: i64 = 6 << 60;
+const REPLAY_TIME: i64 = 7 << 60;
+
 const WORDS: usize = 8;
 
 /// The number of offsets in a block. A block's key is its first offset.
@@ -63,6 +67,14 @@ pub struct Progress {
     pub(crate) last_due_ms: i64,
     /// The queue that is closed for its deletion. A later queue on the same topic inherits the progress, and has another id.
     pub(crate) closed: Option<QueueId>,
+    pub(crate) replay: Replay,
+}
+
+/// The last replay of a queue. The TTLs of the messages before `log_end` count from its time.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Replay {
+    pub(crate) log_end: i64,
+    pub(crate) at_ms: i64,
 }
 
 /// The state to store.
@@ -101,6 +113,8 @@ impl Progress {
                 RECENT_END => progress.recent.end = block.clone().try_get_i64().ok()?,
                 LAST_DUE => progress.last_due_ms = block.clone().try_get_i64().ok()?,
                 CLOSED => progress.closed = Some(QueueId(block.clone().try_get_u64().ok()?)),
+                REPLAY_END => progress.replay.log_end = block.clone().try_get_i64().ok()?,
+                REPLAY_TIME => progress.replay.at_ms = block.clone().try_get_i64().ok()?,
                 _ => return None,
             }
         }
@@ -231,7 +245,13 @@ impl Progress {
         blocks.extend(self.leases.table.take_blocks(LEASES));
         blocks.extend(self.recent.table.take_blocks(RECENT_IDS));
         let closed = self.closed.map_or(0, |id| id.0.cast_signed());
-        for (key, number) in [(RECENT_END, self.recent.end), (LAST_DUE, self.last_due_ms), (CLOSED, closed)] {
+        for (key, number) in [
+            (RECENT_END, self.recent.end),
+            (LAST_DUE, self.last_due_ms),
+            (CLOSED, closed),
+            (REPLAY_END, self.replay.log_end),
+            (REPLAY_TIME, self.replay.at_ms),
+        ] {
             if number > 0 {
                 blocks.push((key, Some(Bytes::copy_from_slice(&number.to_be_bytes()))));
             }

@@ -66,11 +66,12 @@ pub(super) async fn forward(
     if failed.is_due(now_ms) {
         (attempt, failed.bytes, failed.retry_ms) = (std::mem::take(&mut failed.letters), 0, None);
     }
-    let has_no_limit = queue.options.needs_dead_letter_queue && options_of(&image, &queue).max_releases.is_none();
+    let has_no_limit =
+        queue.options.needs_dead_letter_queue && options_of(&service, &image, &queue).max_releases.is_none();
     let must_return = |letter: &DeadLetter| has_no_limit && letter.reason == DeadReason::ReleasedTooOften;
     let mut returned: Vec<DeadLetter> = letters.extract_if(.., |letter| must_return(letter)).collect();
     returned.extend(attempt.extract_if(.., |(letter, _)| must_return(letter)).map(|(letter, _)| letter));
-    let share_queue = share_queue_for(&image, &queue);
+    let share_queue = share_queue_for(&service, &image, &queue);
     for letter in letters {
         let copies = route_dead_letter(image.topology(), &queue, share_queue, &letter, now_ms);
         if copies.is_empty() {
@@ -98,22 +99,25 @@ pub(super) async fn forward(
 
 /// Returns the options that apply to a queue now. Its limit of attempts [may wait](Options::needs_dead_letter_queue) for a
 /// dead-letter queue.
-pub(super) fn options_of(image: &ClusterImage, queue: &QueueDefinition) -> Options {
-    let is_missing = |target| image.topology().queue(&target).is_none() && share_queue_for(image, queue).is_none();
+pub(super) fn options_of(service: &Queues, image: &ClusterImage, queue: &QueueDefinition) -> Options {
+    let is_missing =
+        |target| image.topology().queue(&target).is_none() && share_queue_for(service, image, queue).is_none();
     let keeps_messages = queue.options.needs_dead_letter_queue && queue.dead_letter_queue().is_some_and(is_missing);
     let is_bound = image.topology().sources_of(Destination::Queue(queue.id)).next().is_some();
     Options {
         max_releases: queue.options.max_releases.filter(|_| !keeps_messages),
         empty_timeout_ms: queue.options.empty_timeout_ms.filter(|_| !is_bound), // no push would bring its bindings back
+        stores_replay: image.features().level(QUEUE_VERSION) >= 5,
         ..queue.options.clone()
     }
 }
 
-/// Returns the share group's queue that a route names. The queue's declarer had Write on that name, which covers a topic
-/// that was created for it, and no other.
-fn share_queue_for(image: &ClusterImage, queue: &QueueDefinition) -> Option<QueueId> {
+/// Returns the share group's queue that a route names. Where ACLs apply, the queue's declarer had Write on that name, which
+/// covers a topic that was created for it, and no other.
+fn share_queue_for(service: &Queues, image: &ClusterImage, queue: &QueueDefinition) -> Option<QueueId> {
     let topic = share_queue_topic(image, &queue.dead_letter_queue()?)?;
-    own_topic_of(image, topic).filter(|_| image.features().level(QUEUE_VERSION) >= 1).map(|_| relay_id(topic.id))
+    let may_write = !service.access.has_acls() || own_topic_of(image, topic).is_some();
+    (may_write && image.features().level(QUEUE_VERSION) >= 1).then(|| relay_id(topic.id))
 }
 
 /// Forwards letters until all are stored.

@@ -242,7 +242,7 @@ impl Owner {
                 Cow::Borrowed(_) => definition.clone(),
                 Cow::Owned(with_policy) => Arc::new(with_policy),
             };
-            self.queue.set_options(dead_letters::options_of(&image, &self.definition), now_ms);
+            self.queue.set_options(dead_letters::options_of(&self.service, &image, &self.definition), now_ms);
         }
     }
 
