@@ -14,6 +14,7 @@ mod journal_dir;
 mod kills;
 mod kit;
 mod lost_directory;
+mod markers;
 mod permissions;
 mod rejections;
 mod slow_disk;
