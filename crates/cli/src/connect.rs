@@ -7,7 +7,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use clap::Args;
-use client::{Client, Options};
+use client::{Client, ClientError, Options};
 use config::{ClientFile, DEFAULT_PORT};
 use mirror_api::Source;
 use model::{HostPort, InvalidAddress};
@@ -82,11 +82,17 @@ impl Connect {
         F: Future<Output = Result<(), Failure>>,
     {
         let (client, settings) = self.client()?;
+        let is_default = self.bootstrap.is_none() && settings.bootstrap == format!("localhost:{DEFAULT_PORT}");
         let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
         let result = runtime.block_on(work(client, settings));
         // A pending read of standard input must not delay the exit.
         runtime.shutdown_background();
-        result.map_err(|err| err as Box<dyn Error>)
+        result.map_err(|err| match err.downcast_ref() {
+            Some(ClientError::Unreachable { .. }) if is_default => {
+                format!("{err}, or name another with --bootstrap").into()
+            }
+            _ => err as Box<dyn Error>,
+        })
     }
 
     /// Creates a client. The order of precedence is arguments, properties file, environment, defaults.

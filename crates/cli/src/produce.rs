@@ -58,6 +58,9 @@ pub struct Produce {
     /// Encode each value, which must be JSON, with the latest schema of this subject, such as orders-value
     #[arg(long, value_name = "SUBJECT")]
     schema: Option<String>,
+    /// Message type in a Protobuf schema, such as Order.Item [default: its first]
+    #[arg(long, value_name = "NAME", requires = "schema")]
+    message_type: Option<String>,
     /// The partition for all records [default: chosen by the key; without a key, all partitions in turn]
     #[arg(long, short, value_name = "N", value_parser = clap::value_parser!(i32).range(0..))]
     partition: Option<i32>,
@@ -105,10 +108,7 @@ impl Produce {
         for file in inputs.iter_mut().filter(|input| !self.whole && !input.is_standard_input()) {
             file.detect_encoding().await?;
         }
-        let encoder = match &self.schema {
-            Some(subject) => Some(admin::Encoder::find(&*admin::Schemas::default().now(&client).await?, subject)?),
-            None => None,
-        };
+        let encoder = self.encoder(&client).await?;
         let topic = self.topic(&client).await?;
         if self.files.is_empty() && io::stdin().is_terminal() && !self.whole {
             print_if_terminal("one record per line; end with Ctrl-D");
@@ -116,6 +116,15 @@ impl Produce {
         let sink = Sink::Topic(Box::new(Producer::start(client, topic, self.options()).await?));
         let parser = Parser::new(&self.input_format, self.partition, encoder);
         self.report(write_all(inputs, self.whole, &parser, sink, stop).await?)
+    }
+
+    async fn encoder(&self, client: &Client) -> Result<Option<admin::Encoder>, Failure> {
+        let Some(subject) = &self.schema else { return Ok(None) };
+        let encoder = admin::Encoder::find(&*admin::Schemas::default().now(client).await?, subject)?;
+        Ok(Some(match &self.message_type {
+            Some(name) => encoder.with_message_type(name)?,
+            None => encoder,
+        }))
     }
 
     async fn topic(&self, client: &Client) -> Result<Topic, Failure> {

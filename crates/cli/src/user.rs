@@ -8,7 +8,7 @@ use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::PathBuf;
 
-use admin::{NewUser, acls_of, random_password, remove_user};
+use admin::{NewUser, acls_of, bootstrap_for_clients, random_password, remove_user};
 use clap::{Args, Subcommand, ValueEnum};
 use client::{Client, User as ClusterUser};
 use serde_json::json;
@@ -20,9 +20,6 @@ use super::connect::{Connect, ConnectionSettings};
 use super::deletion::IfExists;
 use super::output::{Details, Output, Table, print_text};
 use crate::{ca, password};
-
-/// The number of brokers that a new user's settings name, besides the one that the command was given.
-const MAX_OTHER_BROKERS: usize = 3;
 
 /// Subcommands of `tidelog user`.
 #[derive(Subcommand)]
@@ -211,34 +208,13 @@ impl Add {
             ..NewUser::default()
         };
         new.complete(&client).await;
-        if let Some(queue) = new.queues.first().filter(|_| new.group.is_empty()) {
-            eprintln!(
-                "{queue} is a queue, which is read in a group: allow one with `tidelog acl add {} --allow read --group NAME`",
-                new.name
-            );
-        }
-        if new.reads_schemas {
-            eprintln!("{} may also read the schemas of all topics, because one of its own has a schema", new.name);
-        } else if new.may_need_schemas {
-            eprintln!(
-                "the schemas could not be read; if these topics have one, also run `tidelog acl add {} --allow read --topic _schemas`",
-                new.name
-            );
-        }
+        new.notes().iter().for_each(|note| eprintln!("{note}"));
+        let bootstrap = bootstrap_for_clients(&client, Some(&connection.bootstrap)).await?;
         let password = self.password.get()?;
         new.create(&client, &password).await?;
         let has_tls = client.options().tls.is_some();
         if !has_tls && client.options().login.is_none() {
             eprintln!("this broker has asked for no login, so it may check no passwords yet: start it with --secure");
-        }
-        // With one address, clients could not start while that broker is down.
-        let mut bootstrap = connection.bootstrap;
-        let brokers = client.describe_cluster().await.map(|cluster| cluster.brokers).unwrap_or_default();
-        if brokers.len() > 1 && !bootstrap.contains(',') {
-            let others =
-                brokers.iter().map(|broker| broker.address.to_string()).filter(|address| *address != bootstrap);
-            bootstrap =
-                [bootstrap.clone()].into_iter().chain(others.take(MAX_OTHER_BROKERS)).collect::<Vec<_>>().join(",");
         }
         let settings = new.settings(password, bootstrap, connection.ca_file, has_tls);
         if let Some(kind) = self.kind {

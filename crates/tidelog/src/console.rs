@@ -67,7 +67,7 @@ pub(crate) fn router(config: &BrokerConfig, running: &Running, port: &HttpPort) 
 async fn remember(broker: Weak<Broker>, past: BrokerHistory) {
     let mut before = Times::default();
     while let Some(running) = broker.upgrade() {
-        let Pulse { writes, disk, data_bytes, behind } = running.metrics.pulse().await;
+        let Pulse { writes, disk, data_bytes, behind, topic_ends } = running.metrics.pulse().await;
         drop(running);
         let offsets = behind.iter().map(|it| (it.group.as_str(), &it.offsets[..]));
         past.note_offsets(&offsets.collect::<Vec<_>>());
@@ -76,6 +76,7 @@ async fn remember(broker: Weak<Broker>, past: BrokerHistory) {
             write_time: writes.since(&before).quantile(0.99),
             disk_used: Some(data_bytes),
             disk_free: disk.map(|disk| disk.available_bytes),
+            topic_ends: topic_ends.map(Vec::from_iter),
             groups: behind.into_iter().map(|it| GroupLag { group: it.group.into(), records: it.records }).collect(),
         });
         before = writes;

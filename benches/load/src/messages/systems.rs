@@ -113,6 +113,8 @@ fn rabbitmq(data: &Path) -> Command {
     let file = |name: &str| -> PathBuf { data.join(name) };
     command.env("RABBITMQ_NODE_IP_ADDRESS", "127.0.0.1").env("RABBITMQ_NODE_PORT", "19672");
     command.env("RABBITMQ_NODENAME", "load@localhost").env("RABBITMQ_DIST_PORT", "19673");
+    command.env("RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS", "-kernel inet_dist_use_interface {127,0,0,1}");
+    command.env("ERL_EPMD_ADDRESS", "127.0.0.1");
     command.env("RABBITMQ_MNESIA_BASE", file("data")).env("RABBITMQ_LOG_BASE", file("logs")).env("HOME", data);
     command.env("RABBITMQ_ENABLED_PLUGINS_FILE", file("plugins")).env("RABBITMQ_CONF_ENV_FILE", file("environment"));
     command

@@ -136,6 +136,18 @@ impl AmqpQueue {
         Ok(details.map(AmqpQueue::of))
     }
 
+    /// Looks up the queue whose messages are in a topic.
+    ///
+    /// # Errors
+    /// Returns the cluster's error.
+    pub async fn of_topic(client: &Client, topic: &str) -> Result<Option<Self>, ClientError> {
+        let target = format!("queues?topic={}", utf8_percent_encode(topic, NON_ALPHANUMERIC));
+        let list = call_target(client, &format!("finding the queue of {topic}"), "GET", target, Vec::new()).await?;
+        // An earlier version lists all queues.
+        let found = list.iter().filter_map(Value::as_array).flatten().find(|queue| queue["topic"] == topic);
+        Ok(found.cloned().map(AmqpQueue::of))
+    }
+
     /// Declares a durable queue without arguments. Returns `None` if the name is that of another kind of queue.
     ///
     /// # Errors

@@ -52,6 +52,6 @@ pub use size::print_size;
 pub use target::{Target, TypedTime, check_offset, parse_target, parse_target_in};
 pub use time::{parse_moment, print_moment};
 pub use user::{
-    ClientKind, ClientSettings, NewUser, acls_of, filter_of, find_user, principal, random_password, remove_user,
-    rule_of, rules_of,
+    ClientKind, ClientSettings, NewUser, acls_of, bootstrap_for_clients, filter_of, find_user, principal,
+    random_password, remove_user, rule_of, rules_of,
 };

@@ -173,6 +173,17 @@ impl Schema {
         }
     }
 
+    /// Returns a payload without fields for a Protobuf message type. [`encode_like`](Self::encode_like) keeps that type.
+    ///
+    /// # Errors
+    /// Returns a message if the schema has no such type.
+    pub fn empty_message(&self, name: &str) -> Result<Vec<u8>, String> {
+        match &self.0 {
+            Parsed::Protobuf(protobuf) => protobuf.index_of(name),
+            _ => Err("only a Protobuf schema has message types".to_owned()),
+        }
+    }
+
     /// Encodes an edited copy of the payload `original`. A Protobuf value keeps its message type.
     ///
     /// # Errors

@@ -34,6 +34,14 @@ impl Groups {
             Request::DeleteGroup { .. } | Request::DeleteOffsets(_) => check().map_err(|rejection| rejection.code),
             // A consumer in a queue's own group would mark dead letters as redriven.
             Request::Commit(commit) if commit.generation >= 0 => check().map_err(|_| ErrorCode::InvalidGroupId),
+            // The coordinator rejects this, but its response has no room for the reason.
+            Request::Join(_) if self.image().topic(request.group()).is_some_and(|topic| is_queue(topic)) => {
+                tracing::warn!(
+                    group = request.group(),
+                    "a consumer's group has the name of a queue; give it another group.id"
+                );
+                Ok(())
+            }
             _ => Ok(()),
         }
     }

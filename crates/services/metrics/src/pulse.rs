@@ -4,12 +4,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use access::Phase;
+use controller::TopicImage;
 use futures::future::join_all;
 use maintenance::DiskUsage;
-use model::{BrokerId, Times};
+use model::{BrokerId, Times, TopicId};
 
 use crate::leader_report::LeaderReport;
 use crate::service::Metrics;
+
+/// The end offset of each partition.
+type Ends = BTreeMap<(TopicId, i32), i64>;
 
 /// A sample of a broker's metrics, and of the consumer group lag in its cluster.
 #[derive(Clone, Debug, Default)]
@@ -22,6 +26,8 @@ pub struct Pulse {
     pub data_bytes: u64,
     /// The consumer groups with lag.
     pub behind: Vec<GroupBehind>,
+    /// The sum of each topic's end offsets, or `None` if a partition is unavailable.
+    pub topic_ends: Option<BTreeMap<TopicId, i64>>,
 }
 
 /// A consumer group with lag.
@@ -44,6 +50,11 @@ impl Metrics {
         let service = self.clone();
         let put_together = move || {
             let produce = |(api, phase, _): &(&str, Phase, Times)| *api == "Produce" && *phase == Phase::Total;
+            let reports: Vec<LeaderReport> = there.into_iter().flatten().chain([here]).collect();
+            let partitions = reports.iter().flat_map(|report| &report.partitions);
+            let ends: Ends = partitions
+                .flat_map(|(topic, led)| led.iter().map(move |offsets| ((*topic, offsets.index), offsets.end)))
+                .collect();
             Pulse {
                 writes: service
                     .access
@@ -55,7 +66,8 @@ impl Metrics {
                     .unwrap_or_default(),
                 disk: service.maintenance.disk_usage(),
                 data_bytes: service.data_bytes(),
-                behind: service.behind(there.into_iter().flatten().chain([here]).collect()),
+                behind: service.behind(&reports, &ends),
+                topic_ends: service.topic_ends(&ends),
             }
         };
         self.env.blocking(put_together).await
@@ -69,13 +81,16 @@ impl Metrics {
         partitions.iter().map(|partition| partition.log.local_bytes()).chain(of_journal).sum()
     }
 
-    fn behind(&self, report: Vec<LeaderReport>) -> Vec<GroupBehind> {
+    fn topic_ends(&self, ends: &Ends) -> Option<BTreeMap<TopicId, i64>> {
+        let sum = |topic: &TopicImage| {
+            (0..topic.partitions.len() as i32).map(|index| ends.get(&(topic.id, index))).sum::<Option<i64>>()
+        };
+        self.image().topics().map(|topic| Some((topic.id, sum(topic)?))).collect()
+    }
+
+    fn behind(&self, reports: &[LeaderReport], ends: &Ends) -> Vec<GroupBehind> {
         let image = self.image();
-        let partitions = report.iter().flat_map(|report| &report.partitions);
-        let ends: BTreeMap<_, _> = partitions
-            .flat_map(|(topic, led)| led.iter().map(move |offsets| ((*topic, offsets.index), offsets.end)))
-            .collect();
-        let groups = report.iter().flat_map(|report| &report.groups);
+        let groups = reports.iter().flat_map(|report| &report.groups);
         let behind = groups.map(|group| {
             let mut behind = GroupBehind { group: group.group.clone(), records: 0, offsets: Vec::new() };
             for (name, offsets) in &group.topics {

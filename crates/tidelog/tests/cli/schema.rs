@@ -40,6 +40,25 @@ fn values_with_a_schema_are_written_and_printed_as_json() {
 }
 
 #[test]
+fn any_message_type_of_a_protobuf_schema_can_be_written() {
+    let (broker, folder) = (start_broker(), tempfile::tempdir().unwrap());
+    let at = &broker.address();
+    let text = r#"syntax = "proto3"; package shop; message Id { int32 id = 1; } message Order { message Item { string sku = 1; } }"#;
+    run(at, &["schema", "register", "orders-value", &file(folder.path(), "order.proto", text)]);
+    let write = |name, line| produce(at, &["orders", "--schema", "orders-value", "--message-type", name], line);
+    write("shop.Order.Item", "{\"sku\": \"a\"}\n").success().unwrap();
+    write("Id", "{\"id\": 7}\n").success().unwrap();
+    let all = ["consume", "orders", "--from-beginning", "--no-follow"];
+    assert_eq!(run(at, &all), "{\"sku\":\"a\"}\n{\"id\":7}\n");
+    let stored = run(at, &[&all[..], &["-o", "json"]].concat());
+    assert!(
+        stored.contains(r"\u0001\u0004\u0002\u0000\n\u0001a") && stored.contains(r"\u0001\u0000\b\u0007"),
+        "{stored}"
+    );
+    assert!(failure(write("Item", "{}\n")).contains("only shop.Id, shop.Order, shop.Order.Item"));
+}
+
+#[test]
 fn schemas_are_listed_checked_and_deleted() {
     let (broker, folder) = (start_broker(), tempfile::tempdir().unwrap());
     let at = &broker.address();

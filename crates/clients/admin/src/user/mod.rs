@@ -16,6 +16,9 @@ pub use settings::{ClientKind, ClientSettings};
 /// The alphabet of generated passwords. It has no characters that look alike.
 const ALPHABET: &[u8; 32] = b"0123456789abcdefghjkmnpqrstvwxyz";
 
+/// The number of brokers that a new user's settings name.
+const MAX_BOOTSTRAP: usize = 4;
+
 /// A user to create. A resource name that ends in `*` matches by prefix.
 #[derive(Clone, Debug, Default)]
 pub struct NewUser {
@@ -52,6 +55,21 @@ impl NewUser {
         let is_of_a_topic = |subject: &&str| prefixes.iter().any(|prefix| subject.starts_with(prefix));
         self.reads_schemas =
             registry.subjects("", Shown::All).iter().any(is_of_a_topic) && !are_schemas_open(client).await;
+    }
+
+    /// Returns what an administrator should know about the ACLs that [`complete`](Self::complete) has or has not added.
+    pub fn notes(&self) -> Vec<String> {
+        let name = &self.name;
+        let of_group = self.queues.first().filter(|_| self.group.is_empty()).map(|queue| {
+            format!("{queue} is a queue, which is read in a group: allow one with `tidelog acl add {name} --allow read --group NAME`")
+        });
+        let granted = self
+            .reads_schemas
+            .then(|| format!("{name} may also read the schemas of all topics, because one of its own has a schema"));
+        let unknown = self.may_need_schemas.then(|| {
+            format!("the schemas could not be read; if these topics have one, also run `tidelog acl add {name} --allow read --topic _schemas`")
+        });
+        [of_group, granted, unknown].into_iter().flatten().collect()
     }
 
     async fn find_queues(&mut self, client: &Client) {
@@ -158,6 +176,19 @@ impl NewUser {
         }
         Ok(())
     }
+}
+
+/// Returns the bootstrap addresses for a new user's clients: several, so that they can start while a broker is down. `known` is
+/// what the administrator has used. It comes first, and is all for a single broker, or if it already has several addresses.
+///
+/// # Errors
+/// Returns the cluster's error.
+pub async fn bootstrap_for_clients(client: &Client, known: Option<&str>) -> Result<String, ClientError> {
+    let brokers = client.describe_cluster().await?.brokers;
+    let needs_others = known.is_none_or(|known| brokers.len() > 1 && !known.contains(','));
+    let others =
+        brokers.iter().map(|it| it.address.to_string()).filter(|it| needs_others && Some(it.as_str()) != known);
+    Ok(known.map(str::to_owned).into_iter().chain(others).take(MAX_BOOTSTRAP).collect::<Vec<_>>().join(","))
 }
 
 /// Returns true if everybody may read the schemas. Their first ACL would then lock the others out.

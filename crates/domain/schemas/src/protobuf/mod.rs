@@ -2,7 +2,7 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use model::varint::zigzag_decode;
+use model::varint::{put_signed, zigzag_decode};
 use prost_reflect::prost::Message;
 use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
 use prost_reflect::prost_types::{DescriptorProto, FileDescriptorProto};
@@ -97,6 +97,30 @@ impl Protobuf {
         let (first, rest) = places.split_first()?;
         let first = self.file()?.messages().nth(*first)?;
         rest.iter().try_fold(first, |message, place| message.child_messages().nth(*place))
+    }
+
+    /// Returns the message index of the type with this name, with or without its package.
+    pub(crate) fn index_of(&self, name: &str) -> Result<Vec<u8>, String> {
+        let mut all: Vec<(Vec<i64>, MessageDescriptor)> =
+            self.file().iter().flat_map(|file| (0..).map(|place| vec![place]).zip(file.messages())).collect();
+        let mut next = 0;
+        while let Some((places, message)) = all.get(next).cloned() {
+            all.extend((0..).map(|place| [&places[..], &[place]].concat()).zip(message.child_messages()));
+            next += 1;
+        }
+        all.retain(|(_, message)| !message.is_map_entry());
+        let is_named = |it: &MessageDescriptor| {
+            it.full_name() == name || it.full_name() == format!("{}.{name}", it.package_name())
+        };
+        let Some((places, _)) = all.iter().find(|(_, message)| is_named(message)) else {
+            let names: Vec<&str> = all.iter().map(|(_, message)| message.full_name()).collect();
+            return Err(format!("the schema has no message type {name}, only {}", names.join(", ")));
+        };
+        let mut index = Vec::new();
+        let places = if places == &[0] { &[] } else { &places[..] }; // the shorthand for the first message
+        put_signed(&mut index, places.len() as i64);
+        places.iter().for_each(|place| put_signed(&mut index, *place));
+        Ok(index)
     }
 
     /// Decodes a value to JSON. `bytes` starts with the message indexes.

@@ -39,6 +39,10 @@ pub(crate) async fn answer(cluster: Cluster, target: Target) -> Result<Response,
     let mut view = View { cluster, topology, queues: BTreeMap::new(), connections: Vec::new(), sessions: Vec::new() };
     match target.path()[..] {
         ["queues", vhost, queue] => view.ask_for_queues(Some(view.queue(vhost, queue)?.id)).await,
+        ["queues"] if let Some(topic) = &target.query.topic => {
+            let Some(queue) = view.queue_of_topic(topic) else { return Ok(Response::ok(&json!([]))) };
+            view.ask_for_queues(Some(queue.id)).await;
+        }
         ["queues"] => view.ask_for_queues(None).await,
         ["queues", vhost] => {
             if target.query.use_regex {
@@ -82,6 +86,9 @@ impl View {
         match path[..] {
             ["overview"] => self.overview(),
             ["definitions"] | ["definitions", _] => Ok(self.definitions(vhost)),
+            ["queues"] if let Some(topic) = &query.topic => {
+                self.queue_of_topic(topic).into_iter().map(|it| self.live_queue(it, false)).collect()
+            }
             // An autoscaler adds up the queues that match its pattern, and would take a missing figure for zero.
             ["queues"] | ["queues", _] => {
                 list(query, self.queues(vhost), |it| &it.name.name, |it| self.live_queue(it, query.use_regex))
@@ -169,6 +176,11 @@ impl View {
         let name = name(vhost, queue)?;
         self.check_visible("queue", &name)?;
         self.topology.queue(&name).map(Arc::as_ref).ok_or_else(|| Error::NotFound(format!("no queue {name}")))
+    }
+
+    fn queue_of_topic(&self, topic: &str) -> Option<&QueueDefinition> {
+        let queue: &QueueDefinition = self.topology.queue_of_topic(self.cluster.amqp.image().topic(topic)?.id)?;
+        self.is_listed(&queue.name, None).then_some(queue)
     }
 
     fn check_visible(&self, kind: &str, name: &Name) -> Result<(), Error> {

@@ -78,6 +78,8 @@ pub(crate) struct Query {
     pub(crate) name: String,
     pub(crate) use_regex: bool,
     pub(crate) columns: String,
+    /// Limits a list of queues to the one on this topic. RabbitMQ has no such parameter.
+    pub(crate) topic: Option<String>,
     #[serde(rename = "if-unused")]
     pub(crate) if_unused: bool,
     #[serde(rename = "if-empty")]

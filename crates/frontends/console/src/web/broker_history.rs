@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use client::TopicPartition;
-use model::Mutex;
+use model::{Mutex, TopicId};
 
 use crate::web::health::Stalls;
 
@@ -17,6 +17,9 @@ const MAX_SAMPLES: usize = 180;
 /// The maximum number of groups in a sample. The groups with the highest lag are kept. Together with `MAX_SAMPLES`,
 /// this limits the memory to about 3 MB.
 const MAX_GROUPS: usize = 500;
+
+/// The maximum number of topics for which the end offsets are kept, which then take about 4 MB.
+const MAX_TOPICS: usize = 1000;
 
 /// The recent samples of a broker, the oldest first.
 #[derive(Clone, Default)]
@@ -38,6 +41,8 @@ pub struct BrokerSample {
     pub disk_free: Option<u64>,
     /// The groups that have lag.
     pub groups: Vec<GroupLag>,
+    /// The sum of the end offsets for all topics, sorted by their ids. `None` if some are unknown.
+    pub topic_ends: Option<Vec<(TopicId, i64)>>,
 }
 
 /// A group that has lag.
@@ -62,6 +67,7 @@ impl BrokerHistory {
         sample.groups.sort_by_key(|it| -it.records);
         sample.groups.truncate(MAX_GROUPS);
         sample.groups.sort_by(|one, other| one.group.cmp(&other.group));
+        sample.topic_ends.take_if(|ends| ends.len() > MAX_TOPICS);
         let mut all = self.samples.lock();
         // Most group names are the same as in the previous sample, so share their allocations.
         if let Some(last) = all.back() {
@@ -81,6 +87,13 @@ impl BrokerHistory {
     /// Returns the time and the value of `number` for each sample that has a value, the oldest first.
     pub(crate) fn each<T>(&self, number: impl Fn(&BrokerSample) -> Option<T>) -> Vec<(i64, T)> {
         self.samples.lock().iter().filter_map(|sample| Some((sample.at_ms, number(sample)?))).collect()
+    }
+
+    /// Returns the sum of a topic's end offsets in the first sample from a time on. It was not higher at that time.
+    pub(crate) fn end_after(&self, topic: TopicId, at_ms: i64) -> Option<i64> {
+        let all = self.samples.lock();
+        let ends = all.range(all.partition_point(|it| it.at_ms < at_ms)..).find_map(|it| it.topic_ends.as_ref())?;
+        Some(ends.binary_search_by_key(&topic, |(id, _)| *id).map_or(0, |index| ends[index].1))
     }
 
     /// Returns the time and the group's lag for each sample.

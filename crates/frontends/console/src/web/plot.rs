@@ -1,5 +1,6 @@
 //! Bar and line plots in SVG. The bar plot shows the records written over time. It looks up the log's offset for each
-//! bar's timestamp, so it needs no samples, and also covers the hours before the console was started.
+//! bar's timestamp, so it also covers the hours before the console was started. Such a lookup skips the records that
+//! compaction or retention has removed, so the end offsets that a broker has sampled correct it.
 
 use std::collections::BTreeMap;
 
@@ -8,6 +9,7 @@ use futures::future::join_all;
 use maud::{Markup, html};
 use serde::Serialize;
 
+use crate::web::broker_history::BrokerHistory;
 use crate::web::format::{count, date_time, now_ms, number, span};
 
 /// The number of bars.
@@ -36,6 +38,7 @@ impl Written {
     /// there are too many partitions.
     pub(crate) async fn count(
         client: &Client,
+        history: Option<&BrokerHistory>,
         topics: &[Topic],
         ends: &BTreeMap<TopicPartition, i64>,
         span_ms: i64,
@@ -46,11 +49,15 @@ impl Written {
             return None;
         }
         let times = (0..BARS).map(|bar| now_ms - (BARS - bar) * span_ms);
-        let offsets = join_all(times.map(|time| client.known_offsets(topics, OffsetAt::Timestamp(time)))).await;
-        // If a partition has no record at or after the time, use its end offset.
-        let sum =
-            |at: &BTreeMap<TopicPartition, i64>| ends.iter().map(|(key, end)| at.get(key).unwrap_or(end)).sum::<i64>();
-        let mut sums: Vec<i64> = offsets.iter().map(sum).collect();
+        let offsets = join_all(times.clone().map(|time| client.known_offsets(topics, OffsetAt::Timestamp(time)))).await;
+        let of_topic = |topic: &Topic, time: i64, at: &BTreeMap<TopicPartition, i64>| {
+            let ends = ends.range((topic.name.clone(), 0)..=(topic.name.clone(), i32::MAX));
+            // If a partition has no record at or after the time, use its end offset.
+            let found: i64 = ends.map(|(key, end)| at.get(key).unwrap_or(end)).sum();
+            history.and_then(|it| it.end_after(topic.id, time)).map_or(found, |sampled| sampled.min(found))
+        };
+        let sum = |(time, at)| topics.iter().map(|topic| of_topic(topic, time, at)).sum();
+        let mut sums: Vec<i64> = times.zip(&offsets).map(sum).collect();
         sums.push(ends.values().sum());
         let records = sums.windows(2).map(|pair| (pair[1] - pair[0]).max(0)).collect();
         Some(Written { span_ms, until_ms: now_ms, records })

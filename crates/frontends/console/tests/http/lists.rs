@@ -1,5 +1,7 @@
 //! Search matches, columns and formats in lists of records, and the sorting of other lists.
 
+use console::BrokerSample;
+use model::{Clock, SystemClock};
 use serde_json::{Value, json};
 
 use crate::support::Site;
@@ -29,6 +31,7 @@ async fn a_row_shows_the_match_and_the_chosen_fields() {
     let found = site.json("/topics/t?columns=items.sku,state,missing").await;
     assert_eq!(column(&found["records"], "columns"), json!([[null, null, null], ["A, 7", "<FRAUD>", null]]));
     assert_eq!(site.json("/topics/t?filter=items.sku%3D7").await["columns"], json!(["items.sku"]));
+    assert!(page(&site, "/topics/t?filter=items.sku%3D7").await.contains("<mark>A, 7</mark>"));
     assert_eq!(site.request("GET /topics/t?columns=a+b", "").await.0, 400);
 }
 
@@ -70,14 +73,65 @@ async fn a_list_is_sorted_across_its_pages_and_can_hide_the_topics_of_tools() {
     for number in 0..52 {
         site.create_topic(&format!("t{number:02}"), 1).await;
     }
-    site.create_topic("z-counts-changelog", 1).await;
+    for of_a_tool in ["z-counts-changelog", "docker-connect-offsets", "mm2-status.b.internal"] {
+        site.create_topic(of_a_tool, 1).await;
+    }
     for topic in ["t51", "t51", "t07"] {
         site.change(&format!("/topics/{topic}/send"), &[("value", "a")]).await;
     }
     let names = async |query: &str| column(&site.json(&format!("/topics?{query}")).await["topics"], "name");
-    assert_eq!(names("sort=-records").await.as_array().unwrap()[..3], ["t51", "t07", "t00"]);
-    assert_eq!(names("sort=records&page=1").await, json!(["z-counts-changelog", "t07", "t51"]));
+    assert_eq!(names("sort=-records").await.as_array().unwrap()[..3], ["t51", "t07", "docker-connect-offsets"]);
+    assert_eq!(names("sort=records&page=1").await, json!(["t49", "t50", "z-counts-changelog", "t07", "t51"]));
     assert_eq!(names("page=1&hide_tools=true").await, json!(["t50", "t51"]));
     assert!(page(&site, "/topics?sort=-records&find=t").await.contains("?page=1&amp;find=t&amp;sort=-records"));
     assert_eq!(site.request("GET /topics?sort=recods", "").await.0, 400);
+}
+
+#[tokio::test]
+async fn a_number_is_sent_and_copied_as_a_number() {
+    let site = Site::start().await;
+    site.create_topic("t", 1).await;
+    site.change(
+        "/topics/t/send",
+        &[("key", " -2"), ("key_format", "int32"), ("value", "3.125"), ("value_format", "double")],
+    )
+    .await;
+    let record = &site.json("/topics/t?key_as=hex&value_as=hex").await["records"][0];
+    assert_eq!([&record["key"], &record["value"]], ["ff ff ff fe", "40 09 00 00 00 00 00 00"]);
+    assert!(page(&site, "/topics/t/0/0?value_as=double").await.contains("send?like=0%3A0&amp;value_as=double"));
+    let form = page(&site, "/topics/t/send?like=0:0&value_as=double").await;
+    assert!(form.contains(">3.125</textarea>") && form.contains(r#"value="double" selected"#), "{form}");
+    for (value, format) in [("2147483648", "int32"), ("1.5", "int64"), ("1e39", "float")] {
+        let (status, reason) = site.submit("/topics/t/send", &[("value", value), ("value_format", format)]).await;
+        assert!(status == 400 && reason.contains("it is no "), "{value}: {reason}");
+    }
+}
+
+#[tokio::test]
+async fn the_sample_is_that_of_the_chosen_schema() {
+    let site = Site::start().await;
+    site.create_topic("t", 1).await;
+    site.add_schema("t-value", "JSON", r#"{"const": "own"}"#).await;
+    site.add_schema("other", "JSON", r#"{"const": "chosen"}"#).await;
+    assert!(page(&site, "/topics/t/send").await.contains("&quot;own&quot;"));
+    let form = page(&site, "/topics/t/send?sample=schema:1:other").await;
+    assert!(form.contains("&quot;chosen&quot;") && !form.contains("&quot;own&quot;"), "{form}");
+}
+
+#[tokio::test]
+async fn records_that_are_gone_still_count_as_written() {
+    let site = Site::start().await;
+    let topic = site.create_topic("t", 1).await;
+    for _ in 0..5 {
+        site.change("/topics/t/send", &[("value", "a")]).await;
+    }
+    site.client.delete_records(&topic, &[(0, 4)].into()).await.unwrap();
+    let written = async || {
+        let bars = site.json("/topics/t/partitions").await["written"]["records"].take();
+        bars.as_array().unwrap().iter().filter_map(Value::as_i64).sum::<i64>()
+    };
+    assert_eq!(written().await, 1, "the log alone does not tell when the others were written");
+    let at_ms = SystemClock.now_ms() - 600_000;
+    site.history.note(BrokerSample { at_ms, topic_ends: Some(vec![(topic.id, 2)]), ..BrokerSample::default() });
+    assert_eq!(written().await, 3);
 }

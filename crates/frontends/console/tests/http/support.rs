@@ -21,6 +21,7 @@ pub(crate) struct Site {
     pub(crate) consoles: [Router; 2],
     /// A Kafka client that needs no login.
     pub(crate) client: Client,
+    pub(crate) history: BrokerHistory,
     _running: Running,
     _directory: TempDir,
 }
@@ -50,18 +51,19 @@ impl Site {
             let address = running.broker.listeners()[listener].bound[0].to_string().parse().unwrap();
             Client::new(vec![address], Options { timeout: LIMIT, ..Options::default() })
         };
+        let history = BrokerHistory::default();
         let console = || {
             let broker = running.broker.clone();
             let metadata_version = Box::new(move || broker.image().version());
             let host = HostingBroker {
                 prepare_login: None,
-                history: BrokerHistory::default(),
+                history: history.clone(),
                 metadata_version,
                 body_bytes: 128 << 20,
             };
             Console::new(client(1), access.clone(), Some(host)).router()
         };
-        Site { consoles: [console(), console()], client: client(0), _running: running, _directory: directory }
+        Site { consoles: [console(), console()], client: client(0), history, _running: running, _directory: directory }
     }
 
     /// Sends a request to one of the consoles. `head` is the method, the address, and headers as `name: value`, in lines.

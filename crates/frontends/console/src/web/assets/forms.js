@@ -34,10 +34,13 @@ async function submit(form, button) {
   document.querySelector('[aria-invalid]')?.removeAttribute('aria-invalid')
   try {
     const body = new URLSearchParams(new FormData(form))
+    const sent = String(body)
     if (button?.name) body.append(button.name, button.value)
     const { response, page, failure } = await request(form.action, { method: 'POST', body })
     const isLoggedOut = response.ok && failure
     if (response.redirected && !isLoggedOut) return location.assign(response.url)
+    // A preview of the earlier text would be wrong, and would undo the edit.
+    if (page.getElementById('preview') && sent !== String(new URLSearchParams(new FormData(form)))) return form.removeAttribute('aria-busy')
     if (!failure) {
       document.querySelector('main').replaceWith(page.querySelector('main'))
       return scrollTo(0, 0)
@@ -63,6 +66,13 @@ document.addEventListener('input', ({ target }) => {
   // A tombstone would discard the value that the user is typing.
   const tombstone = target.form?.elements.tombstone
   if (tombstone && target.name === 'value') tombstone.checked = false
+})
+document.addEventListener('change', async ({ target }) => {
+  const [id, format] = [`${target.name}-sample`, target.value]
+  if (!document.getElementById(id)) return
+  document.getElementById(id).hidden = true
+  const sample = (await request(`?sample=${encodeURIComponent(format)}`)).page.getElementById(id)
+  if (sample && target.value === format) document.getElementById(id).replaceWith(sample)
 })
 document.addEventListener('click', (event) => {
   // A sample goes into its field if that is empty. Otherwise it only unfolds.

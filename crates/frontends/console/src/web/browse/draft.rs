@@ -5,14 +5,16 @@
 
 use admin::Encoded;
 use http_common::Failure;
-use schemas::{Json, Registry, Selector, Shown, payload};
+use schemas::{Json, Registry, Schema, Selector, Shown, payload};
 use serde::Deserialize;
 
 use super::content::{Content, hex, parse_hex};
 use super::reader::TopicReader;
+use super::reading::Reading;
 use super::row::{Part, Row, RowHeader};
 
-/// The formats of a key or a value. The format of a registered schema is `schema:VERSION:SUBJECT`.
+/// The formats of a key or a value. The format of a registered schema is `schema:VERSION:SUBJECT`, and that of a number
+/// is the name of its [`Reading`].
 pub(crate) const TEXT: &str = "text";
 pub(crate) const HEX: &str = "hex";
 pub(crate) const ORIGINAL_SCHEMA: &str = "original";
@@ -44,9 +46,10 @@ pub(crate) struct Original {
 }
 
 impl Draft {
-    /// Returns the fields for an unedited copy of a record.
-    pub(crate) fn of(row: &Row) -> Self {
-        let ((key, key_format), (value, value_format)) = (field_of(row, Part::Key), field_of(row, Part::Value));
+    /// Returns the fields for an unedited copy of a record. `readings` can make its key and its value numbers.
+    pub(crate) fn of(row: &Row, readings: [Reading; 2]) -> Self {
+        let [(key, key_format), (value, value_format)] = [Part::Key, Part::Value]
+            .map(|part| number_of(row, part, readings[part as usize]).unwrap_or_else(|| field_of(row, part)));
         Draft {
             key,
             key_format: key_format.to_owned(),
@@ -102,6 +105,9 @@ impl Draft {
             }
             ("" | TEXT, _) => Ok(text.into()),
             (HEX, _) => parse_hex(text).ok_or_else(|| "enter pairs of hex digits, such as 00 ff".to_owned()),
+            _ if let Some(number) = Reading::number(format) => {
+                number.parse_number(text.trim()).ok_or_else(|| format!("it is no {}", number.label()))
+            }
             (ORIGINAL_SCHEMA, Some(original)) => json().and_then(|json| original.encode(part, &json)),
             _ => json().and_then(|json| encode(registry, format, &json)),
         };
@@ -151,11 +157,17 @@ impl Original {
 
 /// Encodes a value with the registered schema that `format` selects.
 fn encode(registry: &Registry, format: &str, json: &Json) -> Result<Vec<u8>, String> {
-    let selected = format.strip_prefix(SCHEMA_PREFIX).and_then(|rest| rest.split_once(':'));
-    let (version, subject) = selected.ok_or("the format must be text, hex or schema:VERSION:SUBJECT")?;
-    let version = Selector::parse(version).and_then(|version| registry.version(subject, version, Shown::Live));
-    let (id, schema) = version.and_then(|it| Ok((it.id, registry.parsed(it)?))).map_err(|error| error.message)?;
+    let (id, schema) = schema_of(registry, format)?;
     Ok(payload::join(id, &schema.encode(json)?))
+}
+
+/// Returns the registered schema that a format selects, with its id.
+pub(crate) fn schema_of(registry: &Registry, format: &str) -> Result<(i32, Schema), String> {
+    let selected = format.strip_prefix(SCHEMA_PREFIX).and_then(|rest| rest.split_once(':'));
+    let (version, subject) =
+        selected.ok_or("the format must be text, hex, int32, int64, float, double or schema:VERSION:SUBJECT")?;
+    let version = Selector::parse(version).and_then(|version| registry.version(subject, version, Shown::Live));
+    version.and_then(|it| Ok((it.id, registry.parsed(it)?))).map_err(|error| error.message)
 }
 
 /// Returns the text and the format with which a form shows a record's key or value.
@@ -170,6 +182,13 @@ fn field_of(row: &Row, part: Part) -> (String, &'static str) {
         Some(text) => (text.replace("\r\n", "\n").replace('\r', "\n"), TEXT),
         None => (hex(&content.bytes), HEX),
     }
+}
+
+/// Returns a key or a value as a number with its format, if that gives the same bytes again.
+fn number_of(row: &Row, part: Part, reading: Reading) -> Option<(String, &'static str)> {
+    let bytes = &row.raw(part)?.bytes;
+    let text = reading.convert(bytes).filter(|text| reading.parse_number(text).as_ref() == Some(bytes))?;
+    Some((text, reading.name()))
 }
 
 fn header_line(header: &RowHeader) -> String {

@@ -12,7 +12,7 @@ use super::reader::TopicReader;
 use super::reading::Reading;
 use super::scan::RemainingRanges;
 use crate::web::form::{optional, position};
-use crate::web::urls::{record_url, with_query};
+use crate::web::urls::{part, record_url, with_query};
 
 /// A time range ends at the first record after it, but late records may follow. They are searched without being asked
 /// for if at most this many offsets follow.
@@ -126,6 +126,15 @@ impl RecordQuery {
     pub(crate) fn record_url(&self, topic: &str, partition: i32, offset: i64) -> String {
         let url = with_query(&record_url(topic, partition, offset), &self.reading_fields());
         url.trim_end_matches('?').to_owned()
+    }
+
+    /// Returns the URL of the form that sends a copy of a record, in the same readings.
+    pub(crate) fn copy_url(&self, topic: &str, partition: i32, offset: i64) -> String {
+        let [key_as, value_as] = self.reading_fields();
+        with_query(
+            &format!("/topics/{}/send", part(topic)),
+            &[("like", &format!("{partition}:{offset}")), key_as, value_as],
+        )
     }
 
     fn reading_fields(&self) -> [(&'static str, &'static str); 2] {

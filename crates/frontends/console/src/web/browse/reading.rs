@@ -60,7 +60,25 @@ impl Reading {
         }
     }
 
-    pub(super) fn is_number(self) -> bool {
+    /// Returns the number format with this name.
+    pub(super) fn number(name: &str) -> Option<Reading> {
+        Reading::ALL.into_iter().map(|(it, ..)| it).find(|it| it.is_number() && it.name() == name)
+    }
+
+    /// Returns the bytes of a number. `None` if the text is no such number.
+    pub(super) fn parse_number(self, text: &str) -> Option<Vec<u8>> {
+        // A float that is too large would become infinity.
+        let fits = |is_infinite: bool| is_infinite == text.to_lowercase().contains("inf");
+        Some(match self {
+            Reading::Int32 => text.parse::<i32>().ok()?.to_be_bytes().into(),
+            Reading::Int64 => text.parse::<i64>().ok()?.to_be_bytes().into(),
+            Reading::Float => text.parse::<f32>().ok().filter(|it| fits(it.is_infinite()))?.to_be_bytes().into(),
+            Reading::Double => text.parse::<f64>().ok().filter(|it| fits(it.is_infinite()))?.to_be_bytes().into(),
+            _ => return None,
+        })
+    }
+
+    pub(crate) fn is_number(self) -> bool {
         matches!(self, Reading::Int32 | Reading::Int64 | Reading::Float | Reading::Double)
     }
 }

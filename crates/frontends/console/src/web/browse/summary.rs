@@ -37,6 +37,9 @@ pub(crate) struct Summary {
     /// The chosen fields. The elements of an array are joined by commas.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) columns: Vec<Option<Content>>,
+    /// For each column, true if the filter tests its field.
+    #[serde(skip)]
+    pub(crate) is_tested: Vec<bool>,
     #[serde(skip)]
     excerpts: [Option<Excerpt>; 2],
     #[serde(skip)]
@@ -81,6 +84,11 @@ impl<'a> Summarizer<'a> {
         let mut row = it.to_row(self.max_bytes);
         row.summary = Summary {
             columns: self.columns.iter().map(column).collect(),
+            is_tested: self
+                .columns
+                .iter()
+                .map(|column| self.filter.fields().any(|it| it.text == column.text))
+                .collect(),
             excerpts: [Part::Key, Part::Value].map(|part| self.filter.excerpt(it, part)),
             header: self.filter.header_excerpt(it),
         };

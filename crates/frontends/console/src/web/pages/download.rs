@@ -10,6 +10,7 @@ use axum::response::IntoResponse;
 use client::{Client, ClientError, Fetched, OffsetAt, Outcome};
 use futures::{StreamExt, stream};
 use http_common::{Failure, HttpResult, RequestContext};
+use model::ErrorCode;
 use serde::Serialize;
 
 use crate::web::browse::filter::Filter;
@@ -97,6 +98,15 @@ impl Download {
             needs_schemas |= it.has_missed_a_schema();
         })?;
         // Without the schemas, the filter may have missed records.
-        self.reader.schema_error.clone().filter(|_| needs_schemas).map_or(Ok(lines), Err)
+        match self.reader.schema_error.clone().filter(|_| needs_schemas) {
+            None => Ok(lines),
+            Some(ClientError::Rejected { code: code @ ErrorCode::TopicAuthorizationFailed, .. }) => {
+                let hint =
+                    "it needs Read on _schemas, unless they are numbers: then add value_as=int64 or key_as=int64";
+                let what = "filtering records that seem to have a schema".to_owned();
+                Err(ClientError::Rejected { what, code, message: Some(hint.to_owned()) })
+            }
+            Some(error) => Err(error),
+        }
     }
 }

@@ -66,8 +66,7 @@ pub(crate) async fn create(headers: HeaderMap, Change(context, new): Change<New>
     };
     user.complete(&context.client).await;
     // Look up the brokers first. The password is shown only once, so nothing may fail after the user is created.
-    let brokers = context.client.describe_cluster().await?.brokers;
-    let bootstrap = brokers.iter().map(|broker| broker.address.to_string()).collect::<Vec<_>>().join(",");
+    let bootstrap = admin::bootstrap_for_clients(&context.client, None).await?;
     let password = random_password();
     user.create(&context.client, &password).await?;
     let access = &context.site.access;
@@ -85,14 +84,15 @@ pub(crate) async fn create(headers: HeaderMap, Change(context, new): Change<New>
         settings: settings.all(amqp_url.as_deref()),
         ca_certificate: access.ca.pem.clone(),
     };
-    context.show("New user", &created, |_| view(&settings, amqp_url.as_deref()))
+    context.show("New user", &created, |_| view(&settings, amqp_url.as_deref(), &user.notes()))
 }
 
-fn view(settings: &ClientSettings, amqp_url: Option<&str>) -> Markup {
+fn view(settings: &ClientSettings, amqp_url: Option<&str>, notes: &[String]) -> Markup {
     html! {
         h1 { "The user " (settings.user) " was created" }
         p { "The password is shown only once. Copy the settings that the user's clients need." }
         pre { "user      " (settings.user) "\npassword  " (settings.password) }
+        @for note in notes { (notice(note)) }
         @if settings.has_tls && settings.authority.is_none() {
             (notice("the brokers' CA is unknown here. Unless it is a public CA, add its certificate to these settings"))
         }

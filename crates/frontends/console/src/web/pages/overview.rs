@@ -122,7 +122,7 @@ pub(crate) async fn show(context: RequestContext, Extension(history): Extension<
     let max_age = if context.wants_json() { ATTENTION_FRESH } else { ATTENTION_MAX_AGE };
     let attention = cached.attention.get(ATTENTION_FRESH, max_age, check);
     let max_age = if context.wants_json() { FRESH } else { MAX_AGE };
-    let overview = cached.overview.get(FRESH, max_age, gather(context.client.clone()));
+    let overview = cached.overview.get(FRESH, max_age, gather(context.client.clone(), history.clone()));
     let (overview, attention) = tokio::join!(overview, async {
         if context.wants_json() {
             attention.await.ok()
@@ -146,7 +146,7 @@ pub(crate) async fn show(context: RequestContext, Extension(history): Extension<
     context.show("Overview", &shown, |shown| view(&context, shown))
 }
 
-async fn gather(client: Client) -> Result<Overview, Failure> {
+async fn gather(client: Client, history: Arc<History>) -> Result<Overview, Failure> {
     let ClusterHealth { state, mut problems, notices, unchecked } = ClusterHealth::fetch(&client).await?;
     let is_own = |topic: &&Topic| !topic.is_internal;
     let (topics, partitions) =
@@ -160,7 +160,7 @@ async fn gather(client: Client) -> Result<Overview, Failure> {
     let (dirs, ends) = tokio::join!(client.log_dirs(counted), client.known_offsets(&own, OffsetAt::End));
     let (a_minute_ago, written) = tokio::join!(
         client.known_offsets(&own, OffsetAt::Timestamp(now - 60_000)),
-        Written::count(&client, &own, &ends, SPAN_MS, now),
+        Written::count(&client, history.broker.as_ref(), &own, &ends, SPAN_MS, now),
     );
     let mut busiest: Vec<(String, i64)> = written_since(&a_minute_ago, &ends).into_iter().collect();
     busiest.retain(|(_, records)| *records > 0);

@@ -92,7 +92,7 @@ fn view(topic: &str, query: &RecordQuery, row: &Row) -> Markup {
             } }
         }
         div.actions {
-            a.button href={ "/topics/" (part(topic)) "/send?like=" (row.partition) ":" (row.offset) } { "Send again…" }
+            a.button href=(query.copy_url(topic, row.partition, row.offset)) { "Send again…" }
             @if row.value.is_some() { a href={ (url) "/value" } download { "Download the value" } }
             a href=(query.record_url(topic, row.partition, row.offset)) { "Link to this record" }
         }

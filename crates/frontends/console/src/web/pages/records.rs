@@ -251,7 +251,11 @@ fn line(topic: &str, query: &RecordQuery, row: &Row) -> Markup {
             td.number { (row.partition) }
             td.number { a.open href=(query.record_url(topic, row.partition, row.offset)) { (row.offset) } }
             td.text { (row.line(Part::Key)) }
-            @for field in &row.summary.columns { td.text { @if let Some(field) = field { (field.line()) } @else { span.none { "none" } } } }
+            @for column in row.summary.columns.iter().zip(&row.summary.is_tested) { td.text { @match column {
+                (Some(field), true) => mark { (field.line()) },
+                (Some(field), false) => (field.line()),
+                (None, _) => span.none { "none" },
+            } } }
             td.text {
                 @if row.transaction == Some(Outcome::Aborted) { span.badge.wrong { "aborted" } " " }
                 @if row.transaction == Some(Outcome::Open) { span.badge.notice { "open transaction" } " " }

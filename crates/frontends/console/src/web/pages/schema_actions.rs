@@ -74,22 +74,24 @@ pub(crate) async fn register(Change(context, draft): Change<Draft>) -> HttpResul
     let (subject, new) = (draft.subject.trim(), draft.parse()?);
     let schemas = &context.site.schemas;
     let registry = schemas.now(&context.client).await?;
-    let planned = registry.register(subject, &new, false);
-    if let Some(known) = planned.as_ref().ok().filter(|change| change.records.is_empty()) {
-        let reason = format!("this schema is already version {} of {subject}", known.answer.version);
-        return Err(Failure::Field("schema", reason));
+    if let Ok(known) = registry.find(subject, &new, false, Shown::Live) {
+        return Err(Failure::Field("schema", format!("this schema is already version {} of {subject}", known.version)));
     }
-    let verdict = registry.check(subject, None, &new, false).map_err(|rejection| of_schema(rejection.into()))?;
+    let check = || registry.check(subject, None, &new, false).map_err(|rejection| of_schema(rejection.into()));
     if !draft.check {
-        if planned.is_err() && !verdict.is_compatible() {
-            return Err(Failure::Field("schema", verdict.sentences().join("; ")));
-        }
-        let done = schemas
-            .change(&context.client, |registry| registry.register(subject, &new, false))
-            .await
-            .map_err(of_schema)?;
-        return context.done(&format!("/registry/{}?version={}", part(subject), done.version));
+        return match schemas.change(&context.client, |registry| registry.register(subject, &new, false)).await {
+            Ok(done) => context.done(&format!("/registry/{}?version={}", part(subject), done.version)),
+            // The registry's own message is written for programs.
+            Err(SchemaError::Rejected(_))
+                if let Ok(verdict) = check()
+                    && !verdict.is_compatible() =>
+            {
+                Err(Failure::Field("schema", verdict.sentences().join("; ")))
+            }
+            Err(error) => Err(of_schema(error)),
+        };
     }
+    let verdict = check()?;
     let result = html! {
         @for reason in verdict.sentences() { (notice(&reason)) }
         p.message {

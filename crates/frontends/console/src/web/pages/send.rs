@@ -12,8 +12,9 @@ use schemas::{Registry, Selector, Shown, Version};
 use serde::Deserialize;
 
 use super::topic::heading;
-use crate::web::browse::draft::{Draft, HEX, ORIGINAL_SCHEMA, Original, SCHEMA_PREFIX, TEXT};
+use crate::web::browse::draft::{Draft, HEX, ORIGINAL_SCHEMA, Original, SCHEMA_PREFIX, TEXT, schema_of};
 use crate::web::browse::reader::TopicReader;
+use crate::web::browse::reading::Reading;
 use crate::web::browse::row::{Part, Row, RowHeader, format_label};
 use crate::web::form::{Change, optional};
 use crate::web::layout::{notice, token};
@@ -23,11 +24,16 @@ use crate::web::urls::{part, record_url};
 /// The maximum number of versions, and of other subjects, that the form offers.
 const MAX_CHOICES: usize = 500;
 
-/// The record that prefills the form. See [`Draft::like`].
-#[derive(Deserialize)]
-pub(crate) struct Like {
-    #[serde(default)]
+/// What the form starts with.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Prefill {
+    /// See [`Draft::like`].
     like: String,
+    key_as: Reading,
+    value_as: Reading,
+    /// The format whose samples are offered, in place of the topic's latest schemas.
+    sample: Option<String>,
 }
 
 /// A record that is copied to a topic.
@@ -65,10 +71,10 @@ impl Source {
 pub(crate) async fn form(
     context: RequestContext,
     Path(name): Path<String>,
-    Query(Like { like }): Query<Like>,
+    Query(prefill): Query<Prefill>,
 ) -> HttpResult {
     let topic = context.client.topic(&name).await?;
-    let source = Source::read(&context, &name, &like).await?;
+    let source = Source::read(&context, &name, &prefill.like).await?;
     let registry = context.site.schemas.now(&context.client).await;
     context.show(&format!("Send to {name}"), &(), |()| html! {
         (heading(&topic, html! {}))
@@ -84,18 +90,18 @@ pub(crate) async fn form(
                     (notice("this record seems to have fields that its schema lacks. An edit drops them"))
                 }
                 p.none { "Fields and header lines that you don't edit are sent byte for byte. The timestamp is new." }
-                input type="hidden" name="like" value=(like);
-                @if source.queue.is_some() { input type="hidden" name="letter" value=(like); }
+                input type="hidden" name="like" value=(prefill.like);
+                @if source.queue.is_some() { input type="hidden" name="letter" value=(prefill.like); }
             }
-            (fields(&topic, source.as_ref(), &registry.unwrap_or_default()))
+            (fields(&topic, source.as_ref(), &prefill, &registry.unwrap_or_default()))
             button.main { "Send" }
         }
     })
 }
 
-fn fields(topic: &Topic, source: Option<&Source>, registry: &Registry) -> Markup {
+fn fields(topic: &Topic, source: Option<&Source>, prefill: &Prefill, registry: &Registry) -> Markup {
     let row = source.map(|it| &it.original.row);
-    let draft = row.map(Draft::of).unwrap_or_default();
+    let draft = row.map(|row| Draft::of(row, [prefill.key_as, prefill.value_as])).unwrap_or_default();
     let format = |part| format_choice(&topic.name, part, draft.field(part).1, row, registry);
     // HTML parsers drop the first line break of a text area.
     let text_area = |name: &str, rows: u8, text: &str| {
@@ -107,7 +113,10 @@ fn fields(topic: &Topic, source: Option<&Source>, registry: &Registry) -> Markup
         Some(partition) => format!("{partition}, unless you edit the key"),
         None => "chosen by the key".to_owned(),
     };
-    let sample = |part| sample(&topic.name, part, registry).filter(|_| source.is_none()).unwrap_or_default();
+    let sample = |part: Part| {
+        let latest = || format!("{SCHEMA_PREFIX}latest:{}-{}", topic.name, part.name());
+        html! { @if source.is_none() { (sample(part, &prefill.sample.clone().unwrap_or_else(latest), registry)) } }
+    };
     html! {
         label { "Key" (text_area("key", 2, draft.field(Part::Key).0)) }
         (format(Part::Key))
@@ -127,14 +136,14 @@ fn fields(topic: &Topic, source: Option<&Source>, registry: &Registry) -> Markup
     }
 }
 
-/// Offers a sample of the topic's latest schema. The script can insert it into the field.
-fn sample(topic: &str, which: Part, registry: &Registry) -> Option<Markup> {
-    let latest = registry.version(&format!("{topic}-{}", which.name()), Selector::Latest, Shown::Live).ok()?;
-    let text = serde_json::to_string_pretty(&registry.parsed(latest).ok()?.sample()?).ok()?;
-    Some(html! { details.sample {
+/// Offers a sample of a format's schema. The script can insert it into the field, and replaces it when the format changes.
+fn sample(which: Part, format: &str, registry: &Registry) -> Markup {
+    let sample = schema_of(registry, format).ok().and_then(|(_, schema)| schema.sample());
+    let text = sample.and_then(|sample| serde_json::to_string_pretty(&sample).ok());
+    html! { details.sample id={ (which.name()) "_format-sample" } hidden[text.is_none()] {
         summary data-field=(which.name()) { "Start with a sample " (which.name()) }
-        pre tabindex="0" { (text) }
-    } })
+        pre tabindex="0" { (text.unwrap_or_default()) }
+    } }
 }
 
 /// Returns the choice of a format. If `selected` is empty, the default is the topic's latest schema, or else text.
@@ -157,11 +166,14 @@ fn format_choice(topic: &str, which: Part, selected: &str, original: Option<&Row
             (which.label()) " format"
             select name={ (which.name()) "_format" } {
                 @if let Some(it) = original.and_then(|row| row.schema(which)) {
-                    option value=(ORIGINAL_SCHEMA) selected { (format_label(it.format)) ": the original's schema, id " (it.id) }
+                    option value=(ORIGINAL_SCHEMA) selected[selected == ORIGINAL_SCHEMA] { (format_label(it.format)) ": the original's schema, id " (it.id) }
                 }
                 @for version in versions.iter().rev().take(MAX_CHOICES) { (option(version)) }
                 option.plain value=(TEXT) selected[selected == TEXT] { "Text" }
                 option.plain value=(HEX) selected[selected == HEX] { "Hex" }
+                @for (_, name, label) in Reading::ALL.into_iter().filter(|(it, ..)| it.is_number()) {
+                    option.plain value=(name) selected[selected == name] { (label) }
+                }
                 @if !others.is_empty() { optgroup label="Other subjects" { @for version in others { (option(version)) } } }
             }
             small.with-schema { "Enter JSON. It is validated and encoded with the schema." }

@@ -2,14 +2,17 @@
 //! topic.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use admin::{Listing, sources_of_queues};
+use admin::{AmqpQueue, sources_of_queues};
+use axum::Extension;
 use axum::extract::{Path, Query};
 use client::{GroupListing, OffsetAt, Topic};
 use http_common::{Failure, HttpResult, RequestContext};
 use maud::{Markup, html};
 use serde::{Deserialize, Serialize};
 
+use crate::web::History;
 use crate::web::form::Change;
 use crate::web::format::{count, id_list, live, now_ms, number, or_dash};
 use crate::web::layout::{scope, token};
@@ -70,6 +73,7 @@ struct Partition {
 
 pub(crate) async fn partitions(
     context: RequestContext,
+    Extension(history): Extension<Arc<History>>,
     Path(name): Path<String>,
     Query(listed): Query<Listed>,
 ) -> HttpResult {
@@ -80,7 +84,7 @@ pub(crate) async fn partitions(
         context.client.known_offsets(topics, OffsetAt::End),
         context.client.log_dirs(topics),
     );
-    let written = Written::count(&context.client, topics, &ends, SPAN_MS, now_ms()).await;
+    let written = Written::count(&context.client, history.broker.as_ref(), topics, &ends, SPAN_MS, now_ms()).await;
     let ids = |brokers: &[model::BrokerId]| brokers.iter().map(|id| id.0).collect();
     let partition = |it: &client::Partition| {
         let key = (name.clone(), it.index);
@@ -217,13 +221,11 @@ pub(crate) async fn readers(
 async fn dependents(context: &RequestContext, topic: &str) -> Result<Markup, Failure> {
     let sources = sources_of_queues(&context.client, &context.client.topics().await?).await;
     let link = |queue: &str| html! { a href={ "/queues/" (part(queue)) } { (queue) } };
-    let mut of_amqp = Listing::QUEUES.fetch(&context.client).await.unwrap_or_default();
-    of_amqp.retain(|queue| queue["topic"] == topic);
-    let of_amqp = of_amqp.iter().filter_map(|queue| queue["vhost"].as_str().zip(queue["name"].as_str()));
+    let of_amqp = AmqpQueue::of_topic(&context.client, topic).await.unwrap_or_default();
     Ok(html! { @if topic == schemas::TOPIC { p.cause {
         "This topic holds all schemas. Without them, records can't be decoded, or are decoded with a later schema that gets the same id."
-    } } @for (vhost, queue) in of_amqp { p.cause {
-        "This topic holds the messages of the queue " a href=(amqp_queue_url(vhost, queue)) { (queue) } ". Deleting the topic deletes the queue."
+    } } @if let Some(queue) = of_amqp { p.cause {
+        "This topic holds the messages of the queue " a href=(amqp_queue_url(&queue.vhost, &queue.name)) { (queue.name) } ". Deleting the topic deletes the queue."
     } } @for (queue, source) in &sources {
         @if source == topic { p.cause { "The records of this topic are the jobs of the queue " (link(queue)) "." } }
         @if queue == topic { p.cause {

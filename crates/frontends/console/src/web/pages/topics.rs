@@ -69,16 +69,18 @@ pub(crate) async fn show(context: RequestContext, Query(listed): Query<Listed>) 
     context.show("Topics", &topics, |topics| html! { (view(topics, &listed)) (scope(&context)) })
 }
 
-/// Returns true for the names that Kafka Streams, Kafka Connect and schema registries give to their own topics.
+/// Returns true for the names that Kafka Streams, Kafka Connect, MirrorMaker and schema registries give to their own topics.
 fn belongs_to_a_tool(name: &str) -> bool {
     const SUFFIXES: [&str; 4] =
         ["-changelog", "-repartition", "-subscription-registration-topic", "-subscription-response-topic"];
+    const OF_CONNECT: [&str; 4] = ["connect-configs", "connect-offsets", "connect-status", "connect-statuses"];
     name.starts_with('_')
         || name.contains("-KTABLE-FK-JOIN-")
         || SUFFIXES
             .iter()
             .any(|suffix| name.strip_suffix(suffix).is_some_and(|app_and_store| app_and_store.contains('-')))
-        || ["connect-configs", "connect-offsets", "connect-status"].contains(&name)
+        || OF_CONNECT.iter().any(|it| name.replace(['_', '.'], "-").ends_with(it))
+        || name.strip_suffix(".internal").is_some_and(|it| it.starts_with("mm2-") || it.ends_with(".checkpoints"))
 }
 
 /// Looks up the record counts, write rates and sizes of topics.

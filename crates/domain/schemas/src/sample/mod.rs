@@ -1,5 +1,7 @@
 //! A sample value of a schema, which a user can edit.
 
+mod pattern;
+
 use prost_reflect::{FieldDescriptor, MessageDescriptor};
 
 use crate::avro::{Avro, Binary, Body, Kind, Logical, Type};
@@ -13,7 +15,7 @@ const OPTIONAL_DEPTH: usize = 4;
 /// The limits of a sample's depth, of its number of values, and of the length of one value.
 const MAX_DEPTH: usize = 32;
 const MAX_VALUES: usize = 2000;
-const MAX_LENGTH: u64 = 1024;
+const MAX_LENGTH: usize = 1024;
 
 const TEXT: &str = "text";
 const TIME: &str = "2026-01-01T00:00:00Z";
@@ -32,7 +34,7 @@ struct Sampler {
 
 impl Schema {
     /// Returns a value with as many fields as possible, or `None` if it would be too large. It may violate a JSON Schema
-    /// whose required fields have patterns or other conditions.
+    /// whose required fields depend on each other.
     pub fn sample(&self) -> Option<Json> {
         let mut sampler = Sampler::default();
         match &self.0 {
@@ -63,6 +65,30 @@ fn json_sample(schema: &JsonSchema) -> Option<Json> {
     Some(value)
 }
 
+/// Returns 0, or a bound of the schema if that excludes 0.
+fn json_number(schema: &Json) -> Json {
+    let beyond = |keyword: &str, step: i64| Some(schema.get(keyword)?.as_i64()?.checked_add(step)?.into());
+    let below_zero = || {
+        schema.get("maximum").cloned().or(beyond("exclusiveMaximum", -1)).filter(|it: &Json| it.as_f64() < Some(0.0))
+    };
+    schema.get("minimum").cloned().or(beyond("exclusiveMinimum", 1)).or_else(below_zero).unwrap_or(0.into())
+}
+
+fn json_string(schema: &Json) -> String {
+    let (min, max) = (limit(schema, "minLength").unwrap_or(0), limit(schema, "maxLength").unwrap_or(MAX_LENGTH));
+    let matching = schema.get("pattern").and_then(|it| pattern::matching(it.as_str()?, min.max(1)));
+    match schema.get("format").and_then(Json::as_str) {
+        Some("date-time") => TIME.to_owned(),
+        Some("uuid") => UUID.to_owned(),
+        _ => matching.unwrap_or_else(|| TEXT.chars().cycle().take(TEXT.len().max(min).min(max)).collect()),
+    }
+}
+
+/// Returns a length or a count from a JSON Schema, up to `MAX_LENGTH`.
+fn limit(schema: &Json, keyword: &str) -> Option<usize> {
+    Some(usize::try_from(schema.get(keyword)?.as_i64()?).ok()?.min(MAX_LENGTH))
+}
+
 impl Sampler {
     fn count(&mut self, depth: usize) -> Option<()> {
         self.values += 1;
@@ -89,7 +115,9 @@ impl Sampler {
             (_, Kind::Union(all)) => inner(all.iter().find(|it| (it.kind == Kind::Null) == is_deep).or(all.first())?)?,
             (_, Kind::Named(index)) => match &avro.named[*index].body {
                 Body::Enum { symbols, .. } => symbols.first()?.as_str().into(),
-                Body::Fixed { size } => "0".repeat((*size <= MAX_LENGTH).then_some(*size)? as usize).into(),
+                Body::Fixed { size } => {
+                    "0".repeat(usize::try_from(*size).ok().filter(|size| *size <= MAX_LENGTH)?).into()
+                }
                 Body::Record { fields, .. } => Json::Object(
                     fields.iter().map(|it| Some((it.name.clone(), inner(&it.kind)?))).collect::<Option<_>>()?,
                 ),
@@ -114,16 +142,14 @@ impl Sampler {
         Some(match schema.get("type").and_then(Json::as_str).or_else(listed) {
             Some("null") => Json::Null,
             Some("boolean") => Json::Bool(false),
-            Some("integer" | "number") => schema.get("minimum").cloned().unwrap_or(0.into()),
-            Some("string") => match schema.get("format").and_then(Json::as_str) {
-                Some("date-time") => TIME.into(),
-                Some("uuid") => UUID.into(),
-                _ => TEXT.into(),
-            },
-            Some("array") => match schema.get("items").filter(|_| !is_deep) {
-                Some(item) => Json::Array(vec![self.json(document, item, depth + 1)?]),
-                None => Json::Array(Vec::new()),
-            },
+            Some("integer" | "number") => json_number(schema),
+            Some("string") => json_string(schema).as_str().into(),
+            Some("array") => {
+                let (item, count) =
+                    (schema.get("items").unwrap_or(&Json::Null), limit(schema, "minItems").unwrap_or(0));
+                let count = count.max(usize::from(!is_deep && schema.get("items").is_some()));
+                Json::Array((0..count).map(|_| self.json(document, item, depth + 1)).collect::<Option<_>>()?)
+            }
             _ => {
                 let is_required =
                     |name: &str| schema.get("required").is_some_and(|it| it.items().contains(&name.into()));
@@ -174,7 +200,9 @@ mod tests {
             {"name": "id", "type": {"type": "fixed", "name": "u", "size": 16, "logicalType": "uuid"}},
             {"name": "day", "type": {"type": "int", "logicalType": "date"}},
             {"name": "tags", "type": {"type": "map", "values": {"type": "enum", "name": "e", "symbols": ["A"]}}}]}"#;
-        let json = r##"{"type": "object", "required": ["price"], "properties": {"next": {"$ref": "#"},
+        let json = r##"{"type": "object", "required": ["price", "zip", "code", "pair"], "properties": {"next": {"$ref": "#"},
+            "code": {"type": "string", "minLength": 9}, "odd": {"not": {}},
+            "pair": {"type": "array", "minItems": 2, "items": {"type": "integer", "exclusiveMinimum": 0}},
             "price": {"type": ["null", "number"], "minimum": 5}, "zip": {"type": "string", "pattern": "^[0-9]+$"}, "tags": {"type": "array", "items": {"enum": ["A"]}}}}"##;
         let protobuf = r#"syntax = "proto3"; import "google/protobuf/timestamp.proto"; import "google/protobuf/any.proto";
             message R { R next = 1; oneof one { double price = 2; string free = 3; } repeated bytes tags = 4;
