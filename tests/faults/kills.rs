@@ -106,3 +106,17 @@ fn a_kill_before_any_change_of_a_name_loses_nothing() {
 fn a_kill_before_any_change_of_a_length_loses_nothing() {
     die_at("ftruncate", [1; 6]);
 }
+
+#[test]
+fn the_first_request_after_a_restart_is_not_sent_on_the_old_connection() {
+    let (mut broker, runtime) = (testkit::process::Broker::start().unwrap(), tokio::runtime::Runtime::new().unwrap());
+    let address = broker.address();
+    support::librdkafka::create_topic(&address, "t", 1, &[]);
+    let connect = || client::Client::new(vec![address.parse().unwrap()], client::Options::default());
+    let (idle, end) = (connect(), client::OffsetAt::End);
+    let topics = [runtime.block_on(idle.topic("t")).unwrap()];
+    runtime.block_on(idle.list_offsets(&topics[0], &[0], end)).unwrap();
+    broker.restart().unwrap();
+    runtime.block_on(connect().list_offsets(&topics[0], &[0], end)).unwrap();
+    assert_eq!(runtime.block_on(idle.known_offsets(&topics, end)).len(), 1, "this lookup is not retried");
+}

@@ -209,7 +209,8 @@ impl Add {
         };
         new.complete(&client).await;
         new.notes().iter().for_each(|note| eprintln!("{note}"));
-        let bootstrap = bootstrap_for_clients(&client, Some(&connection.bootstrap)).await?;
+        let bootstrap =
+            bootstrap_for_clients(&client, Some(&connection.bootstrap)).await.unwrap_or(connection.bootstrap);
         let password = self.password.get()?;
         new.create(&client, &password).await?;
         let has_tls = client.options().tls.is_some();

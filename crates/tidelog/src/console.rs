@@ -76,7 +76,7 @@ async fn remember(broker: Weak<Broker>, past: BrokerHistory) {
             write_time: writes.since(&before).quantile(0.99),
             disk_used: Some(data_bytes),
             disk_free: disk.map(|disk| disk.available_bytes),
-            topic_ends: topic_ends.map(Vec::from_iter),
+            topic_ends: Some(Vec::from_iter(topic_ends)),
             groups: behind.into_iter().map(|it| GroupLag { group: it.group.into(), records: it.records }).collect(),
         });
         before = writes;

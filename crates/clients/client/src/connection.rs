@@ -424,14 +424,27 @@ async fn receive(
 ) -> Result<(), Broken> {
     let mut frames = FrameReader::new(MAX_FRAME_BYTES);
     let mut is_first = true;
-    while let Some(answer) = waiting.recv().await {
+    loop {
+        let mut read = async |frames: &mut FrameReader| match stream.read_buf(frames.buffer()).await {
+            Ok(0) => Err(Broken::Lost("the other end closed the connection".to_owned())),
+            Ok(_) => Ok(()),
+            Err(error) => Err(read_error(&error, is_first)),
+        };
+        // An idle connection is read too, so that the next request is not sent on one that the broker has closed.
+        let next = tokio::select! {
+            biased;
+            next = waiting.recv() => next,
+            result = read(&mut frames) => {
+                result?;
+                waiting.recv().await
+            }
+        };
+        let Some(answer) = next else { return Ok(()) };
         let frame = loop {
             if let Some(frame) = frames.next_frame().map_err(not_kafka)? {
                 break frame;
             }
-            if stream.read_buf(frames.buffer()).await.map_err(|error| read_error(&error, is_first))? == 0 {
-                return Err(Broken::Lost("the other end closed the connection".to_owned()));
-            }
+            read(&mut frames).await?;
         };
         is_first = false;
         match wire::response_correlation_id(&frame) {
@@ -440,7 +453,6 @@ async fn receive(
             _ => return Err(Broken::NotKafka("a response to another request".to_owned())),
         }
     }
-    Ok(())
 }
 
 /// Returns the reason why a read failed. With TLS 1.3, a client learns only at its first read that the broker rejects

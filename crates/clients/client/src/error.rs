@@ -303,6 +303,9 @@ fn advice(code: ErrorCode) -> Option<&'static str> {
         | ErrorCode::GroupAuthorizationFailed
         | ErrorCode::ClusterAuthorizationFailed
         | ErrorCode::TransactionalIdAuthorizationFailed => "an administrator can allow it with `tidelog acl add`",
+        ErrorCode::InconsistentGroupProtocol => {
+            "choose another group: a queue or another kind of consumer uses this name"
+        }
         ErrorCode::SecurityDisabled => "start the broker with --secure to enable users and ACLs",
         ErrorCode::KafkaStorageError => "see the broker's log for the reason",
         ErrorCode::LeaderNotAvailable | ErrorCode::NotLeaderOrFollower => "the partition has no leader at the moment",

@@ -49,6 +49,7 @@ pub mod subject;
 
 pub use difference::Difference;
 pub use json::{Json, Number};
+pub use numeric::{Float, parse_float};
 pub use record::{REPLICAS, Record, TOPIC};
 pub use registry::{Change, Level, Mode, NewSchema, Registered, Registry, Selector, Shown, Verdict, Version};
 pub use rejection::Rejection;

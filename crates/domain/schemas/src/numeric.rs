@@ -13,7 +13,7 @@ const MAX_FLOAT_DIGITS: usize = 767;
 const MAX_INTEGER_DIGITS: i64 = 20;
 
 /// `f32` or `f64`.
-pub(crate) trait Float: Copy + FromStr + LowerExp + Into<f64> {
+pub trait Float: Copy + FromStr + LowerExp + Into<f64> {
     /// The name of the type in Avro and Protobuf.
     const NAME: &str;
 }
@@ -59,6 +59,17 @@ pub(crate) fn float<F: Float>(number: &Number) -> Result<F, Mismatch> {
         return Ok(value);
     }
     Err(format!("is {}, which a {} can't hold exactly; the nearest is {nearest}", shown(), F::NAME).into())
+}
+
+/// Parses a float by the rules for the values of schemas.
+///
+/// # Errors
+/// Returns a message if the text is no number, or would be rounded.
+pub fn parse_float<F: Float>(text: &str) -> Result<F, String> {
+    match Number::parse(text) {
+        Some(number) => float(&number).map_err(|mismatch| mismatch.to_string()),
+        None => non_finite(text).ok_or_else(|| "it is no number".to_owned()),
+    }
 }
 
 /// Parses the strings that stand for NaN and infinity, such as `NaN`, `-Infinity` and `inf`.

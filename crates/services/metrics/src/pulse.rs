@@ -27,7 +27,7 @@ pub struct Pulse {
     /// The consumer groups with lag.
     pub behind: Vec<GroupBehind>,
     /// The sum of each topic's end offsets, or `None` if a partition is unavailable.
-    pub topic_ends: Option<BTreeMap<TopicId, i64>>,
+    pub topic_ends: BTreeMap<TopicId, Option<i64>>,
 }
 
 /// A consumer group with lag.
@@ -81,11 +81,11 @@ impl Metrics {
         partitions.iter().map(|partition| partition.log.local_bytes()).chain(of_journal).sum()
     }
 
-    fn topic_ends(&self, ends: &Ends) -> Option<BTreeMap<TopicId, i64>> {
+    fn topic_ends(&self, ends: &Ends) -> BTreeMap<TopicId, Option<i64>> {
         let sum = |topic: &TopicImage| {
             (0..topic.partitions.len() as i32).map(|index| ends.get(&(topic.id, index))).sum::<Option<i64>>()
         };
-        self.image().topics().map(|topic| Some((topic.id, sum(topic)?))).collect()
+        self.image().topics().map(|topic| (topic.id, sum(topic))).collect()
     }
 
     fn behind(&self, reports: &[LeaderReport], ends: &Ends) -> Vec<GroupBehind> {

@@ -55,7 +55,7 @@ fn any_message_type_of_a_protobuf_schema_can_be_written() {
         stored.contains(r"\u0001\u0004\u0002\u0000\n\u0001a") && stored.contains(r"\u0001\u0000\b\u0007"),
         "{stored}"
     );
-    assert!(failure(write("Item", "{}\n")).contains("only shop.Id, shop.Order, shop.Order.Item"));
+    assert!(failure(write("Item", "{}\n")).contains("one of shop.Id, shop.Order, shop.Order.Item;"));
 }
 
 #[test]

@@ -60,12 +60,12 @@ impl NewUser {
     /// Returns what an administrator should know about the ACLs that [`complete`](Self::complete) has or has not added.
     pub fn notes(&self) -> Vec<String> {
         let name = &self.name;
-        let of_group = self.queues.first().filter(|_| self.group.is_empty()).map(|queue| {
-            format!("{queue} is a queue, which is read in a group: allow one with `tidelog acl add {name} --allow read --group NAME`")
+        let of_group = self.queues.first().filter(|queue| self.group.iter().all(|group| group == *queue)).map(|queue| {
+            format!("the queue {queue} is read in a group with another name: allow one with `tidelog acl add {name} --allow read --group NAME`")
         });
-        let granted = self
-            .reads_schemas
-            .then(|| format!("{name} may also read the schemas of all topics, because one of its own has a schema"));
+        let granted = self.reads_schemas.then(|| {
+            format!("the user {name} may also read the schemas of all topics, because one of its own has a schema")
+        });
         let unknown = self.may_need_schemas.then(|| {
             format!("the schemas could not be read; if these topics have one, also run `tidelog acl add {name} --allow read --topic _schemas`")
         });

@@ -92,29 +92,37 @@ impl Protobuf {
     }
 
     /// Returns the message type at these message indexes: the first selects a top-level message, and each further one a
-    /// nested message.
+    /// nested message. Descriptors count the entry types of maps, and Confluent's Java client does not. No record is an entry, so
+    /// an index that selects one is Java's.
     pub(crate) fn message(&self, places: &[usize]) -> Option<MessageDescriptor> {
         let (first, rest) = places.split_first()?;
         let first = self.file()?.messages().nth(*first)?;
-        rest.iter().try_fold(first, |message, place| message.child_messages().nth(*place))
+        rest.iter().try_fold(first, |message, place| {
+            let in_java = || message.child_messages().filter(|it| !it.is_map_entry()).nth(*place);
+            message.child_messages().nth(*place).filter(|it| !it.is_map_entry()).or_else(in_java)
+        })
     }
 
     /// Returns the message index of the type with this name, with or without its package.
     pub(crate) fn index_of(&self, name: &str) -> Result<Vec<u8>, String> {
         let mut all: Vec<(Vec<i64>, MessageDescriptor)> =
             self.file().iter().flat_map(|file| (0..).map(|place| vec![place]).zip(file.messages())).collect();
-        let mut next = 0;
+        let (name, mut next) = (name.trim_start_matches('.'), 0);
         while let Some((places, message)) = all.get(next).cloned() {
-            all.extend((0..).map(|place| [&places[..], &[place]].concat()).zip(message.child_messages()));
+            // Clients don't agree on the index of a type after a map's entry.
+            let children = message.child_messages().take_while(|it| !it.is_map_entry());
+            all.extend((0..).map(|place| [&places[..], &[place]].concat()).zip(children));
             next += 1;
         }
-        all.retain(|(_, message)| !message.is_map_entry());
         let is_named = |it: &MessageDescriptor| {
             it.full_name() == name || it.full_name() == format!("{}.{name}", it.package_name())
         };
         let Some((places, _)) = all.iter().find(|(_, message)| is_named(message)) else {
             let names: Vec<&str> = all.iter().map(|(_, message)| message.full_name()).collect();
-            return Err(format!("the schema has no message type {name}, only {}", names.join(", ")));
+            return Err(format!(
+                "'{name}' must be one of {}; a nested type must be declared before any map field",
+                names.join(", ")
+            ));
         };
         let mut index = Vec::new();
         let places = if places == &[0] { &[] } else { &places[..] }; // the shorthand for the first message

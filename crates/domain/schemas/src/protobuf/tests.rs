@@ -106,6 +106,8 @@ fn values_become_json_and_come_back() {
     assert_eq!(decoded.get("kind").unwrap().as_str(), Some("GIFT"));
     // Item is the second nested message of the first message, after the map entry: two message indexes, 0 and 1.
     assert_eq!(proto.decode(&[4, 0, 2, 8, 3]).unwrap().to_string(), r#"{"count":3}"#);
+    assert_eq!(proto.decode(&[4, 0, 0, 8, 3]).unwrap().to_string(), r#"{"count":3}"#, "Java does not count the entry");
+    assert!(proto.index_of("Order.Item").unwrap_err().contains("before any map field"));
     assert!(proto.decode(&[2, 20]).unwrap_err().contains("no message at [10]"));
     assert!(proto.encode(&Json::parse(r#"{"nothing":1}"#).unwrap()).unwrap_err().contains("nothing"));
 }

@@ -2,6 +2,8 @@
 
 mod pattern;
 
+use std::collections::BTreeSet;
+
 use prost_reflect::{FieldDescriptor, MessageDescriptor};
 
 use crate::avro::{Avro, Binary, Body, Kind, Logical, Type};
@@ -17,6 +19,9 @@ const MAX_DEPTH: usize = 32;
 const MAX_VALUES: usize = 2000;
 const MAX_LENGTH: usize = 1024;
 
+/// The limit of the bytes that a sample copies from its schema, plus the keywords and properties that it looks at.
+const MAX_COST: usize = 1 << 18;
+
 const TEXT: &str = "text";
 const TIME: &str = "2026-01-01T00:00:00Z";
 const UUID: &str = "00000000-0000-0000-0000-000000000000";
@@ -28,6 +33,7 @@ const MAX_TRIED: usize = 100;
 struct Sampler {
     /// The number of values so far.
     values: usize,
+    cost: usize,
     /// True to leave out all that a JSON Schema does not require.
     is_minimal: bool,
 }
@@ -49,7 +55,7 @@ impl Schema {
 fn json_sample(schema: &JsonSchema) -> Option<Json> {
     let document = schema.canonical();
     let [full, minimal] =
-        [false, true].map(|is_minimal| Sampler { values: 0, is_minimal }.json(&document, &document, 0));
+        [false, true].map(|is_minimal| Sampler { is_minimal, ..Sampler::default() }.json(&document, &document, 0));
     let is_valid = |value: &Json| schema.validate(value).is_ok();
     if full.as_ref().is_some_and(is_valid) || !minimal.as_ref().is_some_and(is_valid) {
         return full.or(minimal);
@@ -65,13 +71,22 @@ fn json_sample(schema: &JsonSchema) -> Option<Json> {
     Some(value)
 }
 
-/// Returns 0, or a bound of the schema if that excludes 0.
-fn json_number(schema: &Json) -> Json {
-    let beyond = |keyword: &str, step: i64| Some(schema.get(keyword)?.as_i64()?.checked_add(step)?.into());
-    let below_zero = || {
-        schema.get("maximum").cloned().or(beyond("exclusiveMaximum", -1)).filter(|it: &Json| it.as_f64() < Some(0.0))
+/// Returns 0, or else a number at or near a bound of the schema.
+fn json_number(schema: &Json, is_integer: bool) -> Json {
+    let bound = |inclusive: &str, exclusive: &str, unbounded: f64| {
+        let number = |keyword| schema.get(keyword).and_then(Json::as_f64);
+        // In draft 4, the second keyword is a flag.
+        let is_exclusive = schema.get(exclusive).is_some_and(|it| *it != Json::Bool(false));
+        (number(exclusive).or(number(inclusive)).unwrap_or(unbounded), is_exclusive)
     };
-    schema.get("minimum").cloned().or(beyond("exclusiveMinimum", 1)).or_else(below_zero).unwrap_or(0.into())
+    let (min, excludes_min) = bound("minimum", "exclusiveMinimum", f64::NEG_INFINITY);
+    let (max, excludes_max) = bound("maximum", "exclusiveMaximum", f64::INFINITY);
+    let fits = |it: &f64| {
+        let is_inside = (min..=max).contains(it) && !(excludes_min && *it <= min) && !(excludes_max && *it >= max);
+        is_inside && it.is_finite() && (!is_integer || it.fract() == 0.0)
+    };
+    let number = [0.0, min, min.floor() + 1.0, max, max.ceil() - 1.0, min.midpoint(max)].into_iter().find(fits);
+    number.and_then(|number| Json::parse(&number.to_string()).ok()).unwrap_or(0.into())
 }
 
 fn json_string(schema: &Json) -> String {
@@ -95,6 +110,15 @@ impl Sampler {
         (self.values <= MAX_VALUES && depth <= MAX_DEPTH).then_some(())
     }
 
+    fn charge(&mut self, cost: usize) -> Option<()> {
+        self.cost += cost;
+        (self.cost <= MAX_COST).then_some(())
+    }
+
+    fn copy(&mut self, name: &str) -> Option<String> {
+        self.charge(name.len()).map(|()| name.to_owned())
+    }
+
     fn avro(&mut self, avro: &Avro, of: &Type, depth: usize) -> Option<Json> {
         self.count(depth)?;
         let is_deep = depth >= OPTIONAL_DEPTH;
@@ -114,12 +138,15 @@ impl Sampler {
             (_, Kind::Map(value)) => Json::Object(vec![("key".to_owned(), inner(value)?)]),
             (_, Kind::Union(all)) => inner(all.iter().find(|it| (it.kind == Kind::Null) == is_deep).or(all.first())?)?,
             (_, Kind::Named(index)) => match &avro.named[*index].body {
-                Body::Enum { symbols, .. } => symbols.first()?.as_str().into(),
+                Body::Enum { symbols, .. } => Json::String(self.copy(symbols.first()?)?),
                 Body::Fixed { size } => {
                     "0".repeat(usize::try_from(*size).ok().filter(|size| *size <= MAX_LENGTH)?).into()
                 }
                 Body::Record { fields, .. } => Json::Object(
-                    fields.iter().map(|it| Some((it.name.clone(), inner(&it.kind)?))).collect::<Option<_>>()?,
+                    fields
+                        .iter()
+                        .map(|it| Some((self.copy(&it.name)?, self.avro(avro, &it.kind, depth + 1)?)))
+                        .collect::<Option<_>>()?,
                 ),
             },
         })
@@ -127,9 +154,10 @@ impl Sampler {
 
     fn json(&mut self, document: &Json, schema: &Json, depth: usize) -> Option<Json> {
         self.count(depth)?;
+        self.charge(schema.fields().len())?;
         let first = |keyword: &str| schema.get(keyword)?.items().first();
         if let Some(given) = schema.get("const").or(first("examples")).or(schema.get("default")).or(first("enum")) {
-            return Some(given.clone());
+            return self.charge(given.to_string().len()).map(|()| given.clone());
         }
         let path = schema.get("$ref").and_then(|it| it.as_str()?.strip_prefix('#'));
         let referenced = path.and_then(|path| path.split('/').skip(1).try_fold(document, |at, name| at.get(name)));
@@ -142,8 +170,8 @@ impl Sampler {
         Some(match schema.get("type").and_then(Json::as_str).or_else(listed) {
             Some("null") => Json::Null,
             Some("boolean") => Json::Bool(false),
-            Some("integer" | "number") => json_number(schema),
-            Some("string") => json_string(schema).as_str().into(),
+            Some(kind @ ("integer" | "number")) => json_number(schema, kind == "integer"),
+            Some("string") => Json::String(self.copy(&json_string(schema))?),
             Some("array") => {
                 let (item, count) =
                     (schema.get("items").unwrap_or(&Json::Null), limit(schema, "minItems").unwrap_or(0));
@@ -151,11 +179,12 @@ impl Sampler {
                 Json::Array((0..count).map(|_| self.json(document, item, depth + 1)).collect::<Option<_>>()?)
             }
             _ => {
-                let is_required =
-                    |name: &str| schema.get("required").is_some_and(|it| it.items().contains(&name.into()));
+                let required = schema.get("required").map(Json::items).unwrap_or_default();
                 let all = schema.get("properties").map(Json::fields).unwrap_or_default();
-                let wanted = all.iter().filter(|(name, _)| !is_deep || is_required(name));
-                let fields = wanted.map(|(name, it)| Some((name.clone(), self.json(document, it, depth + 1)?)));
+                self.charge(required.len() + all.len())?;
+                let required: BTreeSet<&str> = required.iter().filter_map(Json::as_str).collect();
+                let wanted = all.iter().filter(|(name, _)| !is_deep || required.contains(name.as_str()));
+                let fields = wanted.map(|(name, it)| Some((self.copy(name)?, self.json(document, it, depth + 1)?)));
                 Json::Object(fields.collect::<Option<_>>()?)
             }
         })
@@ -167,7 +196,7 @@ impl Sampler {
             self.count(depth)?;
             let is_alternative = field.containing_oneof().is_some_and(|it| it.fields().next().as_ref() != Some(&field));
             let Some(value) = (!is_alternative).then(|| self.field(&field, depth)).flatten() else { continue };
-            fields.push((field.name().to_owned(), if field.is_list() { Json::Array(vec![value]) } else { value }));
+            fields.push((self.copy(field.name())?, if field.is_list() { Json::Array(vec![value]) } else { value }));
         }
         Some(Json::Object(fields))
     }
@@ -181,7 +210,7 @@ impl Sampler {
             // These have JSON forms of their own.
             Kind::Message(it) if it.package_name() == "google.protobuf" || depth >= OPTIONAL_DEPTH => return None,
             Kind::Message(it) => self.message(&it, depth + 1)?,
-            Kind::Enum(it) => it.default_value().name().into(),
+            Kind::Enum(it) => Json::String(self.copy(it.default_value().name())?),
             Kind::Bool => Json::Bool(false),
             Kind::String | Kind::Bytes => TEXT.into(),
             _ => 0.into(),
@@ -200,8 +229,8 @@ mod tests {
             {"name": "id", "type": {"type": "fixed", "name": "u", "size": 16, "logicalType": "uuid"}},
             {"name": "day", "type": {"type": "int", "logicalType": "date"}},
             {"name": "tags", "type": {"type": "map", "values": {"type": "enum", "name": "e", "symbols": ["A"]}}}]}"#;
-        let json = r##"{"type": "object", "required": ["price", "zip", "code", "pair"], "properties": {"next": {"$ref": "#"},
-            "code": {"type": "string", "minLength": 9}, "odd": {"not": {}},
+        let json = r##"{"type": "object", "required": ["price", "zip", "share", "code", "pair"], "properties": {"next": {"$ref": "#"},
+            "share": {"type": "number", "exclusiveMinimum": 0.0, "exclusiveMaximum": 1}, "code": {"type": "string", "minLength": 9}, "odd": {"not": {}},
             "pair": {"type": "array", "minItems": 2, "items": {"type": "integer", "exclusiveMinimum": 0}},
             "price": {"type": ["null", "number"], "minimum": 5}, "zip": {"type": "string", "pattern": "^[0-9]+$"}, "tags": {"type": "array", "items": {"enum": ["A"]}}}}"##;
         let protobuf = r#"syntax = "proto3"; import "google/protobuf/timestamp.proto"; import "google/protobuf/any.proto";
@@ -215,6 +244,8 @@ mod tests {
         }
         let uuid = Schema::parse(Format::Avro, r#"{"type": "string", "logicalType": "uuid"}"#, &[], true).unwrap();
         assert_eq!(uuid.sample(), Some(super::UUID.into()));
+        let huge = format!(r#"{{"type": "array", "minItems": 1000, "items": {{"const": "{}"}}}}"#, "x".repeat(10_000));
+        assert_eq!(Schema::parse(Format::Json, &huge, &[], true).unwrap().sample(), None);
         let endless =
             r#"{"type": "record", "name": "r", "fields": [{"name": "a", "type": "r"}, {"name": "b", "type": "r"}]}"#;
         assert_eq!(Schema::parse(Format::Avro, endless, &[], true).unwrap().sample(), None);

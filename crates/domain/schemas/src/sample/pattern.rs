@@ -11,6 +11,10 @@ const PREFERRED: &[u8] = b"a0A-_.";
 /// Returns a match in which repetitions grow until it has `min_length` characters. Returns `None` for a pattern with
 /// look-around or Unicode classes, or if the text would be too long.
 pub(super) fn matching(pattern: &str, min_length: usize) -> Option<String> {
+    // Each Unicode property would take kilobytes.
+    if pattern.len() > MAX_LENGTH || pattern.contains(r"\p") || pattern.contains(r"\P") {
+        return None;
+    }
     let parsed = ParserBuilder::new().unicode(false).utf8(false).build().parse(pattern).ok()?;
     let shortest = parsed.properties().minimum_len().filter(|length| *length <= MAX_LENGTH)?;
     let mut text = Vec::new();

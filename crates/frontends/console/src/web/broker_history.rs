@@ -18,7 +18,7 @@ const MAX_SAMPLES: usize = 180;
 /// this limits the memory to about 3 MB.
 const MAX_GROUPS: usize = 500;
 
-/// The maximum number of topics for which the end offsets are kept, which then take about 4 MB.
+/// The maximum number of topics for which the end offsets are kept, which then take about 6 MB.
 const MAX_TOPICS: usize = 1000;
 
 /// The recent samples of a broker, the oldest first.
@@ -41,8 +41,8 @@ pub struct BrokerSample {
     pub disk_free: Option<u64>,
     /// The groups that have lag.
     pub groups: Vec<GroupLag>,
-    /// The sum of the end offsets for all topics, sorted by their ids. `None` if some are unknown.
-    pub topic_ends: Option<Vec<(TopicId, i64)>>,
+    /// The sum of the end offsets for all topics, sorted by their ids. A sum is `None` if a partition is unavailable.
+    pub topic_ends: Option<Vec<(TopicId, Option<i64>)>>,
 }
 
 /// A group that has lag.
@@ -92,8 +92,8 @@ impl BrokerHistory {
     /// Returns the sum of a topic's end offsets in the first sample from a time on. It was not higher at that time.
     pub(crate) fn end_after(&self, topic: TopicId, at_ms: i64) -> Option<i64> {
         let all = self.samples.lock();
-        let ends = all.range(all.partition_point(|it| it.at_ms < at_ms)..).find_map(|it| it.topic_ends.as_ref())?;
-        Some(ends.binary_search_by_key(&topic, |(id, _)| *id).map_or(0, |index| ends[index].1))
+        let mut later = all.range(all.partition_point(|it| it.at_ms < at_ms)..).filter_map(|it| it.topic_ends.as_ref());
+        later.find_map(|ends| ends.binary_search_by_key(&topic, |(id, _)| *id).map_or(Some(0), |index| ends[index].1))
     }
 
     /// Returns the time and the group's lag for each sample.

@@ -101,9 +101,9 @@ async fn a_number_is_sent_and_copied_as_a_number() {
     assert!(page(&site, "/topics/t/0/0?value_as=double").await.contains("send?like=0%3A0&amp;value_as=double"));
     let form = page(&site, "/topics/t/send?like=0:0&value_as=double").await;
     assert!(form.contains(">3.125</textarea>") && form.contains(r#"value="double" selected"#), "{form}");
-    for (value, format) in [("2147483648", "int32"), ("1.5", "int64"), ("1e39", "float")] {
+    for (value, format) in [("2147483648", "int32"), ("1.5", "int64"), ("1e39", "float"), ("16777217", "float")] {
         let (status, reason) = site.submit("/topics/t/send", &[("value", value), ("value_format", format)]).await;
-        assert!(status == 400 && reason.contains("it is no "), "{value}: {reason}");
+        assert!(status == 400 && reason.contains("can't be encoded"), "{value}: {reason}");
     }
 }
 
@@ -132,6 +132,6 @@ async fn records_that_are_gone_still_count_as_written() {
     };
     assert_eq!(written().await, 1, "the log alone does not tell when the others were written");
     let at_ms = SystemClock.now_ms() - 600_000;
-    site.history.note(BrokerSample { at_ms, topic_ends: Some(vec![(topic.id, 2)]), ..BrokerSample::default() });
+    site.history.note(BrokerSample { at_ms, topic_ends: Some(vec![(topic.id, Some(2))]), ..BrokerSample::default() });
     assert_eq!(written().await, 3);
 }

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use amqp_routing::{Destination, Name, QueueDefinition, route_dead_letter};
 use controller::{ClusterImage, QUEUE_VERSION};
+use node::source_of;
 use push_queue::{DeadLetter, DeadReason, Inbox, Message, Notice, Options, QueueError, QueueId};
 use tokio::time::sleep;
 
@@ -116,7 +117,10 @@ pub(super) fn options_of(service: &Queues, image: &ClusterImage, queue: &QueueDe
 /// covers a topic that was created for it, and no other.
 fn share_queue_for(service: &Queues, image: &ClusterImage, queue: &QueueDefinition) -> Option<QueueId> {
     let topic = share_queue_topic(image, &queue.dead_letter_queue()?)?;
-    let may_write = !service.access.has_acls() || own_topic_of(image, topic).is_some();
+    let source = image.topic(source_of(topic)?)?;
+    // A queue on that topic would get the letter past the check for cycles.
+    let is_open = !service.access.has_acls() && image.topology().queue_of_topic(source.id).is_none();
+    let may_write = is_open || own_topic_of(image, topic).is_some();
     (may_write && image.features().level(QUEUE_VERSION) >= 1).then(|| relay_id(topic.id))
 }
 

@@ -52,6 +52,19 @@ async function submit(form, button) {
   form.removeAttribute('aria-busy')
 }
 
+/**
+ * Offers the sample for the chosen format, if this field chooses one.
+ * @type {(field: HTMLSelectElement) => Promise<void>}
+ */
+async function updateSample(field) {
+  const [id, format] = [`${field.name}-sample`, field.value]
+  if (!document.getElementById(id)) return
+  document.getElementById(id).hidden = true
+  const answer = await request(`?sample=${encodeURIComponent(format)}`).catch(() => undefined)
+  const sample = answer?.page.getElementById(id)
+  if (sample && field.value === format) document.getElementById(id).replaceWith(sample)
+}
+
 document.addEventListener('submit', (event) => {
   const form = event.target
   form.querySelectorAll('[data-time]').forEach(addZone)
@@ -67,13 +80,7 @@ document.addEventListener('input', ({ target }) => {
   const tombstone = target.form?.elements.tombstone
   if (tombstone && target.name === 'value') tombstone.checked = false
 })
-document.addEventListener('change', async ({ target }) => {
-  const [id, format] = [`${target.name}-sample`, target.value]
-  if (!document.getElementById(id)) return
-  document.getElementById(id).hidden = true
-  const sample = (await request(`?sample=${encodeURIComponent(format)}`)).page.getElementById(id)
-  if (sample && target.value === format) document.getElementById(id).replaceWith(sample)
-})
+document.addEventListener('change', ({ target }) => updateSample(target))
 document.addEventListener('click', (event) => {
   // A sample goes into its field if that is empty. Otherwise it only unfolds.
   const summary = event.target.closest('.sample summary')
@@ -84,4 +91,8 @@ document.addEventListener('click', (event) => {
   field.focus()
 })
 // A page that the browser shows again after "Back" can be used again.
-addEventListener('pageshow', () => document.querySelector('form[aria-busy]')?.removeAttribute('aria-busy'))
+addEventListener('pageshow', () => {
+  document.querySelector('form[aria-busy]')?.removeAttribute('aria-busy')
+  // The browser restores a chosen format, but not its sample.
+  for (const field of document.querySelectorAll('select')) if (field.selectedIndex > 0) updateSample(field)
+})

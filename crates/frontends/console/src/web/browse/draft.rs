@@ -105,9 +105,7 @@ impl Draft {
             }
             ("" | TEXT, _) => Ok(text.into()),
             (HEX, _) => parse_hex(text).ok_or_else(|| "enter pairs of hex digits, such as 00 ff".to_owned()),
-            _ if let Some(number) = Reading::number(format) => {
-                number.parse_number(text.trim()).ok_or_else(|| format!("it is no {}", number.label()))
-            }
+            _ if let Some(number) = Reading::number(format) => number.parse_number(text.trim()),
             (ORIGINAL_SCHEMA, Some(original)) => json().and_then(|json| original.encode(part, &json)),
             _ => json().and_then(|json| encode(registry, format, &json)),
         };
@@ -187,7 +185,7 @@ fn field_of(row: &Row, part: Part) -> (String, &'static str) {
 /// Returns a key or a value as a number with its format, if that gives the same bytes again.
 fn number_of(row: &Row, part: Part, reading: Reading) -> Option<(String, &'static str)> {
     let bytes = &row.raw(part)?.bytes;
-    let text = reading.convert(bytes).filter(|text| reading.parse_number(text).as_ref() == Some(bytes))?;
+    let text = reading.convert(bytes).filter(|text| reading.parse_number(text).as_ref() == Ok(bytes))?;
     Some((text, reading.name()))
 }
 

@@ -1,5 +1,6 @@
 //! The ways in which a user can choose to read keys and values.
 
+use schemas::parse_float;
 use serde::Deserialize;
 
 use super::content::{hex, readable};
@@ -65,17 +66,16 @@ impl Reading {
         Reading::ALL.into_iter().map(|(it, ..)| it).find(|it| it.is_number() && it.name() == name)
     }
 
-    /// Returns the bytes of a number. `None` if the text is no such number.
-    pub(super) fn parse_number(self, text: &str) -> Option<Vec<u8>> {
-        // A float that is too large would become infinity.
-        let fits = |is_infinite: bool| is_infinite == text.to_lowercase().contains("inf");
-        Some(match self {
-            Reading::Int32 => text.parse::<i32>().ok()?.to_be_bytes().into(),
-            Reading::Int64 => text.parse::<i64>().ok()?.to_be_bytes().into(),
-            Reading::Float => text.parse::<f32>().ok().filter(|it| fits(it.is_infinite()))?.to_be_bytes().into(),
-            Reading::Double => text.parse::<f64>().ok().filter(|it| fits(it.is_infinite()))?.to_be_bytes().into(),
-            _ => return None,
-        })
+    /// Returns the bytes of a number, or the reason why the text is no such number.
+    pub(super) fn parse_number(self, text: &str) -> Result<Vec<u8>, String> {
+        let bytes = match self {
+            Reading::Int32 => text.parse::<i32>().ok().map(|it| it.to_be_bytes().into()),
+            Reading::Int64 => text.parse::<i64>().ok().map(|it| it.to_be_bytes().into()),
+            Reading::Float => Some(parse_float::<f32>(text)?.to_be_bytes().into()),
+            Reading::Double => Some(parse_float::<f64>(text)?.to_be_bytes().into()),
+            _ => None,
+        };
+        bytes.ok_or_else(|| format!("it is no {}", self.label()))
     }
 
     pub(crate) fn is_number(self) -> bool {

@@ -4,7 +4,7 @@ use admin::SchemaError;
 use axum::extract::{Path, Query};
 use http_common::{Failure, HttpResult, RequestContext};
 use maud::{Markup, html};
-use schemas::{Format, NewSchema, Registry, Selector, Shown};
+use schemas::{Format, NewSchema, Registry, Selector, Shown, Verdict};
 use serde::Deserialize;
 use serde_json::json;
 
@@ -95,8 +95,11 @@ pub(crate) async fn register(Change(context, draft): Change<Draft>) -> HttpResul
     let result = html! {
         @for reason in verdict.sentences() { (notice(&reason)) }
         p.message {
-            (subject) @if verdict.is_compatible() { " accepts" } @else { " rejects" } " this schema under the rule "
-            (registry.level(subject).name()) ". Nothing was registered."
+            @if matches!(verdict, Verdict::Invalid(_)) { "This schema is invalid" } @else {
+                (subject) @if verdict.is_compatible() { " accepts" } @else { " rejects" } " this schema under the rule "
+                (registry.level(subject).name())
+            }
+            ". Nothing was registered."
         }
     };
     let outcome = json!({ "is_compatible": verdict.is_compatible(), "messages": verdict.messages() });

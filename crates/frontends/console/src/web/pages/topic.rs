@@ -225,7 +225,9 @@ async fn dependents(context: &RequestContext, topic: &str) -> Result<Markup, Fai
     Ok(html! { @if topic == schemas::TOPIC { p.cause {
         "This topic holds all schemas. Without them, records can't be decoded, or are decoded with a later schema that gets the same id."
     } } @if let Some(queue) = of_amqp { p.cause {
-        "This topic holds the messages of the queue " a href=(amqp_queue_url(&queue.vhost, &queue.name)) { (queue.name) } ". Deleting the topic deletes the queue."
+        "This topic holds the messages of the queue " a href=(amqp_queue_url(&queue.vhost, &queue.name)) { (queue.name) }
+        @if queue.vhost != "/" { " in the virtual host " (queue.vhost) }
+        ". Deleting records deletes their messages, and deleting the topic deletes the queue."
     } } @for (queue, source) in &sources {
         @if source == topic { p.cause { "The records of this topic are the jobs of the queue " (link(queue)) "." } }
         @if queue == topic { p.cause {
@@ -280,7 +282,7 @@ pub(crate) async fn delete_form(context: RequestContext, Path(name): Path<String
     let records = records(&context, &topic).await;
     let queues = dependents(&context, &name).await?;
     context.show("Delete a topic", &BTreeMap::from([("records", records)]), |_| {
-        let about = html! { (queues) p { "The topic, its settings and its " strong { (records.map(number).unwrap_or_default()) " records" } " in "
+        let about = html! { (queues) p { "The topic, its settings and its " strong { (records.map_or("records".to_owned(), |it| count(it, "record"))) } " in "
         (count(topic.partitions.len(), "partition")) " will be deleted. This can't be undone." }
         p { "To keep the topic, " a href={ "/topics/" (part(&name)) "/empty" } { "delete only its records" } "." } };
         confirm(&context, &name, &format!("Delete the topic {name}?"), about, "Delete the topic")
@@ -298,7 +300,7 @@ pub(crate) async fn empty_form(context: RequestContext, Path(name): Path<String>
     let records = records(&context, &topic).await;
     let queues = dependents(&context, &name).await?;
     context.show("Delete all records", &BTreeMap::from([("records", records)]), |_| {
-        let about = html! { (queues) p { "The topic and its settings are kept, and it still accepts new records. The " strong { (records.map(number).unwrap_or_default()) " records" }
+        let about = html! { (queues) p { "The topic and its settings are kept, and it still accepts new records. The " strong { (records.map_or("records".to_owned(), |it| count(it, "record"))) }
             " that it has now will be deleted. This can't be undone." } };
         confirm(&context, &name, &format!("Delete all records of {name}?"), about, "Delete the records")
     })

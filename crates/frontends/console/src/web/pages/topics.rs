@@ -73,13 +73,16 @@ pub(crate) async fn show(context: RequestContext, Query(listed): Query<Listed>) 
 fn belongs_to_a_tool(name: &str) -> bool {
     const SUFFIXES: [&str; 4] =
         ["-changelog", "-repartition", "-subscription-registration-topic", "-subscription-response-topic"];
-    const OF_CONNECT: [&str; 4] = ["connect-configs", "connect-offsets", "connect-status", "connect-statuses"];
+    let dashed = name.replace(['_', '.'], "-");
+    let workers = ["-configs", "-offsets", "-status", "-statuses"].iter().find_map(|it| dashed.strip_suffix(it));
     name.starts_with('_')
         || name.contains("-KTABLE-FK-JOIN-")
         || SUFFIXES
             .iter()
             .any(|suffix| name.strip_suffix(suffix).is_some_and(|app_and_store| app_and_store.contains('-')))
-        || OF_CONNECT.iter().any(|it| name.replace(['_', '.'], "-").ends_with(it))
+        || workers.is_some_and(|name| {
+            ["connect", "connect-cluster", "mirrormaker2-cluster"].iter().any(|it| name.ends_with(it))
+        })
         || name.strip_suffix(".internal").is_some_and(|it| it.starts_with("mm2-") || it.ends_with(".checkpoints"))
 }
 
