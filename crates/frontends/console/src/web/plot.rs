@@ -31,6 +31,8 @@ pub(crate) struct Written {
     pub(crate) until_ms: i64,
     /// The number of records in each span, the oldest first.
     pub(crate) records: Vec<i64>,
+    /// The number of unavailable partitions, whose records are not counted.
+    unavailable: usize,
 }
 
 impl Written {
@@ -60,7 +62,7 @@ impl Written {
         let mut sums: Vec<i64> = times.zip(&offsets).map(sum).collect();
         sums.push(ends.values().sum());
         let records = sums.windows(2).map(|pair| (pair[1] - pair[0]).max(0)).collect();
-        Some(Written { span_ms, until_ms: now_ms, records })
+        Some(Written { span_ms, until_ms: now_ms, records, unavailable: partitions.saturating_sub(ends.len()) })
     }
 
     pub(crate) fn plot(&self) -> Markup {
@@ -71,8 +73,10 @@ impl Written {
             @let height = scale(records, max, HEIGHT).max(i64::from(records > 0));
             rect x=(bar * BAR + 1) y=(HEIGHT - height) width=(BAR - 2) height=(height) {}
         } };
+        let without =
+            (self.unavailable > 0).then(|| format!(", without {}", count(self.unavailable, "unavailable partition")));
         Plot {
-            title: &format!("Records written per {}", span(self.span_ms)),
+            title: &format!("Records written per {}{}", span(self.span_ms), without.unwrap_or_default()),
             summary: format!("{} in the last {}", number(self.records.iter().sum::<i64>()), span(self.span_ms * BARS)),
             y_labels: [max, max / 2, 0].map(number),
             range_ms: (start(0), self.until_ms),
