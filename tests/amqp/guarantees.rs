@@ -100,7 +100,15 @@ fn publishers_that_exceed_the_memory_for_buffers_take_turns_and_lose_nothing() {
         }
         publishers[0].declare("jobs", &[]).await.unwrap();
         let body = vec![0; 5 << 20];
-        let publish = publishers.iter_mut().map(|publisher| publish_confirmed(publisher, "", "jobs", &body));
+        let publish = publishers.iter_mut().map(async |publisher| {
+            publisher.publish("", "jobs", 0, &body).await.unwrap();
+            loop {
+                match publisher.next().await.unwrap() {
+                    Event::Blocked(_) => {} // it has waited for its turn for 2 s
+                    event => break matches!(event, Event::Confirm { is_stored: true, .. }),
+                }
+            }
+        });
         assert_eq!(futures::future::join_all(publish).await, [true; 8]);
 
         // These messages have more copies than the buffers hold, and their publisher leaves without waiting.
