@@ -179,7 +179,7 @@ impl NewUser {
 }
 
 /// Returns the bootstrap addresses for a new user's clients: several, so that they can start while a broker is down. `known` is
-/// what the administrator has used. It comes first, and is all for a single broker, or if it already has several addresses.
+/// the administrator's own bootstrap list. Other brokers are appended only if it has one address and the cluster has more.
 ///
 /// # Errors
 /// Returns the cluster's error.

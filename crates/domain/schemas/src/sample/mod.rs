@@ -40,7 +40,7 @@ struct Sampler {
 
 impl Schema {
     /// Returns a value with as many fields as possible, or `None` if it would be too large. It may violate a JSON Schema
-    /// whose required fields depend on each other.
+    /// with dependencies between its required fields.
     pub fn sample(&self) -> Option<Json> {
         let mut sampler = Sampler::default();
         match &self.0 {

@@ -24,7 +24,7 @@ use crate::web::urls::{part, record_url};
 /// The maximum number of versions, and of other subjects, that the form offers.
 const MAX_CHOICES: usize = 500;
 
-/// What the form starts with.
+/// The query parameters that prefill the form.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Prefill {
