@@ -9,7 +9,9 @@
 //! | `v2`, `v3` | produce records with the APIs of Confluent's REST proxy |
 //! | `read` | finds the offsets at which a read starts and ends |
 //! | `stream` | streams records as lines of JSON or as server-sent events |
+//! | `event_id` | the position from which an event stream resumes |
 
+mod event_id;
 mod read;
 mod stream;
 mod v2;

@@ -1,7 +1,5 @@
 //! Handles a request to read records: finds the offsets at which the read starts and ends.
 
-use std::collections::BTreeMap;
-
 use admin::{Target, check_offset, parse_target};
 use axum::body::Body;
 use axum::extract::{Path, Query};
@@ -14,10 +12,8 @@ use http_common::{Failure, HttpResult, RequestContext, reject_queue};
 use jiff::civil::Time;
 use serde::Deserialize;
 
+use crate::event_id::{self, Offsets};
 use crate::stream::{End, RecordStream};
-
-/// An offset for each partition.
-type Offsets = BTreeMap<i32, i64>;
 
 /// The query parameters of a request to read records.
 #[derive(Default, Deserialize)]
@@ -57,9 +53,8 @@ pub(crate) async fn read(
     let ends = client.list_offsets(&topic, &partitions, OffsetAt::End).await?;
     // Without permission to read, this fetch fails while the status can still be an error.
     client.fetch_now(&topic, &ends.clone().into_iter().take(1).collect()).await?;
-    // A browser that reconnects sends the id of the last event that it received. If an offset in it is beyond the end,
-    // the topic was created again, and the reader continues at the start.
-    let positions = match parse_event_id(header("last-event-id")) {
+    // A browser that reconnects sends the id of the last event that it received.
+    let positions = match event_id::parse(header("last-event-id"), topic.id) {
         Some(offsets) => with_start_offsets(client, &topic, &partitions, offsets).await?,
         None => {
             let from = Some(header("last-event-id")).filter(|id| !id.is_empty()).unwrap_or(&params.from);
@@ -79,16 +74,6 @@ pub(crate) async fn read(
     let kind = if is_events { "text/event-stream" } else { "application/x-ndjson" };
     // nginx would otherwise hold back records until its buffer is full.
     Ok(([(CONTENT_TYPE.as_str(), kind), ("x-accel-buffering", "no")], Body::from_stream(lines)).into_response())
-}
-
-/// Parses `PARTITION:OFFSET` pairs that are separated by dots or commas.
-fn parse_event_id(text: &str) -> Option<Offsets> {
-    let mut offsets = Offsets::new();
-    for pair in text.split(['.', ',']) {
-        let (partition, offset) = pair.split_once(':')?;
-        offsets.insert(partition.parse().ok()?, offset.parse().ok()?);
-    }
-    Some(offsets)
 }
 
 /// Rejects a text such as `09:30` or `12:30`, unless it is a valid event id of this topic.
@@ -122,7 +107,7 @@ async fn with_start_offsets(
 async fn positions(client: &Client, topic: &Topic, mut ends: Offsets, from: &str) -> Result<Offsets, Failure> {
     let partitions: Vec<i32> = ends.keys().copied().collect();
     let at = |at| client.list_offsets(topic, &partitions, at);
-    if let Some(mut given) = parse_event_id(from) {
+    if let Some(mut given) = event_id::parse(from, topic.id) {
         check_not_time_of_day(from, topic)?;
         for (partition, offset) in &mut given {
             topic.partition(*partition)?;

@@ -9,6 +9,8 @@ use client::{Client, ClientError, Fetched, Reader, ReaderOptions, Topic};
 use model::TopicId;
 use tokio::time::Instant;
 
+use crate::event_id;
+
 /// The maximum size of a fetch from each leader. It bounds the data that is buffered for a slow client.
 const FETCH_BYTES: i32 = 256 * 1024;
 
@@ -194,7 +196,7 @@ impl RecordStream {
     }
 
     fn event_id(&self) -> String {
-        self.next.iter().map(|(partition, next)| format!("{partition}:{next}")).collect::<Vec<_>>().join(".")
+        event_id::format(&self.next, self.topic_id)
     }
 
     fn failed(&self, reason: &str) -> ClientError {

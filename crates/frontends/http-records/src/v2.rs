@@ -93,7 +93,7 @@ async fn write(
     let JsonObject::<ProduceRequest<'_>>(body) =
         serde_json::from_slice(&text).map_err(|err| Failure::Invalid(format!("the request is invalid: {err}")))?;
     let topic = topic_to_write(context, name).await?;
-    let mut batches = Batches::new(context, &topic, request, None)?;
+    let mut batches = Batches::new(context, &topic, request, None, &[&content])?;
     for JsonObject(record) in body.records {
         let key = bytes(record.key, is_binary)?;
         let value = bytes(record.value, is_binary)?;

@@ -88,7 +88,7 @@ pub(crate) async fn write_v3(
 ) -> HttpResult {
     let content = context.site.bodies.read(&request, content, MAX_BODY_BYTES).await?;
     let topic = topic_to_write(&context, &name).await?;
-    let mut batches = Batches::new(&context, &topic, &request, None)?;
+    let mut batches = Batches::new(&context, &topic, &request, None, &[&content])?;
     let mut details = Vec::new();
     for record in serde_json::Deserializer::from_slice(&content.text()).into_iter::<JsonObject<Record<'_>>>() {
         let invalid = |err: String| Failure::Invalid(format!("record {} is invalid: {err}", details.len() + 1));

@@ -2,7 +2,8 @@
 //!
 //! The response is sent when all in-sync replicas have the records. A sender that gets no response can't tell whether
 //! they were written. With an `Idempotency-Key`, it can retry without creating duplicates: the key is hashed into the
-//! batch's producer id, which partitions use to detect duplicates (KIP-98).
+//! batch's producer id, which partitions use to detect duplicates (KIP-98). The body is hashed into the batch's sequence
+//! number, so a partition rejects the same key with another body as out of order.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -66,15 +67,24 @@ struct WriteResponse {
 }
 
 /// The batch for one partition, and the indexes of its records in the request.
+#[derive(Default)]
 struct Part {
     batch: BatchBuilder,
     numbers: Vec<usize>,
 }
 
+/// The producer id and the first sequence number of a request's batches.
+#[derive(Clone, Copy)]
+struct Identity {
+    producer: i64,
+    sequence: i32,
+}
+
 /// The records of a request, by partition.
 pub(crate) struct Batches<'a> {
     topic: &'a Topic,
-    producer: Option<i64>,
+    /// `None` without an idempotency key.
+    identity: Option<Identity>,
     /// The partition for records without a key.
     any: i32,
     parts: BTreeMap<i32, Part>,
@@ -83,19 +93,26 @@ pub(crate) struct Batches<'a> {
 }
 
 impl<'a> Batches<'a> {
-    /// Begins to gather the records of a request.
+    /// Begins to gather the records of a request. A retry must have the same `contents`.
     pub(crate) fn new(
         context: &RequestContext,
         topic: &'a Topic,
         request: &HeaderMap,
         once: Option<&str>,
+        contents: &[&[u8]],
     ) -> Result<Self, Failure> {
-        let once = idempotency_key(request, once)?.map(|key| hash(context, key));
+        // The user's name keeps the keys of different users apart.
+        let user = context.user.as_deref().unwrap_or_default().as_bytes();
+        let once = idempotency_key(request, once)?.map(|key| hash(&[user, key]));
         // A retry with the same idempotency key must choose the same partition.
         let seed = once.unwrap_or_else(|| u64::from_be_bytes(first_eight(&SystemRandom.bytes())));
+        let identity = once.map(|key| Identity {
+            producer: (FIRST_PRODUCER | key >> 2).cast_signed(),
+            sequence: (hash(contents) >> 34) as i32, // 30 bits leave room for the batch's records
+        });
         Ok(Batches {
             topic,
-            producer: once.and_then(|hash| i64::try_from(FIRST_PRODUCER | hash >> 2).ok()),
+            identity,
             any: i32::try_from(seed % topic.partitions.len().max(1) as u64).unwrap_or(0),
             parts: BTreeMap::new(),
             count: 0,
@@ -119,10 +136,7 @@ impl<'a> Batches<'a> {
         let by_key = || key.map(|key| partition_for_key(key, self.topic.partitions.len().max(1)));
         let partition = partition.or_else(by_key).unwrap_or(self.any);
         self.topic.partition(partition)?;
-        let part = self.parts.entry(partition).or_insert_with(|| {
-            let batch = BatchBuilder::new();
-            Part { batch: self.producer.map_or(batch.clone(), |id| batch.producer(id, 0, 0)), numbers: Vec::new() }
-        });
+        let part = self.parts.entry(partition).or_default();
         part.batch.push(timestamp.unwrap_or_else(|| SystemClock.now_ms()), key, value, headers);
         part.numbers.push(self.count);
         self.count += 1;
@@ -146,8 +160,9 @@ pub(crate) async fn write(
     }
     let content = context.site.bodies.read(&request, content, MAX_BODY_BYTES).await?;
     let topic = topic_to_write(&context, &name).await?;
-    let mut batches = Batches::new(&context, &topic, &request, params.once.as_deref())?;
     let key = params.key.as_deref().map(str::as_bytes);
+    let contents = [key.unwrap_or_default(), &content];
+    let mut batches = Batches::new(&context, &topic, &request, params.once.as_deref(), &contents)?;
     let copied = copied_headers(&request, &params.headers);
     let kind = content_type(&request);
     let is_lines = JSON_LINES_TYPES.iter().any(|it| kind.starts_with(it));
@@ -190,10 +205,9 @@ pub(crate) async fn topic_to_write(context: &RequestContext, name: &str) -> Resu
 
 /// Writes the batches, and returns the partition and offset of each record.
 pub(crate) async fn send(context: &RequestContext, batches: Batches<'_>) -> Result<Vec<RecordPosition>, Failure> {
-    let Batches { topic, producer, parts, count, .. } = batches;
+    let Batches { topic, identity, parts, count, .. } = batches;
     let written = parts.into_iter().map(|(partition, Part { batch, numbers })| async move {
-        let batch = batch.build().map_err(|reason| ClientError::Invalid(reason.to_string()))?;
-        let first = context.client.append(topic, partition, batch).await?;
+        let first = append(context, topic, partition, batch, identity).await?;
         Ok::<_, ClientError>((partition, first, numbers))
     });
     let mut positions = vec![RecordPosition { partition: -1, offset: -1 }; count];
@@ -209,24 +223,47 @@ pub(crate) async fn send(context: &RequestContext, batches: Batches<'_>) -> Resu
         }
     }
     let Some(reason) = failed else { return Ok(positions) };
-    if producer.is_some() && reason.code() == Some(ErrorCode::OutOfOrderSequenceNumber) {
-        return Err(Failure::Conflict(
-            "this Idempotency-Key was already used with other records; choose a new one".to_owned(),
-        ));
-    }
     let missing: Vec<usize> =
         (1..).zip(&positions).filter(|(_, position)| position.offset < 0).map(|(number, _)| number).collect();
-    if missing.len() == count {
+    let written = count - missing.len();
+    let partly = |advice: &str| format!("{written} of {count} records were written; {advice}: {}", ranges(&missing));
+    if is_key_reused(&reason) {
+        let advice =
+            if written == 0 { "choose a new one".to_owned() } else { partly("send only these with a new one") };
+        return Err(Failure::Conflict(format!("this Idempotency-Key was already used with other records; {advice}")));
+    }
+    if written == 0 {
         return Err(reason.into());
     }
-    let advice = match producer {
+    let what = partly(match identity {
         Some(_) => "repeat the request with the same Idempotency-Key, or send only these records with a new one",
         None => "send only these records again",
-    };
-    let written = count - missing.len();
-    let missing = ranges(&missing);
-    let what = format!("{written} of {count} records were written; {advice}: {missing}");
+    });
     Err(Failure::Partly { reason: Box::new(reason), what })
+}
+
+/// Writes a batch, and returns the offset of its first record.
+async fn append(
+    context: &RequestContext,
+    topic: &Topic,
+    partition: i32,
+    batch: BatchBuilder,
+    identity: Option<Identity>,
+) -> Result<i64, ClientError> {
+    let send = |batch: BatchBuilder| async move {
+        let batch = batch.build().map_err(|reason| ClientError::Invalid(reason.to_string()))?;
+        context.client.append(topic, partition, batch).await
+    };
+    let Some(Identity { producer, sequence }) = identity else { return send(batch).await };
+    match send(batch.clone().producer(producer, 0, sequence)).await {
+        // The first attempt may have come before an upgrade. Earlier versions number each batch from 0.
+        Err(reason) if is_key_reused(&reason) => send(batch.producer(producer, 0, 0)).await,
+        result => result,
+    }
+}
+
+fn is_key_reused(reason: &ClientError) -> bool {
+    reason.code() == Some(ErrorCode::OutOfOrderSequenceNumber)
 }
 
 /// Formats ascending numbers as in `2, 5-7`.
@@ -252,12 +289,15 @@ fn idempotency_key<'a>(request: &'a HeaderMap, header: Option<&str>) -> Result<O
     }
 }
 
-/// Hashes an idempotency key together with the user's name, so that the keys of different users do not collide.
-fn hash(context: &RequestContext, key: &[u8]) -> u64 {
+/// Hashes these parts, with a zero byte between them.
+fn hash(parts: &[&[u8]]) -> u64 {
     let mut hash = Sha256::new();
-    hash.update(context.user.as_deref().unwrap_or_default());
-    hash.update([0]);
-    hash.update(key);
+    for (index, part) in parts.iter().enumerate() {
+        if index > 0 {
+            hash.update([0]);
+        }
+        hash.update(part);
+    }
     u64::from_be_bytes(first_eight(&hash.finalize()))
 }
 

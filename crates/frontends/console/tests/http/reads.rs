@@ -115,11 +115,29 @@ async fn an_event_stream_has_an_id_before_its_first_record() {
     let site = Site::start().await;
     site.request("POST /topics/t/records", "old").await;
     let head = "GET /topics/t/records?from=end\naccept: text/event-stream";
-    assert_eq!(next(&mut open(&site, head).await).await, "id: 0:1\n\n");
+    let event = next(&mut open(&site, head).await).await;
+    let id = event.strip_prefix("id: ").and_then(|rest| rest.strip_suffix("\n\n")).unwrap();
     site.request("POST /topics/t/records", "while disconnected").await;
-    let mut resumed = open(&site, &format!("{head}\nlast-event-id: 0:1")).await;
-    next(&mut resumed).await;
+    let mut resumed = open(&site, &format!("{head}\nlast-event-id: {id}")).await;
+    assert_eq!(next(&mut resumed).await, event);
     assert!(next(&mut resumed).await.contains("while disconnected"));
+}
+
+#[tokio::test]
+async fn an_event_id_of_a_replaced_topic_resumes_at_the_start() {
+    let site = Site::start().await;
+    site.request("POST /topics/t/records", "old").await;
+    let head = "GET /topics/t/records?from=end\naccept: text/event-stream";
+    let event = next(&mut open(&site, head).await).await;
+    let id = event.trim_start_matches("id: ").trim_end();
+    site.client.delete_topic("t").await.unwrap();
+    for value in ["first", "second"] {
+        site.request("POST /topics/t/records", value).await;
+    }
+    let mut resumed = open(&site, &format!("{head}\nlast-event-id: {id}")).await;
+    next(&mut resumed).await;
+    assert!(next(&mut resumed).await.contains("first"));
+    assert_eq!(site.request(&format!("GET /topics/t/records?from={id}"), "").await.1.lines().count(), 2);
 }
 
 #[tokio::test]

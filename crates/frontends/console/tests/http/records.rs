@@ -102,10 +102,39 @@ async fn an_idempotency_key_makes_a_retry_harmless() {
     assert_eq!(site.request(by_other_name, "a").await.0, 400);
     assert_eq!(site.request("POST /topics/t/records\nidempotency-key: order-18", "a").await.0, 200);
     assert_eq!(values(&site, "t").await, ["a", "a"]);
-    let many = format!("{head}\ncontent-type: application/x-ndjson");
-    let (status, reason) =
-        site.request(&many, "{\"value\":\"a\",\"partition\":0}\n{\"value\":\"b\",\"partition\":0}").await;
-    assert!(status == 200 || reason.contains("was already used with other records"), "{status} {reason}");
+}
+
+#[tokio::test]
+async fn an_idempotency_key_with_other_records_is_a_conflict() {
+    let site = Site::start().await;
+    site.create_topic("t", 2).await;
+    let head = |query: &str| format!("POST /topics/t/records?partition=0{query}\nidempotency-key: order-17");
+    let first = site.request(&head(""), "a").await;
+    for (query, body) in [("", "b"), ("&key=k", "a")] {
+        let (status, reason) = site.request(&head(query), body).await;
+        assert!(status == 409 && reason.contains("already used with other records; choose a new"), "{status} {reason}");
+    }
+    assert_eq!(site.request(&head("&headers=all"), "a").await, first, "a proxy may add headers to a retry");
+    let many = format!("{}\ncontent-type: application/x-ndjson", head(""));
+    let (status, reason) = site.request(&many, "{\"value\":\"b\"}\n{\"value\":\"c\",\"partition\":1}").await;
+    assert!(
+        status == 409 && reason.contains("1 of 2 records were written; send only these with a new one: 1"),
+        "{reason}"
+    );
+    let mut written = values(&site, "t").await;
+    written.sort();
+    assert_eq!(written, ["a", "c"]);
+}
+
+#[tokio::test]
+async fn a_retry_is_recognized_if_an_earlier_version_got_the_first_attempt() {
+    let site = Site::start().await;
+    site.create_topic("t", 1).await;
+    let mut batch = record::BatchBuilder::new().producer(7_834_918_336_100_052_275, 0, 0); // that of order-17
+    batch.push(model::Clock::now_ms(&model::SystemClock), None, Some(b"a"), &[]);
+    site.client.append(&site.client.topic("t").await.unwrap(), 0, batch.build().unwrap()).await.unwrap();
+    assert_eq!(site.request("POST /topics/t/records\nidempotency-key: order-17", "a").await.0, 200);
+    assert_eq!(values(&site, "t").await, ["a"]);
 }
 
 #[tokio::test]
@@ -121,11 +150,12 @@ async fn a_browser_resumes_after_its_last_event() {
         text +=
             std::str::from_utf8(&tokio::time::timeout(LIMIT, events.next()).await.unwrap().unwrap().unwrap()).unwrap();
     }
-    assert!(text.starts_with("id: 0:0\n\nid: 0:1\ndata: {"), "{text}");
+    let topic = text.lines().next().unwrap().strip_prefix("id: 0:0").unwrap();
+    assert!(text.starts_with(&format!("id: 0:0{topic}\n\nid: 0:1{topic}\ndata: {{")), "{text}");
     let mut events = site.send(1, &follow("\nlast-event-id: 0:2"), "").await.into_body().into_data_stream().skip(1);
     let next = tokio::time::timeout(LIMIT, events.next()).await.unwrap().unwrap().unwrap();
     let next = std::str::from_utf8(&next).unwrap();
-    assert!(next.starts_with("id: 0:3\ndata: {") && next.contains(r#""value":"c""#), "{next}");
+    assert!(next.starts_with(&format!("id: 0:3{topic}\ndata: {{")) && next.contains(r#""value":"c""#), "{next}");
     // It waits for new records.
     site.request("POST /topics/t/records", "d").await;
     let next = tokio::time::timeout(LIMIT, events.next()).await.unwrap().unwrap().unwrap();
