@@ -2,7 +2,6 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use model::varint::{put_signed, zigzag_decode};
 use prost_reflect::prost::Message;
 use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
 use prost_reflect::prost_types::{DescriptorProto, FileDescriptorProto};
@@ -12,7 +11,6 @@ use protox::{Compiler, Error};
 
 use self::imports::Files;
 use self::print::Order;
-use self::source::MAX_NESTING;
 use crate::json::Json;
 
 mod built_in;
@@ -20,6 +18,7 @@ mod check;
 mod descriptor;
 mod imports;
 mod lenient;
+mod message_index;
 mod print;
 mod source;
 mod value;
@@ -91,44 +90,9 @@ impl Protobuf {
         BASE64.encode(bytes)
     }
 
-    /// Returns the message type at these message indexes: the first selects a top-level message, and each further one a
-    /// nested message. Descriptors count the entry types of maps, and Confluent's Java client does not. No record is an entry, so
-    /// an index that selects one is Java's.
-    pub(crate) fn message(&self, places: &[usize]) -> Option<MessageDescriptor> {
-        let (first, rest) = places.split_first()?;
-        let first = self.file()?.messages().nth(*first)?;
-        rest.iter().try_fold(first, |message, place| {
-            let in_java = || message.child_messages().filter(|it| !it.is_map_entry()).nth(*place);
-            message.child_messages().nth(*place).filter(|it| !it.is_map_entry()).or_else(in_java)
-        })
-    }
-
-    /// Returns the message index of the type with this name, with or without its package.
-    pub(crate) fn index_of(&self, name: &str) -> Result<Vec<u8>, String> {
-        let mut all: Vec<(Vec<i64>, MessageDescriptor)> =
-            self.file().iter().flat_map(|file| (0..).map(|place| vec![place]).zip(file.messages())).collect();
-        let (name, mut next) = (name.trim_start_matches('.'), 0);
-        while let Some((places, message)) = all.get(next).cloned() {
-            // Clients don't agree on the index of a type after a map's entry.
-            let children = message.child_messages().take_while(|it| !it.is_map_entry());
-            all.extend((0..).map(|place| [&places[..], &[place]].concat()).zip(children));
-            next += 1;
-        }
-        let is_named = |it: &MessageDescriptor| {
-            it.full_name() == name || it.full_name() == format!("{}.{name}", it.package_name())
-        };
-        let Some((places, _)) = all.iter().find(|(_, message)| is_named(message)) else {
-            let names: Vec<&str> = all.iter().map(|(_, message)| message.full_name()).collect();
-            return Err(format!(
-                "'{name}' must be one of {}; a nested type must be declared before any map field",
-                names.join(", ")
-            ));
-        };
-        let mut index = Vec::new();
-        let places = if places == &[0] { &[] } else { &places[..] }; // the shorthand for the first message
-        put_signed(&mut index, places.len() as i64);
-        places.iter().for_each(|place| put_signed(&mut index, *place));
-        Ok(index)
+    /// Returns the first message type, which most records have.
+    pub(crate) fn first_message(&self) -> Option<MessageDescriptor> {
+        self.file()?.messages().next()
     }
 
     /// Decodes a value to JSON. `bytes` starts with the message indexes.
@@ -143,24 +107,9 @@ impl Protobuf {
         Ok([&original[..original.len() - rest.len()], &value::encode(&message, value)?].concat())
     }
 
-    /// Returns the message type that a payload's index selects, and the bytes after the index.
-    fn split_index<'a>(&self, bytes: &'a [u8]) -> Result<(MessageDescriptor, &'a [u8]), String> {
-        let mut rest = bytes;
-        let count = zigzag(&mut rest).ok_or("the message index is missing")?;
-        let places = match count {
-            0 => vec![0], // a single zero byte is shorthand for the first message
-            count => (0..count.min(MAX_NESTING))
-                .map(|_| zigzag(&mut rest))
-                .collect::<Option<_>>()
-                .ok_or("the message index is truncated")?,
-        };
-        let message = self.message(&places).ok_or_else(|| format!("the schema has no message at {places:?}"))?;
-        Ok((message, rest))
-    }
-
     /// Encodes a value as the first message type of the schema, prefixed with its message index.
     pub(crate) fn encode(&self, value: &Json) -> Result<Vec<u8>, String> {
-        let message = self.message(&[0]).ok_or("the schema has no message")?;
+        let message = self.first_message().ok_or("the schema has no message")?;
         Ok([vec![0], value::encode(&message, value)?].concat())
     }
 }
@@ -246,11 +195,6 @@ fn without_positions(bytes: &[u8]) -> Option<Vec<u8>> {
     let mut message = descriptor::decode(bytes)?;
     message.clear_field_by_name("source_code_info");
     Some(message.encode_to_vec())
-}
-
-fn zigzag(rest: &mut &[u8]) -> Option<usize> {
-    let value = prost_reflect::prost::encoding::decode_varint(rest).ok()?;
-    usize::try_from(zigzag_decode(value)).ok()
 }
 
 /// Formats an error as a single line that includes its source location.

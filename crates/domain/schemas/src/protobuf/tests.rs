@@ -113,6 +113,20 @@ fn values_become_json_and_come_back() {
 }
 
 #[test]
+fn a_nested_type_after_a_map_is_not_taken_for_its_sibling() {
+    let schema = proto(
+        "message M { map<int32, int32> m = 1; message A { int32 a = 1; } message B { int32 b = 1; string c = 2; } }",
+    );
+    let decode =
+        |place: u8, fields: &[u8]| schema.decode(&[&[4, 0, 2 * place], fields].concat()).map(|it| it.to_string());
+    assert_eq!(decode(0, &[8, 7]).unwrap(), r#"{"a":7}"#);
+    assert_eq!(decode(2, &[8, 7]).unwrap(), r#"{"b":7,"c":""}"#);
+    // In a descriptor, 1 is A. For Java, it is B.
+    assert_eq!(decode(1, &[8, 7, 18, 1, b'x']).unwrap(), r#"{"b":7,"c":"x"}"#);
+    assert!(decode(1, &[8, 7]).unwrap_err().contains("may be p.M.A or p.M.B"));
+}
+
+#[test]
 fn files_are_imported_by_the_names_of_references() {
     let other = r#"syntax = "proto3"; package q; message Other { int32 a = 1; }"#;
     let user = r#"syntax = "proto3"; import "other.proto"; message User { q.Other o = 1; }"#;
