@@ -164,13 +164,16 @@ channel.basic_publish("", "brittle", "kept")
 channel.basic_reject(channel.basic_get("brittle")[0].delivery_tag, requeue=False)
 eventually(lambda: counts("borrowed")["ready"] == 1)
 
-# But not if that topic is an AMQP queue, where the letter would circle.
+# But not if that topic is an AMQP queue, where the letter would circle. It waits for another queue.
 channel.queue_declare("circle", durable=True, arguments={"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "audit"})
 tidelog("queue", "create", "audit", "--topic", "circle")
 channel.basic_publish("", "circle", "once")
 channel.basic_reject(channel.basic_get("circle")[0].delivery_tag, requeue=False)
-eventually(lambda: sum(counts("circle")[state] for state in ["ready", "in_work", "failed"]) == 0)
+eventually(lambda: counts("circle")["failed"] == 1)
 assert tidelog("consume", "circle", "--from-beginning", "--no-follow") == "once\n"
+channel.queue_delete("audit")
+tidelog("queue", "create", "audit")
+eventually(lambda: counts("audit")["ready"] == 1)
 
 # A dead letter that waits for its queue counts as dropped when that queue is deleted.
 channel.basic_publish("", "fragile", "x" * 2_000_000)

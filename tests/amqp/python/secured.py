@@ -82,6 +82,16 @@ for needed, action in [
     code, text = error_of(lambda: action(connect("shop", "tea-and-biscuits")))
     assert code == 403 and text.endswith(needed), text
 
+# A dead letter does not get past that ACL. It waits until the queue has its own topic.
+shop.queue_declare("shop.fragile", durable=True, arguments={"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "shop.spy"})
+shop.basic_publish("", "shop.fragile", "raise")
+shop.basic_reject(shop.basic_get("shop.fragile")[0].delivery_tag, requeue=False)
+eventually(lambda: json.loads(tidelog("queue", "describe", "shop.fragile", "--output", "json", "--user", "admin"))["failed"] == 1)
+assert "raise" not in tidelog("consume", "payroll", "--from-beginning", "--no-follow", "--user", "admin")
+admin.queue_delete("shop.spy")
+tidelog("queue", "create", "shop.spy", "--user", "admin")
+eventually(lambda: drain(admin, "shop.spy") == ["raise"])
+
 # A redrive keeps the dead letters that another queue reads, even if its user can't see that queue.
 tidelog("queue", "create", "shop.jobs", "--user", "admin")
 tidelog("queue", "create", "hidden", "--topic", "shop.jobs-dead", "--user", "admin")

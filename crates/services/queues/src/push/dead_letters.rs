@@ -32,6 +32,8 @@ type Unstored = (DeadLetter, Vec<(QueueId, Message)>);
 #[derive(Default)]
 pub(super) struct Failed {
     letters: Vec<Unstored>,
+    /// The letters whose route is [closed](ClosedRoute).
+    unrouted: Vec<DeadLetter>,
     bytes: usize,
     pause_ms: i64,
     /// The time of the next attempt.
@@ -40,9 +42,23 @@ pub(super) struct Failed {
     pub(super) returned: Vec<DeadLetter>,
 }
 
+/// The reason why a share group's queue takes no dead letters.
+#[derive(Clone, Copy, Debug, thiserror::Error)]
+enum ClosedRoute {
+    /// The declarer of the route had Write on the queue's name, which must not open an existing topic.
+    #[error("with ACLs, the dead-letter queue needs its own topic; create it again without --topic")]
+    NotPermitted,
+    /// The AMQP queue on that topic would get the letter past the check for cycles.
+    #[error("the topic of the dead-letter queue is an AMQP queue; create it again without --topic")]
+    MayCircle,
+    /// Letters already wait, and the operator follows the advice above.
+    #[error("the dead-letter queue was deleted; create it again without --topic")]
+    BeingReplaced,
+}
+
 impl Failed {
     pub(super) fn is_full(&self) -> bool {
-        self.letters.len() >= MAX_FAILED || self.bytes >= MAX_FAILED_BYTES
+        self.letters.len() + self.unrouted.len() >= MAX_FAILED || self.bytes >= MAX_FAILED_BYTES
     }
 
     pub(super) fn is_due(&self, now_ms: i64) -> bool {
@@ -63,24 +79,36 @@ pub(super) async fn forward(
     }
     let image = service.image();
     let now_ms = service.shares.now().wall_ms;
+    let share_queue = match share_queue_for(&service, &image, &queue) {
+        Ok(None) if !failed.unrouted.is_empty() && names_no_push_queue(&image, &queue) => {
+            Err(ClosedRoute::BeingReplaced)
+        }
+        found => found,
+    };
     let mut attempt = Vec::new();
     if failed.is_due(now_ms) {
         (attempt, failed.bytes, failed.retry_ms) = (std::mem::take(&mut failed.letters), 0, None);
+        letters.splice(..0, failed.unrouted.drain(..));
     }
     let has_no_limit =
         queue.options.needs_dead_letter_queue && options_of(&service, &image, &queue).max_releases.is_none();
     let must_return = |letter: &DeadLetter| has_no_limit && letter.reason == DeadReason::ReleasedTooOften;
     let mut returned: Vec<DeadLetter> = letters.extract_if(.., |letter| must_return(letter)).collect();
     returned.extend(attempt.extract_if(.., |(letter, _)| must_return(letter)).map(|(letter, _)| letter));
-    let share_queue = share_queue_for(&service, &image, &queue);
+    let closed = share_queue.err().filter(|_| !letters.is_empty()).map(|reason| reason.to_string());
     for letter in letters {
+        let Ok(share_queue) = share_queue else {
+            failed.bytes += letter.message.size_bytes();
+            failed.unrouted.push(letter);
+            continue;
+        };
         let copies = route_dead_letter(image.topology(), &queue, share_queue, &letter, now_ms);
         if copies.is_empty() {
             service.push.drops.count(&queue.name, DropReason::Discarded(letter.reason), 1);
         }
         attempt.push((letter, copies));
     }
-    let error = publish(&service, &queue.name, &mut attempt).await;
+    let error = publish(&service, &queue.name, &mut attempt).await.map(|error| error.to_string()).or(closed);
     let stored = attempt.extract_if(.., |(_, copies)| copies.is_empty()).map(|(letter, _)| letter).collect();
     failed.bytes += attempt.iter().map(|(letter, _)| letter.message.size_bytes()).sum::<usize>();
     failed.letters.extend(attempt);
@@ -101,9 +129,9 @@ pub(super) async fn forward(
 /// Returns the options that apply to a queue now. Its limit of attempts [may wait](Options::needs_dead_letter_queue) for a
 /// dead-letter queue.
 pub(super) fn options_of(service: &Queues, image: &ClusterImage, queue: &QueueDefinition) -> Options {
-    let is_missing =
-        |target| image.topology().queue(&target).is_none() && share_queue_for(service, image, queue).is_none();
-    let keeps_messages = queue.options.needs_dead_letter_queue && queue.dead_letter_queue().is_some_and(is_missing);
+    let keeps_messages = queue.options.needs_dead_letter_queue
+        && names_no_push_queue(image, queue)
+        && !matches!(share_queue_for(service, image, queue), Ok(Some(_)));
     let is_bound = image.topology().sources_of(Destination::Queue(queue.id)).next().is_some();
     Options {
         max_releases: queue.options.max_releases.filter(|_| !keeps_messages),
@@ -113,15 +141,29 @@ pub(super) fn options_of(service: &Queues, image: &ClusterImage, queue: &QueueDe
     }
 }
 
-/// Returns the share group's queue that a route names. Where ACLs apply, the queue's declarer had Write on that name, which
-/// covers a topic that was created for it, and no other.
-fn share_queue_for(service: &Queues, image: &ClusterImage, queue: &QueueDefinition) -> Option<QueueId> {
-    let topic = share_queue_topic(image, &queue.dead_letter_queue()?)?;
-    let source = image.topic(source_of(topic)?)?;
-    // A queue on that topic would get the letter past the check for cycles.
-    let is_open = !service.access.has_acls() && image.topology().queue_of_topic(source.id).is_none();
-    let may_write = is_open || own_topic_of(image, topic).is_some();
-    (may_write && image.features().level(QUEUE_VERSION) >= 1).then(|| relay_id(topic.id))
+/// Returns true if a queue's route names one queue, and no push queue has that name.
+fn names_no_push_queue(image: &ClusterImage, queue: &QueueDefinition) -> bool {
+    queue.dead_letter_queue().is_some_and(|target| image.topology().queue(&target).is_none())
+}
+
+/// Returns the share group's queue that a queue's route names, if there is one.
+fn share_queue_for(
+    service: &Queues,
+    image: &ClusterImage,
+    queue: &QueueDefinition,
+) -> Result<Option<QueueId>, ClosedRoute> {
+    let topic = queue.dead_letter_queue().and_then(|name| share_queue_topic(image, &name));
+    let Some(topic) = topic.filter(|_| image.features().level(QUEUE_VERSION) >= 1) else { return Ok(None) };
+    let Some(source) = source_of(topic).and_then(|name| image.topic(name)) else { return Ok(None) };
+    if own_topic_of(image, topic).is_none() {
+        if service.access.has_acls() {
+            return Err(ClosedRoute::NotPermitted);
+        }
+        if image.topology().queue_of_topic(source.id).is_some() {
+            return Err(ClosedRoute::MayCircle);
+        }
+    }
+    Ok(Some(relay_id(topic.id)))
 }
 
 /// Forwards letters until all are stored.
