@@ -10,10 +10,10 @@
 //! |---|---|
 //! | `service` | the state that all modules share |
 //! | `client` | the interface for front ends |
-//! | `session` | answers the requests of `tidelog queue` |
 //! | `calls` | answers the requests of other brokers |
 //! | `shares` | share groups, at the leaders of their partitions |
 //! | `share_queues` | creates, alters, purges and deletes the queues of share groups |
+//! | `group_lock` | lets one connection at a time redrive the dead letters of a share group |
 //! | `lanes` | lets plain consumer groups read a share group |
 //! | `push` | runs the push queues |
 //! | `topics` | the topics of queues, and the queues that use a topic |
@@ -24,12 +24,12 @@
 mod calls;
 mod client;
 mod deleted_topics;
+mod group_lock;
 mod group_offsets;
 mod lanes;
 mod push;
 mod retention;
 mod service;
-mod session;
 mod share_queues;
 mod shares;
 mod topics;
@@ -45,6 +45,7 @@ pub use client::receive::Readable;
 pub use client::send::Routed;
 pub use client::{Notices, QueueClient};
 pub use deleted_topics::forget_deleted_topics;
+pub use group_lock::GroupLock;
 pub use group_offsets::{CommitErrors, DeletedOffsets};
 pub use lanes::Lanes;
 pub use lanes::fetch::LaneConsumer;
@@ -55,7 +56,7 @@ pub use push::supervisor::supervise_queues;
 pub use push::{PushQueues, Unavailable};
 pub use retention::Finished;
 pub use service::Queues;
-pub use session::QueueSession;
+pub use share_queues::error::ShareQueueError;
 pub use shares::Shares;
 pub use shares::acknowledge::{Acknowledgements, acknowledged};
 pub use shares::acquire::Taken;

@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicBool;
 
 use access::Peer;
 use groups::Memberships;
-use queues::QueueSession;
+use queue_session::QueueSession;
 
 use crate::connection::redirects::Redirects;
 use crate::front_end::Kafka;

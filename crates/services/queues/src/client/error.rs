@@ -74,7 +74,7 @@ pub enum ClientError {
 
 impl ClientError {
     /// Returns the error for a failed request to a queue.
-    pub(crate) fn of_queue(name: &Name, error: QueueError) -> Self {
+    pub fn of_queue(name: &Name, error: QueueError) -> Self {
         match error {
             QueueError::Deleted => ClientError::NoQueue(name.clone()),
             other => ClientError::Queue(name.clone(), other),

@@ -139,7 +139,7 @@ pub(super) async fn run(service: Arc<Queues>, topic: Arc<TopicImage>, inputs: &m
 
 impl Queues {
     /// Returns the member id with which a consumer of this broker locks records.
-    pub(crate) fn relay_member(&self, consumer: ConsumerId) -> String {
+    pub fn relay_member(&self, consumer: ConsumerId) -> String {
         format!("amqp-{}-{}", self.id(), consumer.0)
     }
 }

@@ -8,7 +8,7 @@ use queue_spec::{DeadLetterRoute, Name, QueueSpec, ShareParts};
 use security::Operation;
 use settings::resource_type::{GROUP, TOPIC};
 
-use super::error::Failed;
+use super::error::ShareQueueError;
 use super::steps::{difference, require_on_group, require_on_topic, require_route};
 use crate::service::Queues;
 use crate::topics::{own_topic_of, readers_of, topic_created_for};
@@ -32,7 +32,7 @@ impl Queues {
         client: Client<'_>,
         current: &QueueSpec,
         wanted: &QueueSpec,
-    ) -> Result<(), Failed> {
+    ) -> Result<(), ShareQueueError> {
         let is_rerouted = wanted.dead_letters.is_some() && wanted.dead_letters != current.dead_letters;
         let mut current = current.clone();
         if is_rerouted {

@@ -12,7 +12,7 @@ use security::Operation;
 use settings::ConfigChange;
 use settings::resource_type::GROUP;
 
-use super::error::Failed;
+use super::error::ShareQueueError;
 use super::group::GroupChange;
 use super::lock::WITH_LOCKS;
 use super::steps::{DEFAULT, difference, require_create, require_on_group, require_on_topic, require_route};
@@ -35,11 +35,11 @@ enum Prepared {
 
 impl Queues {
     /// Creates the queue of a share group. Returns false if it exists already for the same source.
-    pub(crate) async fn create_share_queue(
+    pub async fn create_share_queue(
         self: &Arc<Self>,
         client: Client<'_>,
         spec: &QueueSpec,
-    ) -> Result<bool, Failed> {
+    ) -> Result<bool, ShareQueueError> {
         self.controller.refresh().await?;
         self.check_level(WITH_LOCKS)?;
         require_route(client, spec)?;
@@ -60,7 +60,7 @@ impl Queues {
         self: &Arc<Self>,
         client: Client<'_>,
         parts: &ShareParts,
-    ) -> Result<Option<Arc<TopicImage>>, Failed> {
+    ) -> Result<Option<Arc<TopicImage>>, ShareQueueError> {
         require_create(client, &parts.name)?;
         let lock = self.lock_queue(&parts.name).await?;
         match lock.guard(self.prepare(client, parts)).await? {
@@ -75,7 +75,7 @@ impl Queues {
         }
     }
 
-    async fn prepare(self: &Arc<Self>, client: Client<'_>, parts: &ShareParts) -> Result<Prepared, Failed> {
+    async fn prepare(self: &Arc<Self>, client: Client<'_>, parts: &ShareParts) -> Result<Prepared, ShareQueueError> {
         let name = &parts.name;
         if let Some(existing) = self.metadata.current_image().await?.topic(name) {
             return Ok(Prepared::Taken(existing.clone()));
@@ -101,7 +101,7 @@ impl Queues {
         Ok(Prepared::Ready(for_workers))
     }
 
-    async fn plan(self: &Arc<Self>, client: Client<'_>, parts: &ShareParts) -> Result<Plan, Failed> {
+    async fn plan(self: &Arc<Self>, client: Client<'_>, parts: &ShareParts) -> Result<Plan, ShareQueueError> {
         let ShareParts { name, source, .. } = parts;
         let replicas = if parts.is_own_source { DEFAULT } else { self.replicas_of(source) };
         let owner = [(QUEUE_OWNER.to_owned(), name.clone())];
@@ -158,7 +158,7 @@ impl Queues {
         client: Client<'_>,
         parts: &ShareParts,
         existing: &TopicImage,
-    ) -> Result<(), Failed> {
+    ) -> Result<(), ShareQueueError> {
         if !client.permissions(&self.image()).may_create_topic(&parts.name) {
             require_on_topic(client, Operation::Describe, &parts.name)?;
         }

@@ -11,7 +11,7 @@ use node::{is_queue, source_of};
 use security::{Operation, ResourceType};
 use tokio::time::sleep;
 
-use super::error::Failed;
+use super::error::ShareQueueError;
 use super::group::GroupChange;
 use super::lock::WITH_LOCKS;
 use super::steps::require_on_group;
@@ -21,7 +21,7 @@ use crate::topics::users_of;
 impl Queues {
     /// Deletes a share group, its settings, the topic that its Kafka workers read, and the topic that was created for it.
     /// The group goes last, so that an interrupted deletion can be repeated.
-    pub(crate) async fn delete_share_queue(self: &Arc<Self>, client: Client<'_>, queue: &str) -> Result<(), Failed> {
+    pub async fn delete_share_queue(self: &Arc<Self>, client: Client<'_>, queue: &str) -> Result<(), ShareQueueError> {
         // A tool can't delete the queue's own topic by itself, because it may not see all queues that read it.
         if self.image().topic(&own_topic_name(queue)).is_none() {
             self.check_level(1)?;
@@ -36,7 +36,7 @@ impl Queues {
         // A lost lock is taken again here. A client that tried again could hit a later queue with this name.
         loop {
             match self.lock_queue(queue).await?.guard(delete()).await {
-                Err(Failed::Rejected(rejection)) if rejection.code == ErrorCode::ConcurrentTransactions => {}
+                Err(ShareQueueError::Rejected(rejection)) if rejection.code == ErrorCode::ConcurrentTransactions => {}
                 result => return result,
             }
         }

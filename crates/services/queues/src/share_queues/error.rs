@@ -6,34 +6,37 @@ use controller::{Rejection, SubmitError};
 
 use crate::client::error::ClientError;
 
-pub(crate) enum Failed {
+/// The failure to create, change or delete the queue of a share group.
+pub enum ShareQueueError {
+    /// The request was rejected.
     Rejected(Rejection),
+    /// The change may have been made, but is not confirmed.
     Unconfirmed(Unconfirmed),
 }
 
-impl Failed {
+impl ShareQueueError {
     pub(crate) fn of_queue(self, name: &Name) -> ClientError {
         match self {
-            Failed::Rejected(rejection) => ClientError::Rejected(name.clone(), rejection),
-            Failed::Unconfirmed(reason) => reason.into(),
+            ShareQueueError::Rejected(rejection) => ClientError::Rejected(name.clone(), rejection),
+            ShareQueueError::Unconfirmed(reason) => reason.into(),
         }
     }
 }
 
-impl From<Rejection> for Failed {
+impl From<Rejection> for ShareQueueError {
     fn from(rejection: Rejection) -> Self {
-        Failed::Rejected(rejection)
+        ShareQueueError::Rejected(rejection)
     }
 }
 
-impl From<SubmitError> for Failed {
+impl From<SubmitError> for ShareQueueError {
     fn from(error: SubmitError) -> Self {
-        Failed::Rejected(error.into())
+        ShareQueueError::Rejected(error.into())
     }
 }
 
-impl From<Unconfirmed> for Failed {
+impl From<Unconfirmed> for ShareQueueError {
     fn from(reason: Unconfirmed) -> Self {
-        Failed::Unconfirmed(reason)
+        ShareQueueError::Unconfirmed(reason)
     }
 }

@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::error::Failed;
+use super::error::ShareQueueError;
 use super::{LEADER_TIMEOUT, RETRY_BACKOFF};
 use crate::service::Queues;
 
@@ -89,7 +89,7 @@ pub(super) struct HeldLock {
 
 impl Queues {
     /// Takes the lock of a queue. Waits while another client has it.
-    pub(super) async fn lock_queue(self: &Arc<Self>, queue: &str) -> Result<HeldLock, Failed> {
+    pub(super) async fn lock_queue(self: &Arc<Self>, queue: &str) -> Result<HeldLock, ShareQueueError> {
         self.backups.check_fence()?;
         let take = LockQueue { queue: queue.to_owned(), holder: self.env.random.number(), action: Action::Take };
         let deadline = Instant::now() + LEADER_TIMEOUT;
@@ -120,7 +120,10 @@ impl Queues {
 
 impl HeldLock {
     /// Runs `steps`, but only at times when the lock is certainly held. Ends them if it is lost.
-    pub(super) async fn guard<T>(&self, steps: impl Future<Output = Result<T, Failed>>) -> Result<T, Failed> {
+    pub(super) async fn guard<T>(
+        &self,
+        steps: impl Future<Output = Result<T, ShareQueueError>>,
+    ) -> Result<T, ShareQueueError> {
         let (mut steps, mut renewals) = (pin!(steps), self.trusted_until.clone());
         loop {
             let until = renewals.borrow_and_update().clone()?;

@@ -13,7 +13,7 @@ use security::{Operation, ResourceType};
 use settings::resource_type::TOPIC;
 use settings::{ConfigChange, Operation as Edit};
 
-use super::error::Failed;
+use super::error::ShareQueueError;
 use crate::service::Queues;
 use crate::topics::topic_created_for;
 
@@ -59,7 +59,7 @@ impl Queues {
         &self,
         client: Client<'_>,
         spec: TopicSpec,
-    ) -> Result<Option<Arc<TopicImage>>, Failed> {
+    ) -> Result<Option<Arc<TopicImage>>, ShareQueueError> {
         let name = spec.name.clone();
         if let Some(existing) = self.image().topic(name.as_str()) {
             return Ok(Some(existing.clone()));
@@ -103,7 +103,7 @@ impl Queues {
         &self,
         client: Client<'_>,
         planned: Option<TopicSpec>,
-    ) -> Result<(), Failed> {
+    ) -> Result<(), ShareQueueError> {
         let Some(spec) = planned else { return Ok(()) };
         let existing = self.create_unless_taken(client, spec).await?;
         let Some(topic) = existing.filter(|topic| !accepts_dead_letters(topic)) else { return Ok(()) };
@@ -123,7 +123,7 @@ impl Queues {
         client: Client<'_>,
         changes: &[ConfigChange],
         validate_only: bool,
-    ) -> Result<(), Failed> {
+    ) -> Result<(), ShareQueueError> {
         Ok(self.settings_service.alter(client, changes, validate_only).await?.into_iter().collect::<Result<(), _>>()?)
     }
 

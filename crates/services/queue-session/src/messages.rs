@@ -8,28 +8,22 @@ use amqp_routing::Name;
 use model::{ErrorCode, Verdict};
 use push_queue::{Consumer, ConsumerId, Credit, Delivery, Message, Notice};
 use queue_api::{ByteBuf, Outcome, QueueName, Received, Request, Response, SESSION_TIMEOUT};
+use queues::{ClientError, Notices, QueueClient, Queues, Readable, SessionConsumer, Traffic, Unavailable};
 use tokio::time::timeout;
 
-use super::failure::{Failure, invalid};
-use super::redrive::Redrive;
-use crate::client::error::ClientError;
-use crate::client::quotas::Traffic;
-use crate::client::receive::Readable;
-use crate::client::{Notices, QueueClient};
-use crate::push::Unavailable;
-use crate::service::Queues;
-use crate::shares::workers::SessionConsumer;
+use crate::failure::{Failure, invalid};
+use crate::redrive::Redrive;
 
 /// The longest wait for a message.
 const MAX_WAIT: Duration = Duration::from_secs(20);
 
 /// The state of a connection that has used a queue.
-pub(super) struct Open {
+pub(crate) struct Open {
     service: Arc<Queues>,
-    pub(super) client: QueueClient,
+    pub(crate) client: QueueClient,
     notices: Notices,
     source: Option<Source>,
-    pub(super) redrive: Option<Redrive>,
+    pub(crate) redrive: Option<Redrive>,
 }
 
 /// The queue from which a connection receives.
@@ -43,17 +37,17 @@ struct Source {
 }
 
 impl Open {
-    pub(super) async fn connect(service: &Arc<Queues>, caller: Client<'_>) -> Result<Self, Failure> {
+    pub(crate) async fn connect(service: &Arc<Queues>, caller: Client<'_>) -> Result<Self, Failure> {
         let (client, notices) = service.connect(caller.peer.clone(), caller.id.map(str::to_owned)).await?;
         Ok(Open { service: service.clone(), client, notices, source: None, redrive: None })
     }
 
     /// Returns true if the connection receives from a queue that takes its messages back by itself.
-    pub(super) fn has_locks(&self) -> bool {
+    pub(crate) fn has_locks(&self) -> bool {
         self.source.as_ref().is_some_and(|source| self.client.lock_ms(&source.readable).is_some())
     }
 
-    pub(super) async fn answer(&mut self, request: Request) -> Result<Response, Failure> {
+    pub(crate) async fn answer(&mut self, request: Request) -> Result<Response, Failure> {
         let wait_ms = self.throttle_time(&request).as_millis() as u64;
         if wait_ms > 0 {
             return Ok(Response::Throttled { wait_ms });
@@ -95,7 +89,7 @@ impl Open {
     }
 
     /// Adds messages to a queue. Returns the result of each one, when all are durable or have failed.
-    pub(super) async fn store(
+    pub(crate) async fn store(
         &mut self,
         queue: &Name,
         messages: Vec<Message>,

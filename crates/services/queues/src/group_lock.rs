@@ -3,34 +3,34 @@
 use std::sync::Arc;
 
 use access::Client;
+use controller::Rejection;
 use model::{ErrorCode, TopicName};
 use security::{Operation, ResourceType};
 
-use super::failure::Failure;
 use crate::service::Queues;
 
 /// The lock of a group. Dropping it releases the lock.
-pub(super) struct GroupLock {
+pub struct GroupLock {
     service: Arc<Queues>,
     group: String,
 }
 
 impl Queues {
     /// Takes the lock of a group that this broker coordinates, unless it is the one that the connection has `held` so far.
-    pub(super) fn lock_group(
+    pub fn lock_group(
         self: &Arc<Self>,
         client: Client<'_>,
         group: String,
         held: Option<GroupLock>,
-    ) -> Result<GroupLock, Failure> {
-        let failed = |code| Failure(code, String::new());
+    ) -> Result<GroupLock, Rejection> {
+        let failed = |code| Rejection::new(code, "");
         client.require(Operation::Read, ResourceType::Group, &group).map_err(failed)?;
         self.lead_in(TopicName::CONSUMER_OFFSETS, &group).map_err(failed)?;
         match held.filter(|held| held.group == group) {
             Some(held) => Ok(held),
             None if self.locked_groups.lock().insert(group.clone()) => Ok(GroupLock { service: self.clone(), group }),
             // Clients retry after this code.
-            None => Err(Failure(ErrorCode::ConcurrentTransactions, "another redrive is running".to_owned())),
+            None => Err(Rejection::new(ErrorCode::ConcurrentTransactions, "another redrive is running")),
         }
     }
 }

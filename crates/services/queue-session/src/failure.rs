@@ -4,12 +4,10 @@ use backup_sync::Unconfirmed;
 use controller::Rejection;
 use model::ErrorCode;
 use push_queue::QueueError;
-
-use crate::client::error::ClientError;
-use crate::share_queues::error::Failed;
+use queues::{ClientError, ShareQueueError};
 
 /// The code and the reason of a failure.
-pub(super) struct Failure(pub(super) ErrorCode, pub(super) String);
+pub(crate) struct Failure(pub(crate) ErrorCode, pub(crate) String);
 
 impl From<ClientError> for Failure {
     fn from(error: ClientError) -> Self {
@@ -36,18 +34,18 @@ impl From<Rejection> for Failure {
     }
 }
 
-impl From<Failed> for Failure {
-    fn from(failed: Failed) -> Self {
-        match failed {
-            Failed::Rejected(rejection) => rejection.into(),
-            Failed::Unconfirmed(reason @ Unconfirmed::NotInBucket) => {
+impl From<ShareQueueError> for Failure {
+    fn from(error: ShareQueueError) -> Self {
+        match error {
+            ShareQueueError::Rejected(rejection) => rejection.into(),
+            ShareQueueError::Unconfirmed(reason @ Unconfirmed::NotInBucket) => {
                 Failure(ErrorCode::RequestTimedOut, reason.to_string())
             }
-            Failed::Unconfirmed(reason) => ClientError::from(reason).into(),
+            ShareQueueError::Unconfirmed(reason) => ClientError::from(reason).into(),
         }
     }
 }
 
-pub(super) fn invalid(reason: impl Into<String>) -> Failure {
+pub(crate) fn invalid(reason: impl Into<String>) -> Failure {
     Failure(ErrorCode::InvalidRequest, reason.into())
 }

@@ -4,13 +4,10 @@ use amqp_routing::{Name, restore_dead_letter};
 use model::Verdict;
 use push_queue::{Options, QueueError};
 use queue_api::Response;
+use queues::{ClientError, QueueClient, Readable, Traffic};
 
-use super::failure::{Failure, invalid};
-use super::messages::Open;
-use crate::client::QueueClient;
-use crate::client::error::ClientError;
-use crate::client::quotas::Traffic;
-use crate::client::receive::Readable;
+use crate::failure::{Failure, invalid};
+use crate::messages::Open;
 
 /// The number and the size of the messages after which a request ends.
 const MAX_MESSAGES: u64 = 500;
@@ -20,7 +17,7 @@ const MAX_BYTES: usize = 4 << 20;
 const MAX_HELD: usize = 1_000_000;
 
 /// A running redrive.
-pub(super) struct Redrive {
+pub(crate) struct Redrive {
     from: Readable,
     /// The number of messages that are left of those at the start. Later ones stay, because they may have failed again.
     remaining: u64,
@@ -44,13 +41,13 @@ impl Redrive {
         Ok(Redrive { from: client.find_readable(&from)?, remaining: u64::MAX, held: Vec::new() })
     }
 
-    pub(super) fn return_held(self, client: &QueueClient) {
+    pub(crate) fn return_held(self, client: &QueueClient) {
         client.settle(&self.from, self.held, Verdict::Undelivered).ok(); // a release needs no permission
     }
 }
 
 impl Open {
-    pub(super) async fn redrive(
+    pub(crate) async fn redrive(
         &mut self,
         queue: &Name,
         from: Option<String>,

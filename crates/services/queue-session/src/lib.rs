@@ -4,11 +4,9 @@
 //! |---|---|
 //! | `messages` | sends, receives and settles messages |
 //! | `redrive` | moves the dead letters of a push queue back into it |
-//! | `lock` | lets one connection at a time redrive the dead letters of a share group |
 //! | `failure` | the failure of a request |
 
 mod failure;
-mod lock;
 mod messages;
 mod redrive;
 
@@ -17,16 +15,12 @@ use std::sync::{Arc, Weak};
 use access::Client;
 use controller::Rejection;
 use failure::{Failure, invalid};
-use lock::GroupLock;
 use messages::Open;
 use queue_api::{Request, Response, SESSION_TIMEOUT};
+use queues::{ClientError, GroupLock, Queues, readers_of};
 use security::{Operation, ResourceType};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep_until};
-
-use crate::client::error::ClientError;
-use crate::service::Queues;
-use crate::topics::readers_of;
 
 /// The state of a connection. Dropping it releases its message and its lock.
 #[derive(Default)]
