@@ -144,3 +144,19 @@ pub fn read_client_file(path: Option<&Path>) -> Result<ClientFile, String> {
     let text = text_file::read_properties(path).map_err(|err| format!("cannot read {}: {err}", path.display()))?;
     ClientFile::parse(&text).map_err(|err| format!("{}:{err}", path.display()))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_default_address_gets_a_hint_at_bootstrap() {
+        let said = |bootstrap: Option<&str>| {
+            let connect = Connect { bootstrap: bootstrap.map(|it| it.parse().unwrap()), ..Connect::default() };
+            let error = ClientError::Unreachable { addresses: Vec::new(), reason: client::NoConnection::Rejected };
+            connect.run(|_| async { Err(error.into()) }).unwrap_err().to_string()
+        };
+        assert!(said(None).ends_with(", or name another with --bootstrap"), "{}", said(None));
+        assert!(!said(Some("localhost:9092")).contains("--bootstrap"));
+    }
+}

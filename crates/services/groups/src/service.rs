@@ -8,6 +8,7 @@ use coordinator::{DescribedConsumerGroup, DescribedGroup, ListFilter, ListedGrou
 use model::{ErrorCode, Mutex, PartitionId};
 use node::Node;
 use tokio::sync::{mpsc, oneshot};
+use tokio::time::Instant;
 
 use crate::deletions::Topics;
 use crate::memberships::Present;
@@ -18,12 +19,14 @@ pub struct Groups {
     node: Arc<Node>,
     pub(crate) actors: Mutex<BTreeMap<PartitionId, Coordinator>>,
     pub(crate) present: Present,
+    /// The time of the last warning about a group with a queue's name.
+    pub(crate) warned: Mutex<Option<Instant>>,
 }
 
 impl Groups {
     /// Creates the service. [`follow_leadership`](crate::follow_leadership) starts the coordinators.
     pub fn new(node: Arc<Node>) -> Arc<Self> {
-        Arc::new(Groups { node, actors: Mutex::default(), present: Present::default() })
+        Arc::new(Groups { node, actors: Mutex::default(), present: Present::default(), warned: Mutex::default() })
     }
 
     /// Returns the numbers of objects in memory, to find leaks.

@@ -184,7 +184,8 @@ impl NewUser {
 /// # Errors
 /// Returns the cluster's error.
 pub async fn bootstrap_for_clients(client: &Client, known: Option<&str>) -> Result<String, ClientError> {
-    let brokers = client.describe_cluster().await?.brokers;
+    let cluster = client.describe_cluster().await?;
+    let brokers: Vec<_> = cluster.brokers.iter().chain(&cluster.away).collect();
     let needs_others = known.is_none_or(|known| brokers.len() > 1 && !known.contains(','));
     let others =
         brokers.iter().map(|it| it.address.to_string()).filter(|it| needs_others && Some(it.as_str()) != known);

@@ -161,6 +161,14 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_title_says_that_partitions_are_not_counted() {
+        let drawn =
+            |unavailable| Written { span_ms: 60_000, until_ms: 0, records: vec![3], unavailable }.plot().into_string();
+        assert!(drawn(2).contains(", without 2 unavailable partitions</strong>"));
+        assert!(!drawn(0).contains("without"));
+    }
+
+    #[test]
     fn a_line_is_scaled_to_its_axes() {
         let drawn = |points: &[(i64, i64)]| line_plot("Lag", points, number).into_string();
         let plot = drawn(&[(10, 0), (20, 47), (30, 25)]);

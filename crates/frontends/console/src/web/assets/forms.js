@@ -57,12 +57,15 @@ async function submit(form, button) {
  * @type {(field: HTMLSelectElement) => Promise<void>}
  */
 async function updateSample(field) {
-  const [id, format] = [`${field.name}-sample`, field.value]
-  if (!document.getElementById(id)) return
-  document.getElementById(id).hidden = true
+  const offer = document.getElementById(`${field.name}-sample`)
+  if (!offer) return
+  offer.hidden = true
+  const format = field.value
   const answer = await request(`?sample=${encodeURIComponent(format)}`).catch(() => undefined)
-  const sample = answer?.page.getElementById(id)
-  if (sample && field.value === format) document.getElementById(id).replaceWith(sample)
+  const sample = answer?.page.getElementById('sample')
+  if (!sample || field.value !== format) return
+  offer.querySelector('pre').textContent = sample.textContent
+  offer.hidden = false
 }
 
 document.addEventListener('submit', (event) => {

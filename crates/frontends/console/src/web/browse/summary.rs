@@ -37,9 +37,6 @@ pub(crate) struct Summary {
     /// The chosen fields. The elements of an array are joined by commas.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) columns: Vec<Option<Content>>,
-    /// For each column, true if the filter tests its field.
-    #[serde(skip)]
-    pub(crate) is_tested: Vec<bool>,
     #[serde(skip)]
     excerpts: [Option<Excerpt>; 2],
     #[serde(skip)]
@@ -84,15 +81,15 @@ impl<'a> Summarizer<'a> {
         let mut row = it.to_row(self.max_bytes);
         row.summary = Summary {
             columns: self.columns.iter().map(column).collect(),
-            is_tested: self
-                .columns
-                .iter()
-                .map(|column| self.filter.fields().any(|it| it.text == column.text))
-                .collect(),
             excerpts: [Part::Key, Part::Value].map(|part| self.filter.excerpt(it, part)),
             header: self.filter.header_excerpt(it),
         };
         row
+    }
+
+    /// Returns for each column whether the filter tests its field.
+    pub(crate) fn tested_columns(&self) -> Vec<bool> {
+        self.columns.iter().map(|column| self.filter.fields().any(|it| it.text == column.text)).collect()
     }
 
     /// Returns the names of the columns, and those of further fields that could be added.

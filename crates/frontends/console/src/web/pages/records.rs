@@ -46,6 +46,9 @@ struct Records {
     /// The names of the fields in each record's `columns`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     columns: Vec<String>,
+    /// For each column, true if the filter tests its field.
+    #[serde(skip)]
+    is_tested: Vec<bool>,
     /// The names of further fields.
     #[serde(skip)]
     offered: Vec<String>,
@@ -93,6 +96,7 @@ async fn search(context: &RequestContext, name: &str, query: &RecordQuery) -> Re
         time: TIME,
     };
     let mut found = scan.run(ranges).await?;
+    let is_tested = summarizer.tested_columns();
     let (columns, offered) = summarizer.into_names();
     if !unavailable.is_empty() {
         found.corruption.push(format!("records are missing from this list: {}", reader.unavailable(&unavailable)));
@@ -122,6 +126,7 @@ async fn search(context: &RequestContext, name: &str, query: &RecordQuery) -> Re
         unavailable,
         omits_late,
         columns,
+        is_tested,
         offered,
         is_search: !filter.is_empty(),
     })
@@ -211,7 +216,7 @@ fn view(query: &RecordQuery, found: &Records) -> Markup {
                 } }
                 th { "Value" }
             } }
-            tbody { @for row in &found.records { (line(&found.topic, query, row)) } }
+            tbody { @for row in &found.records { (line(found, query, row)) } }
         } }
         p.progress #progress data-search[found.is_search] {
             @if found.is_search {
@@ -244,14 +249,14 @@ fn view(query: &RecordQuery, found: &Records) -> Markup {
     }
 }
 
-fn line(topic: &str, query: &RecordQuery, row: &Row) -> Markup {
+fn line(found: &Records, query: &RecordQuery, row: &Row) -> Markup {
     html! {
         tr {
             td { (date_time(row.timestamp)) }
             td.number { (row.partition) }
-            td.number { a.open href=(query.record_url(topic, row.partition, row.offset)) { (row.offset) } }
+            td.number { a.open href=(query.record_url(&found.topic, row.partition, row.offset)) { (row.offset) } }
             td.text { (row.line(Part::Key)) }
-            @for column in row.summary.columns.iter().zip(&row.summary.is_tested) { td.text { @match column {
+            @for column in row.summary.columns.iter().zip(&found.is_tested) { td.text { @match column {
                 (Some(field), true) => mark { (field.line()) },
                 (Some(field), false) => (field.line()),
                 (None, _) => span.none { "none" },

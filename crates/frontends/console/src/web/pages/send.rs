@@ -32,7 +32,7 @@ pub(crate) struct Prefill {
     like: String,
     key_as: Reading,
     value_as: Reading,
-    /// The format whose samples are offered, in place of the topic's latest schemas.
+    /// A format whose sample is shown instead of the form. The script asks for it when the user chooses the format.
     sample: Option<String>,
 }
 
@@ -74,8 +74,12 @@ pub(crate) async fn form(
     Query(prefill): Query<Prefill>,
 ) -> HttpResult {
     let topic = context.client.topic(&name).await?;
-    let source = Source::read(&context, &name, &prefill.like).await?;
     let registry = context.site.schemas.now(&context.client).await;
+    if let Some(format) = &prefill.sample {
+        let text = sample_text(format, &*registry?);
+        return context.show("Sample", &(), |()| html! { @if let Some(text) = text { pre #sample { (text) } } });
+    }
+    let source = Source::read(&context, &name, &prefill.like).await?;
     context.show(&format!("Send to {name}"), &(), |()| html! {
         (heading(&topic, html! {}))
         h2 { @if source.is_some() { "Send a record again" } @else { "Send a record" } }
@@ -114,8 +118,8 @@ fn fields(topic: &Topic, source: Option<&Source>, prefill: &Prefill, registry: &
         None => "chosen by the key".to_owned(),
     };
     let sample = |part: Part| {
-        let latest = || format!("{SCHEMA_PREFIX}latest:{}-{}", topic.name, part.name());
-        html! { @if source.is_none() { (sample(part, &prefill.sample.clone().unwrap_or_else(latest), registry)) } }
+        let latest = format!("{SCHEMA_PREFIX}latest:{}-{}", topic.name, part.name());
+        html! { @if source.is_none() { (sample(part, &latest, registry)) } }
     };
     html! {
         label { "Key" (text_area("key", 2, draft.field(Part::Key).0)) }
@@ -138,12 +142,16 @@ fn fields(topic: &Topic, source: Option<&Source>, prefill: &Prefill, registry: &
 
 /// Offers a sample of a format's schema. The script can insert it into the field, and replaces it when the format changes.
 fn sample(which: Part, format: &str, registry: &Registry) -> Markup {
-    let sample = schema_of(registry, format).ok().and_then(|(_, schema)| schema.sample());
-    let text = sample.and_then(|sample| serde_json::to_string_pretty(&sample).ok());
+    let text = sample_text(format, registry);
     html! { details.sample id={ (which.name()) "_format-sample" } hidden[text.is_none()] {
         summary data-field=(which.name()) { "Start with a sample " (which.name()) }
         pre tabindex="0" { (text.unwrap_or_default()) }
     } }
+}
+
+fn sample_text(format: &str, registry: &Registry) -> Option<String> {
+    let (_, schema) = schema_of(registry, format).ok()?;
+    serde_json::to_string_pretty(&schema.sample()?).ok()
 }
 
 /// Returns the choice of a format. If `selected` is empty, the default is the topic's latest schema, or else text.
