@@ -15,6 +15,8 @@ use serde::Deserialize;
 use crate::event_id::{self, Offsets};
 use crate::stream::{End, RecordStream};
 
+const EVENTS_TYPE: &str = "text/event-stream";
+
 /// The query parameters of a request to read records.
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -36,7 +38,8 @@ pub(crate) async fn read(
     request: HeaderMap,
 ) -> HttpResult {
     let header = |name: &str| request.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
-    let is_events = header(ACCEPT.as_str()).contains("text/event-stream");
+    let is_events = header(ACCEPT.as_str()).contains(EVENTS_TYPE);
+    let is_resumed = !header("last-event-id").is_empty();
     let follows = match params.follow.as_str() {
         "" => is_events,
         "true" | "1" => true,
@@ -47,7 +50,13 @@ pub(crate) async fn read(
         return Err(Failure::Busy("too many concurrent readers; try again in a few seconds".to_owned()));
     };
     let client = &context.client;
-    let topic = client.topic(&name).await?;
+    let topic = match client.topic(&name).await {
+        // A browser gives up after an error, but reconnects after an empty stream. The topic may be created again.
+        Err(ClientError::UnknownTopic { .. }) if is_events && is_resumed => {
+            return Ok(([(CONTENT_TYPE, EVENTS_TYPE)], ": the topic does not exist\n\n").into_response());
+        }
+        topic => topic?,
+    };
     reject_queue(client, &name).await?;
     let partitions = topic.choose(&params.partition.into_iter().collect::<Vec<_>>())?;
     let ends = client.list_offsets(&topic, &partitions, OffsetAt::End).await?;
@@ -57,7 +66,7 @@ pub(crate) async fn read(
     let positions = match event_id::parse(header("last-event-id"), topic.id) {
         Some(offsets) => with_start_offsets(client, &topic, &partitions, offsets).await?,
         None => {
-            let from = Some(header("last-event-id")).filter(|id| !id.is_empty()).unwrap_or(&params.from);
+            let from = if is_resumed { header("last-event-id") } else { &params.from };
             positions(client, &topic, ends, from).await?
         }
     };
@@ -71,7 +80,7 @@ pub(crate) async fn read(
     let lines = stream::try_unfold((stream, permit), |(mut stream, permit)| async move {
         Ok::<_, ClientError>(stream.next().await?.map(|text| (text, (stream, permit))))
     });
-    let kind = if is_events { "text/event-stream" } else { "application/x-ndjson" };
+    let kind = if is_events { EVENTS_TYPE } else { "application/x-ndjson" };
     // nginx would otherwise hold back records until its buffer is full.
     Ok(([(CONTENT_TYPE.as_str(), kind), ("x-accel-buffering", "no")], Body::from_stream(lines)).into_response())
 }

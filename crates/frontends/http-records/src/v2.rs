@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use admin::JsonObject;
 use axum::body::Body;
-use axum::extract::Path;
+use axum::extract::{Path, Query};
 use axum::http::header::{CONTENT_TYPE, HeaderMap};
 use axum::response::{IntoResponse, Response};
 use base64::Engine;
@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use crate::MAX_BODY_BYTES;
-use crate::write::{Batches, RecordPosition, content_type, send, topic_to_write};
+use crate::write::{Batches, OnceParam, RecordPosition, content_type, send, topic_to_write};
 
 /// The content types of requests: keys and values as JSON, or as bytes in base64.
 const JSON: &str = "application/vnd.kafka.json.v2+json";
@@ -59,10 +59,11 @@ struct WrittenRecord {
 pub(crate) async fn write_v2(
     context: RequestContext,
     Path(name): Path<String>,
+    Query(OnceParam { once }): Query<OnceParam>,
     request: HeaderMap,
     content: Body,
 ) -> Response {
-    match write(&context, &name, &request, content).await {
+    match write(&context, &name, &request, once.as_deref(), content).await {
         Ok(positions) => {
             let offsets =
                 positions.into_iter().map(|position| WrittenRecord { position, error_code: None, error: None });
@@ -77,6 +78,7 @@ async fn write(
     context: &RequestContext,
     name: &str,
     request: &HeaderMap,
+    once: Option<&str>,
     content: Body,
 ) -> Result<Vec<RecordPosition>, Failure> {
     let is_binary = match content_type(request) {
@@ -93,7 +95,7 @@ async fn write(
     let JsonObject::<ProduceRequest<'_>>(body) =
         serde_json::from_slice(&text).map_err(|err| Failure::Invalid(format!("the request is invalid: {err}")))?;
     let topic = topic_to_write(context, name).await?;
-    let mut batches = Batches::new(context, &topic, request, None, &[&content])?;
+    let mut batches = Batches::new(context, &topic, request, once, &[&content])?;
     for JsonObject(record) in body.records {
         let key = bytes(record.key, is_binary)?;
         let value = bytes(record.value, is_binary)?;

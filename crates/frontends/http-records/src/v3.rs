@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use admin::JsonObject;
 use axum::body::Body;
-use axum::extract::Path;
+use axum::extract::{Path, Query};
 use axum::http::header::{CONTENT_TYPE, HeaderMap};
 use axum::response::IntoResponse;
 use base64::Engine;
@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use crate::MAX_BODY_BYTES;
-use crate::write::{Batches, send, topic_to_write};
+use crate::write::{Batches, OnceParam, send, topic_to_write};
 
 /// One record of a request. The body is a sequence of any number of these JSON objects.
 #[derive(Deserialize)]
@@ -83,12 +83,13 @@ struct Size {
 pub(crate) async fn write_v3(
     context: RequestContext,
     Path((cluster, name)): Path<(String, String)>,
+    Query(OnceParam { once }): Query<OnceParam>,
     request: HeaderMap,
     content: Body,
 ) -> HttpResult {
     let content = context.site.bodies.read(&request, content, MAX_BODY_BYTES).await?;
     let topic = topic_to_write(&context, &name).await?;
-    let mut batches = Batches::new(&context, &topic, &request, None, &[&content])?;
+    let mut batches = Batches::new(&context, &topic, &request, once.as_deref(), &[&content])?;
     let mut details = Vec::new();
     for record in serde_json::Deserializer::from_slice(&content.text()).into_iter::<JsonObject<Record<'_>>>() {
         let invalid = |err: String| Failure::Invalid(format!("record {} is invalid: {err}", details.len() + 1));

@@ -53,6 +53,12 @@ pub(crate) struct WriteParams {
     once: Option<String>,
 }
 
+/// The query parameter that the endpoints of Confluent's REST proxy have too. See [`WriteParams::once`].
+#[derive(Deserialize)]
+pub(crate) struct OnceParam {
+    pub(crate) once: Option<String>,
+}
+
 /// The partition and offset of a written record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct RecordPosition {
@@ -219,7 +225,8 @@ pub(crate) async fn send(context: &RequestContext, batches: Batches<'_>) -> Resu
                     positions[number] = RecordPosition { partition, offset };
                 }
             }
-            Err(reason) => failed = Some(reason),
+            Err(reason) if failed.as_ref().is_none_or(is_final) => failed = Some(reason),
+            Err(_) => {}
         }
     }
     let Some(reason) = failed else { return Ok(positions) };
@@ -236,7 +243,8 @@ pub(crate) async fn send(context: &RequestContext, batches: Batches<'_>) -> Resu
         return Err(reason.into());
     }
     let what = partly(match identity {
-        Some(_) => "repeat the request with the same Idempotency-Key, or send only these records with a new one",
+        Some(_) if is_final(&reason) => "send only these records again, with a new Idempotency-Key",
+        Some(_) => "repeat the whole request with the same Idempotency-Key, because these may have been written too",
         None => "send only these records again",
     });
     Err(Failure::Partly { reason: Box::new(reason), what })
@@ -260,6 +268,11 @@ async fn append(
         Err(reason) if is_key_reused(&reason) => send(batch.producer(producer, 0, 0)).await,
         result => result,
     }
+}
+
+/// Returns true if a batch was certainly not written, and a retry would fail again.
+fn is_final(reason: &ClientError) -> bool {
+    matches!(reason, ClientError::Rejected { .. } | ClientError::Invalid(_))
 }
 
 fn is_key_reused(reason: &ClientError) -> bool {

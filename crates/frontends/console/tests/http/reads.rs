@@ -131,6 +131,8 @@ async fn an_event_id_of_a_replaced_topic_resumes_at_the_start() {
     let event = next(&mut open(&site, head).await).await;
     let id = event.trim_start_matches("id: ").trim_end();
     site.client.delete_topic("t").await.unwrap();
+    assert_eq!(site.request(&format!("{head}\nlast-event-id: {id}"), "").await.0, 200, "a browser must try again");
+    assert_eq!(site.request(head, "").await.0, 404);
     for value in ["first", "second"] {
         site.request("POST /topics/t/records", value).await;
     }

@@ -102,6 +102,11 @@ async fn an_idempotency_key_makes_a_retry_harmless() {
     assert_eq!(site.request(by_other_name, "a").await.0, 400);
     assert_eq!(site.request("POST /topics/t/records\nidempotency-key: order-18", "a").await.0, 200);
     assert_eq!(values(&site, "t").await, ["a", "a"]);
+    let proxy = "POST /topics/t?once=x-delivery\nx-delivery: 1\ncontent-type: application/vnd.kafka.json.v2+json";
+    for _ in 0..2 {
+        assert_eq!(site.request(proxy, r#"{"records": [{"value": 1}]}"#).await.0, 200);
+    }
+    assert_eq!(values(&site, "t").await.len(), 3);
 }
 
 #[tokio::test]
@@ -241,6 +246,9 @@ async fn a_partial_write_names_the_records_to_send_again() {
     let (status, reason) = site.request("POST /topics/t/records\ncontent-type: application/x-ndjson", &lines).await;
     assert_eq!(status, 413);
     assert!(reason.ends_with("1 of 4 records were written; send only these records again: 1, 3-4\n"), "{reason}");
+    let head = "POST /topics/t/records\ncontent-type: application/x-ndjson\nidempotency-key: k";
+    let (_, reason) = site.request(head, &lines).await;
+    assert!(reason.contains("only these records again, with a new Idempotency-Key"), "{reason}");
 }
 
 #[tokio::test]
