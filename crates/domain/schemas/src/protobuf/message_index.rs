@@ -2,7 +2,8 @@
 //! that of each nested one.
 //!
 //! A map field implies a nested entry type. Descriptors count it, but Confluent's Java client does not if it has read the
-//! schema's source. A generated source also declares all maps first. So a position after a map can mean several types.
+//! schema's source. And schemas that differ only in the place of a map share an id. So beside a map, a position can mean
+//! several types.
 
 use model::varint::{put_signed, zigzag_decode};
 use prost_reflect::{DynamicMessage, MessageDescriptor};
@@ -49,9 +50,9 @@ impl Protobuf {
             self.file().iter().flat_map(|file| (0..).map(|place| vec![place]).zip(file.messages())).collect();
         let (name, mut next) = (name.trim_start_matches('.'), 0);
         while let Some((places, message)) = all.get(next).cloned() {
-            // Clients don't agree on the index of a type after a map's entry.
-            let children = message.child_messages().take_while(|it| !it.is_map_entry());
-            all.extend((0..).map(|place| [&places[..], &[place]].concat()).zip(children));
+            if !message.child_messages().any(|it| it.is_map_entry()) {
+                all.extend((0..).map(|place| [&places[..], &[place]].concat()).zip(message.child_messages()));
+            }
             next += 1;
         }
         let is_named = |it: &MessageDescriptor| {
@@ -60,7 +61,7 @@ impl Protobuf {
         let Some((places, _)) = all.iter().find(|(_, message)| is_named(message)) else {
             let names: Vec<&str> = all.iter().map(|(_, message)| message.full_name()).collect();
             return Err(format!(
-                "'{name}' must be one of {}; a nested type must be declared before any map field",
+                "'{name}' must be one of {}; clients don't agree on the types in a message with a map field",
                 names.join(", ")
             ));
         };
@@ -72,10 +73,10 @@ impl Protobuf {
     }
 }
 
-/// Returns the nested types that have this position if all, some or none of the map entries before them are counted.
+/// Returns the nested types that have this position if any number of the map entries come before them.
 fn nested_at(outer: &MessageDescriptor, place: usize) -> Vec<MessageDescriptor> {
-    let declared = outer.child_messages().enumerate().filter(|(_, it)| !it.is_map_entry()).enumerate();
-    declared.filter(|(lowest, (highest, _))| (lowest..=highest).contains(&&place)).map(|(_, (_, it))| it).collect()
+    let (entries, declared): (Vec<_>, Vec<_>) = outer.child_messages().partition(MessageDescriptor::is_map_entry);
+    declared.into_iter().take(place.saturating_add(1)).skip(place.saturating_sub(entries.len())).collect()
 }
 
 fn zigzag(rest: &mut &[u8]) -> Option<usize> {

@@ -107,7 +107,7 @@ fn values_become_json_and_come_back() {
     // Item is the second nested message of the first message, after the map entry: two message indexes, 0 and 1.
     assert_eq!(proto.decode(&[4, 0, 2, 8, 3]).unwrap().to_string(), r#"{"count":3}"#);
     assert_eq!(proto.decode(&[4, 0, 0, 8, 3]).unwrap().to_string(), r#"{"count":3}"#, "Java does not count the entry");
-    assert!(proto.index_of("Order.Item").unwrap_err().contains("before any map field"));
+    assert!(proto.index_of("Order.Item").unwrap_err().contains("in a message with a map field"));
     assert!(proto.decode(&[2, 20]).unwrap_err().contains("no message at [10]"));
     assert!(proto.encode(&Json::parse(r#"{"nothing":1}"#).unwrap()).unwrap_err().contains("nothing"));
 }
@@ -124,6 +124,9 @@ fn a_nested_type_after_a_map_is_not_taken_for_its_sibling() {
     // In a descriptor, 1 is A. For Java, it is B.
     assert_eq!(decode(1, &[8, 7, 18, 1, b'x']).unwrap(), r#"{"b":7,"c":"x"}"#);
     assert!(decode(1, &[8, 7]).unwrap_err().contains("may be p.M.A or p.M.B"));
+    let map_last =
+        proto("message M { message A { int32 a = 1; } message B { int32 b = 1; } map<int32, int32> m = 1; }");
+    assert!(map_last.decode(&[4, 0, 2, 8, 7]).is_err(), "the client's copy may have the map first");
 }
 
 #[test]

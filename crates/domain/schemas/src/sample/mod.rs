@@ -85,15 +85,15 @@ fn json_number(schema: &Json, is_integer: bool) -> Json {
         let is_inside = (min..=max).contains(it) && !(excludes_min && *it <= min) && !(excludes_max && *it >= max);
         is_inside && it.is_finite() && (!is_integer || it.fract() == 0.0)
     };
-    let step = schema.get("multipleOf").and_then(Json::as_f64).filter(|step| step.fract() == 0.0);
+    let step = schema.get("multipleOf").and_then(Json::as_f64);
     let near = match step {
         Some(step) => {
-            [(min / step).ceil(), (min / step).floor() + 1.0, (max / step).floor(), (max / step).ceil() - 1.0]
-                .map(|factor| factor * step)
+            let factors = (0..=10).map(f64::from).flat_map(|n| [(min / step).floor() + n, (max / step).ceil() - n]);
+            factors.map(|factor| (factor * step * 1e9).round() / 1e9).collect()
         }
-        None => [min, min.floor() + 1.0, max, max.ceil() - 1.0],
+        None => vec![min, min.floor() + 1.0, max, max.ceil() - 1.0, min.midpoint(max)],
     };
-    let number = [0.0].into_iter().chain(near).chain([min.midpoint(max)]).find(fits);
+    let number = [0.0].into_iter().chain(near).find(fits);
     number.and_then(|number| Json::parse(&number.to_string()).ok()).unwrap_or(0.into())
 }
 
@@ -239,7 +239,7 @@ mod tests {
             {"name": "tags", "type": {"type": "map", "values": {"type": "enum", "name": "e", "symbols": ["A"]}}}]}"#;
         let json = r##"{"type": "object", "required": ["price", "zip", "share", "code", "pair"], "properties": {"next": {"$ref": "#"},
             "share": {"type": "number", "exclusiveMinimum": 0.0, "exclusiveMaximum": 1}, "code": {"type": "string", "minLength": 9}, "odd": {"not": {}},
-            "pair": {"type": "array", "minItems": 2, "items": {"type": "integer", "exclusiveMinimum": 0, "multipleOf": 5}},
+            "pair": {"type": "array", "minItems": 2, "items": {"type": "integer", "exclusiveMinimum": 0, "multipleOf": 1.5}},
             "price": {"type": ["null", "number"], "minimum": 5}, "zip": {"type": "string", "pattern": "^[0-9]+$"}, "tags": {"type": "array", "items": {"enum": ["A"]}}}}"##;
         let protobuf = r#"syntax = "proto3"; import "google/protobuf/timestamp.proto"; import "google/protobuf/any.proto";
             message R { R next = 1; oneof one { double price = 2; string free = 3; } repeated bytes tags = 4;

@@ -85,12 +85,13 @@ document.addEventListener('input', ({ target }) => {
 })
 document.addEventListener('change', ({ target }) => updateSample(target))
 document.addEventListener('click', (event) => {
-  // A sample goes into its field if that is empty. Otherwise it only unfolds.
+  // A sample goes into its field if that is empty, or has another sample. Otherwise it only unfolds.
   const summary = event.target.closest('.sample summary')
   const field = summary?.closest('form').elements[summary.dataset.field]
-  if (field?.value !== '') return
+  const sample = summary?.nextElementSibling.textContent
+  if (!field || field.value === sample || !['', field.dataset.sample].includes(field.value)) return
   event.preventDefault()
-  field.value = summary.nextElementSibling.textContent
+  field.value = field.dataset.sample = sample
   field.focus()
 })
 // A page that the browser shows again after "Back" can be used again.
