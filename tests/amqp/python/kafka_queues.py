@@ -174,6 +174,21 @@ assert tidelog("consume", "circle", "--from-beginning", "--no-follow") == "once\
 channel.queue_delete("audit")
 tidelog("queue", "create", "audit")
 eventually(lambda: counts("audit")["ready"] == 1)
+channel.queue_declare("audit-messages", durable=True)
+channel.basic_publish("", "circle", "again")
+channel.basic_reject(channel.basic_get("circle")[0].delivery_tag, requeue=False)
+eventually(lambda: counts("circle")["failed"] == 1)
+assert counts("audit")["ready"] == 1
+channel.queue_delete("audit-messages")
+eventually(lambda: counts("audit")["ready"] == 2)
+
+# It also waits while the topic is missing.
+tidelog("topic", "delete", "borrowed-source", "--yes")
+channel.basic_publish("", "brittle", "waits")
+channel.basic_reject(channel.basic_get("brittle")[0].delivery_tag, requeue=False)
+eventually(lambda: counts("brittle")["failed"] == 1)
+tidelog("topic", "create", "borrowed-source", "--partitions", "1")
+eventually(lambda: "waits" in tidelog("consume", "borrowed-source", "--from-beginning", "--no-follow"))
 
 # A dead letter that waits for its queue counts as dropped when that queue is deleted.
 channel.basic_publish("", "fragile", "x" * 2_000_000)

@@ -167,6 +167,7 @@ fn libraries_are_used_only_by_the_crates_that_may() {
                 "groups",
                 "partitions",
                 "queues",
+                "queue-session",
                 "maintenance",
                 "health",
                 "stateful-set",

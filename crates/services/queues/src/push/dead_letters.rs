@@ -49,8 +49,13 @@ enum ClosedRoute {
     #[error("with ACLs, the dead-letter queue needs its own topic; create it again without --topic")]
     NotPermitted,
     /// The AMQP queue on that topic would get the letter past the check for cycles.
-    #[error("the topic of the dead-letter queue is an AMQP queue; create it again without --topic")]
+    #[error(
+        "an AMQP queue reads the topic of the dead-letter queue, so letters could circle; delete that AMQP queue, or \
+         name another dead-letter queue"
+    )]
     MayCircle,
+    #[error("the topic of the dead-letter queue was deleted; create that topic again")]
+    NoTopic,
     /// Letters already wait, and the operator follows the advice above.
     #[error("the dead-letter queue was deleted; create it again without --topic")]
     BeingReplaced,
@@ -154,14 +159,12 @@ fn share_queue_for(
 ) -> Result<Option<QueueId>, ClosedRoute> {
     let topic = queue.dead_letter_queue().and_then(|name| share_queue_topic(image, &name));
     let Some(topic) = topic.filter(|_| image.features().level(QUEUE_VERSION) >= 1) else { return Ok(None) };
-    let Some(source) = source_of(topic).and_then(|name| image.topic(name)) else { return Ok(None) };
-    if own_topic_of(image, topic).is_none() {
-        if service.access.has_acls() {
-            return Err(ClosedRoute::NotPermitted);
-        }
-        if image.topology().queue_of_topic(source.id).is_some() {
-            return Err(ClosedRoute::MayCircle);
-        }
+    let source = source_of(topic).and_then(|name| image.topic(name)).ok_or(ClosedRoute::NoTopic)?;
+    if service.access.has_acls() && own_topic_of(image, topic).is_none() {
+        return Err(ClosedRoute::NotPermitted);
+    }
+    if image.topology().queue_of_topic(source.id).is_some() {
+        return Err(ClosedRoute::MayCircle);
     }
     Ok(Some(relay_id(topic.id)))
 }
