@@ -62,7 +62,7 @@ async fn both_engines_apply_an_altered_limit_of_attempts_and_route_dead_letters_
 }
 
 #[tokio::test(start_paused = true)]
-async fn no_dead_letter_reaches_the_existing_topic_that_a_queue_reads() {
+async fn a_dead_letter_waits_instead_of_reaching_the_existing_topic_that_a_queue_reads() {
     let running = start(&SimDisk::new(0), &[]).await;
     running.broker.create(vec![spec("orders")]).await.unwrap();
     let (client, mut notices) = running.broker.queues.connect(peer(&running.broker, 0), None).await.unwrap();
@@ -77,10 +77,12 @@ async fn no_dead_letter_reaches_the_existing_topic_that_a_queue_reads() {
     let offset = client.take(&pushed).await.unwrap().delivery.unwrap().offset;
     client.settle(&pushed, vec![offset], Verdict::Reject).unwrap();
     let id = running.broker.image().topic("pushed").unwrap().ids().next().unwrap();
-    while running.broker.queues.finished_in(id).await.unwrap().end == 0 {
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+    tokio::time::sleep(Duration::from_secs(30)).await; // several retries, on the paused clock
+    assert_eq!(running.broker.queues.finished_in(id).await.unwrap().end, 0);
     assert_eq!(client.describe(&client.find(&name("work")).unwrap()).await.unwrap().ready, 0);
+    client.delete(&name("work"), DeleteIf { unused: false, empty: false }).await.unwrap();
+    client.declare(&share_queue("work")).await.unwrap();
+    wait_for_ready(&client, "work", 1).await;
 }
 
 #[tokio::test(start_paused = true)]
