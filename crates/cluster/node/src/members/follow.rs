@@ -27,13 +27,14 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Applies each new cluster image until the broker stops.
 pub(crate) async fn run(node: Arc<Node>) {
     let mut image = node.controller.watch();
-    let (mut must_host, mut restarts) = (true, Restarts::default());
+    let (mut must_host, mut restarts) = (false, Restarts::default());
     let (mut last_error, mut last_version) = (String::new(), None);
     loop {
         let current = image.borrow_and_update().clone();
         if last_version.replace(current.version()) != Some(current.version()) {
             node.update_peers(&current);
             node.links.leaders.forget(|group| current.is_removed(group));
+            must_host = true;
         }
         node.forget_removed_shards(&current).await;
         // All three run each time. Each returns true if there is a replica to be started.
@@ -45,7 +46,7 @@ pub(crate) async fn run(node: Arc<Node>) {
         tokio::select! {
             biased;
             runs = node.tick(CHECK_INTERVAL) => if !runs { return },
-            changed = image.changed() => if changed.is_err() { return } else { must_host = true },
+            changed = image.changed() => if changed.is_err() { return },
         }
     }
 }
