@@ -183,6 +183,7 @@ fn settle_after_a_leader_change(setting: &str) {
     with_timeout(async {
         // The verdicts are in the middle of a batch, and behind more records than the queue has slots.
         let launch = launch().set("group.share.partition.max.record.locks", 100);
+        let launch = launch.set("auto.leader.rebalance.enable", false); // only the kill may change the leader
         let mut cluster = Cluster::start_as(&vec![launch; 3]).unwrap();
         create_work(&cluster.addresses(), 300);
         tidelog(&cluster.addresses(), &format!("config set group work {setting}")).run();

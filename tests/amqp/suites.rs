@@ -29,7 +29,7 @@ fn run_go_tests(own_name: &str, files: &[&str], min_passed: usize) {
     });
 }
 
-/// These wait for 100 ms, or race against their own goroutines. On a busy machine, RabbitMQ fails them too.
+/// One of these races against its own goroutine. On a busy machine, RabbitMQ fails it too.
 #[test]
 fn alone_the_integration_tests_of_amqp091_go_pass() {
     run_go_tests("suites::alone_the_integration_tests_of_amqp091_go_pass", &["integration_test.go"], 62);

@@ -4,6 +4,8 @@
 # Only tests with one of the `names` of ./test.sh run.
 
 BUILT=$RUN/built
+# The time after which a job fails, so that a test that hangs does not hold up the run. The slowest ones take five minutes.
+export JOB_TIMEOUT=15m
 
 # build_tests CARGO_ARGUMENT...: builds test programs, and lists them in $BUILT.
 build_tests() {
@@ -43,7 +45,7 @@ run_job() {
   label=${job[0]}
   cd "${job[1]}" || return
   attempt() {
-    "$@" "${job[@]:2}" </dev/null >"$output" 2>&1
+    "$@" timeout --foreground --verbose "$JOB_TIMEOUT" "${job[@]:2}" </dev/null >"$output" 2>&1
     status=$? requirement=
     # The output of a whole program is never excused: other tests in it may have failed.
     [ $status = 0 ] || [ "${job[3]:-}" != --exact ] ||
@@ -93,7 +95,7 @@ report() {
     return
   fi
   printf 'FAILED %s  %s\n%s\n' "$seconds" "$1" "$(sed -E '/^test .* \.\.\. ok$/d; s/^/    /' "$3")"
-  failures=$(sed -n 's/^test \(.*\) \.\.\. FAILED$/\1/p' "$3")
+  failures=$(sed -n 's/^test \(.*\) \.\.\. FAILED$/\1/p' "$3" | uniq)
   if [ -z "$failures" ] || [[ $1 = *" $failures" ]]; then
     fail "$1"
   else

@@ -262,7 +262,9 @@ build_go() {
 
 # amqp091-go 1.17 has a race that makes its recovery tests hang now and then. `Channel.call` looks up the Go channel for its
 # reply only after it has sent the request. If the server closes the channel before that, the call takes the `open-ok` for which
-# the recovery waits. So this moves the lookup before the request. The tests are unchanged.
+# the recovery waits. So this moves the lookup before the request.
+#
+# Its tests fail if a message takes 200 ms, which one slow fsync can exceed. So these deadlines become 30 s.
 build_amqp091_tests() {
   local module=github.com/rabbitmq/amqp091-go source=$1/amqp091-source
   go mod download -C tests/clients/go $module &&
@@ -271,6 +273,7 @@ build_amqp091_tests() {
       /^func/a var errors chan *Error; var rpc chan message; if req.wait() { ch.m.Lock(); errors, rpc = ch.errors, ch.rpc; ch.m.Unlock() }
       /errors := ch.errors\|rpc := ch.rpc/d
     }' "$source/channel.go" &&
+    sed -i '/case <-time.After(/ { N; /t.Fatalf/ s/After([^)]*)/After(30 * time.Second)/ }' "$source/integration_test.go" &&
     CGO_ENABLED=0 go test -C "$source" -c -o "$1/amqp091" -tags integration .
 }
 
