@@ -1,18 +1,12 @@
 //! Protects the groups in which queues store their progress. The admin APIs can reach them like any other group.
 
-use std::time::Duration;
-
 use config::{AMQP_GROUP_PREFIX, queue_of_redrive_group};
 use controller::Rejection;
 use coordinator::Request;
 use model::ErrorCode;
 use node::is_queue;
-use tokio::time::Instant;
 
 use crate::service::Groups;
-
-/// The shortest time between two warnings. A rejected consumer tries again many times per second.
-const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 impl Groups {
     /// Rejects the deletion of a group, or of its offsets, if a queue stores its progress there. The queue would deliver
@@ -50,9 +44,7 @@ impl Groups {
     }
 
     fn warn_of_queue_name(&self, group: &str) {
-        let mut warned = self.warned.lock();
-        if warned.is_none_or(|warned| warned.elapsed() >= WARNING_INTERVAL) {
-            *warned = Some(Instant::now());
+        if self.warnings.allows_once(group.to_owned()) {
             tracing::warn!(group, "a consumer's group has the name of a queue; give it another group.id");
         }
     }

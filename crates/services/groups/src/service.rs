@@ -6,9 +6,8 @@ use std::sync::Arc;
 
 use coordinator::{DescribedConsumerGroup, DescribedGroup, ListFilter, ListedGroup, Reply, Request};
 use model::{ErrorCode, Mutex, PartitionId};
-use node::Node;
+use node::{LogLimit, Node};
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::Instant;
 
 use crate::deletions::Topics;
 use crate::memberships::Present;
@@ -19,14 +18,14 @@ pub struct Groups {
     node: Arc<Node>,
     pub(crate) actors: Mutex<BTreeMap<PartitionId, Coordinator>>,
     pub(crate) present: Present,
-    /// The time of the last warning about a group with a queue's name.
-    pub(crate) warned: Mutex<Option<Instant>>,
+    /// The limit for warnings about groups with a queue's name. A rejected consumer tries again many times per second.
+    pub(crate) warnings: LogLimit,
 }
 
 impl Groups {
     /// Creates the service. [`follow_leadership`](crate::follow_leadership) starts the coordinators.
     pub fn new(node: Arc<Node>) -> Arc<Self> {
-        Arc::new(Groups { node, actors: Mutex::default(), present: Present::default(), warned: Mutex::default() })
+        Arc::new(Groups { node, actors: Mutex::default(), present: Present::default(), warnings: LogLimit::default() })
     }
 
     /// Returns the numbers of objects in memory, to find leaks.

@@ -73,6 +73,10 @@ fn json_sample(schema: &JsonSchema) -> Option<Json> {
 
 /// Returns 0, or else a number at or near a bound of the schema.
 fn json_number(schema: &Json, is_integer: bool) -> Json {
+    /// The number of multiples that are tried from each bound. With a step of 0.1, every tenth is an integer.
+    const MAX_STEPS: u8 = 10;
+    /// Nine decimal places, so that 3 × 0.1 is 0.3.
+    const PRECISION: f64 = 1e9;
     let bound = |inclusive: &str, exclusive: &str, unbounded: f64| {
         let number = |keyword| schema.get(keyword).and_then(Json::as_f64);
         // In draft 4, the second keyword is a flag.
@@ -88,8 +92,9 @@ fn json_number(schema: &Json, is_integer: bool) -> Json {
     let step = schema.get("multipleOf").and_then(Json::as_f64);
     let near = match step {
         Some(step) => {
-            let factors = (0..=10).map(f64::from).flat_map(|n| [(min / step).floor() + n, (max / step).ceil() - n]);
-            factors.map(|factor| (factor * step * 1e9).round() / 1e9).collect()
+            let distances = (0..=MAX_STEPS).map(f64::from);
+            let factors = distances.flat_map(|n| [(min / step).floor() + n, (max / step).ceil() - n]);
+            factors.map(|factor| (factor * step * PRECISION).round() / PRECISION).collect()
         }
         None => vec![min, min.floor() + 1.0, max, max.ceil() - 1.0, min.midpoint(max)],
     };

@@ -117,6 +117,7 @@ async fn an_event_stream_has_an_id_before_its_first_record() {
     let head = "GET /topics/t/records?from=end\naccept: text/event-stream";
     let event = next(&mut open(&site, head).await).await;
     let id = event.strip_prefix("id: ").and_then(|rest| rest.strip_suffix("\n\n")).unwrap();
+    assert!(id.starts_with("0:1."), "{id}");
     site.request("POST /topics/t/records", "while disconnected").await;
     let mut resumed = open(&site, &format!("{head}\nlast-event-id: {id}")).await;
     assert_eq!(next(&mut resumed).await, event);

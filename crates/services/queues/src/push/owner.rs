@@ -63,8 +63,6 @@ struct Owner {
     failed_letters: Failed,
     /// The time at which something that has failed is tried again.
     retry_ms: Option<i64>,
-    /// The time of the last warning about rejected messages.
-    warned: Option<Instant>,
     must_end: bool,
 }
 
@@ -167,7 +165,6 @@ impl Owner {
             forwarding: None,
             failed_letters: Failed::default(),
             retry_ms: None,
-            warned: None,
             must_end: false,
         })
     }
