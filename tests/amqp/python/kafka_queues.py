@@ -187,6 +187,7 @@ tidelog("topic", "delete", "borrowed-source", "--yes")
 channel.basic_publish("", "brittle", "waits")
 channel.basic_reject(channel.basic_get("brittle")[0].delivery_tag, requeue=False)
 eventually(lambda: counts("brittle")["failed"] == 1)
+assert "create that topic again" in tidelog("queue", "describe", "brittle")
 tidelog("topic", "create", "borrowed-source", "--partitions", "1")
 eventually(lambda: "waits" in tidelog("consume", "borrowed-source", "--from-beginning", "--no-follow"))
 

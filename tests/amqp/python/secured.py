@@ -70,6 +70,8 @@ assert drain(admin, "payroll") == ["secret"]
 connect("shop", "tea-and-biscuits", vhost="shop").queue_declare("any@name", auto_delete=True)
 
 # A queue for Kafka clients needs ACLs for its source topic and its group too.
+to_spy = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "shop.spy"}
+shop.queue_declare("shop.fragile", durable=True, arguments=to_spy)
 tidelog("queue", "create", "shop.spy", "--topic", "payroll", "--from-beginning", "--user", "admin")
 for action in [lambda channel: channel.basic_get("shop.spy"), lambda channel: channel.basic_consume("shop.spy", print)]:
     code, text = error_of(lambda: action(connect("shop", "tea-and-biscuits")))
@@ -77,13 +79,13 @@ for action in [lambda channel: channel.basic_get("shop.spy"), lambda channel: ch
 for needed, action in [
     ("Read on the topic payroll", lambda channel: channel.queue_purge("shop.spy")),
     ("Write on the topic payroll", lambda channel: channel.basic_publish("", "shop.spy", "raise")),
+    ("Write on the topic payroll", lambda channel: channel.queue_declare("shop.trick", durable=True, arguments=to_spy)),
     ("Delete on the group shop.spy", lambda channel: channel.queue_delete("shop.spy")),
 ]:
     code, text = error_of(lambda: action(connect("shop", "tea-and-biscuits")))
     assert code == 403 and text.endswith(needed), text
 
-# A dead letter does not get past that ACL. It waits until the queue has its own topic.
-shop.queue_declare("shop.fragile", durable=True, arguments={"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "shop.spy"})
+# Nor does a route that is older than the queue get past that ACL. Its dead letter waits until the queue has its own topic.
 shop.basic_publish("", "shop.fragile", "raise")
 shop.basic_reject(shop.basic_get("shop.fragile")[0].delivery_tag, requeue=False)
 eventually(lambda: json.loads(tidelog("queue", "describe", "shop.fragile", "--output", "json", "--user", "admin"))["failed"] == 1)

@@ -212,6 +212,9 @@ impl AmqpQueue {
         if let Some(count @ 1..) = self.details["messages_unreadable"].as_u64() {
             return Some(format!("{count} of the ready messages can't be read; see `tidelog cluster status`"));
         }
+        if let Some(problem) = self.details["dead_letter_problem"].as_str() {
+            return Some(format!("dead letters wait: {problem}"));
+        }
         let missing = self.details["missing_dead_letter_queue"].as_str()?;
         Some(format!("its dead-letter queue {missing} does not exist; create it, or name another"))
     }

@@ -39,7 +39,8 @@ pub struct Options {
     /// True if expired messages don't become dead letters.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub drops_expired: bool,
-    /// True if `max_releases` does not apply while the dead-letter queue is missing, so that no message is dropped.
+    /// True if no message is dropped while the dead-letter queue is missing: `max_releases` does not apply, and other dead
+    /// letters wait.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub needs_dead_letter_queue: bool,
     /// The rule for repeated messages.

@@ -31,7 +31,7 @@ pub struct PushSpec {
     pub has_single_active_consumer: bool,
     /// True if expired messages don't become dead letters.
     pub drops_expired: bool,
-    /// True if the limit of attempts does not apply while the dead-letter queue is missing.
+    /// True if dead letters wait, and the limit of attempts does not apply, while the dead-letter queue is missing.
     pub needs_dead_letter_queue: bool,
     /// The rule for repeated messages.
     pub deduplication: Option<Deduplication>,

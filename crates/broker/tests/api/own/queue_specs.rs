@@ -63,7 +63,8 @@ async fn both_engines_apply_an_altered_limit_of_attempts_and_route_dead_letters_
 
 #[tokio::test(start_paused = true)]
 async fn a_dead_letter_waits_instead_of_reaching_the_existing_topic_that_a_queue_reads() {
-    let running = start(&SimDisk::new(0), &[]).await;
+    let disk = SimDisk::new(0);
+    let running = start(&disk, &[]).await;
     running.broker.create(vec![spec("orders")]).await.unwrap();
     let (client, mut notices) = running.broker.queues.connect(peer(&running.broker, 0), None).await.unwrap();
     let source = Source::Topic { name: "orders".to_owned(), from_beginning: true };
@@ -73,14 +74,25 @@ async fn a_dead_letter_waits_instead_of_reaching_the_existing_topic_that_a_queue
     client.declare(&routed(QueueSpec::durable(name("pushed")))).await.unwrap();
     client.send(client.route(&name(""), &["pushed".into()], &Properties::default(), message).unwrap(), 0);
     assert!(matches!(notices.recv().await, Some(Notice::Published(_, Ok(_)))));
-    let pushed = client.find_readable(&name("pushed")).unwrap();
-    let offset = client.take(&pushed).await.unwrap().delivery.unwrap().offset;
-    client.settle(&pushed, vec![offset], Verdict::Reject).unwrap();
-    let id = running.broker.image().topic("pushed").unwrap().ids().next().unwrap();
-    tokio::time::sleep(Duration::from_secs(30)).await; // several retries, on the paused clock
-    assert_eq!(running.broker.queues.finished_in(id).await.unwrap().end, 0);
+    let reject_in_vain = async |broker: &Broker, client: &QueueClient| {
+        let pushed = client.find_readable(&name("pushed")).unwrap();
+        let offset = client.take(&pushed).await.unwrap().delivery.unwrap().offset;
+        client.settle(&pushed, vec![offset], Verdict::Reject).unwrap();
+        tokio::time::sleep(Duration::from_secs(30)).await; // several retries, on the paused clock
+        let id = broker.image().topic("pushed").unwrap().ids().next().unwrap();
+        assert_eq!(broker.queues.finished_in(id).await.unwrap().end, 0);
+        client.dead_letter_problem(client.find(&name("pushed")).unwrap().definition().unwrap()).unwrap()
+    };
+    assert!(reject_in_vain(&running.broker, &client).await.contains("create it again without --topic"));
     assert_eq!(client.describe(&client.find(&name("work")).unwrap()).await.unwrap().ready, 0);
+
+    // The operator follows this advice, and the broker restarts in between. The unfinished message returns.
     client.delete(&name("work"), DeleteIf { unused: false, empty: false }).await.unwrap();
+    drop(client);
+    running.stop().await;
+    let running = start(&disk, &[]).await;
+    let (client, _) = running.broker.queues.connect(peer(&running.broker, 0), None).await.unwrap();
+    assert!(reject_in_vain(&running.broker, &client).await.contains("does not exist"));
     client.declare(&share_queue("work")).await.unwrap();
     wait_for_ready(&client, "work", 1).await;
 }

@@ -199,8 +199,11 @@ impl View {
         let queues = &self.cluster.queues;
         let is_missing =
             |name: &Name| queues.may_see(name) && matches!(queues.find(name), Err(ClientError::NoQueue(_)));
-        if let Some(missing) = self.topology.with_policy(queue).dead_letter_queue().filter(is_missing) {
+        let queue = self.topology.with_policy(queue);
+        if let Some(missing) = queue.dead_letter_queue().filter(is_missing) {
             object["missing_dead_letter_queue"] = (*missing.name).into();
+        } else if let Some(problem) = queues.dead_letter_problem(&queue) {
+            object["dead_letter_problem"] = problem.into();
         }
         Ok(object)
     }

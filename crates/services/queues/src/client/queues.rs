@@ -12,6 +12,7 @@ use security::Operation;
 use super::QueueClient;
 use super::changes::Scope;
 use super::error::ClientError;
+use crate::push::dead_letters::share_queue_for;
 use crate::push::relay_id;
 use crate::share_queues::counts::sum_of_ready;
 use crate::topics::share_queue_topic;
@@ -191,7 +192,14 @@ impl QueueClient {
             return self.check_exchange(Operation::Write, &name.sibling(exchange.clone()));
         };
         self.check_default_route(&target)?;
+        self.share_queue_to_send_to(&target)?;
         self.end_empty_timeout(&target).await
+    }
+
+    /// Returns the reason why the queue that a route names takes no dead letters, if the client may see that queue.
+    pub fn dead_letter_problem(&self, queue: &QueueDefinition) -> Option<String> {
+        queue.dead_letter_queue().filter(|target| self.may_see(target))?;
+        share_queue_for(&self.service, &self.service.image(), queue).err().map(|reason| reason.to_string())
     }
 
     /// Counts the messages and consumers of a queue. This restarts its idle timeout.

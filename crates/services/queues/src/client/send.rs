@@ -88,17 +88,18 @@ impl QueueClient {
         Ok(Routed(copies.into_iter().collect()))
     }
 
-    /// Returns the share groups among the queues that the default exchange routes to. Their messages go to their source topics.
+    /// Returns the share groups among the queues that the default exchange routes to.
     fn share_queues_to_send_to(&self, exchange: &Name, keys: &[Arc<str>]) -> Result<BTreeSet<QueueId>, ClientError> {
-        let mut ids = BTreeSet::new();
-        for key in keys {
-            let found = self.share_queue(&exchange.sibling(key.clone()));
-            let Some(Queue { id, name, engine: Engine::ShareGroup(source) }) = found else { continue };
-            self.check_topic(&self.service.image(), Operation::Write, "queue", &name, &source)?;
-            self.check_upgraded()?;
-            ids.insert(id);
-        }
-        Ok(ids)
+        keys.iter().filter_map(|key| self.share_queue_to_send_to(&exchange.sibling(key.clone())).transpose()).collect()
+    }
+
+    /// Returns a queue's id if it is a share group. Its messages go to its source topic, so the client needs Write on that.
+    pub(super) fn share_queue_to_send_to(&self, name: &Name) -> Result<Option<QueueId>, ClientError> {
+        let Some(Queue { id, engine: Engine::ShareGroup(source), .. }) = self.share_queue(name) else {
+            return Ok(None);
+        };
+        self.check_topic(&self.service.image(), Operation::Write, "queue", name, &source)?;
+        self.check_upgraded().map(|()| Some(id))
     }
 
     /// Checks that the client may send to an exchange, as [`route`](Self::route) does.

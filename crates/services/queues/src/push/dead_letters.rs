@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use amqp_routing::{Destination, Name, QueueDefinition, route_dead_letter};
+use amqp_routing::{Change, Definition, Destination, Name, QueueDefinition, route_dead_letter};
 use controller::{ClusterImage, QUEUE_VERSION};
 use node::source_of;
 use push_queue::{DeadLetter, DeadReason, Inbox, Message, Notice, Options, QueueError, QueueId};
@@ -42,9 +42,9 @@ pub(super) struct Failed {
     pub(super) returned: Vec<DeadLetter>,
 }
 
-/// The reason why a share group's queue takes no dead letters.
+/// The reason why the queue that a route names takes no dead letters.
 #[derive(Clone, Copy, Debug, thiserror::Error)]
-enum ClosedRoute {
+pub(crate) enum ClosedRoute {
     /// The declarer of the route had Write on the queue's name, which must not open an existing topic.
     #[error("with ACLs, the dead-letter queue needs its own topic; create it again without --topic")]
     NotPermitted,
@@ -56,9 +56,9 @@ enum ClosedRoute {
     MayCircle,
     #[error("the topic of the dead-letter queue was deleted; create that topic again")]
     NoTopic,
-    /// Letters already wait, and the operator follows the advice above.
-    #[error("the dead-letter queue was deleted; create it again without --topic")]
-    BeingReplaced,
+    /// Only for a queue that [needs it](Options::needs_dead_letter_queue). Others drop such letters, as in RabbitMQ.
+    #[error("the dead-letter queue does not exist; create it, or name another")]
+    NoQueue,
 }
 
 impl Failed {
@@ -84,12 +84,7 @@ pub(super) async fn forward(
     }
     let image = service.image();
     let now_ms = service.shares.now().wall_ms;
-    let share_queue = match share_queue_for(&service, &image, &queue) {
-        Ok(None) if !failed.unrouted.is_empty() && names_no_push_queue(&image, &queue) => {
-            Err(ClosedRoute::BeingReplaced)
-        }
-        found => found,
-    };
+    let share_queue = share_queue_for(&service, &image, &queue);
     let mut attempt = Vec::new();
     if failed.is_due(now_ms) {
         (attempt, failed.bytes, failed.retry_ms) = (std::mem::take(&mut failed.letters), 0, None);
@@ -101,6 +96,9 @@ pub(super) async fn forward(
     let mut returned: Vec<DeadLetter> = letters.extract_if(.., |letter| must_return(letter)).collect();
     returned.extend(attempt.extract_if(.., |(letter, _)| must_return(letter)).map(|(letter, _)| letter));
     let closed = share_queue.err().filter(|_| !letters.is_empty()).map(|reason| reason.to_string());
+    if closed.is_some() {
+        require_dead_letter_queue(&service, &image, queue.id).await;
+    }
     for letter in letters {
         let Ok(share_queue) = share_queue else {
             failed.bytes += letter.message.size_bytes();
@@ -134,9 +132,7 @@ pub(super) async fn forward(
 /// Returns the options that apply to a queue now. Its limit of attempts [may wait](Options::needs_dead_letter_queue) for a
 /// dead-letter queue.
 pub(super) fn options_of(service: &Queues, image: &ClusterImage, queue: &QueueDefinition) -> Options {
-    let keeps_messages = queue.options.needs_dead_letter_queue
-        && names_no_push_queue(image, queue)
-        && !matches!(share_queue_for(service, image, queue), Ok(Some(_)));
+    let keeps_messages = queue.options.needs_dead_letter_queue && share_queue_for(service, image, queue).is_err();
     let is_bound = image.topology().sources_of(Destination::Queue(queue.id)).next().is_some();
     Options {
         max_releases: queue.options.max_releases.filter(|_| !keeps_messages),
@@ -146,19 +142,28 @@ pub(super) fn options_of(service: &Queues, image: &ClusterImage, queue: &QueueDe
     }
 }
 
-/// Returns true if a queue's route names one queue, and no push queue has that name.
-fn names_no_push_queue(image: &ClusterImage, queue: &QueueDefinition) -> bool {
-    queue.dead_letter_queue().is_some_and(|target| image.topology().queue(&target).is_none())
+/// Stores that a queue needs its dead-letter queue. The operator may have to delete that queue to open the route, and the
+/// letters that wait must outlast this, even with a restart in between.
+async fn require_dead_letter_queue(service: &Queues, image: &ClusterImage, id: QueueId) {
+    let stored = image.topology().queue_by_id(id).filter(|it| !it.options.needs_dead_letter_queue);
+    let Some(old) = stored.filter(|_| service.has_queue_level(3)) else { return };
+    let mut new = QueueDefinition::clone(old);
+    new.options.needs_dead_letter_queue = true;
+    let change = Change::Replace(Box::new([old.clone(), Arc::new(new)].map(Definition::Queue)));
+    service.apply_change(change, None).await.ok(); // the next attempt repeats it
 }
 
 /// Returns the share group's queue that a queue's route names, if there is one.
-fn share_queue_for(
+pub(crate) fn share_queue_for(
     service: &Queues,
     image: &ClusterImage,
     queue: &QueueDefinition,
 ) -> Result<Option<QueueId>, ClosedRoute> {
-    let topic = queue.dead_letter_queue().and_then(|name| share_queue_topic(image, &name));
-    let Some(topic) = topic.filter(|_| image.features().level(QUEUE_VERSION) >= 1) else { return Ok(None) };
+    let Some(name) = queue.dead_letter_queue() else { return Ok(None) };
+    let Some(topic) = share_queue_topic(image, &name).filter(|_| image.features().level(QUEUE_VERSION) >= 1) else {
+        let must_wait = queue.options.needs_dead_letter_queue && image.topology().queue(&name).is_none();
+        return if must_wait { Err(ClosedRoute::NoQueue) } else { Ok(None) };
+    };
     let source = source_of(topic).and_then(|name| image.topic(name)).ok_or(ClosedRoute::NoTopic)?;
     if service.access.has_acls() && own_topic_of(image, topic).is_none() {
         return Err(ClosedRoute::NotPermitted);
