@@ -78,6 +78,7 @@ impl SettingsService {
         let pending = |request: &ConfigChange| {
             let (resource, name) = resource_type::for_acls(request.kind, &request.name);
             client.require(security::Operation::AlterConfigs, resource, name)?;
+            require_dead_letter_topic(client, &self.image(), request)?;
             Err(not_planned())
         };
         let mut results: Vec<Result<(), Rejection>> = requests.iter().map(pending).collect();
@@ -211,6 +212,23 @@ impl SettingsService {
             _ => Ok(()),
         }
     }
+}
+
+/// Checks that the client may write or create a group's new dead-letter topic. Kafka relies on the topic's consent alone, but
+/// here the dead-letter topic of every queue has given it.
+fn require_dead_letter_topic(
+    client: Client<'_>,
+    image: &ClusterImage,
+    request: &ConfigChange,
+) -> Result<(), Rejection> {
+    let named = request.settings.iter().find(|(name, _)| name == DEAD_LETTERS_SETTING);
+    let (resource_type::GROUP, Some((_, Operation::Set(Some(topic))))) = (request.kind, named) else { return Ok(()) };
+    let old = image.settings(&Resource::Group(request.name.clone())).and_then(|it| it.get(DEAD_LETTERS_SETTING));
+    if topic.is_empty() || old == Some(topic) || client.permissions(image).may_create_topic(topic) {
+        return Ok(());
+    }
+    let allowed = client.require(security::Operation::Write, security::ResourceType::Topic, topic);
+    allowed.map_err(|code| Rejection::new(code, format!("dead letters need an ACL for Write on the topic {topic}")))
 }
 
 /// Rejects codecs for internal topics. The broker writes to these itself, without the recompression of the produce
