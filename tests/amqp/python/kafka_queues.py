@@ -28,10 +28,11 @@ def counts(name):
     return next(queue for queue in json.loads(tidelog("queue", "list", "--output", "json")) if queue["queue"] == name)
 
 
-def dropped():
+def dropped(*reasons):
     with urllib.request.urlopen(os.environ["HTTP_URL"] + "/metrics") as response:
         lines = response.read().decode().splitlines()
-    return sum(float(line.split()[-1]) for line in lines if line.startswith("tidelog_amqp_dropped_messages_total"))
+    series = tuple(f'tidelog_amqp_dropped_messages_total{{reason="{reason}"' for reason in reasons)
+    return sum(float(line.split()[-1]) for line in lines if line.startswith(series))
 
 
 class Worker:
@@ -187,17 +188,35 @@ tidelog("topic", "delete", "borrowed-source", "--yes")
 channel.basic_publish("", "brittle", "waits")
 channel.basic_reject(channel.basic_get("brittle")[0].delivery_tag, requeue=False)
 eventually(lambda: counts("brittle")["failed"] == 1)
-assert "create that topic again" in tidelog("queue", "describe", "brittle")
+assert "delete that queue, and create it again" in tidelog("queue", "describe", "brittle")
 tidelog("topic", "create", "borrowed-source", "--partitions", "1")
 eventually(lambda: "waits" in tidelog("consume", "borrowed-source", "--from-beginning", "--no-follow"))
 
-# A dead letter that waits for its queue counts as dropped when that queue is deleted.
+# Letters outlast the replacement of their queue: one that its topic rejects, and one beyond the delivery limit of an idle queue.
+to_parked = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "parked"}
+channel.queue_declare("idle", durable=True, arguments={**to_parked, "x-queue-type": "quorum", "x-delivery-limit": 0})
 channel.basic_publish("", "fragile", "x" * 2_000_000)
 channel.basic_reject(channel.basic_get("fragile")[0].delivery_tag, requeue=False)
 eventually(lambda: counts("fragile")["failed"] == 1)
-before = dropped()
+assert "dead letters wait" in tidelog("queue", "describe", "fragile")
 channel.queue_delete("parked")
-eventually(lambda: dropped() == before + 1)
+channel.basic_publish("", "idle", "poison")
+channel.basic_reject(channel.basic_get("idle")[0].delivery_tag, requeue=True)
+eventually(lambda: counts("idle")["failed"] == 1)
+tidelog("queue", "create", "parked")
+tidelog("config", "set", "topic", "parked-messages", "max.message.bytes=3000000")
+eventually(lambda: counts("parked")["ready"] == 2)
+
+# A letter that waits for an AMQP queue counts as dropped when that queue is deleted.
+channel.queue_declare("full", durable=True, arguments={"x-max-length": 1, "x-overflow": "reject-publish"})
+channel.queue_declare("spills", durable=True, arguments={**to_parked, "x-dead-letter-routing-key": "full"})
+for queue in ["full", "spills"]:
+    channel.basic_publish("", queue, "one")
+channel.basic_reject(channel.basic_get("spills")[0].delivery_tag, requeue=False)
+eventually(lambda: counts("spills")["failed"] == 1)
+before = dropped("deleted", "rejected")
+channel.queue_delete("full")
+eventually(lambda: dropped("deleted", "rejected") == before + 1)
 
 # Several clients may delete a queue at the same time.
 tidelog("queue", "create", "popular")

@@ -94,6 +94,18 @@ admin.queue_delete("shop.spy")
 tidelog("queue", "create", "shop.spy", "--user", "admin")
 eventually(lambda: drain(admin, "shop.spy") == ["raise"])
 
+# Whoever completes a route needs Write on its topic. So does whoever names a group's dead-letter topic.
+tidelog("acl", "add", "shop", "--deny", "write", "--topic", "shop.late-messages", "--user", "admin")
+tidelog("acl", "add", "shop", "--allow", "all", "--group", "shop.late", "--user", "admin")
+tidelog("queue", "create", "wages", "--user", "admin")
+shop.queue_declare("shop.early", durable=True, arguments={**to_spy, "x-dead-letter-routing-key": "shop.late"})
+for topic, command in [
+    ("shop.late-messages", ["queue", "create", "shop.late"]),
+    ("wages-dead", ["config", "set", "group", "shop.late", "errors.deadletterqueue.topic.name=wages-dead"]),
+]:
+    with mock.patch.dict(os.environ, TIDELOG_PASSWORD="tea-and-biscuits"):
+        assert f"Write on the topic {topic}" in tidelog(*command, "--user", "shop", fails=True)
+
 # A redrive keeps the dead letters that another queue reads, even if its user can't see that queue.
 tidelog("queue", "create", "shop.jobs", "--user", "admin")
 tidelog("queue", "create", "hidden", "--topic", "shop.jobs-dead", "--user", "admin")

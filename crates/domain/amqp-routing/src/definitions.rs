@@ -140,6 +140,10 @@ pub struct QueueDefinition {
     pub dead_letter_exchange: Option<Arc<str>>,
     /// The routing key of dead letters. Without one they keep their own.
     pub dead_letter_key: Option<Arc<str>>,
+    /// The name of a share group's queue that was deleted while it got the dead letters. Letters for this name wait while no
+    /// queue has it. Needs `queue.version` 5.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub awaited_queue: Option<Arc<str>>,
     /// The arguments of the declaration.
     pub arguments: Table,
     /// Settings and labels that only a front end interprets. They need `queue.version` 3.
@@ -159,6 +163,7 @@ impl QueueDefinition {
             options: Options::default(),
             dead_letter_exchange: None,
             dead_letter_key: None,
+            awaited_queue: None,
             attributes: Attributes::new(),
             arguments: Table::EMPTY,
         }

@@ -6,14 +6,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use amqp_routing::{Change, Definition, Destination, Name, QueueDefinition, route_dead_letter};
-use controller::{ClusterImage, QUEUE_VERSION};
+use amqp_routing::{Change, ChangeError, Definition, Destination, Name, QueueDefinition, route_dead_letter};
+use controller::{ClusterImage, QUEUE_VERSION, SubmitError};
 use node::source_of;
 use push_queue::{DeadLetter, DeadReason, Inbox, Message, Notice, Options, QueueError, QueueId};
 use tokio::time::sleep;
 
 use crate::push::drops::DropReason;
-use crate::push::relay_id;
+use crate::push::{is_relay, relay_id};
 use crate::service::Queues;
 use crate::topics::{own_topic_of, share_queue_topic};
 
@@ -32,7 +32,8 @@ type Unstored = (DeadLetter, Vec<(QueueId, Message)>);
 #[derive(Default)]
 pub(super) struct Failed {
     letters: Vec<Unstored>,
-    /// The letters whose route is [closed](ClosedRoute).
+    /// The letters that are routed again: their route is [closed](ClosedRoute), or ends at a share group's queue, which may be
+    /// replaced meanwhile.
     unrouted: Vec<DeadLetter>,
     bytes: usize,
     pause_ms: i64,
@@ -54,9 +55,10 @@ pub(crate) enum ClosedRoute {
          name another dead-letter queue"
     )]
     MayCircle,
-    #[error("the topic of the dead-letter queue was deleted; create that topic again")]
+    #[error("the topic of the dead-letter queue was deleted; delete that queue, and create it again")]
     NoTopic,
-    /// Only for a queue that [needs it](Options::needs_dead_letter_queue). Others drop such letters, as in RabbitMQ.
+    /// Only for a queue that [needs](Options::needs_dead_letter_queue) or [awaits](QueueDefinition::awaited_queue) it. Others
+    /// drop such letters, as in RabbitMQ.
     #[error("the dead-letter queue does not exist; create it, or name another")]
     NoQueue,
 }
@@ -96,9 +98,6 @@ pub(super) async fn forward(
     let mut returned: Vec<DeadLetter> = letters.extract_if(.., |letter| must_return(letter)).collect();
     returned.extend(attempt.extract_if(.., |(letter, _)| must_return(letter)).map(|(letter, _)| letter));
     let closed = share_queue.err().filter(|_| !letters.is_empty()).map(|reason| reason.to_string());
-    if closed.is_some() {
-        require_dead_letter_queue(&service, &image, queue.id).await;
-    }
     for letter in letters {
         let Ok(share_queue) = share_queue else {
             failed.bytes += letter.message.size_bytes();
@@ -114,6 +113,8 @@ pub(super) async fn forward(
     let error = publish(&service, &queue.name, &mut attempt).await.map(|error| error.to_string()).or(closed);
     let stored = attempt.extract_if(.., |(_, copies)| copies.is_empty()).map(|(letter, _)| letter).collect();
     failed.bytes += attempt.iter().map(|(letter, _)| letter.message.size_bytes()).sum::<usize>();
+    let is_for_share_queue = |(_, copies): &mut Unstored| copies.iter().any(|(queue, _)| is_relay(*queue));
+    failed.unrouted.extend(attempt.extract_if(.., is_for_share_queue).map(|(letter, _)| letter));
     failed.letters.extend(attempt);
     match (error, failed.retry_ms) {
         (Some(reason), None) => {
@@ -142,15 +143,30 @@ pub(super) fn options_of(service: &Queues, image: &ClusterImage, queue: &QueueDe
     }
 }
 
-/// Stores that a queue needs its dead-letter queue. The operator may have to delete that queue to open the route, and the
-/// letters that wait must outlast this, even with a restart in between.
-async fn require_dead_letter_queue(service: &Queues, image: &ClusterImage, id: QueueId) {
-    let stored = image.topology().queue_by_id(id).filter(|it| !it.options.needs_dead_letter_queue);
-    let Some(old) = stored.filter(|_| service.has_queue_level(3)) else { return };
-    let mut new = QueueDefinition::clone(old);
-    new.options.needs_dead_letter_queue = true;
-    let change = Change::Replace(Box::new([old.clone(), Arc::new(new)].map(Definition::Queue)));
-    service.apply_change(change, None).await.ok(); // the next attempt repeats it
+/// Returns the push queues whose routes name a share group's queue, which need not exist.
+pub(crate) fn sources_of<'a>(
+    image: &'a ClusterImage,
+    share_queue: &str,
+) -> impl Iterator<Item = &'a Arc<QueueDefinition>> {
+    let (topology, name) = (image.topology(), Name { vhost: "/".into(), name: share_queue.into() });
+    let is_hidden = topology.queue(&name).is_some();
+    topology
+        .queues()
+        .filter(move |it| !is_hidden && topology.with_policy(it).dead_letter_queue().as_ref() == Some(&name))
+}
+
+/// Lets the dead letters for a share group's queue wait for its successor. Call this before the queue is deleted.
+pub(crate) async fn await_successor(service: &Queues, share_queue: &str) -> Result<(), SubmitError> {
+    let mut is_pending = service.has_queue_level(5);
+    while std::mem::take(&mut is_pending) {
+        let image = service.image();
+        for old in sources_of(&image, share_queue).filter(|it| it.awaited_queue.as_deref() != Some(share_queue)) {
+            let new = QueueDefinition { awaited_queue: Some(share_queue.into()), ..QueueDefinition::clone(old) };
+            let change = Change::Replace(Box::new([old.clone(), Arc::new(new)].map(Definition::Queue)));
+            is_pending |= matches!(service.apply_change(change, None).await?, Err(ChangeError::Conflict));
+        }
+    }
+    Ok(())
 }
 
 /// Returns the share group's queue that a queue's route names, if there is one.
@@ -161,7 +177,9 @@ pub(crate) fn share_queue_for(
 ) -> Result<Option<QueueId>, ClosedRoute> {
     let Some(name) = queue.dead_letter_queue() else { return Ok(None) };
     let Some(topic) = share_queue_topic(image, &name).filter(|_| image.features().level(QUEUE_VERSION) >= 1) else {
-        let must_wait = queue.options.needs_dead_letter_queue && image.topology().queue(&name).is_none();
+        let stored = image.topology().queue_by_id(queue.id).map_or(queue, Arc::as_ref); // `queue` may be older
+        let is_needed = queue.options.needs_dead_letter_queue || stored.awaited_queue.as_ref() == Some(&name.name);
+        let must_wait = is_needed && image.topology().queue(&name).is_none();
         return if must_wait { Err(ClosedRoute::NoQueue) } else { Ok(None) };
     };
     let source = source_of(topic).and_then(|name| image.topic(name)).ok_or(ClosedRoute::NoTopic)?;
@@ -192,8 +210,8 @@ async fn pause() {
     sleep(Duration::from_millis(FIRST_BACKOFF_MS.unsigned_abs())).await;
 }
 
-/// Publishes copies, and keeps those that have failed. Returns the error of one of them. A copy for a deleted queue counts
-/// as dropped.
+/// Publishes copies, and keeps those that have failed. Returns the error of one of them. A copy for a deleted push queue
+/// counts as dropped.
 async fn publish(service: &Queues, from: &Name, letters: &mut [Unstored]) -> Option<QueueError> {
     let (inbox, mut notices) = Inbox::open(None);
     let mut errors = Vec::new();
@@ -207,15 +225,15 @@ async fn publish(service: &Queues, from: &Name, letters: &mut [Unstored]) -> Opt
             errors[ticket as usize] = result.err();
         }
     }
-    let mut results = errors.iter();
+    let mut results = errors.iter_mut();
     for (_, copies) in letters {
-        copies.retain(|_| match results.next() {
-            Some(Some(QueueError::Deleted)) => {
+        copies.retain(|(queue, _)| {
+            let error = results.next().expect("each copy has a result");
+            if error.take_if(|error| *error == QueueError::Deleted && !is_relay(*queue)).is_some() {
                 service.push.drops.count(from, DropReason::Deleted, 1);
-                false
             }
-            result => result.is_some_and(Option::is_some),
+            error.is_some()
         });
     }
-    errors.into_iter().flatten().find(|error| *error != QueueError::Deleted)
+    errors.into_iter().flatten().next()
 }

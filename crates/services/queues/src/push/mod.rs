@@ -227,8 +227,12 @@ pub(crate) fn relay_id(topic: TopicId) -> QueueId {
     QueueId(topic.0.as_u64_pair().1 | RELAY_BIT)
 }
 
+fn is_relay(id: QueueId) -> bool {
+    id.0 & RELAY_BIT != 0
+}
+
 /// Returns the queue that an id stands for, if it is that of a relay.
 fn relayed(image: &ClusterImage, id: QueueId) -> Option<&Arc<TopicImage>> {
-    (id.0 & RELAY_BIT != 0).then_some(())?;
+    is_relay(id).then_some(())?;
     image.topics().find(|topic| relay_id(topic.id) == id && source_of(topic).is_some())
 }

@@ -16,6 +16,7 @@ use super::error::ShareQueueError;
 use super::group::GroupChange;
 use super::lock::WITH_LOCKS;
 use super::steps::{DEFAULT, difference, require_create, require_on_group, require_on_topic, require_route};
+use crate::push::dead_letters::sources_of;
 use crate::service::Queues;
 
 /// The checked topics of a new queue.
@@ -115,6 +116,10 @@ impl Queues {
         };
         require_on_topic(client, Operation::Read, source)?;
         require_on_group(client, Operation::Read, name)?;
+        // The queue completes these routes, whose declarers needed no ACL for its topic.
+        if sources_of(&self.image(), name).next().is_some() {
+            require_on_topic(client, Operation::Write, source)?;
+        }
         match self.image().topic(source) {
             Some(existing) => check_source(parts, existing)?,
             None if parts.is_own_source => {}
