@@ -21,7 +21,6 @@ walk(() =>
     await says(page, "The cluster is healthy");
     console.log("kill the majority");
     const other = await page.context().newPage();
-    other.setDefaultTimeout(90_000); // the broker first has to notice that the others are gone
     await other.goto("/groups");
     await says(other, "This list may be incomplete");
     await other.goto("/topics");

@@ -15,7 +15,7 @@ async function withPage(work, options = {}) {
   try {
     const context = await browser.newContext({ baseURL: CONSOLE, bypassCSP: false, ignoreHTTPSErrors: true, ...options });
     const page = await context.newPage();
-    page.setDefaultTimeout(30_000);
+    context.setDefaultTimeout(110_000); // only detects a hang, just before the test's limit for a step
     const failures = [];
     page.on("pageerror", (error) => failures.push(error.message));
     page.on("dialog", (dialog) => failures.push(`a dialog: ${dialog.message()}`));

@@ -31,7 +31,6 @@ walk(() =>
     if (!process.env.UNTIL_REPORTED) return;
     console.log("waiting until the transaction is a minute old");
     await page.goto("/");
-    page.setDefaultTimeout(110_000);
     await says(page, "The transaction of payer has been open for");
     await page.click("text=View the transactions");
     await page.click("text=Abort…");
