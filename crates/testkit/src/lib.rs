@@ -23,5 +23,6 @@
 pub mod amqp;
 pub mod history;
 pub mod process;
+#[cfg(feature = "simulation")]
 pub mod sim;
 pub mod sqs;

@@ -202,17 +202,19 @@ impl Row {
         lead_in: Duration,
     ) -> Result<Figures, Failure> {
         let (topic, partitions) = (self.name(), self.partitions());
+        let name = broker.name();
         let replay = |broker, connections, max_bytes| {
             runtime.block_on(replay::run(broker, (topic, partitions), connections, max_bytes, lengths.measured))
         };
-        match self {
+        let figures = match self {
             Row::Paced => paced::run(broker, topic, lead_in, lengths.measured, 10_000),
             Row::Paced2000 => paced::run(broker, topic, lead_in, lengths.measured, 2_000),
             Row::Replay => replay(broker, 4, FETCH_BYTES),
             Row::Replay1m => replay(broker, 2, 1 << 20),
             Row::Replay64k => replay(broker, 1, 64 << 10),
             _ => runtime.block_on(self.load().run(broker, topic, lead_in, lengths.measured)),
-        }
+        };
+        figures.map_err(|err| format!("{topic} failed on {name}: {err}").into())
     }
 
     fn is_bound_by_disk(self) -> bool {
@@ -255,7 +257,11 @@ impl Row {
 pub(crate) async fn warm_up_java(broker: &mut Started) -> Result<(), Failure> {
     const TOPIC: &str = "warm-up";
     make_topic(&broker.address(), TOPIC, PARTITIONS).await?;
-    Row::Single100.load().run(broker, TOPIC, Duration::ZERO, JAVA_WARM_UP).await?;
+    Row::Single100
+        .load()
+        .run(broker, TOPIC, Duration::ZERO, JAVA_WARM_UP)
+        .await
+        .map_err(|err| format!("the warm-up of Kafka failed: {err}"))?;
     Ok(client(&broker.address())?.delete_topic(TOPIC).await?)
 }
 
