@@ -257,6 +257,17 @@ fn indirect_references_and_the_users_of_listed_acls_are_not_pruned() {
 }
 
 #[test]
+fn a_dead_letter_queue_that_only_a_policy_names_is_not_pruned() {
+    let broker = Ephemeral::start(&[]);
+    let file = "queues: [{name: jobs, protocol: amqp}]";
+    broker.tidelog("apply -").input(file).run();
+    broker.tidelog("queue create parked").run();
+    broker.tidelog("queue create unused").run();
+    broker.tidelog("queue policy set parking jobs dead-letter-exchange= dead-letter-routing-key=parked").run();
+    assert_eq!(broker.tidelog("apply - --prune").input(file).run(), "deleted queue unused\n");
+}
+
+#[test]
 fn a_queue_can_read_the_topic_of_a_later_one() {
     let broker = Ephemeral::start(&[]);
     let file = "queues: [{name: a, protocol: kafka, topic: b-dead}, {name: b, protocol: kafka, topic: c-messages}, \

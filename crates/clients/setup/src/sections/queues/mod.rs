@@ -56,13 +56,10 @@ impl Queue {
         match &self.rules {
             Rules::Kafka(rules) => names.topics.extend(rules.topics().map(str::to_owned)),
             Rules::Sqs(rules) => names.queues.extend(rules.dead_letter_queue()),
-            Rules::Amqp(declaration) => {
-                let argument = |key: &str| declaration["arguments"][key].as_str();
-                match (argument("x-dead-letter-exchange"), argument("x-dead-letter-routing-key")) {
-                    (Some(""), Some(queue)) => names.queues.extend([self.name.sibling(queue)]),
-                    (exchange, _) => names.exchanges.extend(exchange.map(|exchange| self.name.sibling(exchange))),
-                }
-            }
+            Rules::Amqp(declaration) => match dead_letter_route(declaration) {
+                (Some(""), Some(queue)) => names.queues.extend([self.name.sibling(queue)]),
+                (exchange, _) => names.exchanges.extend(exchange.map(|exchange| self.name.sibling(exchange))),
+            },
         }
         names.topics.insert(self.name.name.to_string()); // a queue adopts the topic with its name
     }
@@ -77,6 +74,22 @@ impl Rules {
     /// Returns the topics that are created with the queue.
     fn new_topics(&self, name: &Name) -> Vec<String> {
         if let Rules::Kafka(rules) = self { rules.new_topics(name) } else { vec![name.topic_name().to_string()] }
+    }
+}
+
+/// Returns the exchange and the routing key of an AMQP queue's dead letters. Its arguments have precedence over its policy.
+fn dead_letter_route(queue: &Value) -> (Option<&str>, Option<&str>) {
+    let setting = |key: &str| {
+        queue["arguments"][format!("x-{key}")].as_str().or(queue["effective_policy_definition"][key].as_str())
+    };
+    (setting("dead-letter-exchange"), setting("dead-letter-routing-key"))
+}
+
+/// Returns the queues of any protocol that get the dead letters of an existing queue.
+fn dead_letter_queues(queue: &Value) -> Vec<&str> {
+    match dead_letter_route(queue) {
+        (Some(""), Some(name)) => vec![name],
+        _ => queue["dead_letter_queues"].as_array().into_iter().flatten().filter_map(Value::as_str).collect(),
     }
 }
 
@@ -139,8 +152,7 @@ pub(crate) async fn plan(planner: &mut Planner<'_>, wanted: Option<&[Queue]>) ->
     let has_needed_topic = |object: &Value| object["topic"].as_str().is_some_and(|topic| topics.contains(topic));
     let owners = others.iter().filter(|(_, object)| has_needed_topic(object)).map(|(name, _)| name.clone());
     let kept = with_referenced(owners.chain(queues).collect(), |name| {
-        let dead_letters = others.get(name).and_then(|object| object["dead_letter_queues"].as_array());
-        dead_letters.into_iter().flatten().filter_map(Value::as_str).map(|queue| name.sibling(queue)).collect()
+        others.get(name).into_iter().flat_map(dead_letter_queues).map(|queue| name.sibling(queue)).collect()
     });
     // The steps run in reverse, so that a queue goes before the one whose topic it reads.
     for (name, _) in others.iter().filter(|(name, object)| is_permanent(object) && !kept.contains(name)) {
