@@ -102,6 +102,9 @@ shop.queue_declare("shop.early", durable=True, arguments={**to_spy, "x-dead-lett
 for topic, command in [
     ("shop.late-messages", ["queue", "create", "shop.late"]),
     ("wages-dead", ["config", "set", "group", "shop.late", "errors.deadletterqueue.topic.name=wages-dead"]),
+    # Create on that topic does not outweigh the deny.
+    ("shop.late-messages", ["config", "set", "group", "shop.late", "errors.deadletterqueue.topic.name=shop.late-messages"]),
+    ("shop.late-messages", ["queue", "create", "shop.other", "--dead-letters", "shop.late-messages"]),
 ]:
     with mock.patch.dict(os.environ, TIDELOG_PASSWORD="tea-and-biscuits"):
         assert f"Write on the topic {topic}" in tidelog(*command, "--user", "shop", fails=True)

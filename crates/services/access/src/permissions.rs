@@ -88,8 +88,7 @@ impl Permissions<'_> {
     pub fn is_kept_out(&self, operation: Operation, former: &str, current: &str) -> bool {
         let acls = self.image.acls();
         let is_open = acls.decide(&self.requester, operation, ResourceType::Topic, current) == Verdict::NoRules;
-        !self.may(operation, ResourceType::Topic, former)
-            && (is_open || acls.denies(&self.requester, operation, ResourceType::Topic, former))
+        !self.may(operation, ResourceType::Topic, former) && (is_open || self.is_denied(operation, former))
     }
 
     /// Returns true if an ACL allows an operation under another name for a topic, and none denies it under either name.
@@ -97,7 +96,12 @@ impl Permissions<'_> {
         let acls = self.image.acls();
         !self.is_locked_out
             && acls.decide(&self.requester, operation, ResourceType::Topic, alias) == Verdict::Allowed
-            && !acls.denies(&self.requester, operation, ResourceType::Topic, topic)
+            && !self.is_denied(operation, topic)
+    }
+
+    /// Returns true if a deny ACL matches an operation on a topic.
+    pub fn is_denied(&self, operation: Operation, topic: &str) -> bool {
+        self.image.acls().denies(&self.requester, operation, ResourceType::Topic, topic)
     }
 
     /// Returns true if there is at least one topic name with which the client may do this. It may visit all ACLs.

@@ -224,7 +224,9 @@ fn require_dead_letter_topic(
     let named = request.settings.iter().find(|(name, _)| name == DEAD_LETTERS_SETTING);
     let (resource_type::GROUP, Some((_, Operation::Set(Some(topic))))) = (request.kind, named) else { return Ok(()) };
     let old = image.settings(&Resource::Group(request.name.clone())).and_then(|it| it.get(DEAD_LETTERS_SETTING));
-    if topic.is_empty() || old == Some(topic) || client.permissions(image).may_create_topic(topic) {
+    let permissions = client.permissions(image);
+    let may_create = permissions.may_create_topic(topic) && !permissions.is_denied(security::Operation::Write, topic);
+    if topic.is_empty() || old == Some(topic) || may_create {
         return Ok(());
     }
     let allowed = client.require(security::Operation::Write, security::ResourceType::Topic, topic);

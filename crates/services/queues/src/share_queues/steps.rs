@@ -88,6 +88,9 @@ impl Queues {
         let settings =
             settings.into_iter().chain(limit.map(|bytes| ("max.message.bytes".to_owned(), bytes.to_string())));
         let spec = self.plan_topic(client, name, (DEFAULT.into(), replicas), settings)?;
+        if client.permissions(&self.image()).is_denied(Operation::Write, name) {
+            require_on_topic(client, Operation::Write, name)?;
+        }
         if let Some(existing) = self.image().topic(name) {
             if !accepts_dead_letters(existing) {
                 require_on_topic(client, Operation::AlterConfigs, name)?;
