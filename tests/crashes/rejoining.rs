@@ -169,13 +169,9 @@ fn records_survive_a_lost_page_cache(is_broker_1_in_doubt: bool) {
     let relaxed = launch().set("durability", "relaxed");
     let mut cluster = Cluster::start_as(&vec![relaxed.clone(); 3]).unwrap();
     cluster.join(&relaxed).unwrap();
-    let addresses = cluster.addresses();
-    // While a broker is offline, balancing does not give the partition other replicas.
-    cluster.join(&relaxed).unwrap();
-    cluster.broker(5).stop().unwrap();
     let topic = unique("cached");
     create_topic_on(&cluster.brokers()[3].address(), &topic, &[1, 3, 4]);
-    write_marker(&addresses, &topic);
+    write_marker(&cluster.addresses(), &topic);
     wait_until_alike(&cluster, &topic, [1, 3]);
     wait_until_alike(&cluster, &topic, [1, 4]);
     cluster.broker(3).stop().unwrap();
@@ -185,7 +181,7 @@ fn records_survive_a_lost_page_cache(is_broker_1_in_doubt: bool) {
     cluster.broker(4).kill().unwrap();
     assert!(Command::new("cp").arg("-a").args([&dir, &copy]).status().unwrap().success());
     cluster.broker(4).restart().unwrap();
-    write_marker(&addresses, &topic);
+    write_marker(&cluster.addresses(), &topic);
     cluster.broker(1).kill().unwrap();
     cluster.broker(4).kill().unwrap();
     fs::remove_dir_all(&dir).unwrap();
@@ -198,8 +194,8 @@ fn records_survive_a_lost_page_cache(is_broker_1_in_doubt: bool) {
     cluster.broker(4).restart().unwrap();
     wait_for_log_line(&mut cluster, 4, "waits for the replica of broker 1");
     cluster.broker(1).restart().unwrap();
-    write_marker(&addresses, &topic);
-    let records = read_messages(&reader(&addresses, &topic, 0, Offset::Beginning, &[]), 9);
+    write_marker(&cluster.addresses(), &topic);
+    let records = read_messages(&reader(&cluster.addresses(), &topic, 0, Offset::Beginning, &[]), 9);
     assert_eq!(records.iter().filter(|record| text(record) == MARKER).count(), 3);
 }
 

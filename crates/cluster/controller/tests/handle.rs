@@ -231,8 +231,8 @@ async fn topics_and_moves_beyond_the_limit_of_shards_are_rejected() {
     let (controller, other) = (&node.controller, BrokerId(2));
     controller.register(Registration::new(other, Uuid::from_u128(8))).await.unwrap();
     // Then there are 4096 shards, the most that a cluster has.
-    for (members, at_least) in [(vec![BROKER], 4094), (vec![BROKER, other], 2)] {
-        let wishes = vec![ShardRequest { members, at_least, pinned: false }];
+    for (members, at_least, pinned) in [(vec![BROKER], 4094, false), (vec![BROKER, other], 2, true)] {
+        let wishes = vec![ShardRequest { members, at_least, pinned }];
         controller.submit(Command::CreateShards(CreateShards { wishes })).await.unwrap();
     }
     let by_hand = |name: &str, replicas: &[BrokerId]| {

@@ -72,7 +72,7 @@ impl MetadataService {
         if validate_only {
             let image = self.image();
             let mut planner = Planner::new(&image);
-            return Ok(checked.into_iter().map(|growth| planner.plan_growth(&growth?).map(drop)).collect());
+            return Ok(checked.into_iter().map(|growth| validated(planner.plan_growth(&growth?))).collect());
         }
         let log = |topic: Arc<TopicImage>| {
             client.log_change(|| format!("increased topic {} to {} partitions", topic.name, topic.partitions.len()));
@@ -123,10 +123,7 @@ impl MetadataService {
         check_name(&image, &spec.name)?;
         reserved.check(spec)?;
         let id = TopicId::from_random(self.env.random.bytes());
-        match Planner::new(&image).plan_topic(spec, id) {
-            Err(rejection) if !rejection.is_stale() => Err(rejection),
-            _ => Ok(id), // a creation would first add the shards that are missing
-        }
+        validated(Planner::new(&image).plan_topic(spec, id)).map(|()| id)
     }
 
     fn check_growth(&self, quota: &mut Mutations<'_>, growth: Growth) -> Result<Growth, Rejection> {
@@ -143,5 +140,13 @@ impl MetadataService {
         }
         let added = usize::try_from(growth.count).unwrap_or(0).saturating_sub(topic.partitions.len());
         if added == 0 || quota.allow(added) { Ok(growth) } else { Err(over_quota()) }
+    }
+}
+
+/// Returns the result of a request that only validates. A plan is stale if it lacks shards, which a real request would add.
+fn validated<T>(plan: Result<T, Rejection>) -> Result<(), Rejection> {
+    match plan {
+        Err(rejection) if !rejection.is_stale() => Err(rejection),
+        _ => Ok(()),
     }
 }

@@ -28,7 +28,7 @@ pub enum Layout {
         /// The number of replicas of each partition, at least 1.
         replication_factor: usize,
     },
-    /// The request names the replicas of each partition, the preferred leader first. Balancing may change them later.
+    /// The request names the replicas of each partition, the preferred leader first.
     Assigned(Vec<Vec<BrokerId>>),
 }
 

@@ -40,8 +40,8 @@ pub fn assign(
 #[derive(Debug)]
 pub struct Planner<'a> {
     image: &'a ClusterImage,
-    /// The shards that may get new partitions, by their members. Pinned shards are omitted.
-    by_members: BTreeMap<&'a [BrokerId], Vec<RaftGroupId>>,
+    /// The shards that may get new partitions, by their members and by whether they are pinned.
+    by_members: BTreeMap<(&'a [BrokerId], bool), Vec<RaftGroupId>>,
     /// The number of partitions in each shard, including planned ones.
     loads: BTreeMap<RaftGroupId, u32>,
     /// The number of partitions that were planned so far, for [`MAX_PARTITIONS_PER_REQUEST`].
@@ -54,9 +54,9 @@ type TopicLoad = BTreeMap<RaftGroupId, u32>;
 impl<'a> Planner<'a> {
     /// Creates a planner that starts from `image`.
     pub fn new(image: &'a ClusterImage) -> Self {
-        let mut by_members: BTreeMap<&[BrokerId], Vec<RaftGroupId>> = BTreeMap::new();
-        for shard in image.shards().filter(|shard| !shard.pinned) {
-            by_members.entry(&shard.members).or_default().push(shard.id);
+        let mut by_members: BTreeMap<_, Vec<RaftGroupId>> = BTreeMap::new();
+        for shard in image.shards() {
+            by_members.entry((shard.members.as_slice(), shard.pinned)).or_default().push(shard.id);
         }
         let loads = image.shards().map(|shard| (shard.id, shard.partitions)).collect();
         Planner { image, by_members, loads, planned: 0 }
@@ -118,8 +118,9 @@ impl<'a> Planner<'a> {
             Layout::Assigned(replicas) => {
                 layout::check_assigned(self.image, replicas)?;
                 let mut places = Vec::with_capacity(replicas.len());
+                let pinned = shards::pins_assignments(self.image);
                 for members in replicas {
-                    let shards = self.by_members.get(members.as_slice()).cloned().unwrap_or_default();
+                    let shards = self.by_members.get(&(members.as_slice(), pinned)).cloned().unwrap_or_default();
                     places.extend(self.place_among(&shards, 1, &mut topic_load)?);
                 }
                 Ok(places)
@@ -136,7 +137,12 @@ impl<'a> Planner<'a> {
         layout::check_replication_factor(self.image, replication_factor)?;
         let shards = |may_lead: &dyn Fn(BrokerId) -> bool| -> Vec<RaftGroupId> {
             let fits = |members: &[BrokerId]| members.len() == replication_factor && may_lead(members[0]);
-            self.by_members.iter().filter(|(members, _)| fits(members)).flat_map(|(_, ids)| ids).copied().collect()
+            self.by_members
+                .iter()
+                .filter(|((members, pinned), _)| !pinned && fits(members))
+                .flat_map(|(_, ids)| ids)
+                .copied()
+                .collect()
         };
         // Partitions with a leader that is offline would have to wait for a failover first.
         let with_leader = shards(&|leader| self.image.broker(leader).is_some_and(|broker| broker.is_available()));

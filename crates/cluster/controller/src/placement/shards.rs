@@ -34,11 +34,6 @@ pub fn missing_shards<'a>(
     per_broker: u32,
     leaderless: &BTreeSet<RaftGroupId>,
 ) -> Vec<ShardRequest> {
-    // A wish specifies a total, and that total includes the leaderless shards.
-    let count_leaderless = |members: &[BrokerId]| {
-        let alike = |id: &&RaftGroupId| image.shard(**id).is_some_and(|it| it.members == members && !it.pinned);
-        u32::try_from(leaderless.iter().filter(alike).count()).unwrap_or(u32::MAX)
-    };
     // The total number of shards that each list of members should have.
     let mut totals: BTreeMap<Vec<BrokerId>, u32> = BTreeMap::new();
     let (mut factors, mut assigned) = (BTreeSet::new(), BTreeSet::new());
@@ -51,18 +46,24 @@ pub fn missing_shards<'a>(
     for factor in factors {
         raise_totals(image, factor, per_broker, leaderless, &mut totals);
     }
-    for members in assigned {
-        totals.entry(members.clone()).or_insert_with(|| count_leaderless(members).saturating_add(1));
-    }
+    let spread = totals.into_iter().map(|(members, at_least)| ShardRequest { members, at_least, pinned: false });
+    let assigned = assigned.into_iter().map(|members| {
+        let wish = ShardRequest { members: members.clone(), at_least: 1, pinned: pins_assignments(image) };
+        // A wish specifies a total, and that total includes the leaderless shards.
+        let unusable = leaderless.iter().filter_map(|id| image.shard(*id)).filter(|shard| wish.matches(shard)).count();
+        ShardRequest { at_least: u32::try_from(unusable + 1).unwrap_or(u32::MAX), ..wish }
+    });
     let is_missing = |wish: &ShardRequest| {
         let existing = image.shards().filter(|shard| wish.matches(shard)).count();
         existing < wish.at_least as usize
     };
-    totals
-        .into_iter()
-        .map(|(members, at_least)| ShardRequest { members, at_least, pinned: false })
-        .filter(is_missing)
-        .collect()
+    spread.chain(assigned).filter(is_missing).collect()
+}
+
+/// Returns true if partitions with a manual replica assignment go to pinned shards. With a single broker, an assignment is no
+/// choice, and must not keep a topic from getting more replicas when the cluster grows.
+pub(super) fn pins_assignments(image: &ClusterImage) -> bool {
+    image.brokers().nth(1).is_some()
 }
 
 /// Raises the totals, so that each available broker leads as many shards as it should. A total includes the shards that

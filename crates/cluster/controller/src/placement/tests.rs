@@ -196,7 +196,7 @@ fn an_assignment_by_hand_is_read_in_the_order_of_its_partitions() {
 
 #[test]
 fn replicas_assigned_by_hand_are_checked_in_kafkas_words() {
-    let mut draft = cluster(&[None, None]);
+    let mut draft = with_shards(cluster(&[None, None]), &Layout::Assigned(vec![brokers(&[1])]), 2);
     fence(&mut draft, 2);
     let place = |partitions: &[&[i32]]| {
         let layout = Layout::Assigned(partitions.iter().map(|ids| brokers(ids)).collect());
@@ -216,11 +216,11 @@ fn replicas_assigned_by_hand_are_checked_in_kafkas_words() {
 }
 
 #[test]
-fn replicas_assigned_by_hand_get_a_shard_of_exactly_them() {
+fn replicas_assigned_by_hand_get_a_pinned_shard_of_exactly_them() {
     let layout = Layout::Assigned(vec![brokers(&[2, 1]), brokers(&[1, 2])]);
     let draft = cluster(&[None, None]);
     let missing = missing_shards(draft.image(), [&layout], 4, &BTreeSet::new());
-    let wish = |ids: &[i32]| ShardRequest { members: brokers(ids), at_least: 1, pinned: false };
+    let wish = |ids: &[i32]| ShardRequest { members: brokers(ids), at_least: 1, pinned: true };
     assert_eq!(missing, [wish(&[1, 2]), wish(&[2, 1])]);
     let draft = with_shards(draft, &layout, 4);
     let topic = Planner::new(draft.image()).plan_topic(&spec("t", layout.clone()), topic_id(1)).unwrap();
@@ -230,8 +230,18 @@ fn replicas_assigned_by_hand_get_a_shard_of_exactly_them() {
 }
 
 #[test]
+fn an_assignment_is_pinned_unless_there_is_only_one_broker() {
+    let layout = Layout::Assigned(vec![brokers(&[1])]);
+    for (racks, is_pinned) in [(&[None][..], false), (&[None, None], true)] {
+        let draft = with_shards(cluster(racks), &layout, 2);
+        let topic = Planner::new(draft.image()).plan_topic(&spec("t", layout.clone()), topic_id(1)).unwrap();
+        assert_eq!(draft.image().shard_of(&topic.partitions[0]).unwrap().pinned, is_pinned);
+    }
+}
+
+#[test]
 fn a_topic_grows_only_as_kafka_lets_it() {
-    let mut draft = cluster(&[None, None]);
+    let mut draft = with_shards(cluster(&[None, None]), &Layout::Assigned(vec![brokers(&[1])]), 2);
     create(&mut draft, "orders", spread(3, 1));
     let grow = |name: &str, count, assignments: Option<Vec<Vec<BrokerId>>>| {
         let growth = Growth { topic: TopicName::parse(name).unwrap(), count, assignments };
@@ -299,8 +309,9 @@ fn replicas_are_spread_over_racks_before_brokers() {
 fn a_few_partitions_go_to_as_many_leaders() {
     let mut draft = with_shards(cluster(&[None; 3]), &spread(1, 3), 2);
     let full = draft.image().shards().filter(|it| it.members.len() == 3 && it.members[0] != BrokerId(1));
-    let full = Layout::Assigned(full.map(|shard| shard.members.clone()).collect());
-    create(&mut draft, "full", full);
+    let partitions = full.map(|shard| PartitionImage::new(shard.id)).collect();
+    let name = TopicName::parse("full").unwrap();
+    draft.put_topic(TopicImage { id: topic_id(99), name, partitions, configs: Default::default(), mirror: None });
     create(&mut draft, "orders", spread(3, 3));
     let topic = draft.image().topic("orders").unwrap();
     let leaders: BTreeSet<_> = topic.partitions.iter().map(|it| draft.image().replicas(it)[0]).collect();

@@ -11,8 +11,8 @@ use super::{Known, Policy};
 use crate::command::{ChangeShardMembers, MembersChange};
 use crate::image::{ClusterImage, ShardImage};
 
-/// Gives all partitions three replicas when a cluster grows to three brokers. Partitions that an administrator has
-/// reassigned keep their replicas.
+/// Gives all partitions three replicas when a cluster grows to three brokers. Partitions with a manual
+/// assignment keep their replicas.
 ///
 /// The controller's group gets its three voters only afterwards. So the image tells that this was done, and topics that
 /// are created later keep their replication factor. All shards change at once, so that the voters wait for no copy.

@@ -13,7 +13,7 @@ use crate::placement::max_shards;
 
 /// Removes shards that have been empty for [`Policy::empty`]:
 ///
-/// * all pinned shards, which were created for AlterPartitionReassignments;
+/// * all pinned shards, which were created for manual replica assignments;
 /// * all shards that have had no leader for [`Policy::leaderless`], for example because their disks are lost. They hold
 ///   no data, and a broker that comes back removes its replica;
 /// * all shards with a replication factor that no partition has, unless the cluster has no partitions at all
