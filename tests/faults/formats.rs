@@ -162,7 +162,7 @@ async fn the_directory_with_leases_opens() {
 #[test]
 fn queues_are_created_and_deleted_alike_before_and_after_an_upgrade_of_the_cluster() {
     let broker = open("1-amqp");
-    assert!(status(&broker, "cluster").contains("queue.version 5"));
+    assert!(status(&broker, "cluster").contains("queue.version 6"));
     let create_and_delete = |name: &str| {
         let mut printed = String::new();
         for source in ["", " --topic orders --from-beginning --order key --lock 20s"] {

@@ -207,7 +207,21 @@ tidelog("queue", "create", "parked")
 tidelog("config", "set", "topic", "parked-messages", "max.message.bytes=3000000")
 eventually(lambda: counts("parked")["ready"] == 2)
 
-# A letter that waits for an AMQP queue counts as dropped when that queue is deleted.
+# So do those of a route that is declared meanwhile, even if the queue was deleted as a topic.
+create("replaced")
+tidelog("topic", "delete", "replaced", "--yes")
+channel.queue_declare("late", durable=True, arguments={**to_parked, "x-dead-letter-routing-key": "replaced"})
+channel.basic_publish("", "late", "kept")
+channel.basic_reject(channel.basic_get("late")[0].delivery_tag, requeue=False)
+eventually(lambda: counts("late")["failed"] == 1)
+assert "dead letters wait: its dead-letter queue replaced does not exist" in tidelog("queue", "describe", "late")
+channel.queue_declare("replaced", durable=True)
+eventually(lambda: counts("replaced")["ready"] == 1)
+channel.queue_delete("replaced")
+assert "new dead letters are dropped" in tidelog("queue", "describe", "late")
+
+# A letter that waits for a full AMQP queue counts as dropped only when that queue is deleted.
+overflows = dropped("maxlen")
 channel.queue_declare("full", durable=True, arguments={"x-max-length": 1, "x-overflow": "reject-publish"})
 channel.queue_declare("spills", durable=True, arguments={**to_parked, "x-dead-letter-routing-key": "full"})
 for queue in ["full", "spills"]:
@@ -217,6 +231,7 @@ eventually(lambda: counts("spills")["failed"] == 1)
 before = dropped("deleted", "rejected")
 channel.queue_delete("full")
 eventually(lambda: dropped("deleted", "rejected") == before + 1)
+assert dropped("maxlen") == overflows
 
 # Several clients may delete a queue at the same time.
 tidelog("queue", "create", "popular")

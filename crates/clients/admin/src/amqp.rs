@@ -212,12 +212,9 @@ impl AmqpQueue {
         if let Some(count @ 1..) = self.details["messages_unreadable"].as_u64() {
             return Some(format!("{count} of the ready messages can't be read; see `tidelog cluster status`"));
         }
-        if let Some(missing) = self.details["missing_dead_letter_queue"].as_str() {
-            return Some(format!("its dead-letter queue {missing} does not exist; create it, or name another"));
-        }
         let are_waiting = self.details["messages_dlx"].as_u64().is_some_and(|count| count > 0);
-        let in_log = are_waiting.then_some("if this lasts, the log of the queue's leader says why");
-        self.details["dead_letter_problem"].as_str().or(in_log).map(|reason| format!("dead letters wait: {reason}"))
+        let in_log = are_waiting.then_some("dead letters wait: if this lasts, the log of the queue's leader says why");
+        self.details["dead_letter_problem"].as_str().or(in_log).map(str::to_owned)
     }
 
     /// Returns the bindings to the queue.

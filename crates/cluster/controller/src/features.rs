@@ -27,7 +27,7 @@ pub const FEATURES: &[Feature] = &[
     Feature { name: GROUP_VERSION, min: 0, max: 1, kafka: 1 },
     Feature { name: METADATA_VERSION, min: 7, max: 33, kafka: 33 },
     Feature { name: MIRROR_VERSION, min: 0, max: 2, kafka: 0 },
-    Feature { name: QUEUE_VERSION, min: 0, max: 5, kafka: 0 },
+    Feature { name: QUEUE_VERSION, min: 0, max: 6, kafka: 0 },
     Feature { name: SHARE_VERSION, min: 0, max: 2, kafka: 2 },
     Feature { name: STREAMS_VERSION, min: 0, max: 1, kafka: 1 },
     Feature { name: TRANSACTION_VERSION, min: 0, max: 2, kafka: 2 },
@@ -43,7 +43,8 @@ pub const MIRROR_VERSION: &str = "mirror.version";
 
 /// The feature for queues. Level 1 stores the delayed records beyond a partition's limit, and lets the settings of a push
 /// queue change. At level 2, brokers create the queues of share groups. Level 3 has leases, order by key, deduplication
-/// and access keys, which SQS needs. Level 4 has lists, and checks routes in the controller. Kafka does not have it.
+/// and access keys, which SQS needs. Level 4 has lists, and checks routes in the controller. Level 5 stores the time of a
+/// replay, and level 6 the names of deleted queues for which dead letters wait. Kafka does not have it.
 pub const QUEUE_VERSION: &str = "queue.version";
 
 /// The feature for groups. Level 1 enables consumer groups (KIP-848).

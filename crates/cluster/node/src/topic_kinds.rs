@@ -1,6 +1,6 @@
 //! Recognizes the topics that clients may not write to: queues, and the copies of mirrors.
 
-use config::{QUEUE_PREFETCH, QUEUE_SOURCE};
+use config::QUEUE_PREFETCH;
 use controller::{Rejection, TopicImage};
 use mirror_api::{MirroredTopic, TopicState};
 use model::ErrorCode;
@@ -12,7 +12,7 @@ pub fn is_queue(topic: &TopicImage) -> bool {
 
 /// Returns the topic whose records a queue delivers, or `None` if the topic is not a queue.
 pub fn source_of(topic: &TopicImage) -> Option<&str> {
-    topic.configs.get(QUEUE_SOURCE).map(String::as_str).filter(|source| !source.is_empty())
+    topic.queue_source()
 }
 
 /// Returns the number of records that a consumer of a queue may have at a time.

@@ -140,10 +140,6 @@ pub struct QueueDefinition {
     pub dead_letter_exchange: Option<Arc<str>>,
     /// The routing key of dead letters. Without one they keep their own.
     pub dead_letter_key: Option<Arc<str>>,
-    /// The name of a share group's queue that was deleted while it got the dead letters. Letters for this name wait while no
-    /// queue has it. Needs `queue.version` 5.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub awaited_queue: Option<Arc<str>>,
     /// The arguments of the declaration.
     pub arguments: Table,
     /// Settings and labels that only a front end interprets. They need `queue.version` 3.
@@ -163,7 +159,6 @@ impl QueueDefinition {
             options: Options::default(),
             dead_letter_exchange: None,
             dead_letter_key: None,
-            awaited_queue: None,
             attributes: Attributes::new(),
             arguments: Table::EMPTY,
         }
@@ -258,6 +253,8 @@ pub enum Definition {
     Policy(Name, Arc<Policy>),
     /// A virtual host.
     Vhost(Arc<str>, Vhost),
+    /// A name for which [dead letters wait](crate::Topology::is_awaited). Needs `queue.version` 6.
+    Awaited(Name),
 }
 
 impl Definition {
@@ -269,6 +266,7 @@ impl Definition {
             Definition::Binding(binding) => Key::Binding(binding.clone()),
             Definition::Policy(name, _) => Key::Policy(name.clone()),
             Definition::Vhost(name, _) => Key::Vhost(name.clone()),
+            Definition::Awaited(name) => Key::Awaited(name.clone()),
         }
     }
 
@@ -283,7 +281,7 @@ impl Definition {
             }
             Definition::Binding(Binding { destination: Destination::Exchange(name), .. }) => vec![name.clone()],
             Definition::Policy(name, policy) => policy.next_exchanges().map(|it| name.sibling(it)).collect(),
-            Definition::Binding(_) | Definition::Vhost(..) => Vec::new(),
+            Definition::Binding(_) | Definition::Vhost(..) | Definition::Awaited(_) => Vec::new(),
         }
     }
 }
@@ -302,4 +300,6 @@ pub enum Key {
     Policy(Name),
     /// A virtual host.
     Vhost(Arc<str>),
+    /// An awaited name.
+    Awaited(Name),
 }

@@ -11,9 +11,11 @@
 //! | `routing`, `consistent_hash` | finds the queues for a message |
 //! | `properties`, `record` | the properties of a message; its form as a Kafka record |
 //! | `dead_letter`, `redrive` | routes discarded and delayed messages; finds and restores dead letters |
+//! | `awaited` | the names of deleted queues for which dead letters wait |
 //! | `identity` | the id, the key and the history that a dead letter keeps |
 //! | `topic_names` | the name of a queue's topic, and its names in ACLs |
 
+mod awaited;
 mod consistent_hash;
 mod dead_letter;
 mod definitions;

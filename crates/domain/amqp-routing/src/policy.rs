@@ -116,12 +116,16 @@ impl Policy {
         ["alternate-exchange", "dead-letter-exchange"].into_iter().filter_map(|key| self.text(key))
     }
 
+    pub(crate) fn dead_letter_key(&self) -> Option<Arc<str>> {
+        self.text("dead-letter-routing-key")
+    }
+
     /// The lower limit applies, and a queue's own dead-letter route has precedence.
     fn applied_to(&self, declared: &QueueDefinition) -> QueueDefinition {
         let mut queue = declared.clone();
         let is_declared = |argument: &str| declared.arguments.fields().get(argument).is_some();
         queue.dead_letter_exchange = queue.dead_letter_exchange.or_else(|| self.text("dead-letter-exchange"));
-        queue.dead_letter_key = queue.dead_letter_key.or_else(|| self.text("dead-letter-routing-key"));
+        queue.dead_letter_key = queue.dead_letter_key.or_else(|| self.dead_letter_key());
         let options = &mut queue.options;
         options.has_dead_letters = queue.dead_letter_exchange.is_some();
         options.policy_ttl_ms = self.number("message-ttl");

@@ -144,3 +144,24 @@ fn a_consistent_hash_follows_the_weights_and_moves_only_the_keys_of_a_new_queue(
     }
     assert!((0..8000).all(|key| [choose(key, 2), "4".into()].contains(&choose(key, 3))));
 }
+
+#[test]
+fn a_name_is_awaited_until_a_queue_takes_it_or_it_is_one_of_too_many_unused_ones() {
+    let mut topology = Topology::default();
+    let awaited = |called: &str| Change::Declare(Definition::Awaited(name(called)));
+    let source = QueueDefinition { dead_letter_key: Some("used".into()), ..QueueDefinition::durable(name("source")) };
+    let source = Change::Declare(Definition::Queue(source.into()));
+    for change in [source, awaited("used"), awaited("unused"), awaited("q1"), queue(1), queue(2), awaited("q2")] {
+        topology.apply(change).unwrap();
+    }
+    assert!(topology.awaited.iter().eq(&[name("unused"), name("used")]));
+
+    for number in 2..crate::awaited::MAX_AWAITED {
+        topology.apply(awaited(&number.to_string())).unwrap();
+    }
+    assert!(topology.is_awaited(&name("unused")));
+    topology.apply(awaited("last")).unwrap();
+    assert!(topology.awaited.iter().eq(&[name("last"), name("used")]));
+
+    assert_eq!(topology.apply(Change::PruneAwaited).unwrap().changed, [Key::Awaited(name("last"))]);
+}

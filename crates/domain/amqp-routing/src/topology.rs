@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use imbl::OrdMap;
+use imbl::{OrdMap, OrdSet};
 use model::TopicId;
 use push_queue::QueueId;
 use serde::{Deserialize, Serialize};
@@ -54,6 +54,7 @@ pub struct Topology {
     binding_count: usize,
     pub(crate) policies: Policies,
     vhosts: OrdMap<Arc<str>, Vhost>,
+    pub(crate) awaited: OrdSet<Name>,
 }
 
 /// A change to a topology. Declaring what exists, and deleting what does not, succeeds and changes nothing.
@@ -84,6 +85,8 @@ pub enum Change {
     DeletePolicy(Name),
     /// Deletes the declaration of a virtual host, but nothing in it.
     DeleteVhost(Arc<str>),
+    /// Forgets the [awaited](Topology::is_awaited) names that no queue or policy routes to. Needs `queue.version` 6.
+    PruneAwaited,
 }
 
 /// The reason why a change was rejected.
@@ -246,6 +249,7 @@ impl Topology {
             .chain(self.bindings().cloned().map(Key::Binding))
             .chain(policies)
             .chain(vhosts)
+            .chain(self.awaited.iter().cloned().map(Key::Awaited))
             .collect()
     }
 
@@ -257,6 +261,7 @@ impl Topology {
             Key::Binding(binding) => self.has_binding(binding).then(|| Definition::Binding(binding.clone())),
             Key::Policy(name) => self.policies.get(name).map(|it| Definition::Policy(name.clone(), it.clone())),
             Key::Vhost(name) => self.vhosts.get(name).map(|it| Definition::Vhost(name.clone(), it.clone())),
+            Key::Awaited(name) => self.is_awaited(name).then(|| Definition::Awaited(name.clone())),
         }
     }
 
@@ -282,6 +287,7 @@ impl Topology {
             }
             Definition::Policy(name, policy) => drop(self.policies.insert(name, policy)),
             Definition::Vhost(name, vhost) => drop(self.vhosts.insert(name, vhost)),
+            Definition::Awaited(name) => drop(self.awaited.insert(name)),
         }
         key
     }
@@ -291,10 +297,12 @@ impl Topology {
         let mut effects = Effects::default();
         let deleted = match change {
             Change::Declare(definition) => {
-                if self.is_new(&definition)? {
-                    effects.changed.push(self.insert(definition));
+                if !self.is_new(&definition)? {
+                    return Ok(effects);
                 }
-                Vec::new()
+                let displaced = self.awaited_displaced_by(&definition);
+                effects.changed.push(self.insert(definition));
+                displaced
             }
             Change::DeleteExchange { name, if_unused: true } if self.routes_of(&name, false).next().is_some() => {
                 return Err(ChangeError::InUse(name));
@@ -304,6 +312,7 @@ impl Topology {
             Change::Unbind(binding) => vec![Key::Binding(binding)],
             Change::DeletePolicy(name) => vec![Key::Policy(name)],
             Change::DeleteVhost(name) => vec![Key::Vhost(name)],
+            Change::PruneAwaited => self.unused_awaited(),
             Change::Replace(both) => {
                 let [old, new] = *both;
                 if self.definition(&old.key()).as_ref() != Some(&old) {
@@ -358,6 +367,7 @@ impl Topology {
             Definition::Vhost(name, _) => {
                 (self.vhosts.contains_key(name), "virtual hosts", self.vhosts.len(), MAX_VHOSTS)
             }
+            Definition::Awaited(name) => return Ok(!self.is_awaited(name) && self.queue(name).is_none()),
         };
         if !exists && count >= max {
             return Err(ChangeError::TooMany(what.to_owned(), max));
@@ -431,7 +441,8 @@ impl Topology {
                 }
                 Key::Policy(name) if self.policies.remove(name).is_some() => None,
                 Key::Vhost(name) if self.vhosts.remove(name).is_some() => None,
-                Key::Binding(_) | Key::Policy(_) | Key::Vhost(_) => continue,
+                Key::Awaited(name) if self.awaited.remove(name).is_some() => None,
+                Key::Binding(_) | Key::Policy(_) | Key::Vhost(_) | Key::Awaited(_) => continue,
             };
             keys.extend(destination.and_then(|it| self.by_destination.get(&it)).into_iter().flat_map(as_keys));
             effects.changed.push(key);

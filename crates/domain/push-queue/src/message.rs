@@ -135,6 +135,8 @@ pub struct Group {
     pub first: Message,
     /// The others, which need `queue.version` 4.
     pub rest: Vec<Message>,
+    /// True if the sender keeps the messages and tries again, so a full queue has not discarded them by rejecting them.
+    pub is_retried: bool,
 }
 
 impl Group {
@@ -150,7 +152,7 @@ impl Group {
 
 impl From<Message> for Group {
     fn from(first: Message) -> Self {
-        Group { first, rest: Vec::new() }
+        Group { first, rest: Vec::new(), is_retried: false }
     }
 }
 

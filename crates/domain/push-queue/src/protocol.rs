@@ -46,12 +46,14 @@ pub enum Command {
     },
     /// Answers [`Event::Recover`] if the gateway does not use the queue.
     Absent,
-    /// Adds a message, with the `rest` of its [`Group`](crate::Group). The owner answers with [`Event::Published`].
+    /// Adds a message, with the other fields of its [`Group`](crate::Group). The owner answers with [`Event::Published`].
     Publish {
         id: u64,
         message: Message,
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         rest: Vec<Message>,
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_retried: bool,
     },
     /// Ends the hold on messages. The owner answers with [`Event::Saved`]. `is_return` makes the verdict
     /// [`Verdict::Return`].

@@ -42,6 +42,9 @@ impl MetadataService {
         changes.extend(topology.bindings().filter(|it| is_left(&it.source)).cloned().map(Change::Unbind));
         changes.extend(topology.policies().keys().cloned().map(Change::DeletePolicy));
         changes.extend(topology.vhosts().keys().cloned().map(Change::DeleteVhost));
+        if topology.has_awaited() {
+            changes.push(Change::PruneAwaited);
+        }
         for change in changes {
             let _only_if_gone = controller.change_topology(change, None).await?;
         }

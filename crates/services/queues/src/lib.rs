@@ -52,6 +52,7 @@ pub use lanes::fetch::LaneConsumer;
 pub use lanes::reference::ClientTag;
 pub use lanes::viewers::Viewer;
 pub use push::meter::Meter;
+pub use push::routes::RouteProblem;
 pub use push::supervisor::supervise_queues;
 pub use push::{PushQueues, Unavailable};
 pub use retention::Finished;

@@ -81,7 +81,7 @@ async fn a_dead_letter_waits_instead_of_reaching_the_existing_topic_that_a_queue
         tokio::time::sleep(Duration::from_secs(30)).await; // several retries, on the paused clock
         let id = broker.image().topic("pushed").unwrap().ids().next().unwrap();
         assert_eq!(broker.queues.finished_in(id).await.unwrap().end, 0);
-        client.dead_letter_problem(client.find(&name("pushed")).unwrap().definition().unwrap()).unwrap()
+        client.dead_letter_problem(client.find(&name("pushed")).unwrap().definition().unwrap()).unwrap().to_string()
     };
     assert!(reject_in_vain(&running.broker, &client).await.contains("create it again without --topic"));
     assert_eq!(client.describe(&client.find(&name("work")).unwrap()).await.unwrap().ready, 0);
@@ -95,6 +95,40 @@ async fn a_dead_letter_waits_instead_of_reaching_the_existing_topic_that_a_queue
     assert!(reject_in_vain(&running.broker, &client).await.contains("does not exist"));
     client.declare(&share_queue("work")).await.unwrap();
     wait_for_ready(&client, "work", 1).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn waiting_dead_letters_outlast_a_mistyped_route_and_count_as_dropped_with_their_queue() {
+    let running = start(&SimDisk::new(0), &[]).await;
+    let (client, mut notices) = running.broker.queues.connect(peer(&running.broker, 0), None).await.unwrap();
+    let always = DeleteIf { unused: false, empty: false };
+    client.declare(&share_queue("work")).await.unwrap();
+    client.delete(&name("work"), always).await.unwrap();
+    let routed = |from: &str, to: &str| QueueSpec {
+        dead_letters: Some(DeadLetterRoute::Queue(to.into())),
+        ..QueueSpec::durable(name(from))
+    };
+    for from in ["altered", "deleted"] {
+        client.declare(&routed(from, "work")).await.unwrap();
+        client.send(client.route(&name(""), &[from.into()], &Properties::default(), message).unwrap(), 0);
+        assert!(matches!(notices.recv().await, Some(Notice::Published(_, Ok(_)))));
+        let queue = client.find_readable(&name(from)).unwrap();
+        let offset = client.take(&queue).await.unwrap().delivery.unwrap().offset;
+        client.settle(&queue, vec![offset], Verdict::Reject).unwrap();
+    }
+    let retries = || tokio::time::sleep(Duration::from_secs(60)); // on the paused clock
+    retries().await;
+    client.alter(&routed("altered", "mistyped")).await.unwrap();
+    client.delete(&name("deleted"), always).await.unwrap();
+    retries().await;
+    let mut drops = running.broker.queues.push.dropped();
+    drops.retain(|(_, count)| *count > 0);
+    assert_eq!(drops, [("deleted", 1)]);
+
+    client.declare(&QueueSpec::durable(name("other"))).await.unwrap();
+    client.alter(&routed("altered", "other")).await.unwrap();
+    retries().await;
+    wait_for_ready(&client, "other", 1).await;
 }
 
 #[tokio::test(start_paused = true)]

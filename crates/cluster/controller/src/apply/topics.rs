@@ -68,7 +68,7 @@ pub(super) fn delete(draft: &mut Draft, command: &DeleteTopics) -> Outcome {
 
 pub(super) fn delete_one(draft: &mut Draft, id: TopicId) -> Result<Arc<TopicImage>, Rejection> {
     let deleted = remove(draft, id).ok_or_else(unknown_id)?;
-    super::topology::forget_topic(draft, id);
+    super::topology::forget_topic(draft, &deleted);
     super::mirrors::note_deletion(draft, &deleted);
     Ok(deleted)
 }

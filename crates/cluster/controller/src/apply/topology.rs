@@ -3,14 +3,13 @@
 
 use std::sync::Arc;
 
-use amqp_routing::{Change, ChangeError, Definition, QueueDefinition, Storage};
-use model::TopicId;
+use amqp_routing::{Change, ChangeError, Definition, Name, QueueDefinition, Storage};
 use push_queue::QueueId;
 
 use super::{Outcome, Rejection, topics};
 use crate::command::{ChangeTopology, NewTopic};
 use crate::features::QUEUE_VERSION;
-use crate::image::Draft;
+use crate::image::{Draft, TopicImage};
 
 pub(super) fn change(draft: &mut Draft, command: ChangeTopology, index: u64) -> Result<Outcome, Rejection> {
     let image = draft.image();
@@ -58,9 +57,14 @@ fn apply(draft: &mut Draft, change: Change) -> Result<(), ChangeError> {
     Ok(())
 }
 
-/// Deletes the queue whose messages were in a deleted topic.
-pub(super) fn forget_topic(draft: &mut Draft, topic: TopicId) {
-    if let Some(queue) = draft.image().topology().queue_of_topic(topic) {
+/// Deletes the queue whose messages were in a deleted topic. If the topic was a share group's queue, its dead letters wait for a
+/// successor.
+pub(super) fn forget_topic(draft: &mut Draft, topic: &TopicImage) {
+    if let Some(queue) = draft.image().topology().queue_of_topic(topic.id) {
         apply(draft, Change::DeleteQueues(vec![queue.id])).expect("deleting queues has no precondition");
+    }
+    if topic.queue_source().is_some() && draft.image().features().level(QUEUE_VERSION) >= 6 {
+        let awaited = Definition::Awaited(Name::in_default_vhost(topic.name.as_str()));
+        apply(draft, Change::Declare(awaited)).expect("awaiting a name has no precondition");
     }
 }

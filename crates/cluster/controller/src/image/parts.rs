@@ -79,8 +79,7 @@ pub struct ShardImage {
     pub founders: Option<BTreeMap<BrokerId, Uuid>>,
     /// The number of partitions in the shard.
     pub partitions: u32,
-    /// True if the shard is for partitions that AlterPartitionReassignments has moved. Balancing leaves them where they
-    /// are.
+    /// True if the shard is for partitions whose replicas were assigned manually. Balancing leaves them where they are.
     pub pinned: bool,
 }
 
@@ -131,6 +130,11 @@ pub struct MirrorImage {
 }
 
 impl TopicImage {
+    /// Returns the topic whose records this one delivers, if it is a share group's queue.
+    pub fn queue_source(&self) -> Option<&str> {
+        self.configs.get(config::QUEUE_SOURCE).map(String::as_str).filter(|source| !source.is_empty())
+    }
+
     /// Returns the topic's tie to its mirror, as long as the topic is read-only.
     pub fn mirrored(&self) -> Option<&MirroredTopic> {
         self.mirror.as_ref().filter(|mirrored| mirrored.state != TopicState::Promoted)

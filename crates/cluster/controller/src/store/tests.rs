@@ -281,6 +281,7 @@ fn amqp_definitions_are_stored_as_these_bytes() {
     let mut draft = Draft::default();
     draft.put_definition(Definition::Exchange(name("e"), Exchange::plain(ExchangeKind::Topic).into()));
     draft.put_definition(Definition::Queue(queue.into()));
+    draft.put_definition(Definition::Awaited(name("a")));
     draft.put_definition(Definition::Binding(Binding {
         source: name("e"),
         key: "k".into(),
@@ -294,6 +295,10 @@ fn amqp_definitions_are_stored_as_these_bytes() {
             &b"amqp:\x81\xa8exchange\x82\xa5vhost\xa1/\xa4name\xa1e"[..],
             &b"\x01\x81\xa8exchange\x92\x82\xa5vhost\xa1/\xa4name\xa1e\x87\xa4kind\xa5topic\xaais_durable\xc3\xaeis\
             _auto_delete\xc2\xabis_internal\xc2\xa9alternate\xc0\xabdelay_queue\xc0\xa9arguments\xc4\x00"[..],
+        ),
+        (
+            &b"amqp:\x81\xa7awaited\x82\xa5vhost\xa1/\xa4name\xa1a"[..],
+            &b"\x01\x81\xa7awaited\x82\xa5vhost\xa1/\xa4name\xa1a"[..],
         ),
         (
             &b"amqp:\x81\xa5queue\x00"[..],

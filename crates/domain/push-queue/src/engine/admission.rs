@@ -52,7 +52,9 @@ impl Queue {
             let body_bytes = group.iter().map(|message| message.body().len() as u64).sum();
             if self.rejects(length + count, body_bytes) {
                 self.confirm(origin, Err(QueueError::Full));
-                group.iter().for_each(|message| self.reject(message.clone()));
+                if !group.is_retried {
+                    group.iter().for_each(|message| self.reject(message.clone()));
+                }
                 continue;
             }
             if let Some(Err(error)) = End::of(&group.first).map(|end| self.turn_to(end, length + self.appending.0)) {
@@ -65,7 +67,7 @@ impl Queue {
                 self.appending_ids.insert(id);
                 batch.ids.push(id);
             }
-            let Group { first, rest } = group;
+            let Group { first, rest, .. } = group;
             batch.origins.push((origin, count));
             batch.messages.push(first);
             batch.messages.extend(rest);

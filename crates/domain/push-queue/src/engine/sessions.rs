@@ -30,8 +30,8 @@ impl Queue {
             }
             Command::Absent => drop(self.awaited.remove(&gateway)),
             _ if !is_current => {} // the gateway has got `Detached`, or will
-            Command::Publish { id, message: first, rest } => {
-                self.incoming.push_back((origin(id), Group { first, rest }))
+            Command::Publish { id, message: first, rest, is_retried } => {
+                self.incoming.push_back((origin(id), Group { first, rest, is_retried }))
             }
             Command::Settle { id, offsets, verdict, is_return, .. } => {
                 let verdict = if is_return { Verdict::Return } else { verdict };

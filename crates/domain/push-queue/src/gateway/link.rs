@@ -99,8 +99,8 @@ impl Operation {
 
     fn command(&self, id: u64, now_ms: i64) -> Command {
         match &self.kind {
-            OperationKind::Publish(Group { first, rest }, _) => {
-                Command::Publish { id, message: first.clone(), rest: rest.clone() }
+            OperationKind::Publish(Group { first, rest, is_retried }, _) => {
+                Command::Publish { id, message: first.clone(), rest: rest.clone(), is_retried: *is_retried }
             }
             OperationKind::Request(Request::Lease(request), _) => {
                 // A new owner waits only for the rest of the time.

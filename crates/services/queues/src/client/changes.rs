@@ -190,6 +190,8 @@ impl QueueClient {
             Change::Declare(Definition::Vhost(name, _)) => return format!("declared vhost '{name}'"),
             Change::DeletePolicy(name) => return format!("deleted policy {name}"),
             Change::DeleteVhost(name) => return format!("deleted vhost '{name}'"),
+            Change::Declare(Definition::Awaited(name)) => return format!("awaited queue {name}"),
+            Change::PruneAwaited => return "forgot the names of deleted queues".to_owned(),
             Change::KeepTopic(_) => return "kept the topic of a queue".to_owned(),
             Change::DeleteExchange { name, .. } => return format!("deleted exchange {name}"),
             Change::DeleteQueues(ids) => return format!("deleted {} queues", ids.len()),

@@ -12,8 +12,8 @@ use security::Operation;
 use super::QueueClient;
 use super::changes::Scope;
 use super::error::ClientError;
-use crate::push::dead_letters::share_queue_for;
 use crate::push::relay_id;
+use crate::push::routes::{RouteProblem, check_route};
 use crate::share_queues::counts::sum_of_ready;
 use crate::topics::share_queue_topic;
 
@@ -197,9 +197,9 @@ impl QueueClient {
     }
 
     /// Returns the reason why the queue that a route names takes no dead letters, if the client may see that queue.
-    pub fn dead_letter_problem(&self, queue: &QueueDefinition) -> Option<String> {
+    pub fn dead_letter_problem(&self, queue: &QueueDefinition) -> Option<RouteProblem> {
         queue.dead_letter_queue().filter(|target| self.may_see(target))?;
-        share_queue_for(&self.service, &self.service.image(), queue).err().map(|reason| reason.to_string())
+        check_route(&self.service, &self.service.image(), queue).err()
     }
 
     /// Counts the messages and consumers of a queue. This restarts its idle timeout.

@@ -12,7 +12,7 @@
 //! | `pool` | the limits that all queues or connections share |
 //! | `drops` | counts and logs dropped messages |
 //! | `meter` | the figures and rates of a queue |
-//! | `dead_letters` | forwards discarded messages to other queues |
+//! | `dead_letters`, `routes` | forwards discarded messages to other queues; decides if a queue takes them |
 //! | `transport`, `streams` | ordered delivery of commands and events between brokers; their buffers |
 //! | `lease` | detects that this broker was paused for so long that the others may have given up on it |
 //! | `presence` | decides which brokers are gone, and whether this one is isolated |
@@ -34,6 +34,7 @@ pub(crate) mod progress;
 pub(crate) mod publisher;
 pub(crate) mod reads;
 pub(crate) mod relay;
+pub(crate) mod routes;
 pub(crate) mod share_view;
 pub(crate) mod spill;
 pub(crate) mod streams;
@@ -227,12 +228,8 @@ pub(crate) fn relay_id(topic: TopicId) -> QueueId {
     QueueId(topic.0.as_u64_pair().1 | RELAY_BIT)
 }
 
-fn is_relay(id: QueueId) -> bool {
-    id.0 & RELAY_BIT != 0
-}
-
 /// Returns the queue that an id stands for, if it is that of a relay.
 fn relayed(image: &ClusterImage, id: QueueId) -> Option<&Arc<TopicImage>> {
-    is_relay(id).then_some(())?;
+    (id.0 & RELAY_BIT != 0).then_some(())?;
     image.topics().find(|topic| relay_id(topic.id) == id && source_of(topic).is_some())
 }

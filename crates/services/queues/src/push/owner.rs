@@ -28,7 +28,7 @@ use crate::push::pool::Usage;
 use crate::push::progress::StoredProgress;
 use crate::push::reads::{Read, Reads};
 use crate::push::temporary::Temporary;
-use crate::push::{Input, Owned, RETRY_BACKOFF, dead_letters};
+use crate::push::{Input, Owned, RETRY_BACKOFF, dead_letters, routes};
 use crate::service::Queues;
 
 /// The maximum number of reads, and of inputs, before the task does its other work.
@@ -63,6 +63,8 @@ struct Owner {
     failed_letters: Failed,
     /// The time at which something that has failed is tried again.
     retry_ms: Option<i64>,
+    /// The time of the last warning about rejected messages.
+    warned: Option<Instant>,
     must_end: bool,
 }
 
@@ -165,6 +167,7 @@ impl Owner {
             forwarding: None,
             failed_letters: Failed::default(),
             retry_ms: None,
+            warned: None,
             must_end: false,
         })
     }
@@ -239,7 +242,7 @@ impl Owner {
                 Cow::Borrowed(_) => definition.clone(),
                 Cow::Owned(with_policy) => Arc::new(with_policy),
             };
-            self.queue.set_options(dead_letters::options_of(&self.service, &image, &self.definition), now_ms);
+            self.queue.set_options(routes::options_of(&self.service, &image, &self.definition), now_ms);
         }
     }
 
@@ -389,10 +392,8 @@ impl Owner {
             let letters = self.queue.take_dead_letters();
             let running = OptionFuture::from(self.forwarding.take());
             let failed = std::mem::take(&mut self.failed_letters);
-            let rest = |last: Option<(_, Failed)>| {
-                dead_letters::forward_all(service, queue, letters, last.map_or(failed, |it| it.1))
-            };
-            model::spawn(timeout(15 * CLOSE_TIMEOUT, running.then(rest)));
+            let failed = running.map(|result| result.map_or(failed, |(_, failed)| failed));
+            model::spawn(dead_letters::forward_last(service, queue, letters, failed));
         }
         if !(is_deleted && matches!(self.definition.storage, Storage::Topic { is_owned: true, .. })) {
             timeout(CLOSE_TIMEOUT, self.finish_writes(is_deleted)).await.ok();

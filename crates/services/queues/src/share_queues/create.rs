@@ -16,7 +16,7 @@ use super::error::ShareQueueError;
 use super::group::GroupChange;
 use super::lock::WITH_LOCKS;
 use super::steps::{DEFAULT, difference, require_create, require_on_group, require_on_topic, require_route};
-use crate::push::dead_letters::sources_of;
+use crate::push::routes::has_route_to;
 use crate::service::Queues;
 
 /// The checked topics of a new queue.
@@ -117,7 +117,7 @@ impl Queues {
         require_on_topic(client, Operation::Read, source)?;
         require_on_group(client, Operation::Read, name)?;
         // The queue completes these routes, whose declarers needed no ACL for its topic.
-        if sources_of(&self.image(), name).next().is_some() {
+        if has_route_to(&self.image(), name) {
             require_on_topic(client, Operation::Write, source)?;
         }
         match self.image().topic(source) {

@@ -15,7 +15,6 @@ use super::error::ShareQueueError;
 use super::group::GroupChange;
 use super::lock::WITH_LOCKS;
 use super::steps::require_on_group;
-use crate::push::dead_letters::await_successor;
 use crate::service::Queues;
 use crate::topics::users_of;
 
@@ -92,9 +91,6 @@ impl Queues {
             ids.push(quota.check_deletion(topic).map_err(|rejection| explain_for_topic(rejection, topic))?);
         }
         sleep(Duration::from_millis(quota.wait_ms.unsigned_abs().into())).await;
-        if !topics.is_empty() {
-            await_successor(self, queue).await?;
-        }
         for (topic, deleted) in topics.iter().zip(self.controller.delete_topics(ids).await?) {
             match deleted {
                 Ok(_) => client.log_change(|| format!("deleted topic {}", topic.name)),

@@ -77,6 +77,7 @@ const GAINS: &[(&str, i16, &str)] = &[
     ("queue.version", 3, "the protocols of Amazon SQS and SNS, and access keys"),
     ("queue.version", 4, "the lists of Redis"),
     ("queue.version", 5, "replayed messages that keep their new TTL after a restart"),
+    ("queue.version", 6, "dead letters that wait while their queue is replaced"),
     ("share.version", 1, "queues and share groups (KIP-932)"),
     ("share.version", 2, "dead letters, delays and backoff for queues"),
     ("streams.version", 1, "groups of Kafka Streams for which the broker assigns tasks (KIP-1071)"),

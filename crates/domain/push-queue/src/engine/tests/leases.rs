@@ -21,7 +21,7 @@ impl Fixture {
 
     /// The message enters the log, even if the append reports an error.
     fn publish_message(&mut self, message: Message, result: Result<(), QueueError>) {
-        self.command(GATEWAYS[0], Command::Publish { id: 0, message, rest: Vec::new() });
+        self.command(GATEWAYS[0], Command::Publish { id: 0, message, rest: Vec::new(), is_retried: false });
         if let Some(batch) = self.queue.take_batch(1, self.now_ms) {
             self.log.extend_from_slice(batch.messages());
             self.queue.appended(batch, result.map(|()| self.log.len() as i64 - 1), self.now_ms);

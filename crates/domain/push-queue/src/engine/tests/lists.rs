@@ -13,7 +13,10 @@ impl Fixture {
     /// Returns the length of the list, or `None` if the push gets no answer.
     fn push(&mut self, end: End, bodies: &[u8]) -> Option<Result<u64, QueueError>> {
         let rest = bodies[1..].iter().map(|body| message(*body, end)).collect();
-        self.command(GATEWAYS[0], Command::Publish { id: 0, message: message(bodies[0], end), rest });
+        self.command(
+            GATEWAYS[0],
+            Command::Publish { id: 0, message: message(bodies[0], end), rest, is_retried: false },
+        );
         if let Some(batch) = self.queue.take_batch(1, self.now_ms) {
             let first = self.log.len() as i64;
             self.log.extend_from_slice(batch.messages());

@@ -1,7 +1,10 @@
 //! Stores the messages that are published to a queue, or blocks their publishers while there is no room.
 
+use std::time::Duration;
+
 use partitions::wait_for_disk;
 use push_queue::{Batch, QueueError};
+use tokio::time::Instant;
 
 use super::{Backing, FAILURE_BACKOFF_MS, Log, Owner};
 use crate::push::log::AppendError;
@@ -92,8 +95,9 @@ impl Owner {
         self.queue.appended(batch, Err(QueueError::NotStored(reason)), now_ms);
     }
 
-    fn warn(&self, problem: &str, reason: &str) {
-        if self.service.partitions.record_warnings.allows_once(format!("{} {problem}", self.definition.name)) {
+    fn warn(&mut self, problem: &str, reason: &str) {
+        if self.warned.is_none_or(|warned| warned.elapsed() >= Duration::from_secs(60)) {
+            self.warned = Some(Instant::now());
             tracing::warn!(queue = %self.definition.name, reason, "{problem}");
         }
     }
