@@ -216,7 +216,7 @@ channel.basic_reject(channel.basic_get("late")[0].delivery_tag, requeue=False)
 eventually(lambda: counts("late")["failed"] == 1)
 assert "dead letters wait: its dead-letter queue replaced does not exist" in tidelog("queue", "describe", "late")
 channel.queue_declare("replaced", durable=True)
-eventually(lambda: counts("replaced")["ready"] == 1)
+eventually(lambda: drain(channel, "replaced") == ["kept"])
 channel.queue_delete("replaced")
 assert "new dead letters are dropped" in tidelog("queue", "describe", "late")
 
