@@ -174,15 +174,6 @@ impl fmt::Display for Contender {
 }
 
 impl Started {
-    /// Returns the product's name, for error messages.
-    pub(crate) fn name(&self) -> &'static str {
-        match self {
-            Started::Tidelog(_) | Started::TidelogCluster(_) => "Tidelog",
-            Started::Kafka(_) | Started::KafkaCluster(_) => "Kafka",
-            Started::Running(_) => "the running broker",
-        }
-    }
-
     /// Returns the `host:port` of the broker, or of a cluster's first one.
     pub(crate) fn address(&self) -> String {
         match self {

@@ -142,24 +142,26 @@ impl Row {
             return Ok(all);
         }
         let has_baseline = self.is_bound_by_disk() && running.contenders.iter().any(Contender::is_synced_tidelog);
+        let names: Vec<String> = running.contenders.iter().map(Contender::to_string).collect();
+        let failed_on = |index: usize, err: Failure| format!("{} failed on {}: {err}", self.name(), names[index]);
         let (brokers, mut baseline) = (running.brokers(runtime)?, Vec::new());
         let mut is_new = Vec::new();
-        for broker in brokers.iter_mut() {
+        for (index, broker) in brokers.iter_mut().enumerate() {
             is_new.push(runtime.block_on(make_topic(&broker.address(), self.name(), self.partitions()))?);
             if matches!(self, Row::Replay | Row::Replay1m | Row::Replay64k) {
                 let load = ClosedLoop { partitions: self.partitions(), ..Row::Batches256k.load() };
                 runtime.block_on(load.write(self.name(), &broker.address(), lengths.replay_bytes))?;
             }
-            self.warm_up(runtime, broker, lengths)?;
+            self.warm_up(runtime, broker, lengths).map_err(|err| failed_on(index, err))?;
         }
         for _ in 0..rounds {
             if has_baseline {
                 rustix::fs::sync();
                 baseline.push(bare::run(self.load(), lengths.measured)?);
             }
-            for (broker, figures) in brokers.iter_mut().zip(&mut all) {
+            for (index, broker) in brokers.iter_mut().enumerate() {
                 rustix::fs::sync(); // so that nobody pays for the writes of the one before
-                figures.push(self.run(runtime, broker, lengths, LEAD_IN)?);
+                all[index].push(self.run(runtime, broker, lengths, LEAD_IN).map_err(|err| failed_on(index, err))?);
             }
         }
         all.extend(has_baseline.then_some(baseline));
@@ -202,19 +204,17 @@ impl Row {
         lead_in: Duration,
     ) -> Result<Figures, Failure> {
         let (topic, partitions) = (self.name(), self.partitions());
-        let name = broker.name();
         let replay = |broker, connections, max_bytes| {
             runtime.block_on(replay::run(broker, (topic, partitions), connections, max_bytes, lengths.measured))
         };
-        let figures = match self {
+        match self {
             Row::Paced => paced::run(broker, topic, lead_in, lengths.measured, 10_000),
             Row::Paced2000 => paced::run(broker, topic, lead_in, lengths.measured, 2_000),
             Row::Replay => replay(broker, 4, FETCH_BYTES),
             Row::Replay1m => replay(broker, 2, 1 << 20),
             Row::Replay64k => replay(broker, 1, 64 << 10),
             _ => runtime.block_on(self.load().run(broker, topic, lead_in, lengths.measured)),
-        };
-        figures.map_err(|err| format!("{topic} failed on {name}: {err}").into())
+        }
     }
 
     fn is_bound_by_disk(self) -> bool {
