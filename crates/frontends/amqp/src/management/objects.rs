@@ -1,5 +1,5 @@
 //! The JSON of a queue, an exchange, a binding, a connection and a consumer. The keys are RabbitMQ's, except `topic`,
-//! `messages_unreadable`, `dead_letter_queues`, `missing_dead_letter_queue`, `dead_letter_problem`, `attributes`, and the
+//! `messages_unreadable`, `dead_letter_queues`, `named_dead_letter_queue`, `dead_letter_problem`, `attributes`, and the
 //! `protocol` of a consumer.
 
 use amqp_routing::{Attributes, Binding, Destination, Exchange, Name, Policy, QUEUE_TYPE, QueueDefinition, Topology};

@@ -7,7 +7,6 @@ use std::sync::Arc;
 
 use amqp_routing::{BUILT_IN_EXCHANGES, Binding, Destination, Name, Pattern, QueueDefinition, Topology};
 use push_queue::QueueId;
-use queues::RouteProblem;
 use security::Operation;
 use serde_json::{Value, json};
 
@@ -196,12 +195,13 @@ impl View {
             objects::with_policy(objects::live_queue(queue, topic, report), self.topology.policy_of_queue(queue));
         let visible = self.topology.dead_letter_queues(queue).into_iter().filter(|name| self.is_listed(name, None));
         object["dead_letter_queues"] = visible.map(|name| &*name.name).collect();
-        if let Some(problem) = self.cluster.queues.dead_letter_problem(&self.topology.with_policy(queue)) {
+        let queue = self.topology.with_policy(queue);
+        if let Some(named) = queue.dead_letter_queue() {
+            object["named_dead_letter_queue"] = (*named.name).into(); // it may be missing, or a queue for Kafka clients
+        }
+        if let Some(problem) = self.cluster.queues.dead_letter_problem(&queue) {
             let outcome = if problem.drops_letters() { "new dead letters are dropped" } else { "dead letters wait" };
             object["dead_letter_problem"] = format!("{outcome}: {problem}").into();
-            if let RouteProblem::NoQueue { name, .. } = problem {
-                object["missing_dead_letter_queue"] = (*name).into();
-            }
         }
         Ok(object)
     }

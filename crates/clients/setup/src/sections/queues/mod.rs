@@ -56,10 +56,13 @@ impl Queue {
         match &self.rules {
             Rules::Kafka(rules) => names.topics.extend(rules.topics().map(str::to_owned)),
             Rules::Sqs(rules) => names.queues.extend(rules.dead_letter_queue()),
-            Rules::Amqp(declaration) => match dead_letter_route(declaration) {
-                (Some(""), Some(queue)) => names.queues.extend([self.name.sibling(queue)]),
-                (exchange, _) => names.exchanges.extend(exchange.map(|exchange| self.name.sibling(exchange))),
-            },
+            Rules::Amqp(declaration) => {
+                let argument = |key: &str| declaration["arguments"][key].as_str();
+                match (argument("x-dead-letter-exchange"), argument("x-dead-letter-routing-key")) {
+                    (Some(""), Some(queue)) => names.queues.extend([self.name.sibling(queue)]),
+                    (exchange, _) => names.exchanges.extend(exchange.map(|exchange| self.name.sibling(exchange))),
+                }
+            }
         }
         names.topics.insert(self.name.name.to_string()); // a queue adopts the topic with its name
     }
@@ -77,20 +80,10 @@ impl Rules {
     }
 }
 
-/// Returns the exchange and the routing key of an AMQP queue's dead letters. Its arguments have precedence over its policy.
-fn dead_letter_route(queue: &Value) -> (Option<&str>, Option<&str>) {
-    let setting = |key: &str| {
-        queue["arguments"][format!("x-{key}")].as_str().or(queue["effective_policy_definition"][key].as_str())
-    };
-    (setting("dead-letter-exchange"), setting("dead-letter-routing-key"))
-}
-
 /// Returns the queues of any protocol that get the dead letters of an existing queue.
-fn dead_letter_queues(queue: &Value) -> Vec<&str> {
-    match dead_letter_route(queue) {
-        (Some(""), Some(name)) => vec![name],
-        _ => queue["dead_letter_queues"].as_array().into_iter().flatten().filter_map(Value::as_str).collect(),
-    }
+fn dead_letter_queues(queue: &Value) -> impl Iterator<Item = &str> {
+    let routed = queue["dead_letter_queues"].as_array().into_iter().flatten();
+    routed.chain([&queue["named_dead_letter_queue"]]).filter_map(Value::as_str)
 }
 
 /// Sorts the queues so that each follows the one whose topic it reads. Also returns the first queue of each cycle, with
