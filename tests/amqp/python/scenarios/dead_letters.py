@@ -91,6 +91,18 @@ def length_limits(s):
 
 
 @scenario
+def a_dead_letter_for_a_full_queue_that_has_dead_letters(s):
+    full, last = with_dead_letters(s, "full", overflow="reject-publish-dlx", max_length=1)
+    queue = s.queue("q", dead_letter_exchange="", dead_letter_routing_key=full)
+    s.publish(full, "stays")
+    for body in ["first", "second"]:
+        s.publish(queue, body)
+        s.ch.basic_reject(s.get(queue, False)[0].delivery_tag, requeue=False)
+        see_letter(s, body, last)
+    s.see("left", [s.drain(full), s.drain(last)])
+
+
+@scenario
 def a_delivery_limit(s):
     queue, dead = with_dead_letters(s, queue_type="quorum", delivery_limit=2)
     s.publish(queue, "poison")

@@ -101,13 +101,7 @@ impl Queue {
         // The publisher learns of the rejection, so nothing is lost silently if there are too many dead letters.
         let is_wanted = self.options.overflow == Overflow::RejectToDeadLetters && self.options.has_dead_letters;
         if is_wanted && self.letters.len() < MAX_LETTERS {
-            self.letters.push(DeadLetter {
-                offset: None,
-                reason: DeadReason::Overflow,
-                releases: 0,
-                first_leased_ms: None,
-                message,
-            });
+            self.letters.push(DeadLetter::of_overflow(message));
         } else {
             *self.drops.discarded.entry(DeadReason::Overflow).or_default() += 1;
         }

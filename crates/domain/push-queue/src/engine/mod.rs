@@ -193,6 +193,13 @@ pub struct DeadLetter {
     pub message: Message,
 }
 
+impl DeadLetter {
+    /// Returns the letter for a message that a full queue has rejected.
+    pub fn of_overflow(message: Message) -> Self {
+        DeadLetter { offset: None, reason: DeadReason::Overflow, releases: 0, first_leased_ms: None, message }
+    }
+}
+
 /// The reason why a message was discarded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum DeadReason {

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use amqp_routing::{QueueDefinition, route_dead_letter};
 use controller::ClusterImage;
-use push_queue::{DeadLetter, DeadReason, Group, Inbox, Message, Notice, QueueError, QueueId};
+use push_queue::{DeadLetter, DeadReason, Group, Inbox, Message, Notice, Overflow, QueueError, QueueId};
 use tokio::time::{sleep, timeout};
 
 use crate::push::drops::DropReason;
@@ -45,6 +45,9 @@ struct Pending {
     from: Arc<QueueDefinition>,
     /// The copies that are not stored yet. A letter without any must be routed.
     copies: Vec<(QueueId, Message)>,
+    /// True if an exchange has made the copies. Some of them may be stored already, so the next attempt keeps the others. Any
+    /// other letter is routed again, because the queue that its route names may be replaced.
+    keeps_copies: bool,
 }
 
 /// Makes one attempt with new letters, and with the failed ones if they are due. Returns those that are finished.
@@ -62,20 +65,26 @@ pub(super) async fn forward(
     let now_ms = service.shares.now().wall_ms;
     let has_no_limit =
         queue.options.needs_dead_letter_queue && options_of(&service, &image, &queue).max_releases.is_none();
-    let new = letters.into_iter().map(|letter| Pending { letter, from: queue.clone(), copies: Vec::new() });
+    let new = letters.into_iter().map(|letter| Pending {
+        letter,
+        from: queue.clone(),
+        copies: Vec::new(),
+        keeps_copies: false,
+    });
+    let route = check_route(&service, &image, &queue);
     let mut attempt = Vec::new();
     let mut problem = None;
     for mut pending in failed.take_due(now_ms).into_iter().chain(new) {
         if has_no_limit && pending.letter.reason == DeadReason::ReleasedTooOften {
             failed.returned.push(pending.letter);
-        } else if let Err(reason) = pending.route(&service, &image, &queue, now_ms) {
+        } else if let Err(reason) = pending.route(&service, &image, &queue, &route, now_ms) {
             problem = Some(reason);
             failed.add(pending);
         } else {
             attempt.push(pending);
         }
     }
-    let error = publish(&service, &mut attempt).await;
+    let error = store(&service, &image, &mut attempt, now_ms).await;
     let finished = attempt.extract_if(.., |pending| pending.copies.is_empty()).map(|it| it.letter).collect();
     attempt.into_iter().for_each(|pending| failed.add(pending));
     let reason = error.map(|error| error.to_string()).or(problem.map(|problem| problem.to_string()));
@@ -84,20 +93,21 @@ pub(super) async fn forward(
 }
 
 /// Forwards the last letters of a deleted queue, and counts those that are not stored in time as dropped. `failed` is the result
-/// of the attempt before.
+/// of the attempt before, which had `attempted` letters.
 pub(super) async fn forward_last(
     service: Arc<Queues>,
     queue: Arc<QueueDefinition>,
     mut letters: Vec<DeadLetter>,
     failed: impl Future<Output = Failed>,
+    attempted: usize,
 ) {
-    let mut remaining = letters.len();
+    let mut remaining = letters.len() + attempted;
     let attempts = async {
         let mut failed = failed.await;
-        remaining += failed.letters.len();
+        remaining = letters.len() + failed.count();
         while remaining > 0 {
             (_, failed) = forward(service.clone(), queue.clone(), std::mem::take(&mut letters), failed).await;
-            remaining = failed.letters.len();
+            remaining = failed.count();
             pause().await;
         }
     };
@@ -107,6 +117,10 @@ pub(super) async fn forward_last(
 }
 
 impl Failed {
+    pub(super) fn count(&self) -> usize {
+        self.letters.len()
+    }
+
     pub(super) fn is_full(&self) -> bool {
         self.letters.len() >= MAX_FAILED || self.bytes >= MAX_FAILED_BYTES
     }
@@ -125,7 +139,7 @@ impl Failed {
     }
 
     fn add(&mut self, mut pending: Pending) {
-        if pending.is_routed_again() {
+        if !pending.keeps_copies {
             pending.copies.clear();
         }
         self.bytes += pending.letter.message.size_bytes();
@@ -150,40 +164,56 @@ impl Failed {
 }
 
 impl Pending {
-    /// Returns true if each attempt routes the letter again, because its route names a queue that may be replaced. The copies
-    /// that an exchange has made are kept, because some of them may be stored already.
-    fn is_routed_again(&self) -> bool {
-        self.from.dead_letter_queue().is_some()
-    }
-
-    /// Makes the letter's copies, unless it has some. A letter that gets none counts as dropped. Fails if it must wait.
+    /// Makes the letter's copies, unless it has some. A letter that gets none counts as dropped. Fails if it must wait. `route`
+    /// is the result of [`check_route`] for `current`.
     fn route(
         &mut self,
         service: &Queues,
         image: &ClusterImage,
         current: &Arc<QueueDefinition>,
+        route: &Result<Option<QueueId>, RouteProblem>,
         now_ms: i64,
     ) -> Result<(), RouteProblem> {
         if !self.copies.is_empty() {
             return Ok(());
         }
-        let copies_by = |queue: &QueueDefinition| match check_route(service, image, queue) {
-            Ok(share_queue) => Ok(route_dead_letter(image.topology(), queue, share_queue, &self.letter, now_ms)),
-            Err(problem) if problem.drops_letters() => Ok(Vec::new()),
-            Err(problem) => Err(problem),
-        };
-        // A waiting letter follows a changed route, unless that would drop it: the new name may be mistyped.
-        self.copies = match copies_by(current) {
-            Ok(copies) if copies.is_empty() && self.from != *current => copies_by(&self.from)?,
-            copies => {
-                self.from = current.clone();
-                copies?
+        match route {
+            Ok(share_queue) => {
+                self.copies = route_dead_letter(image.topology(), current, *share_queue, &self.letter, now_ms);
             }
-        };
-        if self.copies.is_empty() {
-            service.push.drops.count(&self.from.name, DropReason::Discarded(self.letter.reason), 1);
+            Err(problem) if problem.drops_letters() => {}
+            Err(problem) => return Err(problem.clone()),
         }
+        if !self.copies.is_empty() {
+            self.from = current.clone();
+        } else if self.from.dead_letter_queue() == current.dead_letter_queue() {
+            service.push.drops.count(&current.name, DropReason::Discarded(self.letter.reason), 1);
+        } else {
+            // The new name may be mistyped, so the old route still applies. But it leads to no share group's queue, whose
+            // creator needs Write only while a route in the topology names it.
+            self.copies = route_dead_letter(image.topology(), &self.from, None, &self.letter, now_ms);
+            if self.copies.is_empty() {
+                return Err(RouteProblem::Changed);
+            }
+        }
+        self.keeps_copies = self.from.dead_letter_queue().is_none();
         Ok(())
+    }
+
+    /// Sends a copy that a full queue has rejected along that queue's own route, if the queue asks for that. The full queue
+    /// can't do this itself, because it would hold the message only in memory. Returns false if the copy must wait.
+    fn divert(&mut self, service: &Queues, image: &ClusterImage, copy: &(QueueId, Message), now_ms: i64) -> bool {
+        let topology = image.topology();
+        let full = topology.queue_by_id(copy.0).map(|queue| topology.with_policy(queue));
+        let Some(full) = full.filter(|it| it.options.overflow == Overflow::RejectToDeadLetters) else { return false };
+        let Ok(share_queue) = check_route(service, image, &full) else { return false };
+        let copies = route_dead_letter(topology, &full, share_queue, &DeadLetter::of_overflow(copy.1.clone()), now_ms);
+        if copies.is_empty() {
+            return false;
+        }
+        self.keeps_copies |= full.dead_letter_queue().is_none();
+        self.copies.extend(copies);
+        true
     }
 }
 
@@ -191,32 +221,46 @@ async fn pause() {
     sleep(Duration::from_millis(FIRST_BACKOFF_MS.unsigned_abs())).await;
 }
 
-/// Publishes copies, and keeps those that have failed. Returns the error of one of them. A copy for a deleted queue counts as
-/// dropped, unless its letter is routed again.
-async fn publish(service: &Queues, letters: &mut [Pending]) -> Option<QueueError> {
+/// Stores the letters' copies, and keeps those that have failed. Returns the error of one of them. A copy for a deleted queue
+/// counts as dropped, unless its letter is routed again.
+async fn store(service: &Queues, image: &ClusterImage, letters: &mut [Pending], now_ms: i64) -> Option<QueueError> {
+    loop {
+        let mut results = publish(service, letters).await.into_iter();
+        let mut first_error = None;
+        let mut has_new_copies = false;
+        for pending in letters.iter_mut() {
+            for (copy, result) in std::mem::take(&mut pending.copies).into_iter().zip(&mut results) {
+                let Err(error) = result else { continue };
+                if error == QueueError::Deleted && pending.keeps_copies {
+                    service.push.drops.count(&pending.from.name, DropReason::Deleted, 1);
+                } else if error == QueueError::Full && pending.divert(service, image, &copy, now_ms) {
+                    has_new_copies = true;
+                } else {
+                    first_error.get_or_insert(error);
+                    pending.copies.push(copy);
+                }
+            }
+        }
+        if !has_new_copies {
+            return first_error;
+        }
+    }
+}
+
+/// Publishes the letters' copies, and returns their results in order.
+async fn publish(service: &Queues, letters: &[Pending]) -> Vec<Result<(), QueueError>> {
     let (inbox, mut notices) = Inbox::open(None);
-    let mut errors = Vec::new();
+    let mut results = Vec::new();
     for (queue, message) in letters.iter().flat_map(|pending| &pending.copies) {
         let group = Group { is_retried: true, ..message.clone().into() };
-        service.push.gateway.publish(*queue, group, &inbox, errors.len() as u64);
-        errors.push(Some(QueueError::Unavailable));
+        service.push.gateway.publish(*queue, group, &inbox, results.len() as u64);
+        results.push(Err(QueueError::Unavailable));
     }
     drop(inbox); // the channel closes with the last result
     while let Some(notice) = notices.recv().await {
         if let Notice::Published(ticket, result) = notice {
-            errors[ticket as usize] = result.err();
+            results[ticket as usize] = result.map(drop);
         }
     }
-    let mut results = errors.iter_mut();
-    for pending in letters {
-        let is_routed_again = pending.is_routed_again();
-        pending.copies.retain(|_| {
-            let error = results.next().expect("each copy has a result");
-            if error.take_if(|error| *error == QueueError::Deleted && !is_routed_again).is_some() {
-                service.push.drops.count(&pending.from.name, DropReason::Deleted, 1);
-            }
-            error.is_some()
-        });
-    }
-    errors.into_iter().flatten().next()
+    results
 }

@@ -60,6 +60,8 @@ struct Owner {
     saving: Option<BoxFuture<'static, Option<StoredProgress>>>,
     /// The attempt to store dead letters. It has `failed_letters` meanwhile.
     forwarding: Option<BoxFuture<'static, (Vec<DeadLetter>, Failed)>>,
+    /// The number of letters in the last such attempt.
+    attempted_letters: usize,
     failed_letters: Failed,
     /// The time at which something that has failed is tried again.
     retry_ms: Option<i64>,
@@ -165,6 +167,7 @@ impl Owner {
             appends: VecDeque::new(),
             saving: None,
             forwarding: None,
+            attempted_letters: 0,
             failed_letters: Failed::default(),
             retry_ms: None,
             warned: None,
@@ -263,6 +266,7 @@ impl Owner {
             if !letters.is_empty() || self.failed_letters.is_due(now_ms) {
                 let service = self.service.clone();
                 let failed = std::mem::take(&mut self.failed_letters);
+                self.attempted_letters = letters.len() + failed.count();
                 self.forwarding =
                     Some(dead_letters::forward(service, self.definition.clone(), letters, failed).boxed());
             }
@@ -393,7 +397,7 @@ impl Owner {
             let running = OptionFuture::from(self.forwarding.take());
             let failed = std::mem::take(&mut self.failed_letters);
             let failed = running.map(|result| result.map_or(failed, |(_, failed)| failed));
-            model::spawn(dead_letters::forward_last(service, queue, letters, failed));
+            model::spawn(dead_letters::forward_last(service, queue, letters, failed, self.attempted_letters));
         }
         if !(is_deleted && matches!(self.definition.storage, Storage::Topic { is_owned: true, .. })) {
             timeout(CLOSE_TIMEOUT, self.finish_writes(is_deleted)).await.ok();

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use amqp_routing::{Destination, Name, QueueDefinition};
 use controller::{ClusterImage, QUEUE_VERSION};
-use node::source_of;
 use push_queue::{Options, QueueId};
 
 use crate::push::relay_id;
@@ -26,6 +25,9 @@ pub enum RouteProblem {
     /// The queue has no topic to store them in.
     #[error("the topic of the dead-letter queue was deleted; delete that queue, and create it again")]
     NoTopic,
+    /// The letter has waited since an earlier route, and the present one would drop it.
+    #[error("its dead-letter route has changed, and leads to no queue; name a dead-letter queue that exists")]
+    Changed,
     /// No queue has the name.
     #[error("its dead-letter queue {name} does not exist; create it, or name another")]
     NoQueue {
@@ -55,7 +57,7 @@ pub(crate) fn check_route(
         let is_expected = queue.options.needs_dead_letter_queue || topology.is_awaited(&name);
         return Err(RouteProblem::NoQueue { name: name.name, is_expected });
     };
-    let source = source_of(topic).and_then(|name| image.topic(name)).ok_or(RouteProblem::NoTopic)?;
+    let source = topic.queue_source().and_then(|name| image.topic(name)).ok_or(RouteProblem::NoTopic)?;
     if service.access.has_acls() && own_topic_of(image, topic).is_none() {
         return Err(RouteProblem::NotPermitted);
     }
