@@ -81,5 +81,5 @@ pub use live_config::LiveConfig;
 pub use node::{Node, Stop};
 pub use problem::{Effect, Problem};
 pub use shard_replica::{ShardReplica, Shards};
-pub use topic_kinds::{check_not_rolling_back, is_queue, prefetch_of, read_only_reason, source_of};
+pub use topic_kinds::{check_not_rolling_back, is_queue, prefetch_of, read_only_reason};
 pub use topics::{TopicSettings, Topics};

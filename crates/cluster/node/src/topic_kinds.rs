@@ -7,12 +7,7 @@ use model::ErrorCode;
 
 /// Returns true if the partitions of a topic deliver the records of another one.
 pub fn is_queue(topic: &TopicImage) -> bool {
-    source_of(topic).is_some()
-}
-
-/// Returns the topic whose records a queue delivers, or `None` if the topic is not a queue.
-pub fn source_of(topic: &TopicImage) -> Option<&str> {
-    topic.queue_source()
+    topic.queue_source().is_some()
 }
 
 /// Returns the number of records that a consumer of a queue may have at a time.

@@ -6,7 +6,6 @@ use std::collections::BTreeSet;
 use coordinator::Reading;
 use futures::future::try_join_all;
 use model::PartitionId;
-use node::source_of;
 use serde::{Deserialize, Serialize};
 
 use crate::calls::{Call, ask};
@@ -35,7 +34,7 @@ pub(crate) async fn require_stopped(
     let topics: BTreeSet<String> = topics.iter().map(|topic| (*topic).to_owned()).collect();
     let image = service.image();
     for queue in image.topics() {
-        if let Some(topic) = source_of(queue).filter(|topic| topics.contains(*topic)) {
+        if let Some(topic) = queue.queue_source().filter(|topic| topics.contains(*topic)) {
             return Err(format!(
                 "the queue {} would deliver all records of {topic} again; let its workers finish, redrive any dead \
                  letters that must still run, and delete the queue",

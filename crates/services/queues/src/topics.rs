@@ -3,11 +3,11 @@
 use amqp_routing::{Name, Storage};
 use config::{DEAD_LETTERS_SETTING, QUEUE_OWNER};
 use controller::{ClusterImage, Resource, TopicImage};
-use node::{is_queue, source_of};
+use node::is_queue;
 
 /// Returns the names of the queues that deliver the records of a topic.
 pub fn readers_of<'a>(image: &'a ClusterImage, topic: &'a TopicImage) -> impl Iterator<Item = &'a str> {
-    let shared = image.topics().filter(|queue| source_of(queue) == Some(topic.name.as_str()));
+    let shared = image.topics().filter(|queue| queue.queue_source() == Some(topic.name.as_str()));
     let pushed = image.topology().queue_of_topic(topic.id);
     shared.map(|queue| queue.name.as_str()).chain(pushed.map(|queue| &*queue.name.name))
 }
@@ -33,14 +33,14 @@ pub(crate) fn share_queue_topic<'a>(image: &'a ClusterImage, name: &Name) -> Opt
 
 /// Returns the topic that `tidelog queue create` has created for a queue.
 pub(crate) fn own_topic_of<'a>(image: &'a ClusterImage, queue: &TopicImage) -> Option<&'a TopicImage> {
-    let source: &TopicImage = image.topic(source_of(queue)?)?;
+    let source: &TopicImage = image.topic(queue.queue_source()?)?;
     (owner_of(image, source)?.id == queue.id).then_some(source)
 }
 
 /// Returns the queue for which `tidelog queue create` has created a topic.
 pub(crate) fn owner_of<'a>(image: &'a ClusterImage, topic: &TopicImage) -> Option<&'a TopicImage> {
     let queue: &TopicImage = image.topic(topic.configs.get(QUEUE_OWNER)?)?;
-    (source_of(queue) == Some(topic.name.as_str())).then_some(queue)
+    (queue.queue_source() == Some(topic.name.as_str())).then_some(queue)
 }
 
 /// Returns the topic that was created for a queue of any kind.

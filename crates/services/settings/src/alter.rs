@@ -11,7 +11,7 @@ use controller::{
     ClusterImage, Precondition, Rejection, Resource, SettingChange, Settings, SettingsChange, SubmitError,
 };
 use model::ErrorCode;
-use node::{check_dead_letter_topic, read_only_reason, source_of};
+use node::{check_dead_letter_topic, read_only_reason};
 
 use crate::queue_topics::check_queue_settings;
 use crate::resource_type::{self, BROKER_LOGGER};
@@ -78,7 +78,10 @@ impl SettingsService {
         let pending = |request: &ConfigChange| {
             let (resource, name) = resource_type::for_acls(request.kind, &request.name);
             client.require(security::Operation::AlterConfigs, resource, name)?;
-            require_dead_letter_topic(client, &self.image(), request)?;
+            let image = self.image();
+            if let Some(topic) = new_dead_letter_topic(&image, request) {
+                require_dead_letter_topic(client, &image, topic)?;
+            }
             Err(not_planned())
         };
         let mut results: Vec<Result<(), Rejection>> = requests.iter().map(pending).collect();
@@ -194,7 +197,7 @@ impl SettingsService {
     fn check_dead_letters(&self, image: &ClusterImage, resource: &Resource, after: &Settings) -> Result<(), Rejection> {
         match (resource, after.get(DEAD_LETTERS_SETTING).filter(|topic| !topic.is_empty())) {
             (Resource::Group(group), Some(wanted)) => {
-                let source = image.topic(group).and_then(|queue| source_of(queue));
+                let source = image.topic(group).and_then(|queue| queue.queue_source());
                 let checked = check_dead_letter_topic(image, &self.config(), wanted, source);
                 checked.map_err(|err| Rejection::new(ErrorCode::InvalidConfig, err))
             }
@@ -214,19 +217,22 @@ impl SettingsService {
     }
 }
 
-/// Checks that the client may write or create a group's new dead-letter topic. Kafka relies on the topic's consent alone, but
-/// here the dead-letter topic of every queue has given it.
-fn require_dead_letter_topic(
-    client: Client<'_>,
-    image: &ClusterImage,
-    request: &ConfigChange,
-) -> Result<(), Rejection> {
+/// Returns the dead-letter topic that a request gives to a group, unless the group has it already.
+fn new_dead_letter_topic<'a>(image: &ClusterImage, request: &'a ConfigChange) -> Option<&'a str> {
     let named = request.settings.iter().find(|(name, _)| name == DEAD_LETTERS_SETTING);
-    let (resource_type::GROUP, Some((_, Operation::Set(Some(topic))))) = (request.kind, named) else { return Ok(()) };
+    let (resource_type::GROUP, Some((_, Operation::Set(Some(topic))))) = (request.kind, named) else { return None };
     let old = image.settings(&Resource::Group(request.name.clone())).and_then(|it| it.get(DEAD_LETTERS_SETTING));
+    (!topic.is_empty() && old != Some(topic)).then_some(topic)
+}
+
+/// Checks that the client may send a group's dead letters to a topic. Kafka relies on the topic's consent alone, but here the
+/// dead-letter topic of every queue has given it.
+///
+/// # Errors
+/// The client is denied Write on the topic, or has neither Write nor Create.
+pub fn require_dead_letter_topic(client: Client<'_>, image: &ClusterImage, topic: &str) -> Result<(), Rejection> {
     let permissions = client.permissions(image);
-    let may_create = permissions.may_create_topic(topic) && !permissions.is_denied(security::Operation::Write, topic);
-    if topic.is_empty() || old == Some(topic) || may_create {
+    if permissions.may_create_topic(topic) && !permissions.is_denied(security::Operation::Write, topic) {
         return Ok(());
     }
     let allowed = client.require(security::Operation::Write, security::ResourceType::Topic, topic);

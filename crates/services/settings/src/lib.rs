@@ -23,6 +23,6 @@ mod resource;
 pub mod resource_type;
 mod service;
 
-pub use alter::{ConfigChange, Operation};
+pub use alter::{ConfigChange, Operation, require_dead_letter_topic};
 pub use loggers::{Loggers, ROOT_LOGGER};
 pub use service::SettingsService;

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use controller::{ClusterImage, TopicImage};
 use coordinator::Producer;
 use model::{ErrorCode, TopicId};
-use node::{Replica, read_only_reason, source_of};
+use node::{Replica, read_only_reason};
 use record::{BatchHeader, Recompression};
 use security::{Operation, QuotaKind, ResourceType};
 use shard::{Partition, Shard};
@@ -175,7 +175,7 @@ pub(crate) fn check_takes_records(topic: &TopicImage) -> Result<(), Rejected> {
         let reason = format!("only the broker writes to {}", topic.name);
         return Err(Rejected::because(ErrorCode::InvalidTopicException, reason));
     }
-    if let Some(source) = source_of(topic) {
+    if let Some(source) = topic.queue_source() {
         let reason = format!("{} is a queue that delivers the records of {source}: write to that topic", topic.name);
         return Err(Rejected::because(ErrorCode::InvalidTopicException, reason));
     }

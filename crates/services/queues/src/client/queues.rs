@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use amqp_routing::{Change, ChangeError, Definition, Name, QueueDefinition, Storage};
 use controller::Rejection;
-use node::source_of;
 use push_queue::{Options, Order, QueueError, QueueId, Reply, Request};
 use queue_spec::{Kind, QueueSpec};
 use security::Operation;
@@ -291,7 +290,7 @@ impl QueueClient {
     pub(super) fn share_queue(&self, name: &Name) -> Option<Queue> {
         let image = self.service.image();
         let topic = share_queue_topic(&image, name)?;
-        let engine = Engine::ShareGroup(source_of(topic)?.to_owned());
+        let engine = Engine::ShareGroup(topic.queue_source()?.to_owned());
         Some(Queue { id: relay_id(topic.id), name: name.clone(), engine })
     }
 }

@@ -10,7 +10,7 @@ use controller::{ClusterImage, TopicImage};
 use disk::Chunk;
 use futures::future::{BoxFuture, FutureExt, select_all};
 use model::{ErrorCode, PartitionId, TopicId};
-use node::{is_queue, source_of};
+use node::is_queue;
 use partitions::{Fetched, PartitionRead, Read, Reader, read_once};
 use shard::Wait;
 use tokio::time::{Instant, timeout_at};
@@ -119,7 +119,7 @@ impl Queues {
             Some(_) if viewer.is_some() => Part::Lane(Err(ErrorCode::TopicAuthorizationFailed)),
             Some(topic) => {
                 // A queue delivers the records of another topic, so its readers need permission for both topics.
-                let names = [topic.name.as_str(), source_of(topic).unwrap_or_default()];
+                let names = [topic.name.as_str(), topic.queue_source().unwrap_or_default()];
                 if !names.iter().all(|name| self.partitions.may_read(reader, &image, name)) {
                     return Part::Lane(Err(ErrorCode::TopicAuthorizationFailed));
                 }

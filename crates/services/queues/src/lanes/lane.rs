@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, MutexGuard};
 
 use controller::TopicImage;
-use node::{LedPartition, source_of};
+use node::LedPartition;
 use tokio::sync::{Mutex, Notify};
 use tokio::time::Instant;
 
@@ -54,7 +54,7 @@ impl Lane {
         Lane {
             queue: queue.name.as_str().into(),
             member: format!("lane-{}", partition.id.index).into(),
-            source: source_of(queue).unwrap_or_default().to_owned(),
+            source: queue.queue_source().unwrap_or_default().to_owned(),
             turn: Mutex::new(()),
             acknowledged: AtomicI64::new(0),
             partition,

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use futures::future::{join_all, select_all};
 use model::{BrokerId, ErrorCode, PartitionId, Verdict};
-use node::{ByLeader, Outcome, PeerRequest, kinds, source_of};
+use node::{ByLeader, Outcome, PeerRequest, kinds};
 use peer::BoxFuture;
 use serde::{Deserialize, Serialize};
 use shard::Wait;
@@ -105,7 +105,7 @@ impl Queues {
     /// starts elsewhere, or does not exist.
     pub fn partitions_of_queue(&self, queue: &str) -> Vec<PartitionId> {
         let image = self.image();
-        let source = image.topic(queue).and_then(|queue| image.topic(source_of(queue)?));
+        let source = image.topic(queue).and_then(|queue| image.topic(queue.queue_source()?));
         let Some(source) = source.filter(|_| self.shares.settings_of(self, queue).begins_with_first()) else {
             return Vec::new();
         };

@@ -51,7 +51,7 @@ use std::time::Duration;
 use controller::{ClusterImage, TopicImage};
 use meter::Meter;
 use model::{BrokerId, Mutex, RwLock, TopicId};
-use node::{Node, source_of};
+use node::Node;
 use push_queue::{Command, Gateway, QueueId, RunningLease, Transport};
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 use tokio::time::{Instant, timeout};
@@ -231,5 +231,5 @@ pub(crate) fn relay_id(topic: TopicId) -> QueueId {
 /// Returns the queue that an id stands for, if it is that of a relay.
 fn relayed(image: &ClusterImage, id: QueueId) -> Option<&Arc<TopicImage>> {
     (id.0 & RELAY_BIT != 0).then_some(())?;
-    image.topics().find(|topic| relay_id(topic.id) == id && source_of(topic).is_some())
+    image.topics().find(|topic| relay_id(topic.id) == id && topic.queue_source().is_some())
 }

@@ -11,7 +11,6 @@ use std::time::Duration;
 use controller::TopicImage;
 use futures::future::join_all;
 use model::{ErrorCode, PartitionId, TopicId, Verdict};
-use node::source_of;
 use push_queue::{Command, Consumer, ConsumerId, Delivery, Envelope, Event, QueueError, QueueId, Reply, Request};
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{Instant, sleep};
@@ -91,7 +90,7 @@ pub(super) async fn run(service: Arc<Queues>, topic: Arc<TopicImage>, inputs: &m
         id: relay_id(topic.id),
         topic: topic.id,
         group: topic.name.as_str().into(),
-        source: source_of(&topic).unwrap_or_default().to_owned(),
+        source: topic.queue_source().unwrap_or_default().to_owned(),
         session: 0,
         publisher: Publisher::default(),
         members: BTreeMap::new(),

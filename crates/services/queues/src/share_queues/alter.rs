@@ -3,7 +3,6 @@
 use access::Client;
 use config::own_topic_name;
 use controller::{ClusterImage, Rejection, Resource, TopicImage};
-use node::source_of;
 use queue_spec::{DeadLetterRoute, Name, QueueSpec, ShareParts};
 use security::Operation;
 use settings::resource_type::{GROUP, TOPIC};
@@ -63,7 +62,7 @@ impl Queues {
 
 fn stored_parts(image: &ClusterImage, name: &str) -> Option<ShareParts> {
     let topic = image.topic(name)?;
-    let source = source_of(topic)?;
+    let source = topic.queue_source()?;
     Some(ShareParts {
         name: name.to_owned(),
         workers: topic.partitions.len().try_into().unwrap_or(i32::MAX),

@@ -6,7 +6,6 @@ use access::Client;
 use config::QUEUE_OWNER;
 use controller::{Rejection, Settings, TopicImage, TopicSpec};
 use model::{ErrorCode, PartitionId};
-use node::source_of;
 use queue_spec::{QueueSpec, ShareParts};
 use security::Operation;
 use settings::ConfigChange;
@@ -167,7 +166,7 @@ impl Queues {
         if !client.permissions(&self.image()).may_create_topic(&parts.name) {
             require_on_topic(client, Operation::Describe, &parts.name)?;
         }
-        if source_of(existing) != Some(&parts.source) {
+        if existing.queue_source() != Some(&parts.source) {
             return Err(Rejection::invalid_request(parts.name_is_taken()).into());
         }
         Ok(self.backups.confirm_image().await?)
@@ -176,5 +175,5 @@ impl Queues {
 
 fn check_source(parts: &ShareParts, source: &TopicImage) -> Result<(), Rejection> {
     let owner = source.configs.get(QUEUE_OWNER).map(String::as_str);
-    parts.check_source(owner, source_of(source)).map_err(Rejection::invalid_request)
+    parts.check_source(owner, source.queue_source()).map_err(Rejection::invalid_request)
 }

@@ -7,7 +7,7 @@ use access::Client;
 use config::{QUEUE_OWNER, own_topic_name, queue_of_redrive_group, redrive_group};
 use controller::{ClusterImage, Rejection, Resource, SettingsChange, TopicImage};
 use model::{ErrorCode, TopicId};
-use node::{is_queue, source_of};
+use node::is_queue;
 use security::{Operation, ResourceType};
 use tokio::time::sleep;
 
@@ -117,7 +117,7 @@ fn topics_of<'a>(
     let for_workers = queue_named(queue);
     let own = image.topic(&own_topic_name(queue)).filter(|own| {
         own.configs.get(QUEUE_OWNER).is_some_and(|owner| owner == queue)
-            && for_workers.is_none_or(|it| source_of(it) == Some(own.name.as_str()))
+            && for_workers.is_none_or(|it| it.queue_source() == Some(own.name.as_str()))
     });
     if let Some(own) = own
         && let Some(other) = users_of(image, own).find(|other| *other != queue)

@@ -11,7 +11,7 @@ use node::{accepts_dead_letters, check_keeps_dead_letters};
 use queue_spec::{DeadLetterRoute, QueueSpec, ShareParts};
 use security::{Operation, ResourceType};
 use settings::resource_type::TOPIC;
-use settings::{ConfigChange, Operation as Edit};
+use settings::{ConfigChange, Operation as Edit, require_dead_letter_topic};
 
 use super::error::ShareQueueError;
 use crate::service::Queues;
@@ -88,9 +88,7 @@ impl Queues {
         let settings =
             settings.into_iter().chain(limit.map(|bytes| ("max.message.bytes".to_owned(), bytes.to_string())));
         let spec = self.plan_topic(client, name, (DEFAULT.into(), replicas), settings)?;
-        if client.permissions(&self.image()).is_denied(Operation::Write, name) {
-            require_on_topic(client, Operation::Write, name)?;
-        }
+        require_dead_letter_topic(client, &self.image(), name)?;
         if let Some(existing) = self.image().topic(name) {
             if !accepts_dead_letters(existing) {
                 require_on_topic(client, Operation::AlterConfigs, name)?;
