@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use controller::{
-    Bootstrap, Command, Config, Controller, CreateShards, Environment, Growth, Layout, Outcome, Reassignment,
-    Registration, Rejection, Resource, SetFeatures, SettingChange, SettingsChange, ShardRequest, SubmitError,
-    TopicSpec, initial_levels,
+    Bootstrap, Command, Config, Controller, CreateShards, DrainBroker, Environment, Growth, Layout, Outcome,
+    Reassignment, Registration, Rejection, Resource, SetFeatures, SettingChange, SettingsChange, ShardRequest,
+    SubmitError, TopicSpec, initial_levels,
 };
 use disk::{Disk, SimDisk};
 use journal::{Journal, Options};
@@ -225,6 +225,10 @@ async fn a_change_that_is_too_large_is_rejected_before_it_is_written() {
     assert_eq!((error.code(), node.controller.image().version()), (ErrorCode::PolicyViolation, version));
 }
 
+fn assigned(name: &str, replicas: &[BrokerId]) -> TopicSpec {
+    TopicSpec { layout: Layout::Assigned(vec![replicas.to_vec()]), ..spec(name, 1, 1) }
+}
+
 #[tokio::test]
 async fn topics_and_moves_beyond_the_limit_of_shards_are_rejected() {
     let node = Node::empty().await;
@@ -235,11 +239,7 @@ async fn topics_and_moves_beyond_the_limit_of_shards_are_rejected() {
         let wishes = vec![ShardRequest { members, at_least, pinned }];
         controller.submit(Command::CreateShards(CreateShards { wishes })).await.unwrap();
     }
-    let by_hand = |name: &str, replicas: &[BrokerId]| {
-        let layout = Layout::Assigned(vec![replicas.to_vec()]);
-        TopicSpec { layout, ..spec(name, 1, 1) }
-    };
-    let specs = vec![by_hand("orders", &[BROKER, other]), by_hand("late", &[other, BROKER])];
+    let specs = vec![assigned("orders", &[BROKER, other]), assigned("late", &[other, BROKER])];
     let created = controller.create_topics(specs, crate::allow_all).await.unwrap();
     assert_eq!(codes(&created), [ErrorCode::None, ErrorCode::PolicyViolation]);
     let rejection = created[1].as_ref().unwrap_err();
@@ -249,4 +249,19 @@ async fn topics_and_moves_beyond_the_limit_of_shards_are_rejected() {
     let wish = |replicas: &[BrokerId]| Reassignment { partition, replicas: Some(replicas.to_vec()) };
     let moved = controller.reassign(&[wish(&[other, BROKER]), wish(&[BROKER, other])]).await.unwrap();
     assert_eq!(codes(&moved), [ErrorCode::PolicyViolation, ErrorCode::None]);
+}
+
+#[tokio::test]
+async fn a_taken_name_and_an_assignment_to_a_drained_broker_are_rejected_without_new_shards() {
+    let node = Node::empty().await;
+    let (controller, drained) = (&node.controller, BrokerId(2));
+    controller.create_topics(vec![spec("taken", 1, 1)], crate::allow_all).await.unwrap();
+    controller.register(Registration::new(drained, Uuid::from_u128(8))).await.unwrap();
+    controller.submit(Command::DrainBroker(DrainBroker { id: drained, drained: true })).await.unwrap();
+    let shards = controller.image().shards().count();
+
+    let specs = vec![assigned("taken", &[BROKER]), assigned("new", &[BROKER, drained])];
+    let created = controller.create_topics(specs, crate::allow_all).await.unwrap();
+    assert_eq!(codes(&created), [ErrorCode::TopicAlreadyExists, ErrorCode::InvalidReplicaAssignment]);
+    assert_eq!(controller.image().shards().count(), shards);
 }

@@ -7,7 +7,7 @@ use model::{RaftGroupId, TopicId};
 
 use super::plans::Planning;
 use super::{Controller, unexpected};
-use crate::apply::{Outcome, Rejection};
+use crate::apply::{Outcome, Rejection, check_name};
 use crate::command::{Command, CreatePartitions, CreateTopics, DeleteTopics, NewTopic, ShardRequest};
 use crate::error::SubmitError;
 use crate::image::{ClusterImage, TopicImage};
@@ -28,7 +28,8 @@ impl Controller {
     ) -> Result<Vec<TopicResult>, SubmitError> {
         let planning = Planning {
             missing_shards: |image: &ClusterImage, specs: &[&TopicSpec]| {
-                self.missing_shards(image, specs.iter().map(|spec| spec.layout.clone()).collect())
+                let new = specs.iter().filter(|spec| check_name(image, &spec.name).is_ok());
+                self.missing_shards(image, new.map(|spec| spec.layout.clone()).collect())
             },
             plan: |image: &ClusterImage, specs: &[&TopicSpec]| {
                 let mut planner = Planner::new(image).without(&self.leaderless_shards(image));

@@ -181,6 +181,10 @@ pub(super) fn check_assigned(image: &ClusterImage, partitions: &[Vec<BrokerId>])
         if replicas.len() != factor {
             return Err(invalid(inconsistent(replicas.len(), factor)));
         }
+        if let Some(id) = replicas.iter().find(|id| image.broker(**id).is_some_and(|broker| broker.drained)) {
+            let what = format!("The manual partition assignment includes broker {id}, which is drained");
+            return Err(invalid(format!("{what}; choose another, or run `tidelog cluster undrain {id}`.")));
+        }
         let is_live = |id: &BrokerId| image.broker(*id).is_some_and(|broker| !broker.fenced);
         if !replicas.iter().any(is_live) {
             let which = format!("All brokers specified in the manual partition assignment for partition {number}");

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use model::{BrokerId, RaftGroupId};
 
-use super::Layout;
+use super::layout::{Layout, check_assigned};
 use crate::command::ShardRequest;
 use crate::image::{BrokerImage, ClusterImage, ShardImage};
 
@@ -40,7 +40,8 @@ pub fn missing_shards<'a>(
     for layout in layouts {
         match layout {
             Layout::Spread { replication_factor, .. } => drop(factors.insert(*replication_factor)),
-            Layout::Assigned(partitions) => assigned.extend(partitions.iter().filter(|members| !members.is_empty())),
+            Layout::Assigned(partitions) if check_assigned(image, partitions).is_ok() => assigned.extend(partitions),
+            Layout::Assigned(_) => {}
         }
     }
     for factor in factors {
