@@ -260,11 +260,31 @@ fn indirect_references_and_the_users_of_listed_acls_are_not_pruned() {
 fn a_dead_letter_queue_that_only_a_policy_names_is_not_pruned() {
     let broker = Ephemeral::start(&[]);
     let file = "queues: [{name: jobs, protocol: amqp}]";
-    broker.tidelog("apply -").input(file).run();
     broker.tidelog("queue create parked").run();
     broker.tidelog("queue create unused").run();
     broker.tidelog("queue policy set parking jobs dead-letter-exchange= dead-letter-routing-key=parked").run();
-    assert_eq!(broker.tidelog("apply - --prune").input(file).run(), "deleted queue unused\n");
+    assert_eq!(broker.tidelog("apply - --prune").input(file).run(), "created queue jobs\ndeleted queue unused\n");
+    assert_eq!(broker.tidelog("apply - --prune").input(file).run(), "");
+}
+
+#[test]
+fn the_bindings_of_dead_letter_and_alternate_exchanges_are_pruned_only_if_the_file_lists_others() {
+    let broker = Ephemeral::start(&[]);
+    let jobs = "{name: jobs, protocol: amqp, arguments: {x-dead-letter-exchange: failed}}";
+    let all = format!(
+        "queues: [{jobs}, {{name: dead, protocol: amqp}}, {{name: rest, protocol: amqp}}]\n\
+         exchanges: [{{name: failed, type: direct, arguments: {{alternate-exchange: other}}}}, {{name: other, type: fanout}}]\n\
+         bindings: [{{exchange: failed, queue: dead, key: old}}, {{exchange: other, queue: rest}}]"
+    );
+    broker.tidelog("apply -").input(all).run();
+    let prune = |bindings: &str| {
+        let file = format!("{{queues: [{jobs}], exchanges: [], bindings: [{bindings}]}}");
+        broker.tidelog("apply - --prune").input(file).run()
+    };
+    assert_eq!(prune(""), "");
+    let binding = "binding from failed to dead with the key";
+    let replaced = format!("created {binding} \"new\"\ndeleted {binding} \"old\"\n");
+    assert_eq!(prune("{exchange: failed, queue: dead, key: new}"), replaced);
 }
 
 #[test]

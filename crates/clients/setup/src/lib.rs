@@ -21,7 +21,7 @@ use client::Client;
 pub use export::{Exported, export};
 pub use plan::{Action, Options, Plan, Seeding, Step};
 use plan::{Names, Planner};
-use sections::{acls, bindings, exchanges, queues, schemas, topics, users};
+use sections::{acls, bindings, exchanges, fallbacks, queues, schemas, topics, users};
 use yaml::{Fields, Node};
 
 /// The keys of the file.
@@ -83,6 +83,9 @@ impl Setup {
         let mut planner = Planner::new(client, options, self.needed());
         let registry = schemas::plan(&mut planner, self.schemas.as_deref()).await?;
         let seeds = topics::plan(&mut planner, self.topics.as_deref(), registry).await?;
+        if options.prunes && (self.exchanges.is_some() || self.queues.is_some() || self.bindings.is_some()) {
+            fallbacks::keep(&mut planner, self.bindings.as_deref().unwrap_or_default()).await?;
+        }
         exchanges::plan(&mut planner, self.exchanges.as_deref()).await?;
         queues::plan(&mut planner, self.queues.as_deref()).await?;
         bindings::plan(&mut planner, self.bindings.as_deref()).await?;

@@ -38,6 +38,10 @@ pub(crate) struct Names {
     pub(crate) topics: BTreeSet<String>,
     pub(crate) queues: BTreeSet<Name>,
     pub(crate) exchanges: BTreeSet<Name>,
+    /// Dead-letter and alternate exchanges.
+    pub(crate) fallback_exchanges: BTreeSet<Name>,
+    /// Exchanges that stand for all their bindings.
+    pub(crate) binding_sources: BTreeSet<Name>,
     pub(crate) principals: BTreeSet<String>,
 }
 

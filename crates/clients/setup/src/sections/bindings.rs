@@ -38,8 +38,12 @@ pub(crate) fn read(entry: &Node) -> Result<Binding> {
 }
 
 impl Binding {
+    pub(super) fn source(&self) -> Name {
+        end(&self.declaration, "source")
+    }
+
     pub(crate) fn add_names(&self, names: &mut Names) {
-        names.exchanges.insert(end(&self.declaration, "source"));
+        names.exchanges.insert(self.source());
         let of_kind =
             if self.declaration["destination_type"] == "queue" { &mut names.queues } else { &mut names.exchanges };
         of_kind.insert(end(&self.declaration, "destination"));
@@ -71,6 +75,7 @@ pub(crate) async fn plan(planner: &mut Planner<'_>, wanted: Option<&[Binding]>) 
         planner.declare(*line, describe(declaration), &Listing::BINDINGS, declaration.clone());
     }
     if planner.prunes {
+        existing.retain(|binding| !planner.needed.binding_sources.contains(&end(binding, "source")));
         let permanent = only_permanent(existing, &exchanges, &queues).into_iter();
         for binding in permanent.filter(|binding| wanted.iter().all(|it| it.declaration != *binding)) {
             planner.prune(describe(&binding), |client| async move {
@@ -82,7 +87,7 @@ pub(crate) async fn plan(planner: &mut Planner<'_>, wanted: Option<&[Binding]>) 
 }
 
 /// Returns the name of a binding's source or destination.
-fn end(binding: &Value, key: &str) -> Name {
+pub(super) fn end(binding: &Value, key: &str) -> Name {
     let text = |key: &str| binding[key].as_str().unwrap_or_default().into();
     Name { vhost: text("vhost"), name: text(key) }
 }

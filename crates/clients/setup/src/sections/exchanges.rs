@@ -35,7 +35,8 @@ pub(crate) fn read(entry: &Node) -> Result<Exchange> {
 impl Exchange {
     pub(crate) fn add_names(&self, names: &mut Names) {
         let alternate = self.declaration["arguments"]["alternate-exchange"].as_str();
-        names.exchanges.extend(alternate.map(|name| self.name.sibling(name)).into_iter().chain([self.name.clone()]));
+        names.fallback_exchanges.extend(alternate.map(|name| self.name.sibling(name)));
+        names.exchanges.insert(self.name.clone());
     }
 }
 
@@ -49,13 +50,6 @@ pub(crate) async fn plan(planner: &mut Planner<'_>, wanted: Option<&[Exchange]>)
             Some(found) => check_same(*line, &what, declaration, &found)?,
             None => planner.declare(*line, what, &Listing::EXCHANGES, declaration.clone()),
         }
-    }
-    let policies = if planner.prunes { Listing::POLICIES.fetch(planner.client).await? } else { Vec::new() };
-    for policy in policies {
-        let named = ["alternate-exchange", "dead-letter-exchange"]
-            .into_iter()
-            .filter_map(|key| policy["definition"][key].as_str());
-        planner.needed.exchanges.extend(named.map(|exchange| name_of(&policy).sibling(exchange)));
     }
     existing.retain(|name, exchange| !is_sns_topic(exchange) && !planner.needed.exchanges.contains(name));
     for name in existing.into_keys() {

@@ -6,11 +6,13 @@
 //! | `topics`, `records` | topics; their first records |
 //! | `queues` | the queues of all protocols |
 //! | `exchanges`, `bindings` | the routing of AMQP |
+//! | `fallbacks` | no section: the routes of dead letters and unroutable messages, which are not pruned |
 //! | `users`, `acls` | who may do what |
 
 pub(crate) mod acls;
 pub(crate) mod bindings;
 pub(crate) mod exchanges;
+pub(crate) mod fallbacks;
 pub(crate) mod queues;
 mod records;
 pub(crate) mod schemas;

@@ -20,7 +20,7 @@ use queue_spec::QueueSpec;
 use serde_json::Value;
 
 use super::{Objects, name_of, shown, topics};
-use crate::plan::{Names, Planner, with_referenced};
+use crate::plan::{Names, Planner};
 use crate::yaml::Node;
 use crate::{Result, SetupError};
 
@@ -60,7 +60,7 @@ impl Queue {
                 let argument = |key: &str| declaration["arguments"][key].as_str();
                 match (argument("x-dead-letter-exchange"), argument("x-dead-letter-routing-key")) {
                     (Some(""), Some(queue)) => names.queues.extend([self.name.sibling(queue)]),
-                    (exchange, _) => names.exchanges.extend(exchange.map(|exchange| self.name.sibling(exchange))),
+                    (exchange, _) => names.fallback_exchanges.extend(exchange.map(|name| self.name.sibling(name))),
                 }
             }
         }
@@ -78,12 +78,6 @@ impl Rules {
     fn new_topics(&self, name: &Name) -> Vec<String> {
         if let Rules::Kafka(rules) = self { rules.new_topics(name) } else { vec![name.topic_name().to_string()] }
     }
-}
-
-/// Returns the queues of any protocol that get the dead letters of an existing queue.
-fn dead_letter_queues(queue: &Value) -> impl Iterator<Item = &str> {
-    let routed = queue["dead_letter_queues"].as_array().into_iter().flatten();
-    routed.chain([&queue["named_dead_letter_queue"]]).filter_map(Value::as_str)
 }
 
 /// Sorts the queues so that each follows the one whose topic it reads. Also returns the first queue of each cycle, with
@@ -140,13 +134,7 @@ pub(crate) async fn plan(planner: &mut Planner<'_>, wanted: Option<&[Queue]>) ->
     }
     planner.plan.changes.extend(later);
 
-    // A queue's own topic is deleted with it, so the queue stays if the file needs that topic.
-    let Names { queues, topics, .. } = planner.needed.clone();
-    let has_needed_topic = |object: &Value| object["topic"].as_str().is_some_and(|topic| topics.contains(topic));
-    let owners = others.iter().filter(|(_, object)| has_needed_topic(object)).map(|(name, _)| name.clone());
-    let kept = with_referenced(owners.chain(queues).collect(), |name| {
-        others.get(name).into_iter().flat_map(dead_letter_queues).map(|queue| name.sibling(queue)).collect()
-    });
+    let Names { queues: kept, topics, .. } = planner.needed.clone();
     // The steps run in reverse, so that a queue goes before the one whose topic it reads.
     for (name, _) in others.iter().filter(|(name, object)| is_permanent(object) && !kept.contains(name)) {
         planner.prune_named("queue", &Listing::QUEUES, name.clone());
