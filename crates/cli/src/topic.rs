@@ -175,7 +175,7 @@ impl List {
         let mut table = Table::new("topics", &headings).columns_in_text(columns).columns_in_pipe(3);
         for topic in topics {
             // As in Kafka's tools, the replication factor is taken from the first partition.
-            let replicas = topic.partitions.first().map_or(0, |partition| partition.replicas.len());
+            let replicas = topic.min_replicas();
             let id = topic.id.to_string();
             let source = sources.get(&topic.name).map(String::as_str);
             table.row([

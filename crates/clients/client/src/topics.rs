@@ -73,6 +73,11 @@ pub struct NewTopic {
 }
 
 impl Topic {
+    /// Returns the number of replicas of the partition that has the fewest.
+    pub fn min_replicas(&self) -> usize {
+        self.partitions.iter().map(|partition| partition.replicas.len()).min().unwrap_or(0)
+    }
+
     /// Returns one partition.
     ///
     /// # Errors

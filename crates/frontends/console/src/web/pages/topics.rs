@@ -110,7 +110,7 @@ async fn rows(client: &Client, topics: &[Topic]) -> Vec<Row> {
             is_internal: topic.is_internal,
             is_queue: queues.contains_key(&topic.name),
             partitions: topic.partitions.len(),
-            replicas: topic.partitions.first().map_or(0, |first| first.replicas.len()),
+            replicas: topic.min_replicas(),
             is_whole: topic.partitions.iter().all(|it| it.leader.is_some() && it.in_sync.len() >= it.replicas.len()),
             records,
             records_last_minute: recent.get(&topic.name).copied().unwrap_or(0),
