@@ -233,6 +233,20 @@ channel.queue_delete("full")
 eventually(lambda: dropped("deleted", "rejected") == before + 1)
 assert dropped("maxlen") == overflows
 
+# Full queues that share a dead-letter exchange pass a letter on once each.
+channel.exchange_declare("everyone", "fanout")
+to_everyone = {"x-dead-letter-exchange": "everyone"}
+for queue in ["crowded-1", "crowded-2", "crowded-3"]:
+    channel.queue_declare(queue, durable=True, arguments={**to_everyone, "x-max-length": 0, "x-overflow": "reject-publish-dlx"})
+    channel.queue_bind(queue, "everyone")
+for queue in ["roomy", "origin"]:
+    channel.queue_declare(queue, durable=True, arguments=to_everyone)
+channel.queue_bind("roomy", "everyone")
+channel.basic_publish("", "origin", "one")
+channel.basic_reject(channel.basic_get("origin")[0].delivery_tag, requeue=False)
+eventually(lambda: counts("roomy")["ready"] > 0 and counts("origin")["failed"] == 0)
+assert drain(channel, "roomy") == ["one"] * 4
+
 # Several clients may delete a queue at the same time.
 tidelog("queue", "create", "popular")
 with ThreadPoolExecutor() as pool:

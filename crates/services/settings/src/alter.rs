@@ -236,7 +236,12 @@ pub fn require_dead_letter_topic(client: Client<'_>, image: &ClusterImage, topic
         return Ok(());
     }
     let allowed = client.require(security::Operation::Write, security::ResourceType::Topic, topic);
-    allowed.map_err(|code| Rejection::new(code, format!("dead letters need an ACL for Write on the topic {topic}")))
+    allowed.map_err(|code| {
+        Rejection::new(
+            code,
+            format!("dead letters need an ACL for Write on the topic {topic}, and none that denies it"),
+        )
+    })
 }
 
 /// Rejects codecs for internal topics. The broker writes to these itself, without the recompression of the produce

@@ -32,6 +32,8 @@ pub(super) struct Failed {
     letters: Vec<Pending>,
     bytes: usize,
     pause_ms: i64,
+    /// The reason in the last warning.
+    logged: Option<String>,
     /// The time of the next attempt.
     pub(super) retry_ms: Option<i64>,
     /// The letters that the queue must take back, because it [no longer has a limit](options_of).
@@ -48,6 +50,8 @@ struct Pending {
     /// True if an exchange has made the copies. Some of them may be stored already, so the next attempt keeps the others. Any
     /// other letter is routed again, because the queue that its route names may be replaced.
     keeps_copies: bool,
+    /// The full queues that have passed it on. Each does so once, or queues with a common exchange would multiply it.
+    diverted_by: Vec<QueueId>,
 }
 
 /// Makes one attempt with new letters, and with the failed ones if they are due. Returns those that are finished.
@@ -65,12 +69,7 @@ pub(super) async fn forward(
     let now_ms = service.shares.now().wall_ms;
     let has_no_limit =
         queue.options.needs_dead_letter_queue && options_of(&service, &image, &queue).max_releases.is_none();
-    let new = letters.into_iter().map(|letter| Pending {
-        letter,
-        from: queue.clone(),
-        copies: Vec::new(),
-        keeps_copies: false,
-    });
+    let new = letters.into_iter().map(|letter| Pending::new(letter, queue.clone()));
     let route = check_route(&service, &image, &queue);
     let mut attempt = Vec::new();
     let mut problem = None;
@@ -87,7 +86,7 @@ pub(super) async fn forward(
     let error = store(&service, &image, &mut attempt, now_ms).await;
     let finished = attempt.extract_if(.., |pending| pending.copies.is_empty()).map(|it| it.letter).collect();
     attempt.into_iter().for_each(|pending| failed.add(pending));
-    let reason = error.map(|error| error.to_string()).or(problem.map(|problem| problem.to_string()));
+    let reason = error.map(|(to, error)| describe(&image, to, &error)).or(problem.map(|problem| problem.to_string()));
     failed.schedule(&queue, reason, service.shares.now().wall_ms);
     (finished, failed)
 }
@@ -140,7 +139,7 @@ impl Failed {
 
     fn add(&mut self, mut pending: Pending) {
         if !pending.keeps_copies {
-            pending.copies.clear();
+            pending = Pending::new(pending.letter, pending.from);
         }
         self.bytes += pending.letter.message.size_bytes();
         self.letters.push(pending);
@@ -151,19 +150,27 @@ impl Failed {
         match (reason, self.retry_ms) {
             (Some(reason), None) => {
                 let pause_ms = (2 * self.pause_ms).clamp(FIRST_BACKOFF_MS, MAX_BACKOFF_MS);
-                if pause_ms == MAX_BACKOFF_MS && self.pause_ms < MAX_BACKOFF_MS {
+                if pause_ms == MAX_BACKOFF_MS && self.logged.as_ref() != Some(&reason) {
                     tracing::warn!(queue = %queue.name, %reason, "dead letters can't be stored; the broker retries");
+                    self.logged = Some(reason);
                 }
                 self.pause_ms = pause_ms;
                 self.retry_ms = Some(now_ms + pause_ms);
             }
-            (None, None) => self.pause_ms = 0,
+            (None, None) => {
+                self.pause_ms = 0;
+                self.logged = None;
+            }
             (_, Some(_)) => {}
         }
     }
 }
 
 impl Pending {
+    fn new(letter: DeadLetter, from: Arc<QueueDefinition>) -> Self {
+        Pending { letter, from, copies: Vec::new(), keeps_copies: false, diverted_by: Vec::new() }
+    }
+
     /// Makes the letter's copies, unless it has some. A letter that gets none counts as dropped. Fails if it must wait. `route`
     /// is the result of [`check_route`] for `current`.
     fn route(
@@ -211,9 +218,22 @@ impl Pending {
         if copies.is_empty() {
             return false;
         }
+        if self.diverted_by.contains(&full.id) {
+            service.push.drops.count(&full.name, DropReason::Discarded(DeadReason::Overflow), 1);
+            return true;
+        }
+        self.diverted_by.push(full.id);
         self.keeps_copies |= full.dead_letter_queue().is_none();
         self.copies.extend(copies);
         true
+    }
+}
+
+/// Returns an error with the name of the destination that has caused it.
+fn describe(image: &ClusterImage, destination: QueueId, error: &QueueError) -> String {
+    match image.topology().queue_by_id(destination) {
+        Some(queue) => format!("queue {} does not take them: {error}", queue.name),
+        None => format!("its dead-letter queue does not take them: {error}"),
     }
 }
 
@@ -223,7 +243,12 @@ async fn pause() {
 
 /// Stores the letters' copies, and keeps those that have failed. Returns the error of one of them. A copy for a deleted queue
 /// counts as dropped, unless its letter is routed again.
-async fn store(service: &Queues, image: &ClusterImage, letters: &mut [Pending], now_ms: i64) -> Option<QueueError> {
+async fn store(
+    service: &Queues,
+    image: &ClusterImage,
+    letters: &mut [Pending],
+    now_ms: i64,
+) -> Option<(QueueId, QueueError)> {
     loop {
         let mut results = publish(service, letters).await.into_iter();
         let mut first_error = None;
@@ -236,7 +261,7 @@ async fn store(service: &Queues, image: &ClusterImage, letters: &mut [Pending], 
                 } else if error == QueueError::Full && pending.divert(service, image, &copy, now_ms) {
                     has_new_copies = true;
                 } else {
-                    first_error.get_or_insert(error);
+                    first_error.get_or_insert((copy.0, error));
                     pending.copies.push(copy);
                 }
             }
