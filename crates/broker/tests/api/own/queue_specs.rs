@@ -120,14 +120,13 @@ async fn waiting_dead_letters_outlast_a_mistyped_route_and_count_as_dropped_with
     retries().await;
     client.alter(&routed("altered", "mistyped")).await.unwrap();
     client.delete(&name("deleted"), always).await.unwrap();
+    // No route names this queue any more, so its creator needs no ACL to write to it, and it must get neither letter.
+    client.declare(&share_queue("work")).await.unwrap();
     retries().await;
     let mut drops = running.broker.queues.push.dropped();
     drops.retain(|(_, count)| *count > 0);
     assert_eq!(drops, [("deleted", 1)]);
 
-    // No route names this queue, so its creator needs no ACL to write to it, and it must not get the letter.
-    client.declare(&share_queue("work")).await.unwrap();
-    retries().await;
     client.declare(&QueueSpec::durable(name("other"))).await.unwrap();
     client.alter(&routed("altered", "other")).await.unwrap();
     retries().await;

@@ -52,7 +52,7 @@ pub struct Memory {
     pub http_body_bytes: usize,
     /// The messages of all AMQP queues that are kept in memory.
     pub queue_bytes: usize,
-    /// The messages on their way to queues, and separately those on their way to consumers.
+    /// Each of these: the messages on their way to queues, those on their way to consumers, and waiting dead letters.
     pub queue_buffer_bytes: usize,
 }
 

@@ -1,6 +1,5 @@
 //! New messages: the length limits that reject them, and their batches for the log.
 
-use super::dispatch::MAX_LETTERS;
 use super::{DeadLetter, DeadReason, Origin, Queue};
 use crate::list::End;
 use crate::message::{Group, Message, POLICY_TTL_HEADER};
@@ -100,8 +99,8 @@ impl Queue {
         self.totals.discarded += 1;
         // The publisher learns of the rejection, so nothing is lost silently if there are too many dead letters.
         let is_wanted = self.options.overflow == Overflow::RejectToDeadLetters && self.options.has_dead_letters;
-        if is_wanted && self.letters.len() < MAX_LETTERS {
-            self.letters.push(DeadLetter::of_overflow(message));
+        if is_wanted && self.has_room_for_letter() {
+            self.add_letter(DeadLetter::of_overflow(message));
         } else {
             *self.drops.discarded.entry(DeadReason::Overflow).or_default() += 1;
         }

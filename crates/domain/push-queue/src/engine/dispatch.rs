@@ -11,8 +11,8 @@ use crate::options::Overflow;
 use crate::protocol::{Delivery, Event};
 
 /// The maximum number and size of the dead letters that are loaded at a time.
-pub(super) const MAX_LETTERS: usize = 1000;
-const MAX_LETTER_BYTES: usize = 4 << 20;
+const MAX_LETTERS: usize = 1000;
+const MAX_LOADED_BYTES: usize = 4 << 20;
 
 /// The maximum number of dead messages, at 16 bytes each. At this limit, a queue whose next message must be discarded
 /// stops until dead letters can be stored again.
@@ -153,17 +153,17 @@ impl Queue {
 
     /// Turns dead messages into letters. Returns the offset of one that must be read first.
     fn load_dead_letters(&mut self) -> Option<i64> {
-        let mut bytes: usize = self.letters.iter().map(|letter| letter.message.size_bytes()).sum();
+        let mut bytes = size_of_letters(&self.letters);
         while let Some(&(offset, reason)) = self.dead.front()
-            && self.letters.len() < MAX_LETTERS
-            && bytes < MAX_LETTER_BYTES
+            && self.has_room_for_letter()
+            && bytes < MAX_LOADED_BYTES
         {
             match self.cache.get(offset).cloned() {
                 _ if !self.progress.is_unfinished(offset) => {}
                 Some(message) => {
                     bytes += message.size_bytes();
                     self.forwarding.insert(offset);
-                    self.letters.push(DeadLetter {
+                    self.add_letter(DeadLetter {
                         offset: Some(offset),
                         reason,
                         releases: self.progress.releases(offset),
@@ -180,6 +180,25 @@ impl Queue {
         None
     }
 
+    pub(super) fn has_room_for_letter(&self) -> bool {
+        self.letters.len() < MAX_LETTERS && self.letter_bytes < self.max_letter_bytes
+    }
+
+    pub(super) fn add_letter(&mut self, letter: DeadLetter) {
+        self.letter_bytes += letter.message.size_bytes();
+        self.letters.push(letter);
+    }
+
+    /// Returns the size of the dead letters that are loaded, and not forwarded yet.
+    pub fn letter_bytes(&self) -> usize {
+        self.letter_bytes
+    }
+
+    /// Sets the [size](Queue::letter_bytes) at which further dead messages wait in the log.
+    pub fn set_max_letter_bytes(&mut self, bytes: usize) {
+        self.max_letter_bytes = bytes;
+    }
+
     /// Returns dead letters. The caller passes them to [`Queue::forwarded`] when they are stored.
     pub fn take_dead_letters(&mut self) -> Vec<DeadLetter> {
         self.totals.dead += self.letters.len() as u64;
@@ -189,6 +208,7 @@ impl Queue {
     /// Makes messages ready again whose dead letters have lost their destination.
     pub fn take_back_letters(&mut self, letters: &[DeadLetter]) {
         self.totals.dead -= letters.len() as u64;
+        self.letter_bytes -= size_of_letters(letters);
         let offsets = letters.iter().filter_map(|letter| letter.offset);
         for offset in offsets.clone() {
             self.forwarding.remove(&offset);
@@ -202,9 +222,14 @@ impl Queue {
     /// Finishes messages whose dead letters are stored.
     pub fn forwarded(&mut self, letters: &[DeadLetter]) {
         self.totals.dead -= letters.len() as u64;
+        self.letter_bytes -= size_of_letters(letters);
         for offset in letters.iter().filter_map(|letter| letter.offset) {
             self.forwarding.remove(&offset);
             self.finish(offset);
         }
     }
+}
+
+fn size_of_letters(letters: &[DeadLetter]) -> usize {
+    letters.iter().map(|letter| letter.message.size_bytes()).sum()
 }

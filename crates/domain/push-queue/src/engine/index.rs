@@ -279,7 +279,8 @@ impl Queue {
 
     /// Empties the cache, unless a consumer or a request waits for a message.
     pub fn trim_cache(&mut self) {
-        if self.spare_credit() == 0 && self.requests.is_empty() && !self.polls.is_taking() && self.dead.is_empty() {
+        let loads_letters = !self.dead.is_empty() && self.has_room_for_letter();
+        if self.spare_credit() == 0 && self.requests.is_empty() && !self.polls.is_taking() && !loads_letters {
             self.cache = Cache::default();
         }
     }

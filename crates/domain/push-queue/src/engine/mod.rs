@@ -123,6 +123,9 @@ pub struct Queue {
     unread_dead: BTreeSet<i64>,
     /// The dead messages whose bodies are loaded.
     letters: Vec<DeadLetter>,
+    /// The size of the letters that are not forwarded yet, including those that the caller has taken, and its limit.
+    letter_bytes: usize,
+    max_letter_bytes: usize,
     /// The offsets of these, and of the letters that the caller is forwarding.
     forwarding: BTreeSet<i64>,
     cache: Cache,
@@ -293,6 +296,8 @@ impl Queue {
             dead: VecDeque::new(),
             unread_dead: BTreeSet::new(),
             letters: Vec::new(),
+            letter_bytes: 0,
+            max_letter_bytes: usize::MAX,
             forwarding: BTreeSet::new(),
             cache: Cache::default(),
             incoming: VecDeque::new(),

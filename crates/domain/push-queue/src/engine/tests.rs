@@ -164,6 +164,21 @@ fn one_held_message_keeps_one_block_however_many_pass() {
 }
 
 #[test]
+fn dead_messages_wait_in_the_log_while_the_loaded_letters_are_at_their_limit() {
+    let mut stored = Fixture::new(Options { has_dead_letters: true, ..Options::default() }, 5);
+    stored.queue.set_max_letter_bytes(2 * stored.log[0].size_bytes());
+    stored.consume(GATEWAYS[0], 5);
+    stored.settle(GATEWAYS[0], &[0, 1, 2, 3, 4], Verdict::Reject);
+    for expected in [&[0, 1][..], &[2, 3], &[4]] {
+        stored.count();
+        let letters = std::mem::take(&mut stored.letters);
+        assert_eq!(letters.iter().filter_map(|letter| letter.offset).collect::<Vec<_>>(), expected);
+        stored.queue.forwarded(&letters);
+    }
+    assert_eq!(stored.queue.letter_bytes(), 0);
+}
+
+#[test]
 fn a_message_stays_until_its_dead_letter_is_stored() {
     let options = Options { has_dead_letters: true, ..Options::default() };
     for (is_forwarded, expected) in [(false, vec![0, 1]), (true, vec![1])] {

@@ -19,9 +19,8 @@ use crate::service::Queues;
 const FIRST_BACKOFF_MS: i64 = 50;
 const MAX_BACKOFF_MS: i64 = 5000;
 
-/// No new letter is forwarded while the failed ones have this number or size.
+/// No new letter is forwarded while this many have failed.
 const MAX_FAILED: usize = 10_000;
-const MAX_FAILED_BYTES: usize = 32 << 20;
 
 /// The time for which the letters of a deleted queue are still forwarded.
 const DELETED_QUEUE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -30,7 +29,8 @@ const DELETED_QUEUE_TIMEOUT: Duration = Duration::from_secs(30);
 #[derive(Default)]
 pub(super) struct Failed {
     letters: Vec<Pending>,
-    bytes: usize,
+    /// The image with which they were routed.
+    image: Option<Arc<ClusterImage>>,
     pause_ms: i64,
     /// The reason in the last warning.
     logged: Option<String>,
@@ -65,7 +65,10 @@ pub(super) async fn forward(
     while service.refresh_topology().await.is_err() {
         pause().await;
     }
-    let image = service.image();
+    // The letters of a deleted queue must not reach queues that are created later, for example after a reset.
+    let current = service.image();
+    let is_deleted = current.topology().queue_by_id(queue.id).is_none();
+    let image = failed.image.take().filter(|_| is_deleted).unwrap_or(current);
     let now_ms = service.shares.now().wall_ms;
     let has_no_limit =
         queue.options.needs_dead_letter_queue && options_of(&service, &image, &queue).max_releases.is_none();
@@ -88,6 +91,7 @@ pub(super) async fn forward(
     attempt.into_iter().for_each(|pending| failed.add(pending));
     let reason = error.map(|(to, error)| describe(&image, to, &error)).or(problem.map(|problem| problem.to_string()));
     failed.schedule(&queue, reason, service.shares.now().wall_ms);
+    failed.image = (!failed.letters.is_empty()).then_some(image);
     (finished, failed)
 }
 
@@ -121,7 +125,7 @@ impl Failed {
     }
 
     pub(super) fn is_full(&self) -> bool {
-        self.letters.len() >= MAX_FAILED || self.bytes >= MAX_FAILED_BYTES
+        self.letters.len() >= MAX_FAILED
     }
 
     pub(super) fn is_due(&self, now_ms: i64) -> bool {
@@ -132,7 +136,6 @@ impl Failed {
         if !self.is_due(now_ms) {
             return Vec::new();
         }
-        self.bytes = 0;
         self.retry_ms = None;
         std::mem::take(&mut self.letters)
     }
@@ -141,7 +144,6 @@ impl Failed {
         if !pending.keeps_copies {
             pending = Pending::new(pending.letter, pending.from);
         }
-        self.bytes += pending.letter.message.size_bytes();
         self.letters.push(pending);
     }
 

@@ -93,6 +93,8 @@ pub struct PushQueues {
     pub(crate) turn: Mutex<Option<Turn>>,
     /// The messages on their way to consumers, including the caches of queues.
     pub(crate) outgoing: Arc<Pool>,
+    /// The dead letters that are not stored yet. They may wait for long, so they must not take the room of deliveries.
+    dead_letters: Arc<Pool>,
     pub(crate) drops: DropLog,
     awaited: Awaited,
     streams: Streams,
@@ -139,6 +141,7 @@ impl PushQueues {
             incoming: Pool::new(node.memory.queue_buffer_bytes),
             turn: Mutex::default(),
             outgoing: Pool::new(node.memory.queue_buffer_bytes),
+            dead_letters: Pool::new(node.memory.queue_buffer_bytes),
             drops: DropLog::default(),
             awaited: Awaited::default(),
             streams: Streams::default(),

@@ -44,6 +44,9 @@ const MAX_SLEEP_MS: i64 = 60_000;
 /// The maximum time that an ending task waits for its writes.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// The room for dead letters that a queue has even if others have exhausted the pool.
+const MIN_LETTER_BYTES: usize = 64 << 10;
+
 struct Owner {
     service: Arc<Queues>,
     definition: Arc<QueueDefinition>,
@@ -55,6 +58,8 @@ struct Owner {
     reads: Reads,
     /// The size of the queue's cache.
     cache: Usage,
+    /// The size of its dead letters in memory.
+    letters: Usage,
     appends: VecDeque<(Batch, BoxFuture<'static, Result<i64, AppendError>>)>,
     /// The write of a snapshot. `None` as its result means that another leader has taken over.
     saving: Option<BoxFuture<'static, Option<StoredProgress>>>,
@@ -157,6 +162,7 @@ impl Owner {
         };
         Some(Owner {
             cache: service.push.outgoing.join(),
+            letters: service.push.dead_letters.join(),
             service,
             definition,
             image_version: 0,
@@ -256,6 +262,7 @@ impl Owner {
     /// Does the work that is possible now. Returns true if there is more.
     async fn work(&mut self, now_ms: i64) -> bool {
         self.retry_ms.take_if(|retry_ms| !(now_ms + 1..=now_ms + FAILURE_BACKOFF_MS).contains(retry_ms));
+        self.limit_letters();
         let has_more = match self.messages {
             Backing::Temporary(_) => self.work_in_memory(now_ms).await,
             _ => self.work_on_log(now_ms).await,
@@ -278,9 +285,17 @@ impl Owner {
             self.queue.trim_cache();
         }
         self.cache.set(self.queue.cache_bytes());
+        self.limit_letters();
         self.count_drops();
         self.owned.meter.lock().get_or_insert_default().update(self.queue.stats(), now_ms);
         has_more
+    }
+
+    /// Reports the size of the queue's dead letters to their pool, and gives the queue its share of the rest.
+    fn limit_letters(&mut self) {
+        let held = self.queue.letter_bytes();
+        self.letters.set(held);
+        self.queue.set_max_letter_bytes((held + self.letters.free_share()).max(MIN_LETTER_BYTES));
     }
 
     /// Lets the queue deliver its messages. Returns true if it has stopped early, to let other work run.
