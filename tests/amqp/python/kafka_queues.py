@@ -236,8 +236,10 @@ assert dropped("maxlen") == overflows
 # Full queues that share a dead-letter exchange pass a letter on once each.
 channel.exchange_declare("everyone", "fanout")
 to_everyone = {"x-dead-letter-exchange": "everyone"}
+crowded = {**to_everyone, "x-max-length": 1, "x-overflow": "reject-publish-dlx"}
 for queue in ["crowded-1", "crowded-2", "crowded-3"]:
-    channel.queue_declare(queue, durable=True, arguments={**to_everyone, "x-max-length": 0, "x-overflow": "reject-publish-dlx"})
+    channel.queue_declare(queue, durable=True, arguments=crowded)
+    channel.basic_publish("", queue, "fills")
     channel.queue_bind(queue, "everyone")
 for queue in ["roomy", "origin"]:
     channel.queue_declare(queue, durable=True, arguments=to_everyone)
@@ -246,6 +248,13 @@ channel.basic_publish("", "origin", "one")
 channel.basic_reject(channel.basic_get("origin")[0].delivery_tag, requeue=False)
 eventually(lambda: counts("roomy")["ready"] > 0 and counts("origin")["failed"] == 0)
 assert drain(channel, "roomy") == ["one"] * 4
+
+# If none of them has room, the letter waits.
+channel.queue_delete("roomy")
+channel.basic_publish("", "origin", "two")
+channel.basic_reject(channel.basic_get("origin")[0].delivery_tag, requeue=False)
+eventually(lambda: counts("origin")["failed"] == 1)
+eventually(lambda: "two" in drain(channel, "crowded-1"))
 
 # Several clients may delete a queue at the same time.
 tidelog("queue", "create", "popular")

@@ -99,7 +99,7 @@ impl Queue {
         self.totals.discarded += 1;
         // The publisher learns of the rejection, so nothing is lost silently if there are too many dead letters.
         let is_wanted = self.options.overflow == Overflow::RejectToDeadLetters && self.options.has_dead_letters;
-        if is_wanted && self.has_room_for_letter() {
+        if is_wanted && self.has_room_for_rejected() {
             self.add_letter(DeadLetter::of_overflow(message));
         } else {
             *self.drops.discarded.entry(DeadReason::Overflow).or_default() += 1;

@@ -184,6 +184,16 @@ impl Queue {
         self.letters.len() < MAX_LETTERS && self.letter_bytes < self.max_letter_bytes
     }
 
+    /// A rejected message can't wait in the log. So a burst may exceed the size limit while the destination takes all letters.
+    pub(super) fn has_room_for_rejected(&self) -> bool {
+        if self.has_failed_letters { self.has_room_for_letter() } else { self.letters.len() < MAX_LETTERS }
+    }
+
+    /// Tells the queue whether some of its dead letters wait for another attempt.
+    pub fn set_has_failed_letters(&mut self, has_failed_letters: bool) {
+        self.has_failed_letters = has_failed_letters;
+    }
+
     pub(super) fn add_letter(&mut self, letter: DeadLetter) {
         self.letter_bytes += letter.message.size_bytes();
         self.letters.push(letter);

@@ -126,6 +126,7 @@ pub struct Queue {
     /// The size of the letters that are not forwarded yet, including those that the caller has taken, and its limit.
     letter_bytes: usize,
     max_letter_bytes: usize,
+    has_failed_letters: bool,
     /// The offsets of these, and of the letters that the caller is forwarding.
     forwarding: BTreeSet<i64>,
     cache: Cache,
@@ -298,6 +299,7 @@ impl Queue {
             letters: Vec::new(),
             letter_bytes: 0,
             max_letter_bytes: usize::MAX,
+            has_failed_letters: false,
             forwarding: BTreeSet::new(),
             cache: Cache::default(),
             incoming: VecDeque::new(),

@@ -52,6 +52,8 @@ struct Pending {
     keeps_copies: bool,
     /// The full queues that have passed it on. Each does so once, or queues with a common exchange would multiply it.
     diverted_by: Vec<QueueId>,
+    /// True once any queue has stored a copy. Until then, no copy is dropped as a repeat.
+    is_stored: bool,
 }
 
 /// Makes one attempt with new letters, and with the failed ones if they are due. Returns those that are finished.
@@ -170,7 +172,7 @@ impl Failed {
 
 impl Pending {
     fn new(letter: DeadLetter, from: Arc<QueueDefinition>) -> Self {
-        Pending { letter, from, copies: Vec::new(), keeps_copies: false, diverted_by: Vec::new() }
+        Pending { letter, from, copies: Vec::new(), keeps_copies: false, diverted_by: Vec::new(), is_stored: false }
     }
 
     /// Makes the letter's copies, unless it has some. A letter that gets none counts as dropped. Fails if it must wait. `route`
@@ -221,8 +223,10 @@ impl Pending {
             return false;
         }
         if self.diverted_by.contains(&full.id) {
-            service.push.drops.count(&full.name, DropReason::Discarded(DeadReason::Overflow), 1);
-            return true;
+            if self.is_stored {
+                service.push.drops.count(&full.name, DropReason::Discarded(DeadReason::Overflow), 1);
+            }
+            return self.is_stored;
         }
         self.diverted_by.push(full.id);
         self.keeps_copies |= full.dead_letter_queue().is_none();
@@ -257,6 +261,7 @@ async fn store(
         let mut has_new_copies = false;
         for pending in letters.iter_mut() {
             for (copy, result) in std::mem::take(&mut pending.copies).into_iter().zip(&mut results) {
+                pending.is_stored |= result.is_ok();
                 let Err(error) = result else { continue };
                 if error == QueueError::Deleted && pending.keeps_copies {
                     service.push.drops.count(&pending.from.name, DropReason::Deleted, 1);

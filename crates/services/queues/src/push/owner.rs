@@ -216,6 +216,7 @@ impl Owner {
                 Some((letters, failed)) = OptionFuture::from(self.forwarding.as_mut()) => {
                     (self.forwarding, self.failed_letters) = (None, failed);
                     self.queue.forwarded(&letters);
+                    self.queue.set_has_failed_letters(self.failed_letters.count() > 0);
                     self.queue.take_back_letters(&std::mem::take(&mut self.failed_letters.returned));
                 }
                 Some(read) = self.reads.next() => self.reads.complete(&mut self.queue, read, self.service.shares.now().wall_ms),
