@@ -50,10 +50,7 @@ impl Queue {
             let count = 1 + group.rest.len() as u64;
             let body_bytes = group.iter().map(|message| message.body().len() as u64).sum();
             if self.rejects(length + count, body_bytes) {
-                self.confirm(origin, Err(QueueError::Full));
-                if !group.is_retried {
-                    group.iter().for_each(|message| self.reject(message.clone()));
-                }
+                self.reject(origin, &group);
                 continue;
             }
             if let Some(Err(error)) = End::of(&group.first).map(|end| self.turn_to(end, length + self.appending.0)) {
@@ -90,19 +87,29 @@ impl Queue {
             || self.options.max_bytes.is_some_and(|max| bytes > max)
     }
 
-    fn confirm(&mut self, origin: Origin, result: Result<Position, QueueError>) {
+    pub(super) fn confirm(&mut self, origin: Origin, result: Result<Position, QueueError>) {
         let position = result.as_ref().copied().unwrap_or_default();
         self.send(origin, Event::Published { id: origin.id, result: result.map(drop), position });
     }
 
-    fn reject(&mut self, message: Message) {
-        self.totals.discarded += 1;
-        // The publisher learns of the rejection, so nothing is lost silently if there are too many dead letters.
+    fn reject(&mut self, origin: Origin, group: &Group) {
+        if group.is_retried {
+            return self.confirm(origin, Err(QueueError::Full));
+        }
+        let count = 1 + group.rest.len() as u64;
+        self.totals.discarded += count;
         let is_wanted = self.options.overflow == Overflow::RejectToDeadLetters && self.options.has_dead_letters;
-        if is_wanted && self.has_room_for_rejected() {
-            self.add_letter(DeadLetter::of_overflow(message));
+        let must_wait = is_wanted && self.may_delay_rejections && !self.has_room_for_letter();
+        if must_wait || (is_wanted && self.has_room_for_letter()) {
+            group.iter().for_each(|message| self.add_letter(DeadLetter::of_overflow(message.clone())));
         } else {
-            *self.drops.discarded.entry(DeadReason::Overflow).or_default() += 1;
+            // The publisher learns of the rejection, so nothing is lost silently.
+            *self.drops.discarded.entry(DeadReason::Overflow).or_default() += count;
+        }
+        if must_wait {
+            self.delayed_rejections.push(origin);
+        } else {
+            self.confirm(origin, Err(QueueError::Full));
         }
     }
 

@@ -8,7 +8,7 @@ use super::index::Cache;
 use super::ready::Entry;
 use super::{DeadLetter, DeadReason, Queue};
 use crate::options::Overflow;
-use crate::protocol::{Delivery, Event};
+use crate::protocol::{Delivery, Event, QueueError};
 
 /// The maximum number and size of the dead letters that are loaded at a time.
 const MAX_LETTERS: usize = 1000;
@@ -184,16 +184,6 @@ impl Queue {
         self.letters.len() < MAX_LETTERS && self.letter_bytes < self.max_letter_bytes
     }
 
-    /// A rejected message can't wait in the log. So a burst may exceed the size limit while the destination takes all letters.
-    pub(super) fn has_room_for_rejected(&self) -> bool {
-        if self.has_failed_letters { self.has_room_for_letter() } else { self.letters.len() < MAX_LETTERS }
-    }
-
-    /// Tells the queue whether some of its dead letters wait for another attempt.
-    pub fn set_has_failed_letters(&mut self, has_failed_letters: bool) {
-        self.has_failed_letters = has_failed_letters;
-    }
-
     pub(super) fn add_letter(&mut self, letter: DeadLetter) {
         self.letter_bytes += letter.message.size_bytes();
         self.letters.push(letter);
@@ -204,9 +194,16 @@ impl Queue {
         self.letter_bytes
     }
 
-    /// Sets the [size](Queue::letter_bytes) at which further dead messages wait in the log.
-    pub fn set_max_letter_bytes(&mut self, bytes: usize) {
-        self.max_letter_bytes = bytes;
+    /// Sets the [size](Queue::letter_bytes) at which further dead messages wait in the log. Rejected messages are not in
+    /// the log. At that size, either their senders wait for the rejection, or they are dropped.
+    pub fn limit_letters(&mut self, max_bytes: usize, may_delay_rejections: bool) {
+        self.max_letter_bytes = max_bytes;
+        self.may_delay_rejections = may_delay_rejections;
+        if self.has_room_for_letter() || !may_delay_rejections {
+            for origin in std::mem::take(&mut self.delayed_rejections) {
+                self.confirm(origin, Err(QueueError::Full));
+            }
+        }
     }
 
     /// Returns dead letters. The caller passes them to [`Queue::forwarded`] when they are stored.

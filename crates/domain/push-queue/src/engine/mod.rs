@@ -123,12 +123,14 @@ pub struct Queue {
     unread_dead: BTreeSet<i64>,
     /// The dead messages whose bodies are loaded.
     letters: Vec<DeadLetter>,
+    /// The offsets of these, and of the letters that the caller is forwarding.
+    forwarding: BTreeSet<i64>,
     /// The size of the letters that are not forwarded yet, including those that the caller has taken, and its limit.
     letter_bytes: usize,
     max_letter_bytes: usize,
-    has_failed_letters: bool,
-    /// The offsets of these, and of the letters that the caller is forwarding.
-    forwarding: BTreeSet<i64>,
+    /// The senders of rejected messages whose letters exceed that limit. They wait for their rejection, which slows them down.
+    delayed_rejections: Vec<Origin>,
+    may_delay_rejections: bool,
     cache: Cache,
     /// The publishes that wait to be appended.
     incoming: VecDeque<(Origin, Group)>,
@@ -299,7 +301,8 @@ impl Queue {
             letters: Vec::new(),
             letter_bytes: 0,
             max_letter_bytes: usize::MAX,
-            has_failed_letters: false,
+            delayed_rejections: Vec::new(),
+            may_delay_rejections: false,
             forwarding: BTreeSet::new(),
             cache: Cache::default(),
             incoming: VecDeque::new(),

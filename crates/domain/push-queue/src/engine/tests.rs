@@ -7,7 +7,7 @@ use bytes::Bytes;
 use model::Verdict;
 
 use super::*;
-use crate::options::Order;
+use crate::options::{Order, Overflow};
 use crate::protocol::{Command, Consumer, ConsumerId, Credit, Delivery, QueueError, Reply};
 
 const GATEWAYS: [BrokerId; 2] = [BrokerId(1), BrokerId(2)];
@@ -166,7 +166,7 @@ fn one_held_message_keeps_one_block_however_many_pass() {
 #[test]
 fn dead_messages_wait_in_the_log_while_the_loaded_letters_are_at_their_limit() {
     let mut stored = Fixture::new(Options { has_dead_letters: true, ..Options::default() }, 5);
-    stored.queue.set_max_letter_bytes(2 * stored.log[0].size_bytes());
+    stored.queue.limit_letters(2 * stored.log[0].size_bytes(), false);
     stored.consume(GATEWAYS[0], 5);
     stored.settle(GATEWAYS[0], &[0, 1, 2, 3, 4], Verdict::Reject);
     for expected in [&[0, 1][..], &[2, 3], &[4]] {
@@ -176,6 +176,32 @@ fn dead_messages_wait_in_the_log_while_the_loaded_letters_are_at_their_limit() {
         stored.queue.forwarded(&letters);
     }
     assert_eq!(stored.queue.letter_bytes(), 0);
+}
+
+#[test]
+fn beyond_the_limit_of_letters_a_rejection_is_delayed_or_its_message_counts_as_dropped() {
+    for (may_delay, letter_count, immediate) in [(true, 5, 2), (false, 2, 5)] {
+        let overflow = Overflow::RejectToDeadLetters;
+        let options = Options { has_dead_letters: true, max_messages: Some(1), overflow, ..Options::default() };
+        let Fixture { mut queue, log, .. } = Fixture::new(options, 1);
+        let max_bytes = 2 * log[0].size_bytes();
+        queue.limit_letters(max_bytes, may_delay);
+        for id in 0..5 {
+            let publish = Command::Publish { id, message: log[0].clone(), rest: Vec::new(), is_retried: false };
+            queue.handle(GATEWAYS[0], 0, publish, 0);
+        }
+        assert!(queue.take_batch(usize::MAX, 0).is_none());
+        let count_rejections = |queue: &mut Queue| {
+            queue.limit_letters(max_bytes, may_delay);
+            let is_rejection = |event: &Event| matches!(event, Event::Published { result: Err(QueueError::Full), .. });
+            queue.take_events().filter(|(_, _, event)| is_rejection(event)).count()
+        };
+        let letters = queue.take_dead_letters();
+        assert_eq!((letters.len(), count_rejections(&mut queue)), (letter_count, immediate));
+        assert_eq!(queue.take_drops().discarded.values().sum::<u64>(), 5 - letter_count as u64);
+        queue.forwarded(&letters);
+        assert_eq!(count_rejections(&mut queue), 5 - immediate);
+    }
 }
 
 #[test]

@@ -3,6 +3,7 @@
 //! A message stays unfinished until all its copies are stored. So a full or unavailable queue delays dead letters and
 //! loses none, and a crash in between causes duplicates. Later letters overtake those that have failed.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,6 +13,7 @@ use push_queue::{DeadLetter, DeadReason, Group, Inbox, Message, Notice, Overflow
 use tokio::time::{sleep, timeout};
 
 use crate::push::drops::DropReason;
+use crate::push::pool::Usage;
 use crate::push::routes::{RouteProblem, check_route, options_of};
 use crate::service::Queues;
 
@@ -98,13 +100,14 @@ pub(super) async fn forward(
 }
 
 /// Forwards the last letters of a deleted queue, and counts those that are not stored in time as dropped. `failed` is the result
-/// of the attempt before, which had `attempted` letters.
+/// of the attempt before, which had `attempted` letters. `memory` is their size; they are not retried while its pool is exhausted.
 pub(super) async fn forward_last(
     service: Arc<Queues>,
     queue: Arc<QueueDefinition>,
     mut letters: Vec<DeadLetter>,
     failed: impl Future<Output = Failed>,
     attempted: usize,
+    memory: Usage,
 ) {
     let mut remaining = letters.len() + attempted;
     let attempts = async {
@@ -113,10 +116,14 @@ pub(super) async fn forward_last(
         while remaining > 0 {
             (_, failed) = forward(service.clone(), queue.clone(), std::mem::take(&mut letters), failed).await;
             remaining = failed.count();
+            if memory.is_exhausted() {
+                break;
+            }
             pause().await;
         }
     };
-    if timeout(DELETED_QUEUE_TIMEOUT, attempts).await.is_err() {
+    timeout(DELETED_QUEUE_TIMEOUT, attempts).await.ok();
+    if remaining > 0 {
         service.push.drops.count(&queue.name, DropReason::Deleted, remaining as u64);
     }
 }
@@ -212,17 +219,25 @@ impl Pending {
     }
 
     /// Sends a copy that a full queue has rejected along that queue's own route, if the queue asks for that. The full queue
-    /// can't do this itself, because it would hold the message only in memory. Returns false if the copy must wait.
-    fn divert(&mut self, service: &Queues, image: &ClusterImage, copy: &(QueueId, Message), now_ms: i64) -> bool {
-        let topology = image.topology();
-        let full = topology.queue_by_id(copy.0).map(|queue| topology.with_policy(queue));
-        let Some(full) = full.filter(|it| it.options.overflow == Overflow::RejectToDeadLetters) else { return false };
+    /// can't do this itself, because it would hold the message only in memory. `rejecting` are all such queues that have just
+    /// rejected this letter. Returns false if the copy must wait.
+    fn divert(
+        &mut self,
+        service: &Queues,
+        image: &ClusterImage,
+        copy: &(QueueId, Message),
+        rejecting: &[QueueId],
+        now_ms: i64,
+    ) -> bool {
+        let Some(full) = diverting_queue(image, copy.0) else { return false };
         let Ok(share_queue) = check_route(service, image, &full) else { return false };
-        let copies = route_dead_letter(topology, &full, share_queue, &DeadLetter::of_overflow(copy.1.clone()), now_ms);
+        let letter = DeadLetter::of_overflow(copy.1.clone());
+        let mut copies = route_dead_letter(image.topology(), &full, share_queue, &letter, now_ms);
         if copies.is_empty() {
             return false;
         }
-        if self.diverted_by.contains(&full.id) {
+        copies.retain(|(to, _)| !rejecting.contains(to) && !self.diverted_by.contains(to));
+        if copies.is_empty() || self.diverted_by.contains(&full.id) {
             if self.is_stored {
                 service.push.drops.count(&full.name, DropReason::Discarded(DeadReason::Overflow), 1);
             }
@@ -233,6 +248,12 @@ impl Pending {
         self.copies.extend(copies);
         true
     }
+}
+
+/// Returns a queue with its policy, if it passes on the messages that it rejects.
+fn diverting_queue(image: &ClusterImage, id: QueueId) -> Option<Cow<'_, QueueDefinition>> {
+    let queue = image.topology().with_policy(image.topology().queue_by_id(id)?);
+    (queue.options.overflow == Overflow::RejectToDeadLetters).then_some(queue)
 }
 
 /// Returns an error with the name of the destination that has caused it.
@@ -260,12 +281,15 @@ async fn store(
         let mut first_error = None;
         let mut has_new_copies = false;
         for pending in letters.iter_mut() {
-            for (copy, result) in std::mem::take(&mut pending.copies).into_iter().zip(&mut results) {
-                pending.is_stored |= result.is_ok();
+            let sent: Vec<_> = std::mem::take(&mut pending.copies).into_iter().zip(&mut results).collect();
+            pending.is_stored |= sent.iter().any(|(_, result)| result.is_ok());
+            let full = sent.iter().filter(|(_, result)| *result == Err(QueueError::Full)).map(|((to, _), _)| *to);
+            let rejecting: Vec<QueueId> = full.filter(|to| diverting_queue(image, *to).is_some()).collect();
+            for (copy, result) in sent {
                 let Err(error) = result else { continue };
                 if error == QueueError::Deleted && pending.keeps_copies {
                     service.push.drops.count(&pending.from.name, DropReason::Deleted, 1);
-                } else if error == QueueError::Full && pending.divert(service, image, &copy, now_ms) {
+                } else if error == QueueError::Full && pending.divert(service, image, &copy, &rejecting, now_ms) {
                     has_new_copies = true;
                 } else {
                     first_error.get_or_insert((copy.0, error));

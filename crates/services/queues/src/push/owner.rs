@@ -68,6 +68,8 @@ struct Owner {
     /// The number of letters in the last such attempt.
     attempted_letters: usize,
     failed_letters: Failed,
+    /// True if the last finished attempt has left letters that wait.
+    has_waiting_letters: bool,
     /// The time at which something that has failed is tried again.
     retry_ms: Option<i64>,
     /// The time of the last warning about rejected messages.
@@ -175,6 +177,7 @@ impl Owner {
             forwarding: None,
             attempted_letters: 0,
             failed_letters: Failed::default(),
+            has_waiting_letters: false,
             retry_ms: None,
             warned: None,
             must_end: false,
@@ -216,7 +219,7 @@ impl Owner {
                 Some((letters, failed)) = OptionFuture::from(self.forwarding.as_mut()) => {
                     (self.forwarding, self.failed_letters) = (None, failed);
                     self.queue.forwarded(&letters);
-                    self.queue.set_has_failed_letters(self.failed_letters.count() > 0);
+                    self.has_waiting_letters = self.failed_letters.count() > 0;
                     self.queue.take_back_letters(&std::mem::take(&mut self.failed_letters.returned));
                 }
                 Some(read) = self.reads.next() => self.reads.complete(&mut self.queue, read, self.service.shares.now().wall_ms),
@@ -296,7 +299,9 @@ impl Owner {
     fn limit_letters(&mut self) {
         let held = self.queue.letter_bytes();
         self.letters.set(held);
-        self.queue.set_max_letter_bytes((held + self.letters.free_share()).max(MIN_LETTER_BYTES));
+        let max_bytes = (held + self.letters.free_share()).max(MIN_LETTER_BYTES);
+        // Publishers wait only for a destination that takes the letters. Meanwhile, the limit of their input bounds the excess.
+        self.queue.limit_letters(max_bytes, !self.has_waiting_letters && !self.letters.is_far_exceeded());
     }
 
     /// Lets the queue deliver its messages. Returns true if it has stopped early, to let other work run.
@@ -413,7 +418,8 @@ impl Owner {
             let running = OptionFuture::from(self.forwarding.take());
             let failed = std::mem::take(&mut self.failed_letters);
             let failed = running.map(|result| result.map_or(failed, |(_, failed)| failed));
-            model::spawn(dead_letters::forward_last(service, queue, letters, failed, self.attempted_letters));
+            let memory = std::mem::replace(&mut self.letters, service.push.dead_letters.join());
+            model::spawn(dead_letters::forward_last(service, queue, letters, failed, self.attempted_letters, memory));
         }
         if !(is_deleted && matches!(self.definition.storage, Storage::Topic { is_owned: true, .. })) {
             timeout(CLOSE_TIMEOUT, self.finish_writes(is_deleted)).await.ok();
