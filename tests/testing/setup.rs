@@ -268,6 +268,27 @@ fn a_dead_letter_queue_that_only_a_policy_names_is_not_pruned() {
 }
 
 #[test]
+fn a_prune_keeps_the_fallbacks_of_all_that_stays_and_leaves_nothing_for_a_second_run() {
+    let broker = Ephemeral::start(&[]);
+    let jobs = "{name: jobs, protocol: amqp, arguments: {x-dead-letter-exchange: amq.fanout}}";
+    let all = format!(
+        "queues: [{jobs}, {{name: dead, protocol: amqp}}, {{name: rest, protocol: amqp}}]\n\
+         exchanges: [{{name: in, type: direct, arguments: {{alternate-exchange: other}}}}, {{name: other, type: fanout}}]\n\
+         bindings: [{{exchange: amq.fanout, queue: dead}}, {{exchange: other, queue: rest}}]"
+    );
+    broker.tidelog("apply -").input(all).run();
+    let prune = |file: &str| broker.tidelog("apply - --prune").input(file).run();
+    assert_eq!(prune("bindings: []"), "");
+    assert_eq!(prune(&format!("{{queues: [{jobs}], bindings: []}}")), "");
+    let replaced = format!(
+        "{{queues: [{jobs}, {{name: new, protocol: amqp}}], bindings: [{{exchange: amq.fanout, queue: new}}]}}"
+    );
+    let output = prune(&replaced);
+    assert!(output.ends_with("deleted queue dead\n") && !output.contains("rest"), "{output}");
+    assert_eq!(prune(&replaced), "");
+}
+
+#[test]
 fn the_bindings_of_dead_letter_and_alternate_exchanges_are_pruned_only_if_the_file_lists_others() {
     let broker = Ephemeral::start(&[]);
     let jobs = "{name: jobs, protocol: amqp, arguments: {x-dead-letter-exchange: failed}}";

@@ -84,7 +84,7 @@ impl Setup {
         let registry = schemas::plan(&mut planner, self.schemas.as_deref()).await?;
         let seeds = topics::plan(&mut planner, self.topics.as_deref(), registry).await?;
         if options.prunes && (self.exchanges.is_some() || self.queues.is_some() || self.bindings.is_some()) {
-            fallbacks::keep(&mut planner, self.bindings.as_deref().unwrap_or_default()).await?;
+            fallbacks::keep(&mut planner, self).await?;
         }
         exchanges::plan(&mut planner, self.exchanges.as_deref()).await?;
         queues::plan(&mut planner, self.queues.as_deref()).await?;

@@ -13,7 +13,7 @@ use crate::{Result, SetupError};
 pub(crate) struct Binding {
     line: usize,
     /// In the terms of the management API.
-    declaration: Value,
+    pub(super) declaration: Value,
 }
 
 pub(crate) fn read(entry: &Node) -> Result<Binding> {
@@ -38,12 +38,8 @@ pub(crate) fn read(entry: &Node) -> Result<Binding> {
 }
 
 impl Binding {
-    pub(super) fn source(&self) -> Name {
-        end(&self.declaration, "source")
-    }
-
     pub(crate) fn add_names(&self, names: &mut Names) {
-        names.exchanges.insert(self.source());
+        names.exchanges.insert(end(&self.declaration, "source"));
         let of_kind =
             if self.declaration["destination_type"] == "queue" { &mut names.queues } else { &mut names.exchanges };
         of_kind.insert(end(&self.declaration, "destination"));

@@ -4,10 +4,9 @@ use admin::Listing;
 use amqp_routing::Name;
 use serde_json::Value;
 
-use super::bindings::{self, Binding};
-use super::{exchanges, name_of};
-use crate::Result;
+use super::{bindings, exchanges, name_of};
 use crate::plan::{Planner, with_referenced};
+use crate::{Result, Setup};
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Kept {
@@ -16,26 +15,37 @@ enum Kept {
     Exchange(Name),
 }
 
-/// Adds them to the needed names. `listed` are the file's bindings.
-pub(crate) async fn keep(planner: &mut Planner<'_>, listed: &[Binding]) -> Result<()> {
+/// Adds them to the needed names.
+pub(crate) async fn keep(planner: &mut Planner<'_>, file: &Setup) -> Result<()> {
     let queues = planner.queues().await?;
     let exchanges = exchanges::fetch(planner.client).await?;
     let policies = Listing::POLICIES.fetch(planner.client).await?;
     let all_bindings = Listing::BINDINGS.fetch(planner.client).await?;
-    let keeps_bindings = |name: &Name| exchanges.contains_key(name) && !listed.iter().any(|it| it.source() == *name);
+    let listed_of = |name: &Name| {
+        let listed = file.bindings.iter().flatten().map(|binding| &binding.declaration);
+        listed.filter(|binding| bindings::end(binding, "source") == *name).collect::<Vec<_>>()
+    };
+    let keeps_bindings = |name: &Name| !name.name.is_empty() && listed_of(name).is_empty();
 
     let needed = &mut planner.needed;
     // A queue's own topic is deleted with it, so the queue stays if the file needs that topic.
-    let owners = queues.values().filter(|it| it["topic"].as_str().is_some_and(|topic| needed.topics.contains(topic)));
-    let mut roots: Vec<Kept> = owners.map(name_of).chain(needed.queues.clone()).map(Kept::Queue).collect();
+    let has_needed_topic = |queue: &Value| queue["topic"].as_str().is_some_and(|topic| needed.topics.contains(topic));
+    let staying = queues.values().filter(|queue| file.queues.is_none() || has_needed_topic(queue));
+    let mut roots: Vec<Kept> = staying.map(name_of).chain(needed.queues.clone()).map(Kept::Queue).collect();
+    let staying = exchanges.iter().filter(|(name, _)| file.exchanges.is_none() || needed.exchanges.contains(name));
+    roots.extend(staying.filter_map(|(_, exchange)| alternate(exchange)));
     roots.extend(needed.fallback_exchanges.iter().cloned().map(Kept::Exchange));
     roots.extend(policies.iter().flat_map(of_policy));
+    // This follows the bindings that exist after the plan, so that a second run finds nothing more to delete.
     let all = with_referenced(roots, |kept| match kept {
         Kept::Queue(name) => queues.get(name).map(of_queue).unwrap_or_default(),
         Kept::Exchange(name) => {
-            let alternate = exchanges.get(name).and_then(|it| named(it, &it["arguments"]["alternate-exchange"]));
-            let bound = all_bindings.iter().filter(|it| bindings::end(it, "source") == *name && keeps_bindings(name));
-            bound.map(destination).chain(alternate.map(Kept::Exchange)).collect()
+            let bound = if keeps_bindings(name) {
+                all_bindings.iter().filter(|binding| bindings::end(binding, "source") == *name).collect()
+            } else {
+                listed_of(name)
+            };
+            bound.into_iter().map(destination).chain(exchanges.get(name).and_then(alternate)).collect()
         }
     });
     for kept in all {
@@ -58,10 +68,13 @@ fn named(object: &Value, field: &Value) -> Option<Name> {
 }
 
 fn of_queue(queue: &Value) -> Vec<Kept> {
-    let routed = queue["dead_letter_queues"].as_array().into_iter().flatten();
-    let queues = routed.chain([&queue["named_dead_letter_queue"]]).filter_map(|name| named(queue, name));
-    let exchange = named(queue, &queue["arguments"]["x-dead-letter-exchange"]);
-    queues.map(Kept::Queue).chain(exchange.map(Kept::Exchange)).collect()
+    let direct = named(queue, &queue["named_dead_letter_queue"]).map(Kept::Queue);
+    let exchange = named(queue, &queue["arguments"]["x-dead-letter-exchange"]).map(Kept::Exchange);
+    direct.into_iter().chain(exchange).collect()
+}
+
+fn alternate(exchange: &Value) -> Option<Kept> {
+    named(exchange, &exchange["arguments"]["alternate-exchange"]).map(Kept::Exchange)
 }
 
 /// A policy counts even if it applies to nothing, because the plan or a client may create such a queue.

@@ -138,7 +138,7 @@ impl Topic {
     /// Returns the number of partitions after the changes.
     async fn plan_changes(&self, planner: &mut Planner<'_>, existing: &Existing) -> Result<i32> {
         let name = self.name.clone();
-        let replicas = existing.replicas();
+        let replicas = existing.topic.min_replicas();
         if self.replicas.is_some_and(|wanted| usize::from(wanted.unsigned_abs()) != replicas) {
             let fix =
                 "write that here, or move its partitions with `tidelog cluster replicate` or Kafka's reassignment tool";
@@ -209,11 +209,6 @@ impl Existing {
         (!unusual.is_empty())
             .then(|| format!("settings of the queue's topic {}: {}", self.topic.name, unusual.join(", ")))
     }
-
-    /// As in Kafka's tools, the first partition counts.
-    fn replicas(&self) -> usize {
-        self.topic.partitions.first().map_or(0, |partition| partition.replicas.len())
-    }
 }
 
 /// Returns the selected topics that exist and are not internal.
@@ -266,7 +261,10 @@ pub(crate) async fn export(client: &Client) -> Result<Vec<Node>> {
         Node::map([
             ("name", name.as_str().into()),
             ("partitions", existing.topic.partitions.len().into()),
-            ("replication-factor", Some(existing.replicas()).filter(|replicas| *replicas != usual_replicas).into()),
+            (
+                "replication-factor",
+                Some(existing.topic.min_replicas()).filter(|replicas| *replicas != usual_replicas).into(),
+            ),
             ("settings", Node::map(existing.settings.iter().map(|(name, value)| (name, Node::untyped(value))))),
         ])
     });
