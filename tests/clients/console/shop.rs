@@ -82,10 +82,10 @@ fn a_record_that_is_sent_again_is_the_same_byte_for_byte() {
 fn a_stuck_partition_is_reported_and_its_record_can_be_skipped() {
     let mut broker = launch().start().unwrap();
     let bootstrap = broker.address();
-    create_topic(&bootstrap, "orders", 2, &[]);
+    create_topic(&bootstrap, "orders", 3, &[]);
     let producer = producer(&bootstrap, &[]);
-    let now_ms = SystemClock.now_ms(); // the script uses a time of one partition for the other
-    for partition in 0..2 {
+    let now_ms = SystemClock.now_ms(); // the script uses a time of one partition for another
+    for partition in 0..3 {
         for (value, minutes_ago) in [("fine", 40), ("poison", 30), ("later", 20)] {
             let record = BaseRecord::<(), _>::to("orders").partition(partition).payload(value);
             producer.send(record.timestamp(now_ms - minutes_ago * 60_000)).unwrap();
@@ -96,10 +96,11 @@ fn a_stuck_partition_is_reported_and_its_record_can_be_skipped() {
     settings.set("group.id", "billing").set("client.id", "biller").set("enable.auto.commit", "false");
     let consumer: BaseConsumer = settings.set("auto.offset.reset", "earliest").create().unwrap();
     consumer.subscribe(&["orders"]).unwrap();
-    read_messages(&consumer, 6);
+    read_messages(&consumer, 9);
     let mut offsets = TopicPartitionList::new();
     offsets.add_partition_offset("orders", 0, Offset::Offset(3)).unwrap();
     offsets.add_partition_offset("orders", 1, Offset::Offset(1)).unwrap();
+    offsets.add_partition_offset("orders", 2, Offset::Offset(2)).unwrap();
     consumer.commit(&offsets, CommitMode::Sync).unwrap();
 
     let mut browser = browser("stuck.js", &address(broker.process())).spawn();

@@ -1,4 +1,5 @@
 // The group billing has read all three records of orders-0. In orders-1, it is stuck at offset 1.
+// A newer record waits in orders-2 for the same consumer.
 const assert = require("node:assert/strict");
 const { walk } = require("../walk.js");
 const { withPage, says, json } = require("./lib.js");
@@ -27,13 +28,14 @@ walk(() =>
 
       await page.goto("/groups/billing");
       assert.doesNotMatch(await page.textContent("main"), /Add consumers/);
+      assert.equal((await json(page, "/groups/billing")).warnings.length, 1);
       await page.click("text=Skip it…");
       await says(page, "It would skip 1 record.");
       console.log("stop the consumer");
       while ((await json(page, "/groups/billing")).members > 0);
       await page.click("button:has-text('Reset the offsets')");
       await page.waitForURL("**/groups/billing");
-      assert.deepEqual((await json(page, "/groups/billing")).partitions.map((it) => it.committed), [3, 2]);
+      assert.deepEqual((await json(page, "/groups/billing")).partitions.map((it) => it.committed), [3, 2, 2]);
     },
     { timezoneId: "America/Los_Angeles" },
   ),

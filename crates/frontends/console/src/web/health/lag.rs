@@ -1,7 +1,7 @@
 //! Explains the lag of one consumer group.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use admin::PartitionProgress;
@@ -67,8 +67,9 @@ pub(crate) async fn lost(
 #[derive(Default)]
 pub(crate) struct Unread {
     pub(crate) next: BTreeMap<TopicPartition, NextRecord>,
+    /// One warning for each member that is stuck.
     pub(crate) stuck: Vec<Warning>,
-    /// The partitions that are not known to be stuck, but whose offsets have not moved recently.
+    /// The partitions that are not known to be stuck, but whose offsets have not moved recently, by the age of their next record.
     idle: Vec<TopicPartition>,
 }
 
@@ -84,11 +85,22 @@ impl Unread {
         let mut stalls = history.stalls.observe(&group.id, &behind);
         stalls
             .sort_by_key(|(at, stall)| Reverse((progress[at].lag() > Some(1), stall.is_suspect(), progress[at].lag())));
-        let (mut unread, mut records) = (Unread::default(), NextRecords::default());
+        let mut records = NextRecords::default();
+        let mut waiting = Vec::new();
         for (at, stall) in stalls.into_iter().take(MAX_AGES) {
-            let Ok(Some(next)) = records.find(context, &at, stall.offset).await else { continue };
+            if let Ok(Some(next)) = records.find(context, &at, stall.offset).await {
+                waiting.push((at, stall, next));
+            }
+        }
+        // A consumer that hangs stops in all its partitions. The oldest of their records is the likeliest cause.
+        waiting.sort_by_key(|(_, _, next)| Reverse(next.age_ms));
+        let mut unread = Unread::default();
+        let mut stuck_members = BTreeSet::new();
+        for (at, stall, next) in waiting {
+            let member = progress[&at].member.as_ref().map(|member| &member.id);
             match stall.verdict(next) {
                 _ if !is_assigned(group, &at) => {}
+                Verdict::Stuck if !stuck_members.insert(member) => {}
                 Verdict::Stuck => unread.stuck.push(stall.warning(&group.id, &at, next)),
                 _ if stall.is_idle(next) => unread.idle.push(at.clone()),
                 _ => {}
@@ -169,7 +181,7 @@ pub(crate) fn causes(
         && max_lag as f64 > lag as f64 * UNEVEN
     {
         causes.push(format!(
-            "Partition {} of {} has {}% of the lag. It may have a hot key, or its consumer may be slow.",
+            "Partition {} of {} has {}% of the lag. It may have a hot key, or its consumer may be slow or stuck.",
             at.1,
             at.0,
             max_lag * 100 / lag

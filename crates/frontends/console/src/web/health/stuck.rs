@@ -89,8 +89,8 @@ impl Stall {
         let what = format!("the group {group} is stuck at offset {offset} in partition {partition} of {topic}");
         let age = next.age_ms.map(|ms| format!("this record is {} old, and ", span(ms))).unwrap_or_default();
         let hint = format!(
-            "{age}the committed offset has not moved for at least {}. The consumer may hang, or keep failing on this \
-             record or a later one of the same poll: check its log",
+            "{age}the committed offset has not moved for at least {}. The consumer may hang, or keep failing. Check its \
+             log before you skip: the cause can also be another record of the same poll, or with automatic commits an earlier one",
             span(i64::try_from(self.since.elapsed().as_millis()).unwrap_or(i64::MAX))
         );
         let skip = format!("/groups/{}/move?topic={topic}&partition={partition}&to={}", part(group), offset + 1);
