@@ -174,7 +174,6 @@ impl List {
         let columns = if sources.is_empty() { 3 } else { 4 };
         let mut table = Table::new("topics", &headings).columns_in_text(columns).columns_in_pipe(3);
         for topic in topics {
-            // As in Kafka's tools, the replication factor is taken from the first partition.
             let replicas = topic.min_replicas();
             let id = topic.id.to_string();
             let source = sources.get(&topic.name).map(String::as_str);

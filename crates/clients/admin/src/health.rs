@@ -234,12 +234,22 @@ impl ClusterState {
                 )
             }
             (true, true) => format!("it is being drained: once it has no replicas, run `tidelog cluster remove {id}`"),
+            (false, true) if !self.can_drain(*id) => {
+                "restart it; if its disk or its machine is gone, start it with the same node.id and an empty data directory"
+                    .to_owned()
+            }
             (false, true) => format!(
                 "restart it; if it is permanently gone, run `tidelog cluster drain {id}` and then `tidelog cluster \
                  remove {id}`"
             ),
         };
         Problem { what: format!("broker {id} ({address}) is offline"), hint }
+    }
+
+    /// Returns true if there are enough other brokers to take over a broker's replicas.
+    fn can_drain(&self, id: BrokerId) -> bool {
+        let others = self.brokers().into_iter().filter(|(it, _)| it.id != id && !self.drained.contains(&it.id)).count();
+        self.topics.iter().flat_map(|topic| &topic.partitions).all(|partition| partition.replicas.len() <= others)
     }
 
     /// Reports live brokers whose replicas are behind.
@@ -385,6 +395,8 @@ mod tests {
         state.cluster.away.push(state.cluster.brokers.pop().unwrap());
         state.topics[0].partitions.iter_mut().for_each(|partition| partition.in_sync = ids(&[1, 2]));
         assert_eq!(whats(&state), ["broker 3 (host-3:9092) is offline"]);
+        assert!(state.problems()[0].hint.ends_with("the same node.id and an empty data directory"));
+        state.cluster.brokers.push(broker(4));
         let hint = &state.problems()[0].hint;
         assert!(hint.starts_with("restart it; if it is permanently gone, run `tidelog cluster drain 3`"), "{hint}");
         state.drained = ids(&[3]);

@@ -103,6 +103,9 @@ impl Start {
             if let Some(login) = new_login {
                 print_login(&login, &nodes);
             }
+            if !self.output.is_json() {
+                print_examples(&nodes);
+            }
             report_exits(&nodes, &mut processes, &mut stop, |node| self.arguments(node, &founders)).await;
         }
         end(processes).await;
@@ -221,16 +224,17 @@ fn print(nodes: &[Node], processes: &[Child], output: Output) -> Result<(), Fail
         ]);
     }
     output.print_table(&table)?;
-    if !output.is_json() {
-        eprintln!("\nTry, in another terminal:");
-        eprintln!(
-            "  tidelog topic create greetings --replication-factor {} --bootstrap {}",
-            nodes.len().min(3),
-            nodes[0].clients
-        );
-        eprintln!("  tidelog cluster info --bootstrap {}", bootstrap(nodes));
-    }
     Ok(())
+}
+
+fn print_examples(nodes: &[Node]) {
+    eprintln!("\nTry, in another terminal:");
+    eprintln!(
+        "  tidelog topic create greetings --replication-factor {} --bootstrap {}",
+        nodes.len().min(3),
+        nodes[0].clients
+    );
+    eprintln!("  tidelog cluster info --bootstrap {}", bootstrap(nodes));
 }
 
 /// Prints the administrator's new password. Each start generates a new one, which replaces the stored one.
