@@ -50,7 +50,7 @@ impl Queue {
             let count = 1 + group.rest.len() as u64;
             let body_bytes = group.iter().map(|message| message.body().len() as u64).sum();
             if self.rejects(length + count, body_bytes) {
-                self.reject(origin, &group);
+                self.reject(origin, &group, count);
                 continue;
             }
             if let Some(Err(error)) = End::of(&group.first).map(|end| self.turn_to(end, length + self.appending.0)) {
@@ -92,25 +92,23 @@ impl Queue {
         self.send(origin, Event::Published { id: origin.id, result: result.map(drop), position });
     }
 
-    fn reject(&mut self, origin: Origin, group: &Group) {
+    fn reject(&mut self, origin: Origin, group: &Group, count: u64) {
         if group.is_retried {
             return self.confirm(origin, Err(QueueError::Full));
         }
-        let count = 1 + group.rest.len() as u64;
         self.totals.discarded += count;
         let is_wanted = self.options.overflow == Overflow::RejectToDeadLetters && self.options.has_dead_letters;
-        let must_wait = is_wanted && self.may_delay_rejections && !self.has_room_for_letter();
-        if must_wait || (is_wanted && self.has_room_for_letter()) {
+        let has_room = self.has_room_for_letter();
+        if is_wanted && (has_room || self.may_delay_rejections) {
             group.iter().for_each(|message| self.add_letter(DeadLetter::of_overflow(message.clone())));
+            if !has_room {
+                return self.delayed_rejections.push(origin);
+            }
         } else {
             // The publisher learns of the rejection, so nothing is lost silently.
             *self.drops.discarded.entry(DeadReason::Overflow).or_default() += count;
         }
-        if must_wait {
-            self.delayed_rejections.push(origin);
-        } else {
-            self.confirm(origin, Err(QueueError::Full));
-        }
+        self.confirm(origin, Err(QueueError::Full));
     }
 
     /// Takes the result of appending a batch: the offset of its first message, or the reason why it was not stored.

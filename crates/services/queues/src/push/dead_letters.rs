@@ -4,6 +4,7 @@
 //! loses none, and a crash in between causes duplicates. Later letters overtake those that have failed.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -218,35 +219,38 @@ impl Pending {
         Ok(())
     }
 
-    /// Sends a copy that a full queue has rejected along that queue's own route, if the queue asks for that. The full queue
-    /// can't do this itself, because it would hold the message only in memory. `rejecting` are all such queues that have just
-    /// rejected this letter. Returns false if the copy must wait.
+    /// Sends a copy that a full queue has rejected along that queue's own route, if the queue is among the `diverting` ones that
+    /// have just rejected this letter. The full queue can't do this itself, because it would hold the message only in memory.
+    /// Returns false if the copy must wait.
     fn divert(
         &mut self,
         service: &Queues,
         image: &ClusterImage,
-        copy: &(QueueId, Message),
-        rejecting: &[QueueId],
+        (id, message): &(QueueId, Message),
+        diverting: &BTreeMap<QueueId, Cow<'_, QueueDefinition>>,
         now_ms: i64,
     ) -> bool {
-        let Some(full) = diverting_queue(image, copy.0) else { return false };
-        let Ok(share_queue) = check_route(service, image, &full) else { return false };
-        let letter = DeadLetter::of_overflow(copy.1.clone());
-        let mut copies = route_dead_letter(image.topology(), &full, share_queue, &letter, now_ms);
-        if copies.is_empty() {
-            return false;
-        }
-        copies.retain(|(to, _)| !rejecting.contains(to) && !self.diverted_by.contains(to));
-        if copies.is_empty() || self.diverted_by.contains(&full.id) {
-            if self.is_stored {
-                service.push.drops.count(&full.name, DropReason::Discarded(DeadReason::Overflow), 1);
+        let Some(full) = diverting.get(id) else { return false };
+        if !self.diverted_by.contains(id) {
+            let Ok(share_queue) = check_route(service, image, full) else { return false };
+            let letter = DeadLetter::of_overflow(message.clone());
+            let mut copies = route_dead_letter(image.topology(), full, share_queue, &letter, now_ms);
+            if copies.is_empty() {
+                return false;
             }
-            return self.is_stored;
+            copies.retain(|(to, _)| !diverting.contains_key(to) && !self.diverted_by.contains(to));
+            if !copies.is_empty() {
+                self.diverted_by.push(*id);
+                self.keeps_copies |= full.dead_letter_queue().is_none();
+                self.copies.extend(copies);
+                return true;
+            }
         }
-        self.diverted_by.push(full.id);
-        self.keeps_copies |= full.dead_letter_queue().is_none();
-        self.copies.extend(copies);
-        true
+        // The copy would only go round in a cycle.
+        if self.is_stored {
+            service.push.drops.count(&full.name, DropReason::Discarded(DeadReason::Overflow), 1);
+        }
+        self.is_stored
     }
 }
 
@@ -284,12 +288,12 @@ async fn store(
             let sent: Vec<_> = std::mem::take(&mut pending.copies).into_iter().zip(&mut results).collect();
             pending.is_stored |= sent.iter().any(|(_, result)| result.is_ok());
             let full = sent.iter().filter(|(_, result)| *result == Err(QueueError::Full)).map(|((to, _), _)| *to);
-            let rejecting: Vec<QueueId> = full.filter(|to| diverting_queue(image, *to).is_some()).collect();
+            let diverting = full.filter_map(|to| Some((to, diverting_queue(image, to)?))).collect();
             for (copy, result) in sent {
                 let Err(error) = result else { continue };
                 if error == QueueError::Deleted && pending.keeps_copies {
                     service.push.drops.count(&pending.from.name, DropReason::Deleted, 1);
-                } else if error == QueueError::Full && pending.divert(service, image, &copy, &rejecting, now_ms) {
+                } else if error == QueueError::Full && pending.divert(service, image, &copy, &diverting, now_ms) {
                     has_new_copies = true;
                 } else {
                     first_error.get_or_insert((copy.0, error));
