@@ -234,22 +234,13 @@ impl ClusterState {
                 )
             }
             (true, true) => format!("it is being drained: once it has no replicas, run `tidelog cluster remove {id}`"),
-            (false, true) if !self.can_drain(*id) => {
-                "restart it; if its disk or its machine is gone, start it with the same node.id and an empty data directory"
-                    .to_owned()
-            }
             (false, true) => format!(
-                "restart it; if it is permanently gone, run `tidelog cluster drain {id}` and then `tidelog cluster \
-                 remove {id}`"
+                "restart it; if its disk or its machine is gone, start it with an empty data directory, --node-id {id}, and \
+                 --cluster or --join; or, if there are enough other brokers for its replicas, run `tidelog cluster drain {id}` \
+                 and then `tidelog cluster remove {id}`"
             ),
         };
         Problem { what: format!("broker {id} ({address}) is offline"), hint }
-    }
-
-    /// Returns true if there are enough other brokers to take over a broker's replicas.
-    fn can_drain(&self, id: BrokerId) -> bool {
-        let others = self.brokers().into_iter().filter(|(it, _)| it.id != id && !self.drained.contains(&it.id)).count();
-        self.topics.iter().flat_map(|topic| &topic.partitions).all(|partition| partition.replicas.len() <= others)
     }
 
     /// Reports live brokers whose replicas are behind.

@@ -67,10 +67,12 @@ fn an_offline_broker_is_one_problem_whatever_it_hosts() {
     state.cluster.away.push(state.cluster.brokers.pop().unwrap());
     state.topics[0].partitions.iter_mut().for_each(|partition| partition.in_sync = ids(&[1, 2]));
     assert_eq!(whats(&state), ["broker 3 (host-3:9092) is offline"]);
-    assert!(state.problems()[0].hint.ends_with("the same node.id and an empty data directory"));
-    state.cluster.brokers.push(broker(4));
     let hint = &state.problems()[0].hint;
-    assert!(hint.starts_with("restart it; if it is permanently gone, run `tidelog cluster drain 3`"), "{hint}");
+    assert!(hint.contains("an empty data directory, --node-id 3, and --cluster or --join"), "{hint}");
+    assert!(
+        hint.contains("if there are enough other brokers for its replicas, run `tidelog cluster drain 3`"),
+        "{hint}"
+    );
     state.drained = ids(&[3]);
     assert!(state.problems()[0].hint.starts_with("it is being drained"));
     (state.controller, state.shards) = (Some(group(0, &[1, 2])), vec![]);
