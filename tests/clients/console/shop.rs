@@ -85,8 +85,9 @@ fn a_stuck_partition_is_reported_and_its_record_can_be_skipped() {
     create_topic(&bootstrap, "orders", 3, &[]);
     let producer = producer(&bootstrap, &[]);
     let now_ms = SystemClock.now_ms(); // the script uses a time of one partition for another
-    for partition in 0..3 {
-        for (value, minutes_ago) in [("fine", 40), ("poison", 30), ("later", 20)] {
+    let records = [("fine", 40), ("poison", 30), ("later", 20), ("more", 10), ("last", 9)];
+    for (partition, count) in [(0, 3), (1, 3), (2, 5)] {
+        for &(value, minutes_ago) in &records[..count] {
             let record = BaseRecord::<(), _>::to("orders").partition(partition).payload(value);
             producer.send(record.timestamp(now_ms - minutes_ago * 60_000)).unwrap();
         }
@@ -96,7 +97,7 @@ fn a_stuck_partition_is_reported_and_its_record_can_be_skipped() {
     settings.set("group.id", "billing").set("client.id", "biller").set("enable.auto.commit", "false");
     let consumer: BaseConsumer = settings.set("auto.offset.reset", "earliest").create().unwrap();
     consumer.subscribe(&["orders"]).unwrap();
-    read_messages(&consumer, 9);
+    read_messages(&consumer, 11);
     let mut offsets = TopicPartitionList::new();
     offsets.add_partition_offset("orders", 0, Offset::Offset(3)).unwrap();
     offsets.add_partition_offset("orders", 1, Offset::Offset(1)).unwrap();

@@ -1,5 +1,5 @@
 // The group billing has read all three records of orders-0. In orders-1, it is stuck at offset 1.
-// A newer record waits in orders-2 for the same consumer.
+// More records, but newer ones, wait in orders-2 for the same consumer.
 const assert = require("node:assert/strict");
 const { walk } = require("../walk.js");
 const { withPage, says, json } = require("./lib.js");

@@ -6,7 +6,7 @@ use client::{Client, ClientError, GroupListing, OffsetAt, Topic, TopicPartition}
 use http_common::{Failure, RequestContext};
 
 use super::lag::{beyond_end, lost_records};
-use super::stuck::{NextRecords, Verdict, is_assigned};
+use super::stuck::{NextRecords, Verdict, Waiting, member_for, stuck_members};
 use super::{Attention, MAX_LISTED, RETENTION_SETTINGS, SOON, Stalls, Warning, retention_ms};
 use crate::web::format::{count, now_ms, number, span};
 use crate::web::pages::groups::Row;
@@ -102,7 +102,7 @@ async fn omit_markers(
     }
 }
 
-/// Adds a warning for the stuck partition with the highest lag of each group.
+/// Adds a warning for each group that has a stuck member.
 async fn find_stuck(
     context: &RequestContext,
     records: &mut NextRecords,
@@ -121,29 +121,29 @@ async fn find_stuck(
     // A lag of 1 is usually a transaction marker.
     let has_more = suspects.get(MAX_SUSPECTS).is_some_and(|(_, at, stall)| ends[at] - stall.offset > 1);
     let mut skipped = has_more.then(|| format!("more than {MAX_SUSPECTS} have lag and no recent commit"));
-    let mut reported = BTreeSet::new();
-    for (group, at, stall) in suspects.into_iter().take(MAX_SUSPECTS) {
-        let check = async {
-            if !reported.contains(group)
-                && let Some(next) = records.find(context, &at, stall.offset).await?
-                && stall.verdict(next) != Verdict::NotStuck
-            {
-                let described = context.client.group(group).await?;
-                if is_assigned(&described, &at) {
-                    return Ok(Some(next));
-                } else if !matches!(described.state.as_str(), "Stable" | "Empty") {
-                    return Err(Failure::Unavailable(format!("the group {group} is rebalancing")));
+    let mut by_group: BTreeMap<&String, Vec<Waiting>> = BTreeMap::new();
+    for (id, at, stall) in suspects.into_iter().take(MAX_SUSPECTS) {
+        match records.find(context, &at, stall.offset).await {
+            Ok(Some(next)) if stall.verdict(next) != Verdict::NotStuck => {
+                by_group.entry(id).or_default().push(Waiting { at, stall, next });
+            }
+            Ok(_) => {}
+            Err(failure) => skipped = Some(failure.message()),
+        }
+    }
+    for (id, waiting) in behind.iter().filter_map(|it| by_group.remove_entry(&it.listing.id)) {
+        match context.client.group(id).await {
+            Ok(group) => {
+                let assigned = waiting.iter().filter(|it| member_for(&group, &it.at).is_some()).count();
+                if let Some(warning) = stuck_members(&group, &waiting).into_iter().next() {
+                    found.warnings.push(warning.about_group(id));
+                } else if assigned < waiting.len() && !matches!(group.state.as_str(), "Stable" | "Empty") {
+                    skipped = Some(format!("the group {id} is rebalancing"));
+                } else {
+                    found.is_undecided |= assigned > 0;
                 }
             }
-            Ok::<_, Failure>(None)
-        };
-        match check.await {
-            Ok(Some(next)) if stall.verdict(next) == Verdict::Stuck => {
-                found.warnings.push(stall.warning(group, &at, next).about_group(group));
-                reported.insert(group);
-            }
-            Ok(next) => found.is_undecided |= next.is_some(),
-            Err(failure) => skipped = Some(failure.message()),
+            Err(error) => skipped = Some(Failure::from(error).message()),
         }
     }
     if let Some(reason) = skipped {

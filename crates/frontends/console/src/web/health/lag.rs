@@ -1,7 +1,7 @@
 //! Explains the lag of one consumer group.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use admin::PartitionProgress;
@@ -9,7 +9,7 @@ use client::{Client, Group, OffsetAt, Topic, TopicPartition, Transaction};
 use http_common::RequestContext;
 
 use super::Warning;
-use super::stuck::{NextRecord, NextRecords, Verdict, is_assigned};
+use super::stuck::{NextRecord, NextRecords, Waiting, member_for, stuck_members};
 use crate::web::History;
 use crate::web::format::{now_ms, number, rate, span};
 use crate::web::lag_history::Speed;
@@ -69,8 +69,8 @@ pub(crate) struct Unread {
     pub(crate) next: BTreeMap<TopicPartition, NextRecord>,
     /// One warning for each member that is stuck.
     pub(crate) stuck: Vec<Warning>,
-    /// The partitions that are not known to be stuck, but whose offsets have not moved recently, by the age of their next record.
-    idle: Vec<TopicPartition>,
+    /// Of the partitions that are not known to be stuck, but whose offsets have not moved recently, the one with the oldest record.
+    idle: Option<TopicPartition>,
 }
 
 impl Unread {
@@ -89,25 +89,15 @@ impl Unread {
         let mut waiting = Vec::new();
         for (at, stall) in stalls.into_iter().take(MAX_AGES) {
             if let Ok(Some(next)) = records.find(context, &at, stall.offset).await {
-                waiting.push((at, stall, next));
+                waiting.push(Waiting { at, stall, next });
             }
         }
-        // A consumer that hangs stops in all its partitions. The oldest of their records is the likeliest cause.
-        waiting.sort_by_key(|(_, _, next)| Reverse(next.age_ms));
-        let mut unread = Unread::default();
-        let mut stuck_members = BTreeSet::new();
-        for (at, stall, next) in waiting {
-            let member = progress[&at].member.as_ref().map(|member| &member.id);
-            match stall.verdict(next) {
-                _ if !is_assigned(group, &at) => {}
-                Verdict::Stuck if !stuck_members.insert(member) => {}
-                Verdict::Stuck => unread.stuck.push(stall.warning(&group.id, &at, next)),
-                _ if stall.is_idle(next) => unread.idle.push(at.clone()),
-                _ => {}
-            }
-            unread.next.insert(at, next);
+        let is_idle = |it: &&Waiting| it.stall.is_idle(it.next) && member_for(group, &it.at).is_some();
+        Unread {
+            stuck: stuck_members(group, &waiting),
+            idle: waiting.iter().filter(is_idle).min_by_key(|it| it.oldest_first()).map(|it| it.at.clone()),
+            next: waiting.into_iter().map(|it| (it.at, it.next)).collect(),
         }
-        unread
     }
 }
 
@@ -166,7 +156,7 @@ pub(crate) fn causes(
                 .to_owned(),
         );
     }
-    if let Some((topic, partition)) = unread.idle.first() {
+    if let Some((topic, partition)) = &unread.idle {
         causes.push(format!(
             "No recent commit was seen in partition {partition} of {topic}. Its consumer may be slow, or fail on a record."
         ));

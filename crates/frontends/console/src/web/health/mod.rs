@@ -29,6 +29,7 @@ mod stalls;
 mod stuck;
 
 pub(crate) use stalls::Stalls;
+pub(crate) use stuck::NextRecord;
 
 /// The maximum number of listed warnings of one kind, and of listed groups with lag.
 const MAX_LISTED: usize = 5;

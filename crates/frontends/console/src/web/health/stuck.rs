@@ -1,9 +1,9 @@
 //! Finds the records at which a group's consumers are stuck.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use client::{Group, Outcome, TopicPartition};
+use client::{Group, GroupMember, Outcome, TopicPartition};
 use http_common::{Failure, RequestContext, queue_source};
 
 use super::Warning;
@@ -23,10 +23,17 @@ const MIN_OBSERVATION: Duration = Duration::from_secs(10);
 #[derive(Clone, Copy)]
 pub(crate) struct NextRecord {
     pub(crate) offset: i64,
-    /// `None` if the timestamp is missing or in the future.
-    pub(crate) age_ms: Option<i64>,
+    /// `None` if it is missing or in the future.
+    timestamp_ms: Option<i64>,
     /// True if the record's transaction is open, so that consumers may be waiting for it.
     is_uncommitted: bool,
+}
+
+/// A partition with a record that its group has not committed.
+pub(crate) struct Waiting {
+    pub(crate) at: TopicPartition,
+    pub(crate) stall: Stall,
+    pub(crate) next: NextRecord,
 }
 
 /// The result of checking a partition.
@@ -57,9 +64,15 @@ impl NextRecords {
         let Some(Some(reader)) = self.0.get(topic) else { return Ok(None) };
         Ok(reader.next_record(*partition, committed).await?.map(|row| NextRecord {
             offset: row.offset,
-            age_ms: (0..=now_ms()).contains(&row.timestamp).then(|| now_ms() - row.timestamp),
+            timestamp_ms: Some(row.timestamp).filter(|ms| (0..=now_ms()).contains(ms)),
             is_uncommitted: row.transaction == Some(Outcome::Open),
         }))
+    }
+}
+
+impl NextRecord {
+    pub(crate) fn age_ms(&self) -> Option<i64> {
+        self.timestamp_ms.map(|ms| (now_ms() - ms).max(0))
     }
 }
 
@@ -69,38 +82,60 @@ impl Stall {
         !self.has_moved || self.since.elapsed() >= STUCK_AFTER
     }
 
-    /// Returns true if the offset has not moved for longer than consumers usually take to commit.
+    /// Returns true if the partition is not known to be stuck, but has waited for longer than consumers usually take to commit.
     pub(crate) fn is_idle(&self, next: NextRecord) -> bool {
-        self.since.elapsed() >= MIN_OBSERVATION && !next.is_uncommitted || self.verdict(next) == Verdict::Undecided
+        match self.verdict(next) {
+            Verdict::NotStuck => self.since.elapsed() >= MIN_OBSERVATION && !next.is_uncommitted,
+            Verdict::Undecided => true,
+            Verdict::Stuck => false,
+        }
     }
 
     pub(crate) fn verdict(&self, next: NextRecord) -> Verdict {
-        let waited = next.age_ms.map_or(self.since.elapsed(), |ms| Duration::from_millis(ms.unsigned_abs()));
+        let waited = next.age_ms().map_or(self.since.elapsed(), |ms| Duration::from_millis(ms.unsigned_abs()));
         match self.is_suspect() && waited >= STUCK_AFTER && !next.is_uncommitted {
             true if self.since.elapsed() >= MIN_OBSERVATION => Verdict::Stuck,
             true => Verdict::Undecided,
             false => Verdict::NotStuck,
         }
     }
+}
+
+impl Waiting {
+    /// Returns a key that sorts the oldest record first, and those without a timestamp last.
+    pub(crate) fn oldest_first(&self) -> (i64, &TopicPartition) {
+        (self.next.timestamp_ms.unwrap_or(i64::MAX), &self.at)
+    }
 
     /// Returns the warning for a stuck partition.
-    pub(crate) fn warning(&self, group: &str, (topic, partition): &TopicPartition, next: NextRecord) -> Warning {
+    fn warning(&self, group: &str) -> Warning {
+        let Waiting { at: (topic, partition), stall, next } = self;
         let offset = next.offset;
         let what = format!("the group {group} is stuck at offset {offset} in partition {partition} of {topic}");
-        let age = next.age_ms.map(|ms| format!("this record is {} old, and ", span(ms))).unwrap_or_default();
+        let age = next.age_ms().map(|ms| format!("this record is {} old, and ", span(ms))).unwrap_or_default();
         let hint = format!(
             "{age}the committed offset has not moved for at least {}. The consumer may hang, or keep failing. Check its \
              log before you skip: the cause can also be another record of the same poll, or with automatic commits an earlier one",
-            span(i64::try_from(self.since.elapsed().as_millis()).unwrap_or(i64::MAX))
+            span(i64::try_from(stall.since.elapsed().as_millis()).unwrap_or(i64::MAX))
         );
         let skip = format!("/groups/{}/move?topic={topic}&partition={partition}&to={}", part(group), offset + 1);
         Warning::new(what, &hint).link("View the record", record_url(topic, *partition, offset)).link("Skip it…", skip)
     }
 }
 
-/// Returns true if a member should be reading a partition. A group keeps the offsets of topics that it no longer reads.
-pub(crate) fn is_assigned(group: &Group, partition: &TopicPartition) -> bool {
-    group.members.iter().any(|member| member.partitions.contains(partition))
+/// Returns one warning for each member that is stuck, the oldest record first. A consumer that hangs stops in all its
+/// partitions, and the oldest of their records is the likeliest cause.
+pub(crate) fn stuck_members(group: &Group, waiting: &[Waiting]) -> Vec<Warning> {
+    let mut stuck: Vec<&Waiting> = waiting.iter().filter(|it| it.stall.verdict(it.next) == Verdict::Stuck).collect();
+    stuck.sort_by_key(|it| it.oldest_first());
+    let mut members = BTreeSet::new();
+    stuck.retain(|it| member_for(group, &it.at).is_some_and(|member| members.insert(&member.id)));
+    stuck.into_iter().map(|it| it.warning(&group.id)).collect()
+}
+
+/// Returns the member that should be reading a partition. A group keeps the offsets of topics that it no longer reads.
+pub(crate) fn member_for<'a>(group: &'a Group, partition: &TopicPartition) -> Option<&'a GroupMember> {
+    group.members.iter().find(|member| member.partitions.contains(partition))
 }
 
 #[cfg(test)]
@@ -114,7 +149,7 @@ mod tests {
     async fn a_partition_is_stuck_only_if_an_old_record_waits_at_an_unchanged_offset() {
         let stalls = Stalls::default();
         let observe = |offset| stalls.observe("g", &[(("t".to_owned(), 0), offset)])[0].1;
-        let old = NextRecord { offset: 7, age_ms: Some(1_800_000), is_uncommitted: false };
+        let old = NextRecord { offset: 7, timestamp_ms: Some(now_ms() - 1_800_000), is_uncommitted: false };
         assert_eq!(observe(7).verdict(old), Verdict::Undecided);
         advance(MIN_OBSERVATION).await;
         assert_eq!(observe(7).verdict(old), Verdict::Stuck);
@@ -123,8 +158,8 @@ mod tests {
         assert_eq!(observe(8).verdict(old), Verdict::NotStuck, "it may be slow");
         advance(MIN_OBSERVATION).await;
         assert_eq!(observe(8).verdict(old), Verdict::Stuck);
-        assert_eq!(observe(8).verdict(NextRecord { age_ms: None, ..old }), Verdict::Stuck);
-        assert_eq!(observe(8).verdict(NextRecord { age_ms: Some(1_000), ..old }), Verdict::NotStuck);
+        assert_eq!(observe(8).verdict(NextRecord { timestamp_ms: None, ..old }), Verdict::Stuck);
+        assert_eq!(observe(8).verdict(NextRecord { timestamp_ms: Some(now_ms() - 1_000), ..old }), Verdict::NotStuck);
         assert_eq!(observe(8).verdict(NextRecord { is_uncommitted: true, ..old }), Verdict::NotStuck);
     }
 }

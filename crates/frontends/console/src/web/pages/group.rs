@@ -17,8 +17,8 @@ use super::topic::{Confirmed, confirm};
 use crate::web::History;
 use crate::web::form::Change;
 use crate::web::format::{count, live, now_ms, number, or_dash, span};
-use crate::web::health::Warning;
 use crate::web::health::lag::{Unread, beyond_end, causes, is_measured, lost, transactions_ahead};
+use crate::web::health::{NextRecord, Warning};
 use crate::web::layout::notice;
 use crate::web::listed::Listed;
 use crate::web::plot::line_plot;
@@ -104,7 +104,7 @@ pub(crate) async fn show(
         committed: it.committed,
         end: it.end,
         lag: it.lag(),
-        lag_ms: unread.next.get(at).and_then(|next| next.age_ms),
+        lag_ms: unread.next.get(at).and_then(NextRecord::age_ms),
         next_offset: unread.next.get(at).map(|next| next.offset),
         client_id: it.member.as_ref().map(|member| member.client_id.clone()),
         host: it.member.as_ref().map(|member| member.host.clone()),
@@ -121,7 +121,7 @@ pub(crate) async fn show(
         coordinator: group.coordinator.0,
         members: group.members.len(),
         lag,
-        lag_ms: unread.next.values().filter_map(|next| next.age_ms).max(),
+        lag_ms: unread.next.values().filter_map(NextRecord::age_ms).max(),
         read_per_second: speed.map(|speed| speed.read),
         written_per_second: speed.map(|speed| speed.written),
         trend: lags.iter().map(|(at, lag)| ((now_ms() - at) / 1000, *lag)).collect(),
