@@ -100,6 +100,9 @@ crate_tests() {
 # The tests that need no real time. They take the CPU time that other tests leave while they wait for their processes.
 untimed_tests() {
   renice -n 19 -p $BASHPID >/dev/null
+  # They can wait long for a core, so their limit is CPU time. The clock only ends a job that sleeps forever.
+  ulimit -t $((15 * 60))
+  JOB_TIMEOUT=60m
   if [ -e "$RUN/simulation" ]; then
     pool "$cores" <"$RUN/simulation"
     count_tests "doc comments" cargo test --locked --quiet --no-fail-fast --workspace --doc -- "${names[@]}"
