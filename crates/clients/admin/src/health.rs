@@ -55,6 +55,8 @@ pub struct UnderReplicated<'a> {
     pub index: i32,
     /// The leader. `None` during an election.
     pub leader: Option<BrokerId>,
+    /// The brokers that have a replica.
+    pub replicas: &'a [BrokerId],
     /// The brokers whose replicas are not in sync.
     pub missing: Vec<BrokerId>,
 }
@@ -84,8 +86,14 @@ impl ClusterState {
             let is_missing = |id: &BrokerId| !partition.in_sync.contains(id);
             let missing: Vec<BrokerId> = partition.replicas.iter().copied().filter(is_missing).collect();
             let leader = partition.leader.filter(|_| !offline.contains(&partition.replicas.iter().copied().collect()));
-            let (topic, index) = (topic.name.as_str(), partition.index);
-            (leader.is_none() || !missing.is_empty()).then_some(UnderReplicated { topic, index, leader, missing })
+            let (topic, index, replicas) = (topic.name.as_str(), partition.index, &partition.replicas);
+            (leader.is_none() || !missing.is_empty()).then_some(UnderReplicated {
+                topic,
+                index,
+                leader,
+                replicas,
+                missing,
+            })
         })
     }
 
@@ -196,12 +204,12 @@ impl ClusterState {
         let lost: BTreeSet<&str> = self.lost_partitions().collect();
         let is_lost = |it: &UnderReplicated<'_>| lost.contains(format!("{}-{}", it.topic, it.index).as_str());
         let partitions = self.under_replicated().filter(|it| it.leader.is_none() && !is_lost(it));
-        let (mut count, mut missing) = (0, BTreeSet::new());
+        let (mut count, mut replicas) = (0, BTreeSet::<BrokerId>::new());
         for partition in partitions {
             count += 1;
-            missing.extend(partition.missing);
+            replicas.extend(partition.replicas);
         }
-        let away = self.cluster.away.iter().filter(|broker| missing.contains(&broker.id));
+        let away = self.cluster.away.iter().filter(|broker| replicas.contains(&broker.id));
         let away: Vec<String> = away.map(|broker| broker.id.to_string()).collect();
         let hint = if away.is_empty() {
             NO_MAJORITY.to_owned()
@@ -234,10 +242,15 @@ impl ClusterState {
                 )
             }
             (true, true) => format!("it is being drained: once it has no replicas, run `tidelog cluster remove {id}`"),
+            (false, true) if self.under_replicated().any(|partition| partition.replicas == [*id]) => {
+                "restart it with its data directory, which has the only replica of some partitions; if that is gone, see \
+                 \"Lost partitions\" in docs/clusters.md"
+                    .to_owned()
+            }
             (false, true) => format!(
                 "restart it; if its disk or its machine is gone, start it with an empty data directory, --node-id {id}, and \
-                 --cluster or --join; or, if there are enough other brokers for its replicas, run `tidelog cluster drain {id}` \
-                 and then `tidelog cluster remove {id}`"
+                 --cluster or --join; or, if there are enough other brokers for its replicas, run \
+                 `tidelog cluster drain {id} --wait` and then `tidelog cluster remove {id}`"
             ),
         };
         Problem { what: format!("broker {id} ({address}) is offline"), hint }

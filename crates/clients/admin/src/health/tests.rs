@@ -70,13 +70,24 @@ fn an_offline_broker_is_one_problem_whatever_it_hosts() {
     let hint = &state.problems()[0].hint;
     assert!(hint.contains("an empty data directory, --node-id 3, and --cluster or --join"), "{hint}");
     assert!(
-        hint.contains("if there are enough other brokers for its replicas, run `tidelog cluster drain 3`"),
+        hint.contains("if there are enough other brokers for its replicas, run `tidelog cluster drain 3 --wait`"),
         "{hint}"
     );
     state.drained = ids(&[3]);
     assert!(state.problems()[0].hint.starts_with("it is being drained"));
     (state.controller, state.shards) = (Some(group(0, &[1, 2])), vec![]);
     assert!(state.problems()[0].hint.ends_with("run `tidelog cluster remove 3` if it is permanently gone"));
+}
+
+#[test]
+fn an_offline_broker_with_the_only_replica_is_named_and_no_empty_directory_is_advised() {
+    let mut state = healthy();
+    state.cluster.away.push(state.cluster.brokers.pop().unwrap());
+    let partition = &mut state.topics[0].partitions[0];
+    (partition.leader, partition.replicas, partition.in_sync) = (None, ids(&[3]), ids(&[3]));
+    let hints: Vec<String> = state.problems().into_iter().map(|problem| problem.hint).collect();
+    assert!(hints[0].starts_with("start more of the brokers 3:"), "{hints:?}");
+    assert!(hints[1].starts_with("restart it with its data directory"), "{hints:?}");
 }
 
 #[test]
