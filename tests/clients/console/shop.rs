@@ -82,11 +82,12 @@ fn a_record_that_is_sent_again_is_the_same_byte_for_byte() {
 fn a_stuck_partition_is_reported_and_its_record_can_be_skipped() {
     let mut broker = launch().start().unwrap();
     let bootstrap = broker.address();
-    create_topic(&bootstrap, "orders", 3, &[]);
+    create_topic(&bootstrap, "orders", 20, &[]);
     let producer = producer(&bootstrap, &[]);
     let now_ms = SystemClock.now_ms(); // the script uses a time of one partition for another
     let records = [("fine", 40), ("poison", 30), ("later", 20), ("more", 10), ("last", 9)];
-    for (partition, count) in [(0, 3), (1, 3), (2, 5)] {
+    for partition in 0..20 {
+        let count = if partition < 2 { 3 } else { 5 };
         for &(value, minutes_ago) in &records[..count] {
             let record = BaseRecord::<(), _>::to("orders").partition(partition).payload(value);
             producer.send(record.timestamp(now_ms - minutes_ago * 60_000)).unwrap();
@@ -97,11 +98,11 @@ fn a_stuck_partition_is_reported_and_its_record_can_be_skipped() {
     settings.set("group.id", "billing").set("client.id", "biller").set("enable.auto.commit", "false");
     let consumer: BaseConsumer = settings.set("auto.offset.reset", "earliest").create().unwrap();
     consumer.subscribe(&["orders"]).unwrap();
-    read_messages(&consumer, 11);
+    read_messages(&consumer, 2 * 3 + 18 * 5);
     let mut offsets = TopicPartitionList::new();
-    offsets.add_partition_offset("orders", 0, Offset::Offset(3)).unwrap();
-    offsets.add_partition_offset("orders", 1, Offset::Offset(1)).unwrap();
-    offsets.add_partition_offset("orders", 2, Offset::Offset(2)).unwrap();
+    for (partition, offset) in (0..20).zip([3, 1].into_iter().chain(std::iter::repeat(2))) {
+        offsets.add_partition_offset("orders", partition, Offset::Offset(offset)).unwrap();
+    }
     consumer.commit(&offsets, CommitMode::Sync).unwrap();
 
     let mut browser = browser("stuck.js", &address(broker.process())).spawn();

@@ -1,5 +1,5 @@
 // The group billing has read all three records of orders-0. In orders-1, it is stuck at offset 1.
-// More records, but newer ones, wait in orders-2 for the same consumer.
+// More records, but newer ones, wait in 18 other partitions for the same consumer.
 const assert = require("node:assert/strict");
 const { walk } = require("../walk.js");
 const { withPage, says, json } = require("./lib.js");
@@ -35,7 +35,8 @@ walk(() =>
       while ((await json(page, "/groups/billing")).members > 0);
       await page.click("button:has-text('Reset the offsets')");
       await page.waitForURL("**/groups/billing");
-      assert.deepEqual((await json(page, "/groups/billing")).partitions.map((it) => it.committed), [3, 2, 2]);
+      const { partitions } = await json(page, "/groups/billing");
+      assert.deepEqual(partitions.map((it) => it.committed), [3, ...Array(19).fill(2)]);
     },
     { timezoneId: "America/Los_Angeles" },
   ),

@@ -6,16 +6,13 @@ use client::{Client, ClientError, GroupListing, OffsetAt, Topic, TopicPartition}
 use http_common::{Failure, RequestContext};
 
 use super::lag::{beyond_end, lost_records};
-use super::stuck::{NextRecords, Verdict, Waiting, member_for, stuck_members};
+use super::stuck::{MAX_SUSPECTS, NextRecords, Verdict, Waiting, member_for, stuck_members};
 use super::{Attention, MAX_LISTED, RETENTION_SETTINGS, SOON, Stalls, Warning, retention_ms};
 use crate::web::format::{count, now_ms, number, span};
 use crate::web::pages::groups::Row;
 
 /// The maximum number of topics whose settings are looked up in one request.
 const TOPICS_PER_REQUEST: usize = 500;
-
-/// The maximum number of partitions whose next record is fetched in one check: those with the highest lag.
-const MAX_SUSPECTS: usize = 200;
 
 /// A group that has lag.
 struct GroupLag<'a> {

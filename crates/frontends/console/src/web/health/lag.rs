@@ -1,7 +1,7 @@
 //! Explains the lag of one consumer group.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use admin::PartitionProgress;
@@ -9,12 +9,12 @@ use client::{Client, Group, OffsetAt, Topic, TopicPartition, Transaction};
 use http_common::RequestContext;
 
 use super::Warning;
-use super::stuck::{NextRecord, NextRecords, Waiting, member_for, stuck_members};
+use super::stuck::{MAX_SUSPECTS, NextRecord, NextRecords, Waiting, member_for, stuck_members};
 use crate::web::History;
 use crate::web::format::{now_ms, number, rate, span};
 use crate::web::lag_history::Speed;
 
-/// The maximum number of partitions for which the age of the next record is looked up: those with the largest lags.
+/// The maximum number of partitions with a recent commit whose next record is fetched for its age: those with the highest lag.
 const MAX_AGES: usize = 16;
 
 /// The minimum time over which rates are measured before they are reported as a cause. Consumers commit at intervals.
@@ -83,11 +83,11 @@ impl Unread {
         let behind = progress.iter().filter(|(_, it)| it.lag() > Some(0));
         let behind: Vec<_> = behind.filter_map(|(at, it)| Some((at.clone(), it.committed?))).collect();
         let mut stalls = history.stalls.observe(&group.id, &behind);
-        stalls
-            .sort_by_key(|(at, stall)| Reverse((progress[at].lag() > Some(1), stall.is_suspect(), progress[at].lag())));
+        stalls.sort_by_key(|(at, stall)| Reverse((stall.is_suspect(), progress[at].lag())));
         let mut records = NextRecords::default();
         let mut waiting = Vec::new();
-        for (at, stall) in stalls.into_iter().take(MAX_AGES) {
+        let suspects = stalls.iter().filter(|(_, stall)| stall.is_suspect()).count();
+        for (at, stall) in stalls.into_iter().take(suspects.min(MAX_SUSPECTS) + MAX_AGES) {
             if let Ok(Some(next)) = records.find(context, &at, stall.offset).await {
                 waiting.push(Waiting { at, stall, next });
             }
@@ -136,8 +136,9 @@ pub(crate) fn causes(
     held_up: &[Transaction],
 ) -> Vec<String> {
     let mut causes = Vec::new();
-    let lag: i64 = progress.values().filter_map(PartitionProgress::lag).sum();
-    if lag == 0 {
+    let lagging: BTreeSet<&String> =
+        progress.iter().filter(|(_, it)| it.lag() > Some(0)).map(|(at, _)| &at.0).collect();
+    if lagging.is_empty() {
         return causes;
     }
     if group.members.is_empty() {
@@ -161,13 +162,28 @@ pub(crate) fn causes(
             "No recent commit was seen in partition {partition} of {topic}. Its consumer may be slow, or fail on a record."
         ));
     }
-    // The advice below is for consumers that make progress. More of them don't help a blocked partition.
+    // The advice is for consumers that make progress. More of them don't help a blocked partition.
     if !causes.is_empty() || !unread.stuck.is_empty() {
         return causes;
     }
-    if let Some((at, max_lag)) =
-        progress.iter().filter_map(|(at, it)| Some((at, it.lag()?))).max_by_key(|(_, lag)| *lag)
-        && progress.len() >= 3
+    let read: BTreeSet<&String> = group.members.iter().flat_map(|it| &it.partitions).map(|(topic, _)| topic).collect();
+    if let Some(topic) = lagging.difference(&read).next() {
+        causes.push(format!("No member reads {topic}, but the group has offsets for it, which count towards its lag."));
+    }
+    let lags = progress.iter().filter(|(at, _)| read.contains(&at.0)).map(|(at, it)| (at, it.lag().unwrap_or(0)));
+    causes.extend(advice(group, &lags.collect(), speed));
+    causes
+}
+
+/// Returns the causes of the lag of consumers that are not blocked. `lags` has all partitions of the topics that they read.
+fn advice(group: &Group, lags: &BTreeMap<&TopicPartition, i64>, speed: Option<Speed>) -> Vec<String> {
+    let mut causes = Vec::new();
+    let lag: i64 = lags.values().sum();
+    if lag == 0 {
+        return causes;
+    }
+    if let Some((at, &max_lag)) = lags.iter().max_by_key(|(_, lag)| **lag)
+        && lags.len() >= 3
         && max_lag as f64 > lag as f64 * UNEVEN
     {
         causes.push(format!(
@@ -187,7 +203,7 @@ pub(crate) fn causes(
         } else if read <= written {
             let advice = if is_uneven {
                 "More consumers or partitions don't help with one key: spread the keys, or make that consumer faster."
-            } else if group.members.len() < progress.len() {
+            } else if group.members.len() < lags.len() {
                 "Add consumers, up to one per partition."
             } else {
                 "Each partition has a consumer, so make them faster, or add partitions."

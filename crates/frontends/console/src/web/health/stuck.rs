@@ -19,6 +19,9 @@ const STUCK_AFTER: Duration = Duration::from_secs(5 * 60);
 /// The time for which an offset is watched instead, if it was never seen to move: twice the default commit interval.
 const MIN_OBSERVATION: Duration = Duration::from_secs(10);
 
+/// The maximum number of partitions whose next record is fetched in one check: those with the highest lag.
+pub(super) const MAX_SUSPECTS: usize = 200;
+
 /// The record that a consumer reads next.
 #[derive(Clone, Copy)]
 pub(crate) struct NextRecord {
