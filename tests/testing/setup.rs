@@ -1,7 +1,10 @@
 //! `tidelog apply`, `tidelog export` and `--if-exists`.
 
-use support::{Kafka, LIMIT, Secure};
-use testkit::process::Broker;
+use std::time::Instant;
+
+use support::librdkafka::create_replicated_topic;
+use support::{Kafka, LIMIT, Secure, Tools};
+use testkit::process::{Broker, Cluster};
 
 use crate::{Ephemeral, error_of, tidelog};
 
@@ -364,4 +367,29 @@ fn a_queue_is_created_although_its_worker_has_started_first() {
     assert!(error_of(broker.tidelog("apply -").input(file("other"))).contains("q has members"));
     broker.tidelog("apply -").input(file("jobs")).run();
     worker.wait_for_lines("first", 1, LIMIT).unwrap();
+}
+
+#[test]
+fn a_topic_is_exported_and_compared_with_its_lowest_replica_count() {
+    let cluster = Cluster::start(3).unwrap();
+    let address = cluster.addresses();
+    let run = |line: &str| tidelog(&address, line);
+    create_replicated_topic(&address, "mixed", 2, 3);
+    let plan = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&plan, r#"{"version":1,"partitions":[{"topic":"mixed","partition":1,"replicas":[2]}]}"#).unwrap();
+    let command = format!("reassign.ReassignPartitionsCommand @ --reassignment-json-file {}", plan.path().display());
+    let mut tools = Tools::at(address.clone());
+    tools.run(&format!("{command} --execute"));
+    while !tools.run(&format!("{command} --verify --preserve-throttles")).contains("is completed") {}
+
+    // Each command may ask another broker, which may not know of the move yet.
+    for broker in cluster.brokers() {
+        let deadline = Instant::now() + LIMIT;
+        while !tidelog(&broker.address(), "export topics").run().contains("replication-factor: 1") {
+            assert!(Instant::now() < deadline, "the export has another replication factor");
+        }
+    }
+    let file = |replicas| format!("topics: [{{name: mixed, replication-factor: {replicas}}}]");
+    assert_eq!(run("apply -").input(file(1)).run(), "");
+    assert!(error_of(run("apply -").input(file(3))).contains("the topic mixed has 1 replica;"));
 }
