@@ -86,7 +86,7 @@ fn an_offline_broker_with_the_only_replica_is_named_and_no_empty_directory_is_ad
     let partition = &mut state.topics[0].partitions[0];
     (partition.leader, partition.replicas, partition.in_sync) = (None, ids(&[3]), ids(&[3]));
     let hints: Vec<String> = state.problems().into_iter().map(|problem| problem.hint).collect();
-    assert!(hints[0].starts_with("start more of the brokers 3:"), "{hints:?}");
+    assert_eq!(hints[0], "start the offline brokers (3): these partitions have no other replica");
     assert!(hints[1].starts_with("restart it with its data directory"), "{hints:?}");
 }
 
