@@ -203,24 +203,19 @@ impl ClusterState {
     fn leaderless_partitions(&self) -> Option<Problem> {
         let lost: BTreeSet<&str> = self.lost_partitions().collect();
         let is_lost = |it: &UnderReplicated<'_>| lost.contains(format!("{}-{}", it.topic, it.index).as_str());
-        let partitions = self.under_replicated().filter(|it| it.leader.is_none() && !is_lost(it));
-        let (mut count, mut replicas, mut is_replicated) = (0, BTreeSet::<BrokerId>::new(), false);
-        for partition in partitions {
-            count += 1;
-            replicas.extend(partition.replicas);
-            is_replicated |= partition.replicas.len() > 1;
-        }
+        let partitions: Vec<_> = self.under_replicated().filter(|it| it.leader.is_none() && !is_lost(it)).collect();
+        let replicas: BTreeSet<&BrokerId> = partitions.iter().flat_map(|it| it.replicas).collect();
         let away = self.cluster.away.iter().filter(|broker| replicas.contains(&broker.id));
         let away: Vec<String> = away.map(|broker| broker.id.to_string()).collect();
         let hint = if away.is_empty() {
             NO_MAJORITY.to_owned()
-        } else if is_replicated {
+        } else if partitions.iter().any(|it| it.replicas.len() > 1) {
             format!("start more of the brokers {}: a majority of the replicas is needed; {LOST_DISKS}", list(away))
         } else {
             format!("start the offline brokers ({}): these partitions have no other replica", list(away))
         };
-        (count > 0).then(|| Problem {
-            what: format!("{} no leader, and can't be written or read", partitions_have(count)),
+        (!partitions.is_empty()).then(|| Problem {
+            what: format!("{} no leader, and can't be written or read", partitions_have(partitions.len())),
             hint,
         })
     }
