@@ -377,12 +377,10 @@ fn a_topic_is_exported_and_compared_with_its_lowest_replica_count() {
     create_replicated_topic(&address, "mixed", 2, 3);
     let plan = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&plan, r#"{"version":1,"partitions":[{"topic":"mixed","partition":1,"replicas":[2]}]}"#).unwrap();
-    let command = format!("reassign.ReassignPartitionsCommand @ --reassignment-json-file {}", plan.path().display());
-    let mut tools = Tools::at(address.clone());
-    tools.run(&format!("{command} --execute"));
-    while !tools.run(&format!("{command} --verify --preserve-throttles")).contains("is completed") {}
+    let command = "reassign.ReassignPartitionsCommand @ --execute --reassignment-json-file";
+    Tools::at(address.clone()).run(&format!("{command} {}", plan.path().display()));
 
-    // Each command may ask another broker, which may not know of the move yet.
+    // Each command may ask another broker, so all of them must know that the move has ended.
     for broker in cluster.brokers() {
         let deadline = Instant::now() + LIMIT;
         while !tidelog(&broker.address(), "export topics").run().contains("replication-factor: 1") {
