@@ -60,7 +60,7 @@ pub use real::RealDisk;
 pub use send::send;
 pub use sim::{Operation, SimDisk};
 pub use small::{read_start, replace};
-pub use write_back::{pace_write_back, write_back_steps};
+pub use write_back::{pace_write_back, write_back_and_wait, write_back_steps};
 
 /// A file system with files and directories. Use it as `Arc<dyn Disk>`.
 ///

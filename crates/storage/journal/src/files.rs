@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind, IoSlice};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use disk::{Disk, File, Open, pace_write_back};
+use disk::{Disk, File, Open, write_back_and_wait};
 use model::RwLock;
 
 /// The name of a file that is being filled with zeros. It is removed at start.
@@ -121,7 +121,7 @@ impl Dir {
             }
             let zeros = &ZEROS[..ZEROS.len().min((len - offset) as usize)];
             file.write_all_at(&[IoSlice::new(zeros)], offset)?;
-            pace_write_back(&*file, offset, offset + zeros.len() as u64);
+            write_back_and_wait(&*file, offset, offset + zeros.len() as u64)?;
             offset += zeros.len() as u64;
         }
         file.sync_data()?;

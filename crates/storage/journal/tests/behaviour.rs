@@ -8,7 +8,7 @@ use std::time::Duration;
 use crate::history::{Contents, DIR, in_one_thread, new_disk, open, options};
 use bytes::Bytes;
 use disk::{Disk, Open, SimDisk};
-use journal::{Done, Entry, EntryId, GroupLog, Journal};
+use journal::{Done, Entry, EntryId, GroupLog, Journal, Options};
 use model::{Mutex, RaftGroupId};
 use tokio::sync::oneshot;
 
@@ -460,4 +460,17 @@ fn a_renewal_takes_purged_entries_off_the_disk() {
             assert_eq!(journal.group(A).state().last, Some(id(40)));
         });
     }
+}
+
+#[test]
+fn a_sync_waits_behind_at_most_1_mib_of_a_new_file() {
+    in_one_thread(async {
+        let disk = new_disk(1);
+        let (journal, _) =
+            open(&disk, Options { first_file_bytes: 1 << 20, file_bytes: 8 << 20, ..options(true) }).unwrap();
+        append(&journal.group(A), 0, 10).await.unwrap();
+        settle().await;
+        assert!(disk.list(Path::new(DIR)).unwrap().iter().any(|file| file.len == 8 << 20));
+        assert_eq!(disk.drain_write_back(), 1 << 20);
+    });
 }

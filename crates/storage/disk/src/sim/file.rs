@@ -58,7 +58,9 @@ impl File for SimFile {
 
     fn sync_data(&self) -> io::Result<()> {
         let Handle { disk, inode, path } = &*self.handle;
-        disk.state().sync(*inode, path)
+        let mut state = disk.state();
+        state.queued_bytes = 0;
+        state.sync(*inode, path)
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
@@ -78,7 +80,17 @@ impl File for SimFile {
         Ok(Arc::new(SimMap { handle: self.handle.clone(), len }))
     }
 
-    fn start_write_back(&self, _offset: u64, _len: u64) {}
+    fn start_write_back(&self, _offset: u64, len: u64) {
+        let mut state = self.handle.disk.state();
+        state.queued_bytes += len;
+        state.max_queued_bytes = state.max_queued_bytes.max(state.queued_bytes);
+    }
+
+    fn wait_for_write_back(&self, _offset: u64, len: u64) -> io::Result<()> {
+        let mut state = self.handle.disk.state();
+        state.queued_bytes = state.queued_bytes.saturating_sub(len);
+        Ok(())
+    }
 
     fn start_read_ahead(&self, _offset: u64, _len: u64) {}
 

@@ -120,6 +120,13 @@ impl SimDisk {
         self.state().operations.iter().cloned().collect()
     }
 
+    /// Completes all write-back. Returns the most bytes that were in the disk's queue at once since the last call.
+    pub fn drain_write_back(&self) -> u64 {
+        let mut state = self.state();
+        state.queued_bytes = 0;
+        std::mem::take(&mut state.max_queued_bytes)
+    }
+
     /// Returns a hash of all stored names and bytes, to compare two runs with one seed.
     pub fn digest(&self) -> u64 {
         self.state().digest()

@@ -87,6 +87,9 @@ pub(super) struct DiskState {
     pub(super) mutations: u64,
     /// The most recent of these operations.
     pub(super) operations: VecDeque<Operation>,
+    /// The bytes whose write-back was started, and that no wait or sync has completed.
+    pub(super) queued_bytes: u64,
+    pub(super) max_queued_bytes: u64,
 }
 
 impl DiskState {
@@ -101,6 +104,8 @@ impl DiskState {
             faults: Faults::default(),
             mutations: 0,
             operations: VecDeque::new(),
+            queued_bytes: 0,
+            max_queued_bytes: 0,
         }
     }
 

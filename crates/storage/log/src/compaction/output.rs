@@ -3,7 +3,7 @@
 use std::io::{self, IoSlice};
 use std::sync::Arc;
 
-use disk::{File, Open};
+use disk::{File, Open, write_back_and_wait};
 use record::BatchHeader;
 
 use crate::integrity::rebuild::Indexes;
@@ -89,13 +89,12 @@ impl Output {
     }
 
     fn flush(&mut self) -> Result<(), LogError> {
-        let name = self.name();
+        let (name, end) = (self.name(), self.written + self.buffer.len() as u64);
         self.log
             .write_all_at(&[IoSlice::new(&self.buffer)], self.written)
+            .and_then(|()| write_back_and_wait(&*self.log, self.written, end))
             .map_err(self.shared.io_error(Kind::Log, name))?;
-        // Start the write-back now, so that the sync at the end is short and does not delay other syncs.
-        self.log.start_write_back(self.written, self.buffer.len() as u64);
-        self.written += self.buffer.len() as u64;
+        self.written = end;
         self.buffer.clear();
         Ok(())
     }

@@ -155,3 +155,18 @@ fn appends_continue_during_a_pass() {
     while !matches!(pass.step(1).unwrap(), CompactionStep::Done(_)) {}
     assert_eq!(lines(&log), ["3 c=1", "4 a=3", "5 b=2", "6 end=0", "7 a=9"]);
 }
+
+#[test]
+fn a_sync_waits_behind_at_most_1_mib_of_a_compaction() {
+    let disk = new_disk(1);
+    let log = new_log(&disk, LogSettings::default());
+    for key in (0..40).chain([0]) {
+        add(&log, &format!("{key}={}", "x".repeat(100_000)));
+    }
+    log.roll();
+    add(&log, "end=0");
+    disk.drain_write_back();
+    compact(&log, 0);
+    assert_eq!(seen(&log).len(), 41);
+    assert_eq!(disk.drain_write_back(), 1 << 20);
+}
