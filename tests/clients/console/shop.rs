@@ -5,8 +5,8 @@ use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::message::{Header, Headers, OwnedHeaders, OwnedMessage};
 use rdkafka::producer::{BaseRecord, Producer, ThreadedProducer};
 use rdkafka::{Message, Offset, TopicPartitionList};
-use support::LIMIT;
 use support::librdkafka::{Deliveries, acknowledged, config, create_topic, producer, read_messages, reader};
+use support::{LIMIT, Program};
 
 use super::{address, browser, launch, tidelog, walk};
 
@@ -109,4 +109,32 @@ fn a_stuck_partition_is_reported_and_its_record_can_be_skipped() {
     browser.wait_for_lines("stop the consumer", 1, LIMIT).unwrap();
     drop(consumer);
     browser.wait_for_lines("done", 1, LIMIT).unwrap();
+}
+
+#[test]
+fn a_group_with_more_lagging_partitions_than_a_page_checks_says_so() {
+    let mut broker = launch().start().unwrap();
+    let bootstrap = broker.address();
+    create_topic(&bootstrap, "wide", 201, &[]);
+    let producer = producer(&bootstrap, &[]);
+    for partition in (0..201).chain(0..201) {
+        producer.send(BaseRecord::<(), _>::to("wide").partition(partition).payload("record")).unwrap();
+    }
+    acknowledged(&producer);
+    let mut settings = config(&bootstrap);
+    settings.set("group.id", "slow").set("enable.auto.commit", "false").set("auto.offset.reset", "earliest");
+    let consumer: BaseConsumer = settings.create().unwrap();
+    consumer.subscribe(&["wide"]).unwrap();
+    read_messages(&consumer, 2 * 201);
+    let url = format!("{}/groups/slow", broker.url("http").unwrap());
+    let page_after_commit = |partitions: i32, offset| {
+        let mut offsets = TopicPartitionList::new();
+        for partition in 0..partitions {
+            offsets.add_partition_offset("wide", partition, Offset::Offset(offset)).unwrap();
+        }
+        consumer.commit(&offsets, CommitMode::Sync).unwrap();
+        Program::new("curl").args(["-sf", &url]).run()
+    };
+    assert!(page_after_commit(201, 0).contains("more than 200 have lag and no recent commit"));
+    assert!(!page_after_commit(1, 2).contains("not all partitions were checked"));
 }

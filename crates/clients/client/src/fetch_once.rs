@@ -40,10 +40,34 @@ impl Client {
         positions: &BTreeMap<i32, i64>,
         read_committed: bool,
     ) -> Result<Vec<Fetched>, ClientError> {
+        self.fetch_up_to(topic, positions, read_committed, PARTITION_BYTES).await
+    }
+
+    /// Returns only the batch at or after `offset`, if it is below the last stable offset.
+    ///
+    /// # Errors
+    /// Fails if the partition can't be read, or has no leader in time.
+    pub async fn fetch_batch(
+        &self,
+        topic: &Topic,
+        partition: i32,
+        offset: i64,
+    ) -> Result<Option<Fetched>, ClientError> {
+        // The first batch of a response is whole, even if it exceeds the limit.
+        Ok(self.fetch_up_to(topic, &BTreeMap::from([(partition, offset)]), true, 1).await?.pop())
+    }
+
+    async fn fetch_up_to(
+        &self,
+        topic: &Topic,
+        positions: &BTreeMap<i32, i64>,
+        read_committed: bool,
+        partition_bytes: i32,
+    ) -> Result<Vec<Fetched>, ClientError> {
         let mut topic = topic.clone();
         let mut retry = self.retry();
         loop {
-            match self.try_fetch_once(&topic, positions, read_committed).await {
+            match self.try_fetch_once(&topic, positions, read_committed, partition_bytes).await {
                 Ok(fetched) => return Ok(fetched),
                 Err(error) => retry.after(error).await?,
             }
@@ -56,11 +80,12 @@ impl Client {
         topic: &Topic,
         positions: &BTreeMap<i32, i64>,
         read_committed: bool,
+        partition_bytes: i32,
     ) -> Result<Vec<Fetched>, ClientError> {
         let mut leaders: BTreeMap<BrokerId, Vec<FetchPartition>> = BTreeMap::new();
         for (&index, &offset) in positions {
             let partition = FetchPartition::default().with_partition(index).with_fetch_offset(offset);
-            let partition = partition.with_partition_max_bytes(PARTITION_BYTES);
+            let partition = partition.with_partition_max_bytes(partition_bytes);
             leaders.entry(topic.leader(index)?).or_default().push(partition);
         }
         let fetches = leaders.into_iter().map(|(leader, partitions)| async move {

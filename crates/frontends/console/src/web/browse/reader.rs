@@ -115,24 +115,36 @@ impl TopicReader {
 
     /// Returns the first record from `offset` on that is not aborted, without its content.
     pub(crate) async fn next_record(&self, partition: i32, offset: i64) -> Result<Option<Row>, Failure> {
-        let (mut offset, mut found) = (offset.max(self.bounds_of(partition)?.0), None);
+        let mut offset = offset.max(self.bounds_of(partition)?.0);
+        // A page looks up hundreds of partitions, and the first batch usually has the record.
+        if let Some(batch) = self.client.fetch_batch(&self.topic, partition, offset).await? {
+            if let Some(row) = self.first_row(&batch)? {
+                return Ok(Some(row));
+            }
+            offset = batch.next_offset();
+        }
         for _ in 0..MAX_FETCHES {
             let position = BTreeMap::from([(partition, offset)]);
             let Some(fetched) = self.client.fetch_with_outcomes(&self.topic, &position).await?.pop() else {
                 return Ok(None);
             };
-            self.for_each(&fetched, &mut |it| {
-                if found.is_none() && it.outcome != Some(Outcome::Aborted) {
-                    found = Some(it.to_row(0));
-                }
-            })?;
-            if found.is_some() {
-                return Ok(found);
+            if let Some(row) = self.first_row(&fetched)? {
+                return Ok(Some(row));
             }
             offset = fetched.next_offset();
         }
         let name = &self.topic.name;
         Err(Failure::Unavailable(format!("{name}-{partition} has too many aborted records before offset {offset}")))
+    }
+
+    fn first_row(&self, fetched: &Fetched) -> Result<Option<Row>, ClientError> {
+        let mut found = None;
+        self.for_each(fetched, &mut |it| {
+            if found.is_none() && it.outcome != Some(Outcome::Aborted) {
+                found = Some(it.to_row(0));
+            }
+        })?;
+        Ok(found)
     }
 }
 

@@ -6,7 +6,9 @@ use client::{Client, ClientError, GroupListing, OffsetAt, Topic, TopicPartition}
 use http_common::{Failure, RequestContext};
 
 use super::lag::{beyond_end, lost_records};
-use super::stuck::{MAX_SUSPECTS, NextRecords, Verdict, Waiting, member_for, stuck_members};
+use super::stuck::{
+    MAX_SUSPECTS, NextRecords, Verdict, Waiting, incomplete, member_for, stuck_members, too_many_suspects,
+};
 use super::{Attention, MAX_LISTED, RETENTION_SETTINGS, SOON, Stalls, Warning, retention_ms};
 use crate::web::format::{count, now_ms, number, span};
 use crate::web::pages::groups::Row;
@@ -115,9 +117,7 @@ async fn find_stuck(
             .extend(observed.filter(|(_, stall)| stall.is_suspect()).map(|(at, stall)| (&it.listing.id, at, stall)));
     }
     suspects.sort_by_key(|(_, at, stall)| stall.offset - ends[at]);
-    // A lag of 1 is usually a transaction marker.
-    let has_more = suspects.get(MAX_SUSPECTS).is_some_and(|(_, at, stall)| ends[at] - stall.offset > 1);
-    let mut skipped = has_more.then(|| format!("more than {MAX_SUSPECTS} have lag and no recent commit"));
+    let mut skipped = too_many_suspects(suspects.iter().map(|(_, at, stall)| ends[at] - stall.offset));
     let mut by_group: BTreeMap<&String, Vec<Waiting>> = BTreeMap::new();
     for (id, at, stall) in suspects.into_iter().take(MAX_SUSPECTS) {
         match records.find(context, &at, stall.offset).await {
@@ -143,9 +143,7 @@ async fn find_stuck(
             Err(error) => skipped = Some(Failure::from(error).message()),
         }
     }
-    if let Some(reason) = skipped {
-        found.unchecked.push(format!("not all partitions were checked for stuck consumers: {reason}"));
-    }
+    found.unchecked.extend(skipped.map(incomplete));
 }
 
 /// Returns, for each partition, the offset below which retention will soon delete all records, and how soon in

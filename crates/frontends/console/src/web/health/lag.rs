@@ -9,12 +9,14 @@ use client::{Client, Group, OffsetAt, Topic, TopicPartition, Transaction};
 use http_common::RequestContext;
 
 use super::Warning;
-use super::stuck::{MAX_SUSPECTS, NextRecord, NextRecords, Waiting, member_for, stuck_members};
+use super::stuck::{
+    MAX_SUSPECTS, NextRecord, NextRecords, Waiting, incomplete, member_for, stuck_members, too_many_suspects,
+};
 use crate::web::History;
 use crate::web::format::{now_ms, number, rate, span};
 use crate::web::lag_history::Speed;
 
-/// The maximum number of partitions with a recent commit whose next record is fetched for its age: those with the highest lag.
+/// The maximum number of partitions that can't be stuck, but whose next record is fetched for its age: those with the highest lag.
 const MAX_AGES: usize = 16;
 
 /// The minimum time over which rates are measured before they are reported as a cause. Consumers commit at intervals.
@@ -69,6 +71,8 @@ pub(crate) struct Unread {
     pub(crate) next: BTreeMap<TopicPartition, NextRecord>,
     /// One warning for each member that is stuck.
     pub(crate) stuck: Vec<Warning>,
+    /// The message if some partitions that may be stuck were not checked.
+    pub(crate) unchecked: Option<String>,
     /// Of the partitions that are not known to be stuck, but whose offsets have not moved recently, the one with the oldest record.
     idle: Option<TopicPartition>,
 }
@@ -83,11 +87,19 @@ impl Unread {
         let behind = progress.iter().filter(|(_, it)| it.lag() > Some(0));
         let behind: Vec<_> = behind.filter_map(|(at, it)| Some((at.clone(), it.committed?))).collect();
         let mut stalls = history.stalls.observe(&group.id, &behind);
-        stalls.sort_by_key(|(at, stall)| Reverse((stall.is_suspect(), progress[at].lag())));
+        stalls.sort_by_key(|(at, _)| Reverse(progress[at].lag()));
+        let (suspects, others): (Vec<_>, Vec<_>) =
+            stalls.into_iter().partition(|(at, stall)| stall.is_suspect() && progress[at].member.is_some());
+        let mut skipped = too_many_suspects(suspects.iter().filter_map(|(at, _)| progress[at].lag()));
         let mut records = NextRecords::default();
         let mut waiting = Vec::new();
-        let suspects = stalls.iter().filter(|(_, stall)| stall.is_suspect()).count();
-        for (at, stall) in stalls.into_iter().take(suspects.min(MAX_SUSPECTS) + MAX_AGES) {
+        for (at, stall) in suspects.into_iter().take(MAX_SUSPECTS) {
+            match records.find(context, &at, stall.offset).await {
+                Ok(next) => waiting.extend(next.map(|next| Waiting { at, stall, next })),
+                Err(failure) => skipped = Some(failure.message()),
+            }
+        }
+        for (at, stall) in others.into_iter().take(MAX_AGES) {
             if let Ok(Some(next)) = records.find(context, &at, stall.offset).await {
                 waiting.push(Waiting { at, stall, next });
             }
@@ -95,6 +107,7 @@ impl Unread {
         let is_idle = |it: &&Waiting| it.stall.is_idle(it.next) && member_for(group, &it.at).is_some();
         Unread {
             stuck: stuck_members(group, &waiting),
+            unchecked: skipped.map(incomplete),
             idle: waiting.iter().filter(is_idle).min_by_key(|it| it.oldest_first()).map(|it| it.at.clone()),
             next: waiting.into_iter().map(|it| (it.at, it.next)).collect(),
         }
@@ -216,4 +229,33 @@ fn advice(group: &Group, lags: &BTreeMap<&TopicPartition, i64>, speed: Option<Sp
         }
     }
     causes
+}
+
+#[cfg(test)]
+mod tests {
+    use client::GroupMember;
+    use model::BrokerId;
+
+    use super::*;
+
+    #[test]
+    fn lag_in_a_topic_that_no_member_reads_is_not_blamed_on_the_members() {
+        let at = |topic: &str, partition| (topic.to_owned(), partition);
+        let partitions = vec![at("new", 0), at("new", 1)];
+        let member = GroupMember { id: "m".into(), client_id: "c".into(), host: "h".into(), partitions };
+        let group = Group {
+            id: "g".into(),
+            state: "Stable".into(),
+            assignor: "range".into(),
+            coordinator: BrokerId(1),
+            members: vec![member],
+        };
+        let lag = |end| PartitionProgress { committed: Some(0), end: Some(end), member: None };
+        let progress = BTreeMap::from([(at("new", 0), lag(0)), (at("new", 1), lag(0)), (at("old", 0), lag(900))]);
+        let speed = Speed { read: 0.0, written: 0.0, span: MIN_RATE_SPAN };
+        assert_eq!(
+            causes(&group, &progress, &Unread::default(), Some(speed), &[]),
+            ["No member reads old, but the group has offsets for it, which count towards its lag."]
+        );
+    }
 }

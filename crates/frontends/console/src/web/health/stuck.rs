@@ -22,6 +22,18 @@ const MIN_OBSERVATION: Duration = Duration::from_secs(10);
 /// The maximum number of partitions whose next record is fetched in one check: those with the highest lag.
 pub(super) const MAX_SUSPECTS: usize = 200;
 
+/// Returns the reason why a check is incomplete, if it is. `lags` has the lag of each suspect partition.
+pub(super) fn too_many_suspects(lags: impl Iterator<Item = i64>) -> Option<String> {
+    // A lag of 1 is usually a transaction marker.
+    let count = lags.filter(|lag| *lag > 1).count();
+    (count > MAX_SUSPECTS).then(|| format!("more than {MAX_SUSPECTS} have lag and no recent commit"))
+}
+
+/// Returns the message for an incomplete check.
+pub(super) fn incomplete(reason: String) -> String {
+    format!("not all partitions were checked for stuck consumers: {reason}")
+}
+
 /// The record that a consumer reads next.
 #[derive(Clone, Copy)]
 pub(crate) struct NextRecord {

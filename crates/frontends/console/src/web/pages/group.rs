@@ -45,6 +45,8 @@ struct Shown {
     uncommitted: usize,
     /// The warnings about stuck partitions and invalid offsets.
     warnings: Vec<Warning>,
+    /// The checks that are incomplete, with their reasons.
+    unchecked: Vec<String>,
     /// The causes of the lag, in words.
     causes: Vec<String>,
     /// True if the page must stay open for longer to tell the rates.
@@ -128,6 +130,7 @@ pub(crate) async fn show(
         past: if past.len() > MIN_BROKER_SAMPLES { past } else { lags },
         partitions: listed.sorted(partitions.collect())?,
         warnings: unread.stuck.into_iter().chain(invalid).collect(),
+        unchecked: unread.unchecked.into_iter().collect(),
         group: name,
     };
     context.show(&shown.group, &shown, |shown| view(shown, &listed))
@@ -152,6 +155,7 @@ fn view(it: &Shown, listed: &Listed) -> Markup {
                 )))
             }
             @for warning in &it.warnings { (warning.view("notice")) }
+            @for message in &it.unchecked { (notice(message)) }
             dl.numbers {
                 div { dt { "Lag" } dd { (or_dash(lag, number)) } }
                 div { dt { "Oldest unread record" } dd { @if lag == Some(0) { "none" } @else { (or_dash(it.lag_ms, |ms| format!("{} old", span(ms)))) } } }
