@@ -34,6 +34,9 @@ const REPLACED_BYTES: u64 = 256 * 1024 * 1024;
 /// The pause before a failed compaction is tried again. It is long, because corruption does not repair itself.
 const RETRY_AFTER_MS: i64 = 5 * 60 * 1000;
 
+/// The pause before a compaction is tried again that found no free file name: half the default `file.delete.delay.ms`.
+const RETRY_FOR_NAME_MS: i64 = 30 * 1000;
+
 /// The minimum pause between two checks of all logs, whatever `log.cleaner.backoff.ms` says.
 const MIN_BACKOFF: Duration = Duration::from_millis(10);
 
@@ -83,11 +86,10 @@ async fn work_on(candidate: Candidate) {
     // The compaction counts as failed until it succeeds, so that a pass that panics is not tried again at once.
     let id = candidate.partition.id;
     let clock = service.env.stable_clock.clone();
-    let fail = || {
-        let retry_ms = clock.now_ms().saturating_add(RETRY_AFTER_MS);
-        service.compactions.failed().insert(id, retry_ms);
+    let retry_after = |pause_ms: i64| {
+        service.compactions.failed().insert(id, clock.now_ms().saturating_add(pause_ms));
     };
-    fail();
+    retry_after(RETRY_AFTER_MS);
     match compact(&service, &candidate).await {
         Ok(()) => {
             service.compactions.failed().remove(&id);
@@ -97,7 +99,9 @@ async fn work_on(candidate: Candidate) {
             if let GivenUp::Log(LogError::Corrupt { from, .. }) = err {
                 service.repair_requests.add(id, from);
             }
-            fail();
+            // The oldest versions of the segment are about to be deleted, which frees their names.
+            let is_brief = matches!(err, GivenUp::Log(LogError::NoFreeName { .. }));
+            retry_after(if is_brief { RETRY_FOR_NAME_MS } else { RETRY_AFTER_MS });
         }
     }
 }

@@ -44,6 +44,13 @@ pub enum LogError {
         /// The problem in words.
         problem: String,
     },
+    /// The segment was replaced so often that the files of its earlier versions have all its names.
+    #[error("{}: too many earlier versions of this segment wait to be deleted: lower file.delete.delay.ms, or raise \
+             log.cleaner.backoff.ms", path.display())]
+    NoFreeName {
+        /// The segment's file.
+        path: PathBuf,
+    },
     /// The disk returned an error: it is full or broken.
     #[error("{}: {source}", path.display())]
     Io {

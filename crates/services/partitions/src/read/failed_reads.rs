@@ -46,9 +46,10 @@ pub fn log_error_code(error: &LogError) -> ErrorCode {
         LogError::OffsetOutOfRange { .. } => ErrorCode::OffsetOutOfRange,
         LogError::Corrupt { .. } => ErrorCode::CorruptMessage,
         LogError::NotAtEnd { .. } => ErrorCode::UnknownServerError,
-        LogError::Io { .. } | LogError::SyncFailed { .. } | LogError::SyncFailedBefore { .. } => {
-            ErrorCode::KafkaStorageError
-        }
+        LogError::Io { .. }
+        | LogError::NoFreeName { .. }
+        | LogError::SyncFailed { .. }
+        | LogError::SyncFailedBefore { .. } => ErrorCode::KafkaStorageError,
     }
 }
 

@@ -139,6 +139,5 @@ pub(crate) fn free_name(shared: &SharedLog, old: Name) -> Result<Name, LogError>
         name = name.next();
     }
     let path = Kind::Log.path(&shared.dir, old);
-    let source = io::Error::new(io::ErrorKind::AlreadyExists, "all names for compacted segments are taken");
-    Err(LogError::Io { path, source })
+    Err(LogError::NoFreeName { path })
 }

@@ -58,8 +58,8 @@ impl Name {
     /// The number of digits in Kafka's names.
     pub(crate) const DIGITS: u8 = 20;
 
-    /// The maximum number of digits in a name. After it the count wraps around to 20. No segment is compacted this
-    /// often while the files of all earlier compactions still exist, and a name that is in use is skipped.
+    /// The maximum number of digits in a name. After it the count wraps around to 20. A name that is in use is
+    /// skipped.
     const MAX_DIGITS: u8 = 60;
 
     /// Returns the next name to try.

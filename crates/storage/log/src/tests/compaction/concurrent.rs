@@ -170,3 +170,19 @@ fn a_sync_waits_behind_at_most_1_mib_of_a_compaction() {
     assert_eq!(seen(&log).len(), 41);
     assert_eq!(disk.drain_write_back(), 1 << 20);
 }
+
+#[test]
+fn a_segment_whose_names_are_all_taken_is_compacted_after_its_old_files_are_deleted() {
+    let disk = new_disk(1);
+    let log = new_log(&disk, LogSettings::default());
+    let error = (0..100).find_map(|value| {
+        add(&log, &format!("a={value}"));
+        log.roll();
+        add(&log, "end=0");
+        compact_by(&log, order(0)).err()
+    });
+    assert!(matches!(error, Some(LogError::NoFreeName { .. })), "{error:?}");
+    log.take_dropped().iter().for_each(|path| drop(disk.remove_file(path)));
+    compact(&log, 0);
+    assert_eq!(seen(&log).iter().filter(|it| it.key.as_deref() == Some("a")).count(), 1);
+}
