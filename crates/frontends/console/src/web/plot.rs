@@ -5,7 +5,8 @@
 use std::collections::BTreeMap;
 
 use client::{Client, OffsetAt, Topic, TopicPartition};
-use futures::future::join_all;
+use futures::FutureExt;
+use futures::future::{BoxFuture, join};
 use maud::{Markup, html};
 use serde::Serialize;
 
@@ -21,6 +22,8 @@ const MAX_PARTITIONS: usize = 3_000;
 /// The height of a plot and the width of one bar, in SVG units. The page stretches the plot to fit.
 const HEIGHT: i64 = 100;
 const BAR: i64 = 10;
+
+type Offsets = BTreeMap<TopicPartition, i64>;
 
 /// The records that were written in equal spans of time.
 #[derive(Clone, Debug, Serialize)]
@@ -42,7 +45,7 @@ impl Written {
         client: &Client,
         history: Option<&BrokerHistory>,
         topics: &[Topic],
-        ends: &BTreeMap<TopicPartition, i64>,
+        ends: &Offsets,
         span_ms: i64,
         now_ms: i64,
     ) -> Option<Self> {
@@ -50,16 +53,16 @@ impl Written {
         if partitions > MAX_PARTITIONS {
             return None;
         }
-        let times = (0..BARS).map(|bar| now_ms - (BARS - bar) * span_ms);
-        let offsets = join_all(times.clone().map(|time| client.known_offsets(topics, OffsetAt::Timestamp(time)))).await;
-        let of_topic = |topic: &Topic, time: i64, at: &BTreeMap<TopicPartition, i64>| {
-            let ends = ends.range((topic.name.clone(), 0)..=(topic.name.clone(), i32::MAX));
-            // If a partition has no record at or after the time, use its end offset.
-            let found: i64 = ends.map(|(key, end)| at.get(key).unwrap_or(end)).sum();
+        let times: Vec<i64> = (0..BARS).map(|bar| now_ms - (BARS - bar) * span_ms).collect();
+        let starts = client.known_offsets(topics, OffsetAt::Start).await;
+        let offsets = offsets_at(client, topics, &times, &starts, ends).await;
+        let of_topic = |topic: &Topic, time: i64, at: &Offsets| {
+            let found =
+                at.range((topic.name.clone(), 0)..=(topic.name.clone(), i32::MAX)).map(|(_, offset)| offset).sum();
             history.and_then(|it| it.end_after(topic.id, time)).map_or(found, |sampled| sampled.min(found))
         };
         let sum = |(time, at)| topics.iter().map(|topic| of_topic(topic, time, at)).sum();
-        let mut sums: Vec<i64> = times.zip(&offsets).map(sum).collect();
+        let mut sums: Vec<i64> = times.into_iter().zip(&offsets).map(sum).collect();
         sums.push(ends.values().sum());
         let records = sums.windows(2).map(|pair| (pair[1] - pair[0]).max(0)).collect();
         Some(Written { span_ms, until_ms: now_ms, records, unavailable: partitions.saturating_sub(ends.len()) })
@@ -84,6 +87,39 @@ impl Written {
         }
         .draw(&shapes)
     }
+}
+
+/// Returns, for each of the ascending `times`, the offsets of the first records at or after it. They are known to be between
+/// `lowest` and `highest`, which is also the result for a partition without such a record.
+///
+/// Each lookup makes the broker read a batch. So this bisects the times, and omits the partitions whose bounds are equal.
+fn offsets_at<'a>(
+    client: &'a Client,
+    topics: &'a [Topic],
+    times: &'a [i64],
+    lowest: &'a Offsets,
+    highest: &'a Offsets,
+) -> BoxFuture<'a, Vec<Offsets>> {
+    async move {
+        let (earlier, [time, later @ ..]) = times.split_at(times.len() / 2) else { return Vec::new() };
+        let mut open = topics.to_vec();
+        for Topic { name, partitions, .. } in &mut open {
+            partitions.retain(|it| {
+                let at = (name.clone(), it.index);
+                highest.get(&at).is_some_and(|offset| lowest.get(&at) != Some(offset))
+            });
+        }
+        let found = client.known_offsets(&open, OffsetAt::Timestamp(*time)).await;
+        let mut middle = highest.clone();
+        middle.iter_mut().for_each(|(at, offset)| *offset = found.get(at).map_or(*offset, |found| *found.min(offset)));
+        let (earlier, later) = join(
+            offsets_at(client, &open, earlier, lowest, &middle),
+            offsets_at(client, &open, later, &middle, highest),
+        )
+        .await;
+        earlier.into_iter().chain([middle]).chain(later).collect()
+    }
+    .boxed()
 }
 
 /// Draws a line plot. `points` are pairs of a time in ms since 1970 and a value, the oldest first. Draws nothing if

@@ -2,6 +2,7 @@
 
 use console::BrokerSample;
 use model::{Clock, SystemClock};
+use record::BatchBuilder;
 use serde_json::{Value, json};
 
 use crate::support::Site;
@@ -134,4 +135,23 @@ async fn records_that_are_gone_still_count_as_written() {
     let at_ms = SystemClock.now_ms() - 600_000;
     site.history.note(BrokerSample { at_ms, topic_ends: Some(vec![(topic.id, Some(2))]), ..BrokerSample::default() });
     assert_eq!(written().await, 3);
+}
+
+#[tokio::test]
+async fn each_record_is_counted_in_the_bar_of_its_timestamp() {
+    let site = Site::start().await;
+    let (topic, now_ms) = (site.create_topic("t", 4).await, SystemClock.now_ms());
+    let minutes_ago: [&[i64]; 3] = [&[5000, 178, 175, 93, 93, 90, 87, 20, 4, 0], &[130], &[5000]];
+    let mut timestamps = Vec::new();
+    for (partition, minutes) in (0..).zip(minutes_ago) {
+        for timestamp in minutes.iter().map(|minutes| now_ms - minutes * 60_000 - 1) {
+            let batch = BatchBuilder::new().record(timestamp, None, Some(b"x")).build().unwrap();
+            site.client.append(&topic, partition, batch).await.unwrap();
+            timestamps.push(timestamp);
+        }
+    }
+    let written = site.json("/topics/t/partitions").await["written"].take();
+    let (until_ms, span_ms) = (written["until_ms"].as_i64().unwrap(), written["span_ms"].as_i64().unwrap());
+    let count = |start: i64| timestamps.iter().filter(|ms| (start..start + span_ms).contains(ms)).count();
+    assert_eq!(written["records"], (0..60).map(|bar| count(until_ms - (60 - bar) * span_ms)).collect::<Value>());
 }
