@@ -5,6 +5,7 @@ use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::message::{Header, Headers, OwnedHeaders, OwnedMessage};
 use rdkafka::producer::{BaseRecord, Producer, ThreadedProducer};
 use rdkafka::{Message, Offset, TopicPartitionList};
+use serde_json::Value;
 use support::librdkafka::{Deliveries, acknowledged, config, create_topic, producer, read_messages, reader};
 use support::{LIMIT, Program};
 
@@ -111,30 +112,41 @@ fn a_stuck_partition_is_reported_and_its_record_can_be_skipped() {
     browser.wait_for_lines("done", 1, LIMIT).unwrap();
 }
 
+/// Returns the JSON of a page.
+fn json(console: &str, path: &str) -> Value {
+    let text = Program::new("curl").args(["-sf", "-H", "Accept: application/json", &format!("{console}{path}")]).run();
+    serde_json::from_str(&text).unwrap()
+}
+
 #[test]
-fn a_group_with_more_lagging_partitions_than_a_page_checks_says_so() {
+fn a_page_says_if_partitions_are_unchecked_and_does_not_check_markers_twice() {
     let mut broker = launch().start().unwrap();
     let bootstrap = broker.address();
     create_topic(&bootstrap, "wide", 201, &[]);
-    let producer = producer(&bootstrap, &[]);
-    for partition in (0..201).chain(0..201) {
+    let producer = producer(&bootstrap, &[("transactional.id", "wide"), ("transaction.timeout.ms", "900000")]);
+    producer.init_transactions(LIMIT).unwrap();
+    producer.begin_transaction().unwrap();
+    for partition in 0..201 {
         producer.send(BaseRecord::<(), _>::to("wide").partition(partition).payload("record")).unwrap();
     }
     acknowledged(&producer);
+    producer.commit_transaction(LIMIT).unwrap();
     let mut settings = config(&bootstrap);
     settings.set("group.id", "slow").set("enable.auto.commit", "false").set("auto.offset.reset", "earliest");
     let consumer: BaseConsumer = settings.create().unwrap();
     consumer.subscribe(&["wide"]).unwrap();
-    read_messages(&consumer, 2 * 201);
-    let url = format!("{}/groups/slow", broker.url("http").unwrap());
-    let page_after_commit = |partitions: i32, offset| {
-        let mut offsets = TopicPartitionList::new();
-        for partition in 0..partitions {
-            offsets.add_partition_offset("wide", partition, Offset::Offset(offset)).unwrap();
-        }
-        consumer.commit(&offsets, CommitMode::Sync).unwrap();
-        Program::new("curl").args(["-sf", &url]).run()
-    };
-    assert!(page_after_commit(201, 0).contains("more than 200 have lag and no recent commit"));
-    assert!(!page_after_commit(1, 2).contains("not all partitions were checked"));
+    read_messages(&consumer, 201); // librdkafka reads committed records, so all markers are written
+    let mut offsets = TopicPartitionList::new();
+    for partition in 0..201 {
+        offsets.add_partition_offset("wide", partition, Offset::Offset(1)).unwrap();
+    }
+    consumer.commit(&offsets, CommitMode::Sync).unwrap();
+
+    let console = broker.url("http").unwrap();
+    let first = json(&console, "/groups/slow");
+    assert!(first["unchecked"].to_string().contains("more than 200 have lag and no recent commit"), "{first}");
+    let second = json(&console, "/groups/slow");
+    assert_eq!((&second["lag"], &second["unchecked"]), (&Value::from(201), &Value::Array(Vec::new())));
+    assert!(second["causes"][0].as_str().unwrap().starts_with("No record is waiting"), "{second}");
+    assert_eq!(json(&console, "/")["status"], "healthy");
 }

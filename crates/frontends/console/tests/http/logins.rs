@@ -185,3 +185,15 @@ async fn an_allowed_origin_uses_only_records_and_only_with_its_own_login() {
         assert_eq!(send(head, origin).await, expected, "{head} from {origin}");
     }
 }
+
+#[tokio::test]
+async fn the_lag_in_a_hidden_topic_is_not_reported_as_no_lag() {
+    let site = site(Access::default()).await;
+    site.create_topic("t", 1).await;
+    assert_eq!(site.request(&write_as("shop:first"), "a").await.0, 200);
+    site.client.commit("g", &[(("t".to_owned(), 0), 0)].into()).await.unwrap();
+    site.client.add_acls(&[Acl { name: "t".to_owned(), ..only_for_others() }]).await.unwrap();
+    let (_, page) =
+        site.request(&format!("GET /groups/g\nauthorization: basic {}", STANDARD.encode("shop:first")), "").await;
+    assert!(page.contains("no offsets in the topics that you may see") && !page.contains("has no lag"), "{page}");
+}

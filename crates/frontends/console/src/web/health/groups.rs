@@ -113,17 +113,16 @@ async fn find_stuck(
     let mut suspects = Vec::new();
     for it in behind.iter().filter(|it| it.has_members()) {
         let observed = stalls.observe(&it.listing.id, &it.offsets).into_iter();
-        suspects
-            .extend(observed.filter(|(_, stall)| stall.is_suspect()).map(|(at, stall)| (&it.listing.id, at, stall)));
+        let observed = observed.filter(|(at, stall)| stall.is_suspect() && !stall.is_caught_up(ends[at]));
+        suspects.extend(observed.map(|(at, stall)| (&it.listing.id, at, stall)));
     }
     suspects.sort_by_key(|(_, at, stall)| stall.offset - ends[at]);
-    let mut skipped = too_many_suspects(suspects.iter().map(|(_, at, stall)| ends[at] - stall.offset));
+    let mut skipped = too_many_suspects(suspects.len());
     let mut by_group: BTreeMap<&String, Vec<Waiting>> = BTreeMap::new();
     for (id, at, stall) in suspects.into_iter().take(MAX_SUSPECTS) {
-        match records.find(context, &at, stall.offset).await {
-            Ok(Some(next)) if stall.verdict(next) != Verdict::NotStuck => {
-                by_group.entry(id).or_default().push(Waiting { at, stall, next });
-            }
+        let end = ends[&at];
+        match records.waiting(context, stalls, id, (at, stall), end).await {
+            Ok(Some(it)) if stall.verdict(it.next) != Verdict::NotStuck => by_group.entry(id).or_default().push(it),
             Ok(_) => {}
             Err(failure) => skipped = Some(failure.message()),
         }

@@ -73,6 +73,8 @@ pub(crate) struct Unread {
     pub(crate) stuck: Vec<Warning>,
     /// The message if some partitions that may be stuck were not checked.
     pub(crate) unchecked: Option<String>,
+    /// The partitions that have lag, but no record to read.
+    caught_up: BTreeSet<TopicPartition>,
     /// Of the partitions that are not known to be stuck, but whose offsets have not moved recently, the one with the oldest record.
     idle: Option<TopicPartition>,
 }
@@ -86,28 +88,31 @@ impl Unread {
     ) -> Self {
         let behind = progress.iter().filter(|(_, it)| it.lag() > Some(0));
         let behind: Vec<_> = behind.filter_map(|(at, it)| Some((at.clone(), it.committed?))).collect();
-        let mut stalls = history.stalls.observe(&group.id, &behind);
+        let end = |at: &TopicPartition| progress[at].end.unwrap_or(i64::MAX);
+        let observe = || history.stalls.observe(&group.id, &behind).into_iter();
+        let mut stalls: Vec<_> = observe().filter(|(at, stall)| !stall.is_caught_up(end(at))).collect();
         stalls.sort_by_key(|(at, _)| Reverse(progress[at].lag()));
         let (suspects, others): (Vec<_>, Vec<_>) =
             stalls.into_iter().partition(|(at, stall)| stall.is_suspect() && progress[at].member.is_some());
-        let mut skipped = too_many_suspects(suspects.iter().filter_map(|(at, _)| progress[at].lag()));
+        let mut skipped = too_many_suspects(suspects.len());
         let mut records = NextRecords::default();
         let mut waiting = Vec::new();
-        for (at, stall) in suspects.into_iter().take(MAX_SUSPECTS) {
-            match records.find(context, &at, stall.offset).await {
-                Ok(next) => waiting.extend(next.map(|next| Waiting { at, stall, next })),
+        for it in suspects.into_iter().take(MAX_SUSPECTS) {
+            let end = end(&it.0);
+            match records.waiting(context, &history.stalls, &group.id, it, end).await {
+                Ok(found) => waiting.extend(found),
                 Err(failure) => skipped = Some(failure.message()),
             }
         }
-        for (at, stall) in others.into_iter().take(MAX_AGES) {
-            if let Ok(Some(next)) = records.find(context, &at, stall.offset).await {
-                waiting.push(Waiting { at, stall, next });
-            }
+        for it in others.into_iter().take(MAX_AGES) {
+            let end = end(&it.0);
+            waiting.extend(records.waiting(context, &history.stalls, &group.id, it, end).await.unwrap_or(None));
         }
         let is_idle = |it: &&Waiting| it.stall.is_idle(it.next) && member_for(group, &it.at).is_some();
         Unread {
             stuck: stuck_members(group, &waiting),
             unchecked: skipped.map(incomplete),
+            caught_up: observe().filter(|(at, stall)| stall.is_caught_up(end(at))).map(|(at, _)| at).collect(),
             idle: waiting.iter().filter(is_idle).min_by_key(|it| it.oldest_first()).map(|it| it.at.clone()),
             next: waiting.into_iter().map(|it| (it.at, it.next)).collect(),
         }
@@ -149,9 +154,17 @@ pub(crate) fn causes(
     held_up: &[Transaction],
 ) -> Vec<String> {
     let mut causes = Vec::new();
-    let lagging: BTreeSet<&String> =
-        progress.iter().filter(|(_, it)| it.lag() > Some(0)).map(|(at, _)| &at.0).collect();
+    let lag =
+        |(at, it): (_, &PartitionProgress)| (at, it.lag().filter(|_| !unread.caught_up.contains(at)).unwrap_or(0));
+    let mut lags: BTreeMap<&TopicPartition, i64> = progress.iter().map(lag).collect();
+    let lagging: BTreeSet<&String> = lags.iter().filter(|(_, lag)| **lag > 0).map(|(&at, _)| &at.0).collect();
     if lagging.is_empty() {
+        if !unread.caught_up.is_empty() {
+            causes.push(
+                "No record is waiting. The lag counts only offsets without one, such as transaction markers."
+                    .to_owned(),
+            );
+        }
         return causes;
     }
     if group.members.is_empty() {
@@ -183,8 +196,8 @@ pub(crate) fn causes(
     if let Some(topic) = lagging.difference(&read).next() {
         causes.push(format!("No member reads {topic}, but the group has offsets for it, which count towards its lag."));
     }
-    let lags = progress.iter().filter(|(at, _)| read.contains(&at.0)).map(|(at, it)| (at, it.lag().unwrap_or(0)));
-    causes.extend(advice(group, &lags.collect(), speed));
+    lags.retain(|at, _| read.contains(&at.0));
+    causes.extend(advice(group, &lags, speed));
     causes
 }
 

@@ -2,6 +2,7 @@
 //! is observed: by pages, and once a minute by the broker that hosts the console.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::Duration;
 
 use client::TopicPartition;
@@ -32,7 +33,16 @@ pub(crate) struct Stall {
     pub(super) since: Instant,
     /// True if another offset was observed before.
     pub(super) has_moved: bool,
+    /// A lookup has found no record to read from `offset` to before this one.
+    empty_until: i64,
     observed: Instant,
+}
+
+impl Stall {
+    /// Returns true if a partition with this end offset is known to have no record left, in spite of its lag.
+    pub(super) fn is_caught_up(&self, end: i64) -> bool {
+        end <= self.empty_until
+    }
 }
 
 impl Stalls {
@@ -48,11 +58,27 @@ impl Stalls {
             let stall = match state.offsets.get(&key) {
                 Some(known) if known.offset == *offset => Stall { observed: now, ..*known },
                 None if state.offsets.len() >= MAX_OFFSETS => return None,
-                known => Stall { offset: *offset, since: now, has_moved: known.is_some(), observed: now },
+                known => Stall {
+                    offset: *offset,
+                    since: now,
+                    has_moved: known.is_some(),
+                    empty_until: *offset,
+                    observed: now,
+                },
             };
             state.offsets.insert(key, stall);
             Some((partition.clone(), stall))
         };
         offsets.iter().filter_map(observe).collect()
+    }
+
+    /// Records that these offsets have no record to read, so that later checks can go on to other partitions.
+    pub(super) fn set_empty(&self, group: &str, at: &TopicPartition, offsets: Range<i64>) {
+        let mut state = self.0.lock();
+        if let Some(stall) =
+            state.offsets.get_mut(&(group.to_owned(), at.clone())).filter(|it| it.offset == offsets.start)
+        {
+            stall.empty_until = offsets.end;
+        }
     }
 }

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use client::{Group, GroupMember, Outcome, TopicPartition};
+use client::{ClientError, Group, GroupMember, Outcome, TopicPartition};
 use http_common::{Failure, RequestContext, queue_source};
 
 use super::Warning;
-use super::stalls::Stall;
+use super::stalls::{Stall, Stalls};
 use crate::web::browse::reader::TopicReader;
 use crate::web::format::{now_ms, span};
 use crate::web::urls::{part, record_url};
@@ -22,10 +22,8 @@ const MIN_OBSERVATION: Duration = Duration::from_secs(10);
 /// The maximum number of partitions whose next record is fetched in one check: those with the highest lag.
 pub(super) const MAX_SUSPECTS: usize = 200;
 
-/// Returns the reason why a check is incomplete, if it is. `lags` has the lag of each suspect partition.
-pub(super) fn too_many_suspects(lags: impl Iterator<Item = i64>) -> Option<String> {
-    // A lag of 1 is usually a transaction marker.
-    let count = lags.filter(|lag| *lag > 1).count();
+/// Returns the reason why a check of this many suspect partitions is incomplete, if it is.
+pub(super) fn too_many_suspects(count: usize) -> Option<String> {
     (count > MAX_SUSPECTS).then(|| format!("more than {MAX_SUSPECTS} have lag and no recent commit"))
 }
 
@@ -77,11 +75,39 @@ impl NextRecords {
             self.0.insert(topic.clone(), if is_queue { None } else { Some(TopicReader::open(context, topic).await?) });
         }
         let Some(Some(reader)) = self.0.get(topic) else { return Ok(None) };
-        Ok(reader.next_record(*partition, committed).await?.map(|row| NextRecord {
+        let row = reader.next_record(*partition, committed).await.map_err(without_flags)?;
+        Ok(row.map(|row| NextRecord {
             offset: row.offset,
             timestamp_ms: Some(row.timestamp).filter(|ms| (0..=now_ms()).contains(ms)),
             is_uncommitted: row.transaction == Some(Outcome::Open),
         }))
+    }
+
+    /// Like [`find`](Self::find), for a group's offset in a partition that ends at `end`. Tells `stalls` if no record is left.
+    pub(super) async fn waiting(
+        &mut self,
+        context: &RequestContext,
+        stalls: &Stalls,
+        group: &str,
+        (at, stall): (TopicPartition, Stall),
+        end: i64,
+    ) -> Result<Option<Waiting>, Failure> {
+        let next = self.find(context, &at, stall.offset).await?;
+        let is_queue = matches!(self.0.get(&at.0), Some(None));
+        if next.is_none() && !is_queue {
+            stalls.set_empty(group, &at, stall.offset..end);
+        }
+        Ok(next.map(|next| Waiting { at, stall, next }))
+    }
+}
+
+/// Removes the advice for the command line from an error.
+fn without_flags(failure: Failure) -> Failure {
+    match failure {
+        Failure::Cluster(ClientError::Unreadable { topic, partition, offset, reason, .. }) => {
+            Failure::Unavailable(format!("{topic}-{partition} cannot be read at offset {offset}: {reason}"))
+        }
+        other => other,
     }
 }
 

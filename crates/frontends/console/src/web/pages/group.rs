@@ -87,16 +87,25 @@ pub(crate) async fn show(
     let group = client.group(&name).await?;
     let mut progress = group_positions(client, &group).await?;
     let names: BTreeSet<&String> = progress.keys().map(|(topic, _)| topic).collect();
-    let topics = join_all(names.into_iter().map(|name| client.topic(name))).await;
+    let topics = join_all(names.iter().map(|name| client.topic(name))).await;
+    let omitted = names
+        .iter()
+        .zip(&topics)
+        .find_map(|(name, topic)| Some(format!("the lag omits {name}: {}", topic.as_ref().err()?)));
     let topics: Vec<Topic> = topics.into_iter().flatten().collect();
     let ends = client.known_offsets(&topics, OffsetAt::End).await;
     progress.iter_mut().for_each(|(at, it)| it.end = ends.get(at).copied());
     let is_unavailable = |at: &&TopicPartition| !ends.contains_key(at) && topics.iter().any(|it| it.name == at.0);
-    let sum = |number: fn(&PartitionProgress) -> Option<i64>| progress.values().filter_map(number).sum::<i64>();
-    let lag = sum(PartitionProgress::lag);
-    let speed = history.lags.add(&name, sum(|it| it.end.and(it.committed)), sum(|it| it.committed.and(it.end)));
+    let unavailable = progress.keys().filter(is_unavailable).count();
+    let leaderless = (unavailable > 0)
+        .then(|| format!("the lag omits {} for which no leader responds", count(unavailable, "partition")));
+    let lag: i64 = progress.values().filter_map(PartitionProgress::lag).sum();
+    let offsets: Vec<(i64, i64)> = progress.values().filter_map(|it| it.committed.zip(it.end)).collect();
+    let speed = history.lags.add(&name, &offsets);
     let lags = history.lags.lags(&name);
-    let past = history.broker.as_ref().map(|past| past.lag_of(&name)).unwrap_or_default();
+    // The broker's samples include the topics that this user may not see.
+    let past = history.broker.as_ref().filter(|_| omitted.is_none() && !progress.is_empty());
+    let past = past.map(|past| past.lag_of(&name)).unwrap_or_default();
     let lost = lost(client, &topics, &progress).await;
     let unread = Unread::find(&context, &history, &group, &progress).await;
     let held_up = if lag > 0 { transactions_ahead(client, &topics, &progress).await } else { Vec::new() };
@@ -115,7 +124,7 @@ pub(crate) async fn show(
     let invalid = progress.iter().find_map(|(at, it)| beyond_end(&name, at, it.committed?, it.end?));
     let shown = Shown {
         uncommitted: progress.values().filter(|it| it.committed.is_none() && it.end > Some(0)).count(),
-        unavailable: progress.keys().filter(is_unavailable).count(),
+        unavailable,
         causes: lost.into_iter().chain(causes(&group, &progress, &unread, speed, &held_up)).collect(),
         is_measuring: lag > 0 && !group.members.is_empty() && speed.filter(is_measured).is_none(),
         state: group.state,
@@ -130,7 +139,7 @@ pub(crate) async fn show(
         past: if past.len() > MIN_BROKER_SAMPLES { past } else { lags },
         partitions: listed.sorted(partitions.collect())?,
         warnings: unread.stuck.into_iter().chain(invalid).collect(),
-        unchecked: unread.unchecked.into_iter().collect(),
+        unchecked: [leaderless, omitted, unread.unchecked].into_iter().flatten().collect(),
         group: name,
     };
     context.show(&shown.group, &shown, |shown| view(shown, &listed))
@@ -138,16 +147,14 @@ pub(crate) async fn show(
 
 fn view(it: &Shown, listed: &Listed) -> Markup {
     let base_url = format!("/groups/{}", part(&it.group));
-    let lag = Some(it.lag).filter(|lag| *lag > 0 || it.unavailable + it.uncommitted + it.warnings.len() == 0);
+    let doubts = it.uncommitted + it.warnings.len() + it.unchecked.len();
+    let lag = Some(it.lag).filter(|lag| *lag > 0 || (doubts == 0 && !it.partitions.is_empty()));
     html! {
         header {
             h1 { (it.group) }
             a.button href={ (base_url) "/move" } { "Reset offsets…" }
         }
         (live("group", 5, &html! {
-            @if it.unavailable > 0 {
-                (notice(&format!("the lag omits {} for which no leader responds", count(it.unavailable, "partition"))))
-            }
             @if it.uncommitted > 0 {
                 (notice(&format!(
                     "the lag omits {} without a committed offset. If that lasts, the consumers don't commit, or fail on their first record",
@@ -163,6 +170,7 @@ fn view(it: &Shown, listed: &Listed) -> Markup {
                 div { dt { "Members" } dd { (it.members) } }
             }
             @if lag == Some(0) { p { "The group has no lag." } }
+            @if it.partitions.is_empty() { p { "The group has no offsets in the topics that you may see." } }
             @for cause in &it.causes { p.cause { (cause) } }
             @if it.is_measuring { p.none { "Measuring the rates of reading and writing. Keep this page open for about 20 s." } }
             (line_plot("Lag", &it.past, number))
