@@ -8,7 +8,7 @@ use std::time::Duration;
 use client::TopicPartition;
 use model::{Mutex, TopicId};
 
-use crate::web::health::Stalls;
+use crate::web::health::{Ends, Stalls};
 
 /// The time between two samples. `MAX_SAMPLES` samples cover three hours.
 pub const INTERVAL: Duration = Duration::from_secs(60);
@@ -58,7 +58,7 @@ impl BrokerHistory {
     /// Records each group's committed offsets in the partitions where it has lag.
     pub fn note_offsets(&self, groups: &[(&str, &[(TopicPartition, i64)])]) {
         for (group, offsets) in groups {
-            self.stalls.observe(group, offsets);
+            self.stalls.observe(group, offsets, &Ends::default());
         }
     }
 

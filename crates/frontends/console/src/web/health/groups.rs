@@ -9,7 +9,7 @@ use super::lag::{beyond_end, lost_records};
 use super::stuck::{
     MAX_SUSPECTS, NextRecords, Verdict, Waiting, incomplete, member_for, stuck_members, too_many_suspects,
 };
-use super::{Attention, MAX_LISTED, RETENTION_SETTINGS, SOON, Stalls, Warning, retention_ms};
+use super::{Attention, Ends, MAX_LISTED, RETENTION_SETTINGS, SOON, Stalls, Warning, retention_ms};
 use crate::web::format::{count, now_ms, number, span};
 use crate::web::pages::groups::Row;
 
@@ -72,7 +72,7 @@ pub(super) async fn check(
     omit_markers(context, &mut records, &mut behind, &ends, &expiring).await;
     // Losses that can still be prevented come first.
     found.warnings.extend(behind.iter().filter_map(|it| about_to_lose(it, &starts, &expiring)));
-    find_stuck(context, &mut records, stalls, &behind, &ends, found).await;
+    find_stuck(context, &mut records, stalls, &behind, &topics, &ends, found).await;
     found.warnings.extend(behind.iter().filter_map(|it| has_lost(it, &starts)));
     for (group, offsets) in &committed {
         let invalid = offsets.iter().find_map(|(at, offset)| beyond_end(group, at, *offset, *ends.get(at)?));
@@ -107,21 +107,21 @@ async fn find_stuck(
     records: &mut NextRecords,
     stalls: &Stalls,
     behind: &[GroupLag<'_>],
+    topics: &[Topic],
     ends: &BTreeMap<TopicPartition, i64>,
     found: &mut Attention,
 ) {
-    let mut suspects = Vec::new();
+    let (mut suspects, known_ends) = (Vec::new(), Ends::new(topics, ends));
     for it in behind.iter().filter(|it| it.has_members()) {
-        let observed = stalls.observe(&it.listing.id, &it.offsets).into_iter();
-        let observed = observed.filter(|(at, stall)| stall.is_suspect() && !stall.is_caught_up(ends[at]));
+        let observed = stalls.observe(&it.listing.id, &it.offsets, &known_ends).into_iter();
+        let observed = observed.filter(|(_, stall)| stall.is_suspect() && !stall.is_caught_up);
         suspects.extend(observed.map(|(at, stall)| (&it.listing.id, at, stall)));
     }
     suspects.sort_by_key(|(_, at, stall)| stall.offset - ends[at]);
     let mut skipped = too_many_suspects(suspects.len());
     let mut by_group: BTreeMap<&String, Vec<Waiting>> = BTreeMap::new();
     for (id, at, stall) in suspects.into_iter().take(MAX_SUSPECTS) {
-        let end = ends[&at];
-        match records.waiting(context, stalls, id, (at, stall), end).await {
+        match records.waiting(context, stalls, id, (at, stall)).await {
             Ok(Some(it)) if stall.verdict(it.next) != Verdict::NotStuck => by_group.entry(id).or_default().push(it),
             Ok(_) => {}
             Err(failure) => skipped = Some(failure.message()),

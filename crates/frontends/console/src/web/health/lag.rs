@@ -8,10 +8,10 @@ use admin::PartitionProgress;
 use client::{Client, Group, OffsetAt, Topic, TopicPartition, Transaction};
 use http_common::RequestContext;
 
-use super::Warning;
 use super::stuck::{
     MAX_SUSPECTS, NextRecord, NextRecords, Waiting, incomplete, member_for, stuck_members, too_many_suspects,
 };
+use super::{Ends, Warning};
 use crate::web::History;
 use crate::web::format::{now_ms, number, rate, span};
 use crate::web::lag_history::Speed;
@@ -85,12 +85,12 @@ impl Unread {
         history: &History,
         group: &Group,
         progress: &BTreeMap<TopicPartition, PartitionProgress>,
+        ends: &Ends,
     ) -> Self {
         let behind = progress.iter().filter(|(_, it)| it.lag() > Some(0));
         let behind: Vec<_> = behind.filter_map(|(at, it)| Some((at.clone(), it.committed?))).collect();
-        let end = |at: &TopicPartition| progress[at].end.unwrap_or(i64::MAX);
-        let observe = || history.stalls.observe(&group.id, &behind).into_iter();
-        let mut stalls: Vec<_> = observe().filter(|(at, stall)| !stall.is_caught_up(end(at))).collect();
+        let observe = || history.stalls.observe(&group.id, &behind, ends).into_iter();
+        let mut stalls: Vec<_> = observe().filter(|(_, stall)| !stall.is_caught_up).collect();
         stalls.sort_by_key(|(at, _)| Reverse(progress[at].lag()));
         let (suspects, others): (Vec<_>, Vec<_>) =
             stalls.into_iter().partition(|(at, stall)| stall.is_suspect() && progress[at].member.is_some());
@@ -98,21 +98,19 @@ impl Unread {
         let mut records = NextRecords::default();
         let mut waiting = Vec::new();
         for it in suspects.into_iter().take(MAX_SUSPECTS) {
-            let end = end(&it.0);
-            match records.waiting(context, &history.stalls, &group.id, it, end).await {
+            match records.waiting(context, &history.stalls, &group.id, it).await {
                 Ok(found) => waiting.extend(found),
                 Err(failure) => skipped = Some(failure.message()),
             }
         }
         for it in others.into_iter().take(MAX_AGES) {
-            let end = end(&it.0);
-            waiting.extend(records.waiting(context, &history.stalls, &group.id, it, end).await.unwrap_or(None));
+            waiting.extend(records.waiting(context, &history.stalls, &group.id, it).await.unwrap_or(None));
         }
         let is_idle = |it: &&Waiting| it.stall.is_idle(it.next) && member_for(group, &it.at).is_some();
         Unread {
             stuck: stuck_members(group, &waiting),
             unchecked: skipped.map(incomplete),
-            caught_up: observe().filter(|(at, stall)| stall.is_caught_up(end(at))).map(|(at, _)| at).collect(),
+            caught_up: observe().filter(|(_, stall)| stall.is_caught_up).map(|(at, _)| at).collect(),
             idle: waiting.iter().filter(is_idle).min_by_key(|it| it.oldest_first()).map(|it| it.at.clone()),
             next: waiting.into_iter().map(|it| (it.at, it.next)).collect(),
         }

@@ -28,7 +28,7 @@ pub(crate) mod queues;
 mod stalls;
 mod stuck;
 
-pub(crate) use stalls::Stalls;
+pub(crate) use stalls::{Ends, Stalls};
 pub(crate) use stuck::NextRecord;
 
 /// The maximum number of listed warnings of one kind, and of listed groups with lag.

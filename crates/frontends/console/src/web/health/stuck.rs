@@ -83,19 +83,18 @@ impl NextRecords {
         }))
     }
 
-    /// Like [`find`](Self::find), for a group's offset in a partition that ends at `end`. Tells `stalls` if no record is left.
+    /// Like [`find`](Self::find), for a group's offset. Tells `stalls` if no record is left.
     pub(super) async fn waiting(
         &mut self,
         context: &RequestContext,
         stalls: &Stalls,
         group: &str,
         (at, stall): (TopicPartition, Stall),
-        end: i64,
     ) -> Result<Option<Waiting>, Failure> {
         let next = self.find(context, &at, stall.offset).await?;
         let is_queue = matches!(self.0.get(&at.0), Some(None));
         if next.is_none() && !is_queue {
-            stalls.set_empty(group, &at, stall.offset..end);
+            stalls.set_caught_up(group, &at, stall);
         }
         Ok(next.map(|next| Waiting { at, stall, next }))
     }
@@ -184,12 +183,12 @@ mod tests {
     use tokio::time::advance;
 
     use super::*;
-    use crate::web::health::Stalls;
+    use crate::web::health::Ends;
 
     #[tokio::test(start_paused = true)]
     async fn a_partition_is_stuck_only_if_an_old_record_waits_at_an_unchanged_offset() {
         let stalls = Stalls::default();
-        let observe = |offset| stalls.observe("g", &[(("t".to_owned(), 0), offset)])[0].1;
+        let observe = |offset| stalls.observe("g", &[(("t".to_owned(), 0), offset)], &Ends::default())[0].1;
         let old = NextRecord { offset: 7, timestamp_ms: Some(now_ms() - 1_800_000), is_uncommitted: false };
         assert_eq!(observe(7).verdict(old), Verdict::Undecided);
         advance(MIN_OBSERVATION).await;

@@ -18,7 +18,7 @@ use crate::web::History;
 use crate::web::form::Change;
 use crate::web::format::{count, live, now_ms, number, or_dash, span};
 use crate::web::health::lag::{Unread, beyond_end, causes, is_measured, lost, transactions_ahead};
-use crate::web::health::{NextRecord, Warning};
+use crate::web::health::{Ends, NextRecord, Warning};
 use crate::web::layout::notice;
 use crate::web::listed::Listed;
 use crate::web::plot::line_plot;
@@ -88,10 +88,8 @@ pub(crate) async fn show(
     let mut progress = group_positions(client, &group).await?;
     let names: BTreeSet<&String> = progress.keys().map(|(topic, _)| topic).collect();
     let topics = join_all(names.iter().map(|name| client.topic(name))).await;
-    let omitted = names
-        .iter()
-        .zip(&topics)
-        .find_map(|(name, topic)| Some(format!("the lag omits {name}: {}", topic.as_ref().err()?)));
+    let omit = |(name, topic): (_, &Result<_, _>)| Some(format!("the lag omits {name}: {}", topic.as_ref().err()?));
+    let omitted: Vec<String> = names.iter().zip(&topics).filter_map(omit).collect();
     let topics: Vec<Topic> = topics.into_iter().flatten().collect();
     let ends = client.known_offsets(&topics, OffsetAt::End).await;
     progress.iter_mut().for_each(|(at, it)| it.end = ends.get(at).copied());
@@ -104,10 +102,10 @@ pub(crate) async fn show(
     let speed = history.lags.add(&name, &offsets);
     let lags = history.lags.lags(&name);
     // The broker's samples include the topics that this user may not see.
-    let past = history.broker.as_ref().filter(|_| omitted.is_none() && !progress.is_empty());
+    let past = history.broker.as_ref().filter(|_| omitted.is_empty() && !progress.is_empty());
     let past = past.map(|past| past.lag_of(&name)).unwrap_or_default();
     let lost = lost(client, &topics, &progress).await;
-    let unread = Unread::find(&context, &history, &group, &progress).await;
+    let unread = Unread::find(&context, &history, &group, &progress, &Ends::new(&topics, &ends)).await;
     let held_up = if lag > 0 { transactions_ahead(client, &topics, &progress).await } else { Vec::new() };
     let partitions = progress.iter().map(|(at, it)| Partition {
         topic: at.0.clone(),
@@ -139,7 +137,7 @@ pub(crate) async fn show(
         past: if past.len() > MIN_BROKER_SAMPLES { past } else { lags },
         partitions: listed.sorted(partitions.collect())?,
         warnings: unread.stuck.into_iter().chain(invalid).collect(),
-        unchecked: [leaderless, omitted, unread.unchecked].into_iter().flatten().collect(),
+        unchecked: leaderless.into_iter().chain(omitted).chain(unread.unchecked).collect(),
         group: name,
     };
     context.show(&shown.group, &shown, |shown| view(shown, &listed))
