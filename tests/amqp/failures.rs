@@ -3,8 +3,10 @@
 use std::collections::BTreeSet;
 
 use futures::stream::{FuturesUnordered, StreamExt};
+use model::{Clock, SystemClock};
+use record::BatchBuilder;
 use support::amqp::{Client, connect, publish_confirmed};
-use support::{Program, jvm_of_tools};
+use support::{LIMIT, Program, jvm_of_tools};
 use testkit::amqp::{Argument, Event};
 use testkit::process::{Cluster, binary};
 
@@ -27,13 +29,18 @@ fn leaders_of(cluster: &Cluster, topic: &str) -> Vec<usize> {
     described["partitions"].as_array().unwrap().iter().map(|it| it["leader"].as_u64().unwrap() as usize).collect()
 }
 
-/// Creates the queue for Kafka clients `work` with the records from 1 to `last`.
-fn create_work(bootstrap: &str, last: u64) {
+/// Creates the queue for Kafka clients `work` with the records from 1 to `last`. They are in one batch, which
+/// a queue delivers whole even if it has fewer slots.
+async fn create_work(bootstrap: &str, last: u64) {
     tidelog(bootstrap, "topic create orders --partitions 1").run();
     tidelog(bootstrap, "queue create work --topic orders --backoff 1ms").run();
-    tidelog(bootstrap, "produce orders")
-        .input((1..=last).map(|number| format!("{number}\n")).collect::<String>())
-        .run();
+    let addresses = bootstrap.split(',').map(|address| address.parse().unwrap()).collect();
+    let client = client::Client::new(addresses, client::Options { timeout: LIMIT, ..client::Options::default() });
+    let add = |batch: BatchBuilder, number: u64| {
+        batch.record(SystemClock.now_ms(), None, Some(number.to_string().as_bytes()))
+    };
+    let batch = (1..=last).fold(BatchBuilder::new(), add).build().unwrap();
+    client.append(&client.topic("orders").await.unwrap(), 0, batch).await.unwrap();
 }
 
 #[test]
@@ -185,7 +192,7 @@ fn settle_after_a_leader_change(setting: &str) {
         let launch = launch().set("group.share.partition.max.record.locks", 100);
         let launch = launch.set("auto.leader.rebalance.enable", false); // only the kill may change the leader
         let mut cluster = Cluster::start_as(&vec![launch; 3]).unwrap();
-        create_work(&cluster.addresses(), 300);
+        create_work(&cluster.addresses(), 300).await;
         tidelog(&cluster.addresses(), &format!("config set group work {setting}")).run();
         let leader = leaders_of(&cluster, "orders")[0];
         let mut worker = connect(cluster.broker(leader % 3 + 1)).await;
@@ -241,7 +248,7 @@ fn an_offline_partition_fails_only_the_close_of_the_client_that_has_acknowledged
 fn an_acknowledgement_from_before_a_replay_skips_no_record() {
     with_timeout(async {
         let mut broker = launch().start().unwrap();
-        create_work(&broker.address(), 3);
+        create_work(&broker.address(), 3).await;
         let mut worker = connect(&mut broker).await;
         worker.consume("work", 3, false).await.unwrap();
         for number in 1..=3 {
