@@ -157,12 +157,24 @@ impl Garbage {
             let ends = *pin.ends_ms.get_or_insert(now_ms.saturating_add(MAX_PIN_MS));
             now_ms < idle_until && now_ms < ends
         });
+        self.take(|item| item.due_ms <= Some(now_ms))
+    }
+
+    /// Takes the items with files in `dir` that may be removed, whatever their delay.
+    pub(crate) fn take_in(&mut self, dir: &Path) -> DueFiles {
+        self.take(|item| match &item.files {
+            GarbageFiles::Files(files) => files.iter().any(|file| file.starts_with(dir)),
+            GarbageFiles::Partition(_) => false,
+        })
+    }
+
+    /// Takes the chosen items, unless a durable manifest or a pin may still need them.
+    fn take(&mut self, is_chosen: impl Fn(&Item) -> bool) -> DueFiles {
         if !self.pins.is_empty() {
             return DueFiles(Vec::new());
         }
-        let released = self.released;
-        let is_due = |item: &mut Item| item.generation < released && item.due_ms <= Some(now_ms);
-        DueFiles(self.items.extract_if(.., is_due).map(|item| item.files).collect())
+        let taken = self.items.extract_if(.., |item| item.generation < self.released && is_chosen(item));
+        DueFiles(taken.map(|item| item.files).collect())
     }
 }
 
@@ -221,5 +233,21 @@ mod tests {
         garbage.release(checkpoint);
         assert_eq!([5, 104, 105].map(|now_ms| due(&mut garbage, now_ms)), [0, 0, 1]);
         assert!(!garbage.wants_checkpoint());
+    }
+
+    #[test]
+    fn the_files_of_one_directory_skip_their_delay_but_wait_for_the_manifest_and_for_pins() {
+        let mut garbage = Garbage::default();
+        for file in ["t/1/a", "t/10/a"] {
+            garbage.add_files(vec![file.into()], i64::MAX);
+        }
+        let taken = |garbage: &mut Garbage| garbage.take_in(Path::new("t/1")).0.len();
+        assert_eq!(taken(&mut garbage), 0);
+        let checkpoint = garbage.next_generation();
+        garbage.release(checkpoint);
+        garbage.pin(PinId { term: 1, serial: 1 });
+        assert_eq!(taken(&mut garbage), 0);
+        assert_eq!([0, PIN_IDLE_MS].map(|now_ms| due(&mut garbage, now_ms)), [0, 0]);
+        assert_eq!(taken(&mut garbage), 1);
     }
 }

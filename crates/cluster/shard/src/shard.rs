@@ -50,6 +50,8 @@ struct Parts {
     health: Arc<Health>,
     /// The work of the next checkpoint.
     unsaved: Arc<Mutex<PendingCheckpoint>>,
+    /// Locked from when files are taken out of the garbage until they are unlinked.
+    removing: Arc<tokio::sync::Mutex<()>>,
     producer_queries: Arc<ProducerQueries>,
     spare_objects: Arc<Mutex<SpareObjects>>,
     disk: Arc<dyn Disk>,
@@ -76,6 +78,7 @@ impl Shard {
             view,
             health,
             unsaved,
+            removing: Arc::default(),
             producer_queries,
             spare_objects,
             disk,
@@ -166,8 +169,9 @@ impl Shard {
     }
 
     /// Removes the files that no manifest references and whose delete delay has passed. `uptime` comes from a monotonic
-    /// clock. With `is_urgent`, the delay is ignored.
+    /// clock. With `is_urgent`, the delay is ignored. Does nothing while an earlier removal runs.
     pub fn collect_garbage(&self, uptime: std::time::Duration, is_urgent: bool) {
+        let Ok(removing) = self.0.removing.clone().try_lock_owned() else { return };
         let now_ms = i64::try_from(uptime.as_millis()).unwrap_or(i64::MAX);
         let due = {
             let garbage = &mut self.0.unsaved.lock().garbage;
@@ -177,7 +181,19 @@ impl Shard {
             garbage.take_due(now_ms)
         };
         let disk = self.0.disk.clone();
-        self.0.executor.blocking(Box::new(move || due.remove(&*disk)));
+        self.0.executor.blocking(Box::new(move || {
+            due.remove(&*disk);
+            drop(removing);
+        }));
+    }
+
+    /// Removes a partition's files that no manifest references, without waiting for their delete delay, and returns
+    /// when they are gone. They stay while a member may still fetch them.
+    pub async fn collect_garbage_of(&self, partition: &Partition) {
+        let _removing = self.0.removing.lock().await;
+        let due = self.0.unsaved.lock().garbage.take_in(partition.log.dir());
+        let disk = self.0.disk.clone();
+        self.0.executor.run_blocking(move || due.remove(&*disk)).await;
     }
 
     /// Reads a piece of the state that this leader [offered](raft::StateMachine::offer), for a member that fetches it.

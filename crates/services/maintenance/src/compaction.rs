@@ -34,9 +34,6 @@ const REPLACED_BYTES: u64 = 256 * 1024 * 1024;
 /// The pause before a failed compaction is tried again. It is long, because corruption does not repair itself.
 const RETRY_AFTER_MS: i64 = 5 * 60 * 1000;
 
-/// The pause before a compaction is tried again that found no free file name: half the default `file.delete.delay.ms`.
-const RETRY_FOR_NAME_MS: i64 = 30 * 1000;
-
 /// The minimum pause between two checks of all logs, whatever `log.cleaner.backoff.ms` says.
 const MIN_BACKOFF: Duration = Duration::from_millis(10);
 
@@ -86,10 +83,10 @@ async fn work_on(candidate: Candidate) {
     // The compaction counts as failed until it succeeds, so that a pass that panics is not tried again at once.
     let id = candidate.partition.id;
     let clock = service.env.stable_clock.clone();
-    let retry_after = |pause_ms: i64| {
-        service.compactions.failed().insert(id, clock.now_ms().saturating_add(pause_ms));
+    let retry_later = || {
+        service.compactions.failed().insert(id, clock.now_ms().saturating_add(RETRY_AFTER_MS));
     };
-    retry_after(RETRY_AFTER_MS);
+    retry_later();
     match compact(&service, &candidate).await {
         Ok(()) => {
             service.compactions.failed().remove(&id);
@@ -99,9 +96,7 @@ async fn work_on(candidate: Candidate) {
             if let GivenUp::Log(LogError::Corrupt { from, .. }) = err {
                 service.repair_requests.add(id, from);
             }
-            // The oldest versions of the segment are about to be deleted, which frees their names.
-            let is_brief = matches!(err, GivenUp::Log(LogError::NoFreeName { .. }));
-            retry_after(if is_brief { RETRY_FOR_NAME_MS } else { RETRY_AFTER_MS });
+            retry_later();
         }
     }
 }
@@ -193,18 +188,28 @@ async fn compact(service: &Maintenance, candidate: &Candidate) -> Result<(), Giv
     let Candidate { here, partition, rules, need, .. } = candidate;
     let now_ms = service.env.stable_clock.now_ms();
     let allowed_need = || partition.log.compaction_need(rules, partition.known_producers().below, now_ms);
+    let checkpoint = async || here.shard.checkpoint().await.map_err(|err| GivenUp::Checkpoint(err.to_string()));
     if allowed_need() != Some(*need) {
         // Segments that were closed since the last checkpoint may not be compacted before the next one.
-        here.shard.checkpoint().await.map_err(|err| GivenUp::Checkpoint(err.to_string()))?;
+        checkpoint().await?;
     }
     if allowed_need().is_none() {
         return Err(GivenUp::Checkpoint("entries still wait for the disk".to_owned()));
     }
+    let mut has_freed_names = false;
     loop {
         let order = order(service, partition, *rules);
         let mut replaced = Replaced { candidate, bytes: 0 };
         let ended = pass(candidate, partition.log.compact(order), &mut replaced).await;
         replaced.request_checkpoint(); // also after a failure: the pass may have replaced some segments
+        if !has_freed_names && matches!(ended, Err(GivenUp::Log(LogError::NoFreeName { .. }))) {
+            // The earlier versions of a segment give up their names before `file.delete.delay.ms` has passed.
+            checkpoint().await?;
+            here.shard.collect_garbage_of(partition).await;
+            has_freed_names = true;
+            continue;
+        }
+        has_freed_names = false;
         match ended? {
             Some(CompactionReport { bytes_before, bytes_after, has_more }) => {
                 let (topic, index) = (&partition.topic, partition.id.index);

@@ -234,3 +234,23 @@ async fn compaction_continues_as_soon_as_an_open_transaction_has_ended() {
     until(async || client.records("events").await.len() < 10).await;
     broker.stop().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn compaction_continues_when_a_segment_has_more_old_versions_than_names() {
+    let (broker, mut client) = start(&SimDisk::new(0)).await;
+    let settings = [
+        ("cleanup.policy", "compact"),
+        ("internal.segment.bytes", "2000"),
+        ("min.cleanable.dirty.ratio", "0.01"),
+        ("file.delete.delay.ms", "864000000"),
+    ];
+    client.create("events", &settings).await;
+    for round in 0..100 {
+        for _ in 0..2 {
+            let value = format!("{round}{}", "x".repeat(1000)); // a segment holds only one
+            assert_eq!(client.produce("events", Some("key"), Some(&value)).await, 0);
+        }
+        until(async || client.records("events").await.len() == 2).await;
+    }
+    broker.stop().await;
+}

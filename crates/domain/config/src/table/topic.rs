@@ -46,7 +46,7 @@ pub(super) const SETTINGS: &[Setting] = &[
     boolean("errors.deadletterqueue.group.enable").default("false")
         .works("Allows share groups to write their dead letters to this topic."),
     long("file.delete.delay.ms").default("60000").at_least(0).inherits(&[from("log.segment.delete.delay.ms")])
-        .works("Time after which the files of a deleted segment are removed, unless the disk is low on space."),
+        .works("Time after which the files of a deleted segment are removed, unless the disk is low on space or compaction needs their names."),
     long("flush.messages").default("9223372036854775807").at_least(1).inherits(&[from("log.flush.interval.messages")])
         .works("Maximum number of unsynced records. With `durability = fsync` every record is synced before it is acknowledged, so every value is accepted. With `durability = relaxed` a topic can't set it."),
     long("flush.ms").default("9223372036854775807").at_least(0).inherits(&[from("log.flush.interval.ms"), from("log.flush.scheduler.interval.ms")])

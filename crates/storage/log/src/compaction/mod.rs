@@ -34,7 +34,6 @@ use std::sync::atomic::Ordering;
 pub use aborted::AbortedTransaction;
 pub use need::{CompactionNeed, CompactionRules};
 pub use order::CompactionOrder;
-pub(crate) use output::free_name;
 pub(crate) use rewrite::Rewrite;
 
 use crate::log_state::SharedLog;

@@ -16,6 +16,9 @@ use crate::{LogError, LogSettings};
 /// Bytes that are written at a time.
 const CHUNK_BYTES: usize = 1024 * 1024;
 
+/// The number of a segment's names that compaction leaves free, so that the log can always adopt the leader's segment.
+const SPARE_NAMES: usize = 4;
+
 /// A new segment that is not part of the log yet. Dropping it before [`finish`](Self::finish) removes its files.
 pub(super) struct Output {
     shared: Arc<SharedLog>,
@@ -30,7 +33,7 @@ pub(super) struct Output {
 impl Output {
     /// Creates the file of a new segment. Its name is the first free one after the name in `info`.
     pub(super) fn create(shared: Arc<SharedLog>, info: SegmentInfo) -> Result<Self, LogError> {
-        let name = free_name(&shared, info.name())?;
+        let name = shared.free_name(info.name(), SPARE_NAMES)?;
         let path = Kind::Log.path(&shared.dir, name);
         let log = shared.files.disk().open(&path, Open::CreateNew).map_err(LogError::io(&path))?;
         let indexes = Indexes::new(SegmentInfo { digits: name.digits, ..info });
@@ -122,22 +125,4 @@ pub(super) fn remove(shared: &SharedLog, name: Name) {
             tracing::warn!(path = %path.display(), %error, "a file of an aborted compaction could not be removed");
         }
     }
-}
-
-/// Returns the first name after `old` that no file has. Files of earlier compactions may still exist.
-pub(crate) fn free_name(shared: &SharedLog, old: Name) -> Result<Name, LogError> {
-    let mut name = old.next();
-    while name != old {
-        let paths = name.paths(&shared.dir);
-        let mut is_in_use = false;
-        for path in &paths {
-            is_in_use |= shared.files.disk().exists(path).map_err(LogError::io(path))?;
-        }
-        if !is_in_use {
-            return Ok(name);
-        }
-        name = name.next();
-    }
-    let path = Kind::Log.path(&shared.dir, old);
-    Err(LogError::NoFreeName { path })
 }

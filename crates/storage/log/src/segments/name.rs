@@ -2,6 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::LogError;
+use crate::log_state::SharedLog;
+
 /// The three files of a segment, each with its own suffix. Brokers send the number of a kind to each other
 /// ([`Piece`](crate::Piece)), so the order of the variants can't change.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -63,7 +66,7 @@ impl Name {
     const MAX_DIGITS: u8 = 60;
 
     /// Returns the next name to try.
-    pub(crate) fn next(self) -> Self {
+    fn next(self) -> Self {
         let digits = if self.digits < Self::MAX_DIGITS { self.digits.max(Self::DIGITS) + 1 } else { Self::DIGITS };
         Name { digits, ..self }
     }
@@ -77,5 +80,32 @@ impl Name {
 
     pub(crate) fn paths(self, dir: &Path) -> [PathBuf; 3] {
         Kind::ALL.map(|kind| kind.path(dir, self))
+    }
+}
+
+impl SharedLog {
+    /// Returns true if a file has this name. The files of replaced segments may still exist.
+    pub(crate) fn is_in_use(&self, name: Name) -> Result<bool, LogError> {
+        for path in name.paths(&self.dir) {
+            if self.files.disk().exists(&path).map_err(LogError::io(&path))? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Returns the first name after `old` that no file has, if `spare` more names are free.
+    pub(crate) fn free_name(&self, old: Name, spare: usize) -> Result<Name, LogError> {
+        let (mut name, mut free) = (old.next(), Vec::new());
+        while name != old {
+            if !self.is_in_use(name)? {
+                free.push(name);
+            }
+            if free.len() > spare {
+                return Ok(free[0]);
+            }
+            name = name.next();
+        }
+        Err(LogError::NoFreeName { path: Kind::Log.path(&self.dir, old) })
     }
 }

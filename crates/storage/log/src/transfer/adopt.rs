@@ -8,7 +8,6 @@ use disk::{Disk, Open};
 
 use super::stage::{StagedFiles, file_name};
 use super::{MissingPart, PIECE_BYTES, SegmentPlan};
-use crate::compaction::free_name;
 use crate::log_state::SharedLog;
 use crate::segments::name::{Kind, Name};
 use crate::segments::segment::Segment;
@@ -87,12 +86,8 @@ impl SharedLog {
     /// Links a whole segment into the log's directory. The file name must be unused, since the durable manifest may
     /// reference the existing files.
     fn move_in(&self, plan: &SegmentPlan, staged: &StagedFiles, tag: &str) -> Result<Segment, LogError> {
-        let (disk, theirs) = (self.files.disk(), plan.theirs.name());
-        let mut is_in_use = false;
-        for path in theirs.paths(&self.dir) {
-            is_in_use |= disk.exists(&path).map_err(LogError::io(&path))?;
-        }
-        let name = if is_in_use { free_name(self, theirs)? } else { theirs };
+        let theirs = plan.theirs.name();
+        let name = if self.is_in_use(theirs)? { self.free_name(theirs, 0)? } else { theirs };
         let mut segment = Segment::new(plan.theirs);
         segment.info.digits = name.digits;
         let log = file_name(theirs, Kind::Log, 0, if plan.is_pristine { "" } else { tag });

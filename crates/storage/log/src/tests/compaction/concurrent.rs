@@ -182,6 +182,8 @@ fn a_segment_whose_names_are_all_taken_is_compacted_after_its_old_files_are_dele
         compact_by(&log, order(0)).err()
     });
     assert!(matches!(error, Some(LogError::NoFreeName { .. })), "{error:?}");
+    let first = log.describe().unwrap().segments[0].name();
+    assert!(log.shared.free_name(first, 0).is_ok(), "the leader's segment can still be adopted");
     log.take_dropped().iter().for_each(|path| drop(disk.remove_file(path)));
     compact(&log, 0);
     assert_eq!(seen(&log).iter().filter(|it| it.key.as_deref() == Some("a")).count(), 1);
