@@ -24,8 +24,6 @@ pub(super) enum Halt {
     Done,
     /// Standard output cannot be written.
     Output(io::Error),
-    /// Reading from the cluster failed.
-    Client(ClientError),
     /// Any other error.
     Failed(Failure),
 }
@@ -38,7 +36,12 @@ impl From<Failure> for Halt {
 
 impl From<ClientError> for Halt {
     fn from(reason: ClientError) -> Self {
-        Halt::Client(reason)
+        Halt::Failed(match reason {
+            ClientError::Unreadable { partition, skip_to, .. } => {
+                format!("{reason}; skip it with `--partition {partition} --offset {skip_to}`").into()
+            }
+            _ => reason.into(),
+        })
     }
 }
 

@@ -133,9 +133,7 @@ pub enum ClientError {
         reason: Box<ClientError>,
     },
     /// A batch that cannot be read.
-    #[error(
-        "{topic}-{partition} cannot be read at offset {offset}: {reason}; skip it with `--partition {partition} --offset {skip_to}`"
-    )]
+    #[error("{topic}-{partition} cannot be read at offset {offset}: {reason}")]
     Unreadable {
         /// The topic.
         topic: String,

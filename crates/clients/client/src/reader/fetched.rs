@@ -242,9 +242,9 @@ mod tests {
         let mut bytes = batch(5, &["a", "b"]);
         let last = bytes.len() - 1;
         bytes[last] ^= 1;
-        let error = values(&fetched(5, bytes).unwrap()).unwrap_err().to_string();
-        assert!(error.starts_with("t-0 cannot be read at offset 5: "), "{error}");
-        assert!(error.ends_with("--offset 7`"), "{error}");
+        let error = values(&fetched(5, bytes).unwrap()).unwrap_err();
+        assert!(error.to_string().starts_with("t-0 cannot be read at offset 5: "), "{error}");
+        assert!(matches!(error, ClientError::Unreadable { skip_to: 7, .. }), "{error:?}");
     }
 
     #[test]

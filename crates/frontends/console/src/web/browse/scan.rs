@@ -179,7 +179,6 @@ impl Scan<'_> {
         edge: &mut Option<i64>,
         corruption: &mut Vec<String>,
     ) -> Result<i64, ClientError> {
-        let index = fetched.partition();
         let read = self.reader.for_each(fetched, &mut |it| {
             // The edge is the chunk's first record when scanning newest first, and otherwise its last record.
             *edge = edge.filter(|_| self.newest_first).or(Some(it.record.timestamp));
@@ -190,8 +189,8 @@ impl Scan<'_> {
             }
         });
         match read {
-            Err(ClientError::Unreadable { offset, skip_to, reason, .. }) => {
-                corruption.push(format!("{}-{index} cannot be read at offset {offset}: {reason}", fetched.topic()));
+            Err(error @ ClientError::Unreadable { skip_to, .. }) => {
+                corruption.push(error.to_string());
                 Ok(skip_to)
             }
             read => read.map(|()| fetched.next_offset()),
