@@ -10,6 +10,7 @@ use support::librdkafka::{Deliveries, acknowledged, config, create_topic, produc
 use support::{LIMIT, Program};
 
 use super::{address, browser, launch, tidelog, walk};
+use crate::java_cluster::wait_until;
 
 /// Writes an aborted, a committed and an open transaction to `payments`. Returns the producer of the open one.
 pub(super) fn write_transactions(bootstrap: &str) -> ThreadedProducer<Deliveries> {
@@ -149,4 +150,62 @@ fn a_page_says_if_partitions_are_unchecked_and_does_not_check_markers_twice() {
     assert_eq!((&second["lag"], &second["unchecked"]), (&Value::from(201), &Value::Array(Vec::new())));
     assert!(second["causes"][0].as_str().unwrap().starts_with("No record is waiting"), "{second}");
     assert_eq!(json(&console, "/")["status"], "healthy");
+}
+
+/// Returns the JSON of a page, and the number of requests of an API that the broker got for it.
+fn json_and_requests(console: &str, path: &str, api: &str) -> (Value, u64) {
+    let counts = || {
+        let text = Program::new("curl").args(["-sf", &format!("{console}/metrics")]).run();
+        ["Metadata", api].map(|api| {
+            let series = format!(r#"tidelog_request_seconds_count{{api="{api}",phase="total"}} "#);
+            text.lines().find_map(|line| line.strip_prefix(&series)).map_or(0, |count| count.parse().unwrap())
+        })
+    };
+    let (before, page) = (counts(), json(console, path));
+    wait_until("metrics that are not cached", || counts()[0] > before[0]);
+    (page, counts()[1] - before[1])
+}
+
+#[test]
+fn a_marker_that_is_about_to_expire_is_no_loss_and_is_read_once() {
+    let mut broker = launch().set("log.retention.check.interval.ms", 86_400_000).start().unwrap();
+    let (bootstrap, console) = (broker.address(), broker.url("http").unwrap());
+    create_topic(&bootstrap, "brief", 1, &[("retention.ms", "1")]);
+    let producer = producer(&bootstrap, &[("transactional.id", "brief"), ("transaction.timeout.ms", "900000")]);
+    producer.init_transactions(LIMIT).unwrap();
+    producer.begin_transaction().unwrap();
+    producer.send(BaseRecord::<(), _>::to("brief").payload("record")).unwrap();
+    producer.commit_transaction(LIMIT).unwrap();
+    read_messages(&reader(&bootstrap, "brief", 0, Offset::Beginning, &[]), 1); // so the marker is written
+    for (group, offset) in [("late", 0), ("done", 1)] {
+        let consumer: BaseConsumer = config(&bootstrap).set("group.id", group).create().unwrap();
+        let mut offsets = TopicPartitionList::new();
+        offsets.add_partition_offset("brief", 0, Offset::Offset(offset)).unwrap();
+        consumer.commit(&offsets, CommitMode::Sync).unwrap();
+    }
+
+    assert!(json_and_requests(&console, "/groups/done", "Fetch").1 > 0);
+    let (overview, fetches) = json_and_requests(&console, "/", "Fetch");
+    let warnings = overview["warnings"].to_string();
+    assert!(warnings.contains("the group late will lose") && !warnings.contains("the group done"), "{warnings}");
+    assert_eq!(fetches, 0);
+}
+
+#[test]
+fn a_plot_does_not_look_up_the_offsets_of_its_bars_again() {
+    let mut broker = launch().start().unwrap();
+    let (bootstrap, console) = (broker.address(), broker.url("http").unwrap());
+    create_topic(&bootstrap, "steady", 1, &[]);
+    let (producer, now_ms) = (producer(&bootstrap, &[]), SystemClock.now_ms());
+    for minutes_ago in (0..150).rev() {
+        producer.send(BaseRecord::<(), _>::to("steady").payload("x").timestamp(now_ms - minutes_ago * 60_000)).unwrap();
+    }
+    acknowledged(&producer);
+    let load = || {
+        let (page, lookups) = json_and_requests(&console, "/topics/steady/partitions", "ListOffsets");
+        assert_eq!(page["written"]["records"].as_array().unwrap().iter().filter_map(Value::as_i64).sum::<i64>(), 150);
+        lookups
+    };
+    let (first, second) = (load(), load());
+    assert!(first > 50 && second < 15, "{first}, then {second}");
 }

@@ -8,6 +8,7 @@
 //! | `browse` | reading, searching, showing and editing records |
 //! | `health` | the checks of the cluster, its groups, transactions and queues |
 //! | `lag_history`, `broker_history` | the last minutes of a group's lag; the last hours of the broker |
+//! | `written` | the records written in the last hours |
 //! | `cache` | slow responses, cached for some seconds |
 
 use std::sync::Arc;
@@ -25,10 +26,12 @@ pub(crate) mod pages;
 mod plot;
 mod respond;
 pub(crate) mod urls;
+mod written;
 
 /// The samples that plots, rates and the detection of stuck partitions use.
 pub(crate) struct History {
     lags: lag_history::Histories,
+    bars: written::BarOffsets,
     stalls: Arc<health::Stalls>,
     /// `None` if the console does not run in a broker.
     broker: Option<broker_history::BrokerHistory>,
@@ -37,6 +40,6 @@ pub(crate) struct History {
 impl History {
     pub(crate) fn new(broker: Option<broker_history::BrokerHistory>) -> Self {
         let stalls = broker.as_ref().map(|it| it.stalls.clone()).unwrap_or_default();
-        History { lags: lag_history::Histories::default(), stalls, broker }
+        History { lags: lag_history::Histories::default(), bars: written::BarOffsets::default(), stalls, broker }
     }
 }

@@ -68,11 +68,11 @@ pub(super) async fn check(
     topics.retain(|topic| unread.contains(&topic.name));
     let starts = client.known_offsets(&topics, OffsetAt::Start).await;
     let expiring = expiring(client, &topics, &ends, &mut found.unchecked).await?;
-    let mut records = NextRecords::default();
-    omit_markers(context, &mut records, &mut behind, &ends, &expiring).await;
+    let (mut records, unread_ends) = (NextRecords::default(), Ends::new(&topics, &ends));
+    omit_markers(context, &mut records, stalls, &mut behind, &unread_ends, &expiring).await;
     // Losses that can still be prevented come first.
     found.warnings.extend(behind.iter().filter_map(|it| about_to_lose(it, &starts, &expiring)));
-    find_stuck(context, &mut records, stalls, &behind, &topics, &ends, found).await;
+    find_stuck(context, &mut records, stalls, &behind, &unread_ends, found).await;
     found.warnings.extend(behind.iter().filter_map(|it| has_lost(it, &starts)));
     for (group, offsets) in &committed {
         let invalid = offsets.iter().find_map(|(at, offset)| beyond_end(group, at, *offset, *ends.get(at)?));
@@ -87,17 +87,25 @@ pub(super) async fn check(
 async fn omit_markers(
     context: &RequestContext,
     records: &mut NextRecords,
+    stalls: &Stalls,
     behind: &mut [GroupLag<'_>],
-    ends: &BTreeMap<TopicPartition, i64>,
+    ends: &Ends,
     expiring: &BTreeMap<TopicPartition, (i64, i64)>,
 ) {
-    for it in behind {
-        for (at, offset) in std::mem::take(&mut it.offsets) {
-            let is_candidate = ends[&at] == offset + 1 && expiring.get(&at).is_some_and(|(before, _)| offset < *before);
-            if !(is_candidate && matches!(records.find(context, &at, offset).await, Ok(None))) {
-                it.offsets.push((at, offset));
+    let is_candidate = |(at, offset): &&(TopicPartition, i64)| {
+        ends.offset(at) == Some(offset + 1) && expiring.get(at).is_some_and(|(before, _)| offset < before)
+    };
+    for GroupLag { listing, offsets, .. } in behind {
+        let candidates: Vec<_> = offsets.iter().filter(is_candidate).cloned().collect();
+        let mut markers = BTreeSet::new();
+        for (at, mut stall) in stalls.observe(&listing.id, &candidates, ends) {
+            if stall.is_caught_up
+                || matches!(records.waiting(context, stalls, &listing.id, (&at, &mut stall)).await, Ok(None))
+            {
+                markers.insert(at);
             }
         }
+        offsets.retain(|(at, _)| !markers.contains(at));
     }
 }
 
@@ -107,21 +115,20 @@ async fn find_stuck(
     records: &mut NextRecords,
     stalls: &Stalls,
     behind: &[GroupLag<'_>],
-    topics: &[Topic],
-    ends: &BTreeMap<TopicPartition, i64>,
+    ends: &Ends,
     found: &mut Attention,
 ) {
-    let (mut suspects, known_ends) = (Vec::new(), Ends::new(topics, ends));
+    let mut suspects = Vec::new();
     for it in behind.iter().filter(|it| it.has_members()) {
-        let observed = stalls.observe(&it.listing.id, &it.offsets, &known_ends).into_iter();
+        let observed = stalls.observe(&it.listing.id, &it.offsets, ends).into_iter();
         let observed = observed.filter(|(_, stall)| stall.is_suspect() && !stall.is_caught_up);
         suspects.extend(observed.map(|(at, stall)| (&it.listing.id, at, stall)));
     }
-    suspects.sort_by_key(|(_, at, stall)| stall.offset - ends[at]);
+    suspects.sort_by_key(|(_, at, stall)| ends.offset(at).map(|end| stall.offset - end));
     let mut skipped = too_many_suspects(suspects.len());
     let mut by_group: BTreeMap<&String, Vec<Waiting>> = BTreeMap::new();
-    for (id, at, stall) in suspects.into_iter().take(MAX_SUSPECTS) {
-        match records.waiting(context, stalls, id, (at, stall)).await {
+    for (id, at, mut stall) in suspects.into_iter().take(MAX_SUSPECTS) {
+        match records.waiting(context, stalls, id, (&at, &mut stall)).await {
             Ok(Some(it)) if stall.verdict(it.next) != Verdict::NotStuck => by_group.entry(id).or_default().push(it),
             Ok(_) => {}
             Err(failure) => skipped = Some(failure.message()),

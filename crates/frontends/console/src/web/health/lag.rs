@@ -89,11 +89,11 @@ impl Unread {
     ) -> Self {
         let behind = progress.iter().filter(|(_, it)| it.lag() > Some(0));
         let behind: Vec<_> = behind.filter_map(|(at, it)| Some((at.clone(), it.committed?))).collect();
-        let observe = || history.stalls.observe(&group.id, &behind, ends).into_iter();
-        let mut stalls: Vec<_> = observe().filter(|(_, stall)| !stall.is_caught_up).collect();
+        let mut stalls = history.stalls.observe(&group.id, &behind, ends);
         stalls.sort_by_key(|(at, _)| Reverse(progress[at].lag()));
+        let unchecked = stalls.iter_mut().filter(|(_, stall)| !stall.is_caught_up).map(|(at, stall)| (&*at, stall));
         let (suspects, others): (Vec<_>, Vec<_>) =
-            stalls.into_iter().partition(|(at, stall)| stall.is_suspect() && progress[at].member.is_some());
+            unchecked.partition(|(at, stall)| stall.is_suspect() && progress[at].member.is_some());
         let mut skipped = too_many_suspects(suspects.len());
         let mut records = NextRecords::default();
         let mut waiting = Vec::new();
@@ -110,7 +110,7 @@ impl Unread {
         Unread {
             stuck: stuck_members(group, &waiting),
             unchecked: skipped.map(incomplete),
-            caught_up: observe().filter(|(_, stall)| stall.is_caught_up).map(|(at, _)| at).collect(),
+            caught_up: stalls.into_iter().filter(|(_, stall)| stall.is_caught_up).map(|(at, _)| at).collect(),
             idle: waiting.iter().filter(is_idle).min_by_key(|it| it.oldest_first()).map(|it| it.at.clone()),
             next: waiting.into_iter().map(|it| (it.at, it.next)).collect(),
         }

@@ -50,6 +50,10 @@ impl Ends {
         let ids: BTreeMap<&String, TopicId> = topics.iter().map(|topic| (&topic.name, topic.id)).collect();
         Ends(offsets.iter().filter_map(|(at, offset)| Some((at.clone(), (*ids.get(&at.0)?, *offset)))).collect())
     }
+
+    pub(super) fn offset(&self, at: &TopicPartition) -> Option<i64> {
+        self.0.get(at).map(|(_, offset)| *offset)
+    }
 }
 
 impl Stalls {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use client::{ClientError, Group, GroupMember, Outcome, TopicPartition};
+use client::{Group, GroupMember, Outcome, TopicPartition};
 use http_common::{Failure, RequestContext, queue_source};
 
 use super::Warning;
@@ -64,7 +64,7 @@ pub(crate) struct NextRecords(BTreeMap<String, Option<TopicReader>>);
 
 impl NextRecords {
     /// Returns `None` for a queue, and if only transaction markers and aborted records follow the offset.
-    pub(crate) async fn find(
+    async fn find(
         &mut self,
         context: &RequestContext,
         (topic, partition): &TopicPartition,
@@ -75,7 +75,7 @@ impl NextRecords {
             self.0.insert(topic.clone(), if is_queue { None } else { Some(TopicReader::open(context, topic).await?) });
         }
         let Some(Some(reader)) = self.0.get(topic) else { return Ok(None) };
-        let row = reader.next_record(*partition, committed).await.map_err(without_flags)?;
+        let row = reader.next_record(*partition, committed).await?;
         Ok(row.map(|row| NextRecord {
             offset: row.offset,
             timestamp_ms: Some(row.timestamp).filter(|ms| (0..=now_ms()).contains(ms)),
@@ -83,30 +83,21 @@ impl NextRecords {
         }))
     }
 
-    /// Like [`find`](Self::find), for a group's offset. Tells `stalls` if no record is left.
+    /// Like [`find`](Self::find), for a group's offset. If no record is left, marks it as caught up, also in `stalls`.
     pub(super) async fn waiting(
         &mut self,
         context: &RequestContext,
         stalls: &Stalls,
         group: &str,
-        (at, stall): (TopicPartition, Stall),
+        (at, stall): (&TopicPartition, &mut Stall),
     ) -> Result<Option<Waiting>, Failure> {
-        let next = self.find(context, &at, stall.offset).await?;
+        let next = self.find(context, at, stall.offset).await?;
         let is_queue = matches!(self.0.get(&at.0), Some(None));
         if next.is_none() && !is_queue {
-            stalls.set_caught_up(group, &at, stall);
+            stalls.set_caught_up(group, at, *stall);
+            stall.is_caught_up = true;
         }
-        Ok(next.map(|next| Waiting { at, stall, next }))
-    }
-}
-
-/// Removes the advice for the command line from an error.
-fn without_flags(failure: Failure) -> Failure {
-    match failure {
-        Failure::Cluster(ClientError::Unreadable { topic, partition, offset, reason, .. }) => {
-            Failure::Unavailable(format!("{topic}-{partition} cannot be read at offset {offset}: {reason}"))
-        }
-        other => other,
+        Ok(next.map(|next| Waiting { at: at.clone(), stall: *stall, next }))
     }
 }
 

@@ -20,9 +20,10 @@ use crate::web::format::{count, live, now_ms, number, or_dash, rate, size};
 use crate::web::health::cluster::ClusterHealth;
 use crate::web::health::{Attention, Warning};
 use crate::web::layout::{copy_button, notice, scope};
-use crate::web::plot::{Written, line_plot};
+use crate::web::plot::line_plot;
 use crate::web::respond::Respond;
 use crate::web::urls::part;
+use crate::web::written::Written;
 
 /// A user's cached overview is refreshed when it is older than `FRESH`, and no longer shown when older than `MAX_AGE`.
 const FRESH: Duration = Duration::from_secs(2);
@@ -35,9 +36,6 @@ const ATTENTION_MAX_AGE: Duration = Duration::from_secs(30);
 
 /// The time for which a page waits for the groups.
 const GROUPS_TIMEOUT: Duration = Duration::from_millis(300);
-
-/// The time span of one bar of the plot. All bars together cover the last three hours.
-const SPAN_MS: i64 = 180_000;
 
 /// The maximum number of partitions whose offsets are summed up on the first page.
 const MAX_PARTITIONS: usize = 20_000;
@@ -160,7 +158,7 @@ async fn gather(client: Client, history: Arc<History>) -> Result<Overview, Failu
     let (dirs, ends) = tokio::join!(client.log_dirs(counted), client.known_offsets(&own, OffsetAt::End));
     let (a_minute_ago, written) = tokio::join!(
         client.known_offsets(&own, OffsetAt::Timestamp(now - 60_000)),
-        Written::count(&client, history.broker.as_ref(), &own, &ends, SPAN_MS, now),
+        Written::count(&client, &history, &own, &ends, now),
     );
     let mut busiest: Vec<(String, i64)> = written_since(&a_minute_ago, &ends).into_iter().collect();
     busiest.retain(|(_, records)| *records > 0);

@@ -17,12 +17,9 @@ use crate::web::form::Change;
 use crate::web::format::{count, id_list, live, now_ms, number, or_dash};
 use crate::web::layout::{scope, token};
 use crate::web::listed::Listed;
-use crate::web::plot::Written;
 use crate::web::respond::Respond;
 use crate::web::urls::{amqp_queue_url, part};
-
-/// The time span of one bar of the plot. All bars together cover the last three hours.
-const SPAN_MS: i64 = 180_000;
+use crate::web::written::Written;
 
 /// The maximum number of groups whose offsets are looked up to find the readers of a topic.
 const MAX_GROUPS: usize = 10_000;
@@ -84,7 +81,7 @@ pub(crate) async fn partitions(
         context.client.known_offsets(topics, OffsetAt::End),
         context.client.log_dirs(topics),
     );
-    let written = Written::count(&context.client, history.broker.as_ref(), topics, &ends, SPAN_MS, now_ms()).await;
+    let written = Written::count(&context.client, &history, topics, &ends, now_ms()).await;
     let ids = |brokers: &[model::BrokerId]| brokers.iter().map(|id| id.0).collect();
     let partition = |it: &client::Partition| {
         let key = (name.clone(), it.index);
