@@ -155,6 +155,23 @@ fn a_purged_queue_delivers_only_later_records() {
 }
 
 #[test]
+fn delayed_records_whose_time_has_come_are_ready_even_without_a_slot() {
+    let broker = start_broker();
+    let at = &broker.address();
+    run(at, &["topic", "create", "orders", "--partitions", "1"]);
+    run(at, &["queue", "create", "work", "--topic", "orders"]);
+    produce(at, &["orders", "--header", "queue.delay.ms=3s"], &"late\n".repeat(5000)).success().unwrap();
+    let deadline = Instant::now() + LIMIT;
+    loop {
+        let described = json(at, &["queue", "describe", "work"]);
+        if described["ready"] == 5000 && described["delayed"] == 0 {
+            break;
+        }
+        assert!(Instant::now() < deadline, "{described}");
+    }
+}
+
+#[test]
 fn a_replayed_queue_delivers_its_records_again() {
     let broker = start_broker();
     let at = &broker.address();

@@ -44,6 +44,11 @@ impl DeferredRecords {
         self.waiting.len()
     }
 
+    /// Returns the number of waiting records whose time has come.
+    pub(super) fn overdue(&self, now_ms: i64) -> usize {
+        self.by_time.range(..=(now_ms, i64::MAX)).count()
+    }
+
     /// Returns the lowest offset.
     pub(super) fn first(&self) -> Option<i64> {
         let first_due = self.due.range(0, i64::MAX).next().map(|(offset, _)| offset);

@@ -34,7 +34,7 @@ fn with_held_records(limits: ShareLimits) -> InFlight {
         }
         assert!(flight.stored(&[]).batches.len() <= 42 && flight.ranks.len() <= 21, "the window stays small");
     }
-    assert_eq!(flight.count(), [0, 200, 0, 0]);
+    assert_eq!(flight.count(at(0)), [0, 200, 0, 0]);
     flight
 }
 
@@ -55,7 +55,7 @@ fn records_that_are_set_aside_keep_their_locks_and_survive_a_change_of_leader() 
     assert_eq!(flight.next_expiry_in(at(0)), Some(3 * DAY_MS + 10));
     assert_eq!(take(&mut flight, "other", 3 * DAY_MS + 10, LONG), Some(10));
     assert!(flight.release("slow", at(0), &LONG));
-    assert_eq!(flight.count(), [199, 1, 0, 0]);
+    assert_eq!(flight.count(at(0)), [199, 1, 0, 0]);
 
     let Stored { start, batches, later, .. } = flight.stored(&[]);
     let later = later.into_iter().filter_map(|(offset, record)| Some((offset, record?)));
@@ -96,9 +96,9 @@ fn setting_the_clock_moves_delays_but_no_locks() {
     flight.learn(0, Traits { due_ms: 500, rank: 0 }, at(0));
     flight.acquire(1, 1, &mut acquirer("a", 0, 1, LIMITS));
     assert_eq!(flight.next(Now { wall_ms: 500, steady_ms: 1 }, &LIMITS), Some(0));
-    assert_eq!(flight.count(), [1, 1, 0, 0]);
+    assert_eq!(flight.count(at(0)), [1, 1, 0, 0]);
     flight.next(Now { wall_ms: -500, steady_ms: LIMITS.lock_ms }, &LIMITS);
-    assert_eq!(flight.count(), [2, 0, 0, 0]);
+    assert_eq!(flight.count(at(0)), [2, 0, 0, 0]);
 }
 
 #[test]
@@ -112,5 +112,5 @@ fn a_pause_is_not_stretched_when_the_clock_is_set_back() {
     flight.next(at(5000), &limits);
     assert_eq!(flight.next_expiry_in(at(5000)), Some(20_000));
     assert_eq!(flight.next(at(25_000), &limits), Some(1));
-    assert_eq!(flight.count(), [1, 0, 1, 0], "the delayed record keeps its time");
+    assert_eq!(flight.count(at(0)), [1, 0, 1, 0], "the delayed record keeps its time");
 }

@@ -254,11 +254,13 @@ impl InFlight {
         }
     }
 
-    /// Returns four record counts: available, acquired, not due yet, and waiting to be dead-lettered.
-    pub fn count(&self) -> [i64; 4] {
+    /// Returns four record counts: available, acquired, not due yet, and waiting to be dead-lettered. A record whose time
+    /// has come is available, even if it still waits for a slot.
+    pub fn count(&self, now: Now) -> [i64; 4] {
         let [available, acquired, archiving] = self.later.due().counts();
         let delayed = self.later.waiting() as i64 + self.count_passed_over().map_or(0, i64::from);
-        let mut count = [available, acquired, delayed, archiving];
+        let overdue = self.later.overdue(now.wall_ms) as i64;
+        let mut count = [available + overdue, acquired, delayed - overdue, archiving];
         for (first, run) in self.runs.iter() {
             let state = match run.state {
                 State::Available => 0,

@@ -247,7 +247,7 @@ fn a_verdict_counts_after_the_lock_has_expired_unless_another_member_holds_the_r
             }
             flight.settle_one("a", 0, verdict, at(10), &limits);
             let expected = if is_taken { [0, 1, 0, 0] } else { [0, 0, 0, dead_letters] };
-            assert_eq!(flight.count(), expected, "{verdict:?} with a backoff of {backoff_ms} ms");
+            assert_eq!(flight.count(at(0)), expected, "{verdict:?} with a backoff of {backoff_ms} ms");
         }
     }
 }
@@ -442,12 +442,12 @@ fn delayed_records_beyond_the_limit_block_no_others_and_survive_a_leader_change(
     let Stored { start, batches, later, .. } = flight.stored(&[]);
     let state = ShareState { start_offset: start, batches, ..ShareState::default() };
     let mut flight = InFlight::restore(&state, later.into_iter().map(|(at, it)| (at, it.unwrap())), &limits);
-    assert_eq!((flight.count(), flight.passed_over()), ([1, 0, limit + 2, 0], None));
+    assert_eq!((flight.count(at(0)), flight.passed_over()), ([1, 0, limit + 2, 0], None));
     flight.settle_one("a", 0, model::Verdict::Accept, at(100), &limits);
     assert_eq!(flight.passed_over(), Some(limit..limit + 3));
     flight.take_back(limit, traits);
     flight.took_back_to(limit + 3);
-    assert_eq!((flight.count(), flight.count_passed_over()), ([1, 0, limit, 0], None));
+    assert_eq!((flight.count(at(0)), flight.count_passed_over()), ([1, 0, limit, 0], None));
     assert_eq!(flight.take_failures().deleted, 1, "the second pass has missed one");
     assert_eq!(flight.stored(&[]).later.last(), Some(&(OVERFLOW_OFFSET, None)));
 }

@@ -17,7 +17,7 @@ use push_queue::{QueueId, RunningLease};
 use record::{BatchHeader, HEADER_BYTES};
 use serde::{Deserialize, Serialize};
 use shard::Partition;
-use share::{InFlight, Lock, MAX_LATER, ShareLimits};
+use share::{InFlight, Lock, MAX_LATER, Now, ShareLimits};
 use tokio::time::{Instant, timeout};
 
 use crate::push::share_view::OwnedShare;
@@ -142,7 +142,7 @@ impl Queues {
         let describe = |known: &Arc<SharePartition>| {
             let settings = self.shares.settings_of(self, &known.key.group);
             known.look_ahead_once(self.shares.now(), &settings);
-            (known.key.group.to_string(), known.describe(&settings.limits))
+            (known.key.group.to_string(), known.describe(self.shares.now(), &settings.limits))
         };
         let queues = self.owned_shares(None).into_iter().filter_map(|queue| self.describe_queue(queue));
         known.iter().filter(|known| known.partition.holds(self)).map(describe).chain(queues).collect()
@@ -204,10 +204,10 @@ impl Queues {
                 let locks = partition.flight().records.locks(MAX_LOCKS.min(locks_left));
                 locks_left -= locks.len();
                 let this = partition.clone();
-                let limits = settings.limits;
+                let (now, limits) = (self.shares.now(), settings.limits);
                 partition.flight().records.forget_before(partition.partition.log.log_start());
                 partition.handle_failures(self);
-                let mut described = self.env.blocking(move || this.describe(&limits)).await;
+                let mut described = self.env.blocking(move || this.describe(now, &limits)).await;
                 let first = partition.first_unfinished();
                 let corrupt = partition.partition.log.corrupt_ranges().into_iter().filter(|it| it.end > first);
                 let failed = self.partitions.failed_reads.offset_in(id).filter(|offset| *offset >= first);
@@ -252,7 +252,7 @@ fn delay_problem(records: &InFlight, limits: &ShareLimits) -> Option<String> {
 }
 
 impl SharePartition {
-    fn describe(&self, limits: &ShareLimits) -> Described {
+    fn describe(&self, now: Now, limits: &ShareLimits) -> Described {
         let log = &self.partition.log;
         let end = log.log_end();
         let (mut count, start, next, delay_problem, is_stalled) = {
@@ -260,7 +260,7 @@ impl SharePartition {
             records.forget_before(log.log_start()); // retention or DeleteRecords has removed them
             let is_stalled =
                 records.end() < end && !records.has_free_slot(limits) && !records.may_have_deliverable(limits);
-            (records.count(), records.first_due(), records.end(), delay_problem(records, limits), is_stalled)
+            (records.count(now), records.first_due(), records.end(), delay_problem(records, limits), is_stalled)
         };
         count[0] += (end - next).max(0); // records that nobody has asked for yet are available
         let oldest_ms = if start < end { timestamp_at(&self.partition, start).unwrap_or(-1) } else { -1 };
