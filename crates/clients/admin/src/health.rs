@@ -190,7 +190,8 @@ impl ClusterState {
         self.shards.iter().filter_map(|shard| shard.lost_partitions.as_ref()).flatten().map(String::as_str)
     }
 
-    fn lost(&self) -> Option<Problem> {
+    /// Returns the problem of the [lost partitions](Self::lost_partitions), if there are any.
+    pub fn lost(&self) -> Option<Problem> {
         let lost: Vec<&str> = self.lost_partitions().collect();
         (!lost.is_empty()).then(|| Problem {
             what: format!("the records of {} are lost: no broker has a replica any more", first_of(&lost)),

@@ -7,7 +7,7 @@ use std::process::Command;
 use testkit::process::{Broker, Child, Cluster, Finished};
 
 use crate::cluster::wait_for;
-use crate::support::{LIMIT, TIDELOG, fail, json, produce, run, write};
+use crate::support::{LIMIT, TIDELOG, fail, json, produce, run, spawn, write};
 
 /// Starts three brokers that notice quickly that one is offline, each with one shard for each number of replicas.
 fn start() -> Cluster {
@@ -85,6 +85,18 @@ fn a_dead_broker_with_the_only_replica_of_a_partition_can_be_drained_and_keeps_i
     run(at, &["cluster", "accept-loss"]);
     let status = wait_for(at, "with a controller", |status| status["controller_voters"].is_array());
     assert_eq!(status["controller_voters"], serde_json::json!([1, 2, 3]));
+}
+
+#[test]
+fn a_drain_that_waits_for_a_lost_partition_says_what_to_do() {
+    let mut cluster = start();
+    let at = &cluster.brokers()[0].address();
+    run(at, &["topic", "create", "alone", "--partitions", "3", "--replication-factor", "1"]);
+    wait_for(at, "healthy", |status| status["healthy"] == true);
+    cluster.broker(3).kill().unwrap();
+    wait_for(at, "without broker 3", |status| status["problems"].to_string().contains("is offline"));
+    let mut drain = spawn(at, &["cluster", "drain", "3", "--wait"]);
+    drain.wait_for_lines("`tidelog cluster accept-loss`", 1, LIMIT).unwrap();
 }
 
 fn repair(broker: &Broker, arguments: &[&str]) -> Finished {

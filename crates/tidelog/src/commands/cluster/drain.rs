@@ -7,7 +7,7 @@ use admin::ClusterState;
 use clap::Args;
 use cli::Failure;
 use cli::connect::Connect;
-use cli::output::{Output, count, print_if_terminal};
+use cli::output::{Output, count, print_if_terminal, warn};
 use client::Client;
 use model::BrokerId;
 use serde_json::json;
@@ -65,7 +65,13 @@ async fn drain(client: Client, id: BrokerId, waits: bool, output: Output) -> Res
         return Err(err.into());
     }
     let mut remaining = state.count_groups(id);
+    let mut reported = None;
     while waits && remaining > 0 {
+        // Lost partitions can't be moved until someone acts, so a script's log must show them too.
+        if let Some(lost) = state.lost().filter(|lost| reported.as_ref() != Some(lost)) {
+            warn(format!("{}; {}", lost.what, lost.hint)).await;
+            reported = Some(lost);
+        }
         let groups = count(i64::try_from(remaining).unwrap_or(i64::MAX), "group");
         let away = if state.cluster.away.is_empty() { "" } else { "; some brokers are offline" };
         print_if_terminal(&format!("broker {id} is still in {groups}{away}{}", state.ids_away()));
