@@ -149,6 +149,7 @@ impl Consume {
             // The reader has closed the pipe, so it needs no more records.
             Err(Halt::Output(err)) if err.kind() == io::ErrorKind::BrokenPipe => Ok(()),
             Err(Halt::Output(err)) => Err(format!("cannot write to standard output: {err}").into()),
+            Err(Halt::Client(err)) => Err(err.into()),
             Err(Halt::Failed(err)) => Err(err),
         }
     }

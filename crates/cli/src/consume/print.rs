@@ -24,6 +24,8 @@ pub(super) enum Halt {
     Done,
     /// Standard output cannot be written.
     Output(io::Error),
+    /// Reading from the cluster failed.
+    Client(ClientError),
     /// Any other error.
     Failed(Failure),
 }
@@ -36,12 +38,7 @@ impl From<Failure> for Halt {
 
 impl From<ClientError> for Halt {
     fn from(reason: ClientError) -> Self {
-        Halt::Failed(match reason {
-            ClientError::Unreadable { partition, skip_to, .. } => {
-                format!("{reason}; skip it with `--partition {partition} --offset {skip_to}`").into()
-            }
-            _ => reason.into(),
-        })
+        Halt::Client(reason)
     }
 }
 

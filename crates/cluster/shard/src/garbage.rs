@@ -2,13 +2,15 @@
 //! and its delay (`file.delete.delay.ms`) has passed. Files that remain when the broker stops are removed at the next
 //! start, since no manifest references them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
 use disk::Disk;
+use log::LogDescription;
+use model::PartitionId;
 use serde::{Deserialize, Serialize};
 
 use crate::limits::{MAX_PIN_MS, MAX_PINS, MAX_STATE_BYTES, PIN_IDLE_MS};
@@ -22,7 +24,7 @@ pub(crate) struct Garbage {
     generation: u64,
     /// The items of generations below this one are no longer referenced by a durable manifest.
     released: u64,
-    /// One pin for each snapshot offer that members may be fetching. No file is removed while any pin exists.
+    /// One pin for each snapshot offer that members may be fetching.
     pins: BTreeMap<PinId, Pin>,
 }
 
@@ -49,6 +51,10 @@ struct Pin {
     ends_ms: Option<i64>,
     /// The description of the offered state.
     state: Bytes,
+    /// The offered logs.
+    logs: BTreeMap<PartitionId, LogDescription>,
+    /// The generation in which the pin was made. The items of earlier ones are not offered.
+    generation: u64,
 }
 
 /// Files to remove after a delay.
@@ -113,9 +119,9 @@ impl Garbage {
         self.items.iter().any(|item| item.generation >= self.released)
     }
 
-    /// Blocks the removal of all files until the pin expires. If there are too many pins, the oldest ones are dropped.
+    /// Blocks the removal of the files that are in use now, until the pin expires. If there are too many pins, the oldest ones are dropped.
     pub(crate) fn pin(&mut self, id: PinId) {
-        self.pins.insert(id, Pin::default());
+        self.pins.insert(id, Pin { generation: self.generation, ..Pin::default() });
         while self.pins.len() > MAX_PINS {
             self.pins.pop_first();
         }
@@ -123,9 +129,9 @@ impl Garbage {
 
     /// Stores the description of the state that was pinned. Drops the oldest pins if all descriptions together are too
     /// large.
-    pub(crate) fn describe(&mut self, id: PinId, state: Bytes) {
+    pub(crate) fn describe(&mut self, id: PinId, state: Bytes, logs: BTreeMap<PartitionId, LogDescription>) {
         if let Some(pin) = self.pins.get_mut(&id) {
-            pin.state = state;
+            (pin.state, pin.logs) = (state, logs);
         }
         while self.pins.len() > 1 && self.pins.values().map(|pin| pin.state.len() as u64).sum::<u64>() > MAX_STATE_BYTES
         {
@@ -157,24 +163,25 @@ impl Garbage {
             let ends = *pin.ends_ms.get_or_insert(now_ms.saturating_add(MAX_PIN_MS));
             now_ms < idle_until && now_ms < ends
         });
-        self.take(|item| item.due_ms <= Some(now_ms))
+        let unused = self.pins.values().map(|pin| pin.generation).fold(self.released, u64::min);
+        let is_due = |item: &mut Item| item.generation < unused && item.due_ms <= Some(now_ms);
+        DueFiles(self.items.extract_if(.., is_due).map(|item| item.files).collect())
     }
 
-    /// Takes the items with files in `dir` that may be removed, whatever their delay.
-    pub(crate) fn take_in(&mut self, dir: &Path) -> DueFiles {
-        self.take(|item| match &item.files {
-            GarbageFiles::Files(files) => files.iter().any(|file| file.starts_with(dir)),
-            GarbageFiles::Partition(_) => false,
-        })
-    }
-
-    /// Takes the chosen items, unless a durable manifest or a pin may still need them.
-    fn take(&mut self, is_chosen: impl Fn(&Item) -> bool) -> DueFiles {
-        if !self.pins.is_empty() {
-            return DueFiles(Vec::new());
-        }
-        let taken = self.items.extract_if(.., |item| item.generation < self.released && is_chosen(item));
-        DueFiles(taken.map(|item| item.files).collect())
+    /// Takes the files of a partition that neither a durable manifest nor an offer references, whatever their delay.
+    pub(crate) fn take_of(&mut self, partition: &Partition) -> DueFiles {
+        let dir = partition.log.dir();
+        let logs = self.pins.values().filter_map(|pin| pin.logs.get(&partition.id));
+        let offered: BTreeSet<PathBuf> = logs.flat_map(|log| log.files(dir)).map(|file| file.path).collect();
+        let mut taken = Vec::new();
+        self.items.retain_mut(|item| match &mut item.files {
+            GarbageFiles::Files(files) if item.generation < self.released => {
+                taken.extend(files.extract_if(.., |file| file.starts_with(dir) && !offered.contains(file)));
+                !files.is_empty()
+            }
+            _ => true,
+        });
+        DueFiles(vec![GarbageFiles::Files(taken)])
     }
 }
 
@@ -236,18 +243,14 @@ mod tests {
     }
 
     #[test]
-    fn the_files_of_one_directory_skip_their_delay_but_wait_for_the_manifest_and_for_pins() {
+    fn a_pin_keeps_only_the_files_that_were_in_use_when_it_was_made() {
         let mut garbage = Garbage::default();
-        for file in ["t/1/a", "t/10/a"] {
-            garbage.add_files(vec![file.into()], i64::MAX);
+        for (serial, file) in [(1, "before"), (2, "offered")] {
+            garbage.add_files(vec![file.into()], 0);
+            let checkpoint = garbage.next_generation();
+            garbage.release(checkpoint);
+            garbage.pin(PinId { term: 1, serial });
         }
-        let taken = |garbage: &mut Garbage| garbage.take_in(Path::new("t/1")).0.len();
-        assert_eq!(taken(&mut garbage), 0);
-        let checkpoint = garbage.next_generation();
-        garbage.release(checkpoint);
-        garbage.pin(PinId { term: 1, serial: 1 });
-        assert_eq!(taken(&mut garbage), 0);
-        assert_eq!([0, PIN_IDLE_MS].map(|now_ms| due(&mut garbage, now_ms)), [0, 0]);
-        assert_eq!(taken(&mut garbage), 1);
+        assert_eq!([0, PIN_IDLE_MS - 1, PIN_IDLE_MS].map(|now_ms| due(&mut garbage, now_ms)), [1, 0, 1]);
     }
 }

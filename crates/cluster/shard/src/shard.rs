@@ -187,11 +187,11 @@ impl Shard {
         }));
     }
 
-    /// Removes a partition's files that no manifest references, without waiting for their delete delay, and returns
-    /// when they are gone. They stay while a member may still fetch them.
+    /// Removes a partition's files that no manifest and no offer references, without waiting for their delete delay.
+    /// Returns when they are gone.
     pub async fn collect_garbage_of(&self, partition: &Partition) {
         let _removing = self.0.removing.lock().await;
-        let due = self.0.unsaved.lock().garbage.take_in(partition.log.dir());
+        let due = self.0.unsaved.lock().garbage.take_of(partition);
         let disk = self.0.disk.clone();
         self.0.executor.run_blocking(move || due.remove(&*disk)).await;
     }

@@ -45,8 +45,8 @@ pub enum LogError {
         problem: String,
     },
     /// The segment was replaced so often that the files of its earlier versions have all its names.
-    #[error("{}: too many earlier versions of this segment exist; they are kept while another broker copies the \
-             partition", path.display())]
+    #[error("{}: too many earlier versions of this segment exist; see the log for files that could not be \
+             removed", path.display())]
     NoFreeName {
         /// The segment's file.
         path: PathBuf,

@@ -71,11 +71,3 @@ fn json_has_all_of_a_record_and_loses_nothing() {
     ];
     assert_eq!(printed(Style::Json), lines.join("\n"));
 }
-
-#[test]
-fn a_corrupt_batch_ends_with_the_flags_that_skip_it() {
-    let error =
-        ClientError::Unreadable { topic: "t".into(), partition: 3, offset: 5, skip_to: 7, reason: "bad".into() };
-    let Halt::Failed(said) = error.into() else { panic!("it is a failure") };
-    assert_eq!(said.to_string(), "t-3 cannot be read at offset 5: bad; skip it with `--partition 3 --offset 7`");
-}

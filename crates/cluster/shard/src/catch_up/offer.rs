@@ -114,9 +114,11 @@ impl Machine {
         let partitions = partitions.map_err(io::Error::other)?;
         let (clock_ms, level, image_version) = (self.clock_ms, self.level, self.view.image_version());
         let spare_objects = self.spare_objects.lock().clone();
-        let state = encode(&OfferedState { clock_ms, level, image_version, partitions, spare_objects })?;
+        let offered = OfferedState { clock_ms, level, image_version, partitions, spare_objects };
+        let state = encode(&offered)?;
         let state_bytes = state.len() as u64;
-        self.unsaved().garbage.describe(pin, state);
+        let logs = offered.partitions.into_iter().map(|it| (it.id, it.record.log)).collect();
+        self.unsaved().garbage.describe(pin, state, logs);
         encode(&Offer { pin, state_bytes })
     }
 }

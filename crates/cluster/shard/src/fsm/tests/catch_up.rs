@@ -352,6 +352,27 @@ fn a_partition_deleted_meanwhile_is_fetched_while_it_is_pinned_and_closed_by_the
 }
 
 #[test]
+fn compaction_reuses_the_names_of_files_that_are_not_offered_and_not_in_the_manifest() {
+    let (mut leader, mut follower) = behind();
+    let (offer, offered) = (leader.machine.offer().unwrap(), files(&leader, 0));
+    let collect = |leader: &Bench| {
+        let due = leader.machine.unsaved().garbage.take_of(&leader.partition(0));
+        due.remove(&leader.disk);
+        files(leader, 0).len()
+    };
+    for round in 2..50 {
+        grow(&mut leader, 20 * round, 20 * round + 20);
+        leader.checkpoint().unwrap();
+        let before = collect(&leader);
+        compact(&leader, 0).unwrap();
+        assert!(collect(&leader) > before, "the manifest still names the replaced segments");
+    }
+    let _fetched = fetch_all(&leader, &follower, &offer);
+    install(&leader, &mut follower, &offer).unwrap();
+    assert_eq!(files(&follower, 0), offered);
+}
+
+#[test]
 fn installed_segments_are_the_leaders_after_compaction_on_either_side() {
     for (leader_compacts, follower_compacts) in [(true, false), (false, true), (true, true)] {
         let (mut leader, mut follower) = behind();
