@@ -22,7 +22,7 @@ mod start;
 
 use crate::Failure;
 use crate::connect::Connect;
-use crate::output::print_if_terminal;
+use crate::output::{print_if_terminal, quoted};
 use crate::stop::{Stop, output_closed};
 use admin::{TypedTime, parse_duration};
 use format::Format;
@@ -149,7 +149,7 @@ impl Consume {
             // The reader has closed the pipe, so it needs no more records.
             Err(Halt::Output(err)) if err.kind() == io::ErrorKind::BrokenPipe => Ok(()),
             Err(Halt::Output(err)) => Err(format!("cannot write to standard output: {err}").into()),
-            Err(Halt::Client(err)) => Err(err.into()),
+            Err(Halt::Client(err)) => Err(with_advice(err, self.group.as_deref())),
             Err(Halt::Failed(err)) => Err(err),
         }
     }
@@ -235,6 +235,18 @@ impl Consume {
     }
 }
 
+/// Adds the way to skip a corrupt batch to its error.
+fn with_advice(error: ClientError, group: Option<&str>) -> Failure {
+    let ClientError::Unreadable { topic, partition, skip_to, .. } = &error else { return error.into() };
+    let skip = match group.map(quoted) {
+        Some(group) => {
+            format!("tidelog group reset-offsets {group} --topic {topic}:{partition} --to {skip_to} --execute")
+        }
+        None => format!("--partition {partition} --offset {skip_to}"),
+    };
+    format!("{error}; skip it with `{skip}`").into()
+}
+
 /// Prints fetched records, up to the end offsets if there are any. This blocks while the pipe is full.
 async fn print(printer: &mut Printer<'_>, fetched: &[Fetched], ends: &Offsets) -> Result<(), Halt> {
     if let Err(err) = printer.prepare(fetched).await {
@@ -245,4 +257,18 @@ async fn print(printer: &mut Printer<'_>, fetched: &[Fetched], ends: &Offsets) -
 
 fn by_partition(topic: &Topic, offsets: &BTreeMap<i32, i64>) -> impl Iterator<Item = (TopicPartition, i64)> {
     offsets.iter().map(|(partition, offset)| ((topic.name.clone(), *partition), *offset))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_corrupt_batch_is_reported_with_the_way_to_skip_it() {
+        let error =
+            ClientError::Unreadable { topic: "t".into(), partition: 3, offset: 5, skip_to: 7, reason: "bad".into() };
+        let said = |group| with_advice(error.clone(), group).to_string();
+        assert_eq!(said(None), "t-3 cannot be read at offset 5: bad; skip it with `--partition 3 --offset 7`");
+        assert!(said(Some("g")).ends_with("`tidelog group reset-offsets g --topic t:3 --to 7 --execute`"));
+    }
 }

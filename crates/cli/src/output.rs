@@ -345,6 +345,12 @@ pub fn count(number: impl Into<i64>, noun: &str) -> String {
     }
 }
 
+/// Quotes an argument for a shell, if that is necessary.
+pub fn quoted(argument: &str) -> String {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "=.,:-_/@".contains(c);
+    if argument.chars().all(is_plain) { argument.to_owned() } else { format!("'{}'", argument.replace('\'', r"'\''")) }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -393,5 +399,12 @@ mod tests {
     #[test]
     fn a_name_cannot_play_with_the_terminal() {
         assert_eq!(to_text(&"red\u{1b}[31m\talert\n".into()), "red\u{fffd}[31m\u{fffd}alert\u{fffd}");
+    }
+
+    #[test]
+    fn an_argument_is_quoted_if_a_shell_would_change_it() {
+        assert_eq!(quoted("num.partitions=3"), "num.partitions=3");
+        assert_eq!(quoted("super.users=User:ann;User:bob"), "'super.users=User:ann;User:bob'");
+        assert_eq!(quoted("a=it's"), r"'a=it'\''s'");
     }
 }

@@ -45,6 +45,12 @@ fn a_corrupt_batch_is_reported_and_the_other_values_are_served() {
     read_around_failure(&mut clients, &target);
     wait_for_problem(&broker, "can't be read");
 
+    let consume = |topic| command(&broker, &format!("consume {topic} --from-beginning --timeout 1s")).finish().stderr;
+    // The broker has found the corruption only where it decodes the records itself.
+    let (unnoticed, known) = (consume("kafka"), consume("amqp"));
+    assert!(unnoticed.contains("skip it with `--partition 0 --offset 2`"), "{unnoticed}");
+    assert!(known.contains("the batch at offset 1 is corrupt; see `tidelog cluster status`"), "{known}");
+
     let error = amqp::Amqp.read(&target, 0, &mut Vec::new()).unwrap_err();
     assert!(error.contains("can't be read") && error.contains(".log"), "{error}");
     assert!(command(&broker, "queue describe amqp").run().contains("1 of the ready messages can't be read"));

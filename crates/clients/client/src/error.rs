@@ -205,6 +205,13 @@ impl ClientError {
         ClientError::Rejected { what: what.into(), code, message: message.filter(|text| !text.is_empty()) }
     }
 
+    /// Builds an error for a partition in a Fetch response.
+    pub(crate) fn not_read(topic: &str, partition: i32, offset: i64, code: ErrorCode) -> Self {
+        let message = (code == ErrorCode::CorruptMessage)
+            .then(|| format!("the batch at offset {offset} is corrupt; see `tidelog cluster status`"));
+        ClientError::rejected(format!("reading {topic}-{partition}"), code, message)
+    }
+
     /// Returns an error unless the code is NONE.
     pub(crate) fn check(
         code: i16,

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures::future::try_join_all;
 use model::{BrokerId, ErrorCode, TopicId};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use wire::messages::fetch_request::FetchPartition;
 use wire::messages::fetch_response::PartitionData;
 use wire::messages::{FetchRequest, FetchResponse};
@@ -19,6 +19,9 @@ const RESPONSE_BYTES: i32 = 16 * 1024 * 1024;
 
 /// The size limit for one partition in a response.
 const PARTITION_BYTES: i32 = 1024 * 1024;
+
+/// The time for which a corrupt batch is fetched again. A cluster repairs it from another replica meanwhile.
+const REPAIR_TIME: Duration = Duration::from_secs(3);
 
 impl Client {
     /// Returns records starting at the given offsets: one size-limited response from each leader. Partitions may be
@@ -65,10 +68,13 @@ impl Client {
         partition_bytes: i32,
     ) -> Result<Vec<Fetched>, ClientError> {
         let mut topic = topic.clone();
-        let mut retry = self.retry();
+        let (mut retry, begun) = (self.retry(), Instant::now());
         loop {
             match self.try_fetch_once(&topic, positions, read_committed, partition_bytes).await {
                 Ok(fetched) => return Ok(fetched),
+                Err(error) if error.code() == Some(ErrorCode::CorruptMessage) && begun.elapsed() > REPAIR_TIME => {
+                    return Err(error);
+                }
                 Err(error) => retry.after(error).await?,
             }
             topic = self.topic(&topic.name).await?;
@@ -132,6 +138,6 @@ fn records(topic: &str, positions: &BTreeMap<i32, i64>, data: PartitionData) -> 
             Ok(fetched.map(|fetched| fetched.without(data.aborted_transactions.unwrap_or_default())))
         }
         ErrorCode::OffsetOutOfRange => Ok(None),
-        code => Err(ClientError::rejected(format!("reading {topic}-{index}"), code, None)),
+        code => Err(ClientError::not_read(topic, index, *position, code)),
     }
 }

@@ -205,7 +205,7 @@ impl Reader {
         match ErrorCode::from_code(data.error_code) {
             ErrorCode::None => {}
             ErrorCode::OffsetOutOfRange => return self.move_to_start(index).await.map(|()| None),
-            code => return Err(ClientError::rejected(format!("reading {}-{index}", self.topic.name), code, None)),
+            code => return Err(ClientError::not_read(&self.topic.name, index, position, code)),
         }
         let records = data.records.unwrap_or_default();
         let fetched = Fetched::new(&self.topic.name, index, position, data.high_watermark, records)?;

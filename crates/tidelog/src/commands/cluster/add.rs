@@ -6,7 +6,7 @@ use std::error::Error;
 use clap::Args;
 use cli::Failure;
 use cli::connect::Connect;
-use cli::output::{Output, print_if_terminal, print_text};
+use cli::output::{Output, print_if_terminal, print_text, quoted};
 use client::{Client, Resource, Setting, SettingSource};
 use config::is_shared;
 use serde_json::json;
@@ -63,22 +63,4 @@ async fn shared_settings(client: &Client) -> String {
         (name, value) => format!(" --set {}", quoted(&format!("{name}={value}"))),
     };
     given.map(argument).collect()
-}
-
-/// Quotes an argument for a shell, if that is necessary.
-fn quoted(argument: &str) -> String {
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "=.,:-_/@".contains(c);
-    if argument.chars().all(is_plain) { argument.to_owned() } else { format!("'{}'", argument.replace('\'', r"'\''")) }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::quoted;
-
-    #[test]
-    fn an_argument_is_quoted_if_a_shell_would_change_it() {
-        assert_eq!(quoted("num.partitions=3"), "num.partitions=3");
-        assert_eq!(quoted("super.users=User:ann;User:bob"), "'super.users=User:ann;User:bob'");
-        assert_eq!(quoted("a=it's"), r"'a=it'\''s'");
-    }
 }
