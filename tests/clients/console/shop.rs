@@ -167,17 +167,21 @@ fn json_and_requests(console: &str, path: &str, api: &str) -> (Value, u64) {
 }
 
 #[test]
-fn a_marker_that_is_about_to_expire_is_no_loss_and_is_read_once() {
+fn markers_that_are_about_to_expire_are_no_loss_and_are_read_once() {
     let mut broker = launch().set("log.retention.check.interval.ms", 86_400_000).start().unwrap();
     let (bootstrap, console) = (broker.address(), broker.url("http").unwrap());
     create_topic(&bootstrap, "brief", 1, &[("retention.ms", "1")]);
-    let producer = producer(&bootstrap, &[("transactional.id", "brief"), ("transaction.timeout.ms", "900000")]);
-    producer.init_transactions(LIMIT).unwrap();
-    producer.begin_transaction().unwrap();
-    producer.send(BaseRecord::<(), _>::to("brief").payload("record")).unwrap();
-    producer.commit_transaction(LIMIT).unwrap();
-    read_messages(&reader(&bootstrap, "brief", 0, Offset::Beginning, &[]), 1); // so the marker is written
-    for (group, offset) in [("late", 0), ("done", 1)] {
+    let producers = ["one", "two"].map(|id| {
+        let producer = producer(&bootstrap, &[("transactional.id", id), ("transaction.timeout.ms", "900000")]);
+        producer.init_transactions(LIMIT).unwrap();
+        producer.begin_transaction().unwrap();
+        producer.send(BaseRecord::<(), _>::to("brief").payload("record")).unwrap();
+        acknowledged(&producer);
+        producer
+    });
+    producers.iter().for_each(|producer| producer.commit_transaction(LIMIT).unwrap());
+    read_messages(&reader(&bootstrap, "brief", 0, Offset::Beginning, &[]), 2); // so the markers are written
+    for (group, offset) in [("late", 1), ("done", 2)] {
         let consumer: BaseConsumer = config(&bootstrap).set("group.id", group).create().unwrap();
         let mut offsets = TopicPartitionList::new();
         offsets.add_partition_offset("brief", 0, Offset::Offset(offset)).unwrap();
@@ -188,7 +192,7 @@ fn a_marker_that_is_about_to_expire_is_no_loss_and_is_read_once() {
     let (overview, fetches) = json_and_requests(&console, "/", "Fetch");
     let warnings = overview["warnings"].to_string();
     assert!(warnings.contains("the group late will lose") && !warnings.contains("the group done"), "{warnings}");
-    assert_eq!(fetches, 0);
+    assert_eq!(fetches, 1, "only the record of the group late is read");
 }
 
 #[test]

@@ -89,11 +89,15 @@ impl BrokerHistory {
         self.samples.lock().iter().filter_map(|sample| Some((sample.at_ms, number(sample)?))).collect()
     }
 
-    /// Returns the sum of a topic's end offsets in the first sample from a time on. It was not higher at that time.
-    pub(crate) fn end_after(&self, topic: TopicId, at_ms: i64) -> Option<i64> {
+    /// Returns the sum of a topic's end offsets in the samples before and after a time. At that time it was between them.
+    pub(crate) fn ends_around(&self, topic: TopicId, at_ms: i64) -> (Option<i64>, Option<i64>) {
+        let end = |sample: &BrokerSample| {
+            let ends = sample.topic_ends.as_ref()?;
+            ends.binary_search_by_key(&topic, |(id, _)| *id).map_or(Some(0), |index| ends[index].1)
+        };
         let all = self.samples.lock();
-        let mut later = all.range(all.partition_point(|it| it.at_ms < at_ms)..).filter_map(|it| it.topic_ends.as_ref());
-        later.find_map(|ends| ends.binary_search_by_key(&topic, |(id, _)| *id).map_or(Some(0), |index| ends[index].1))
+        let later = all.partition_point(|it| it.at_ms < at_ms);
+        (all.range(..later).rev().find_map(end), all.range(later..).find_map(end))
     }
 
     /// Returns the time and the group's lag for each sample.

@@ -1,6 +1,6 @@
 //! Counts the records written over time. The log's offset is looked up for the start of each bar, so the plot also covers
-//! the hours before the console was started. Such a lookup skips the records that compaction or retention has removed,
-//! so the end offsets that a broker has sampled correct it.
+//! the hours before the console was started. Such a lookup trusts the records' timestamps, and skips those that compaction
+//! or retention has removed. So the end offsets that a broker has sampled correct it.
 
 use std::collections::BTreeMap;
 
@@ -60,10 +60,11 @@ impl Written {
         let starts = client.known_offsets(topics, OffsetAt::Start).await;
         let offsets = history.bars.bisect(client, topics, &times, &starts, ends).await;
         let of_topic = |topic: &Topic, time: i64, at: &Offsets| {
-            let found =
-                at.range((topic.name.clone(), 0)..=(topic.name.clone(), i32::MAX)).map(|(_, offset)| offset).sum();
-            let sampled = history.broker.as_ref().and_then(|it| it.end_after(topic.id, time));
-            sampled.map_or(found, |sampled| sampled.min(found))
+            let own = at.range((topic.name.clone(), 0)..=(topic.name.clone(), i32::MAX)).map(|(_, offset)| offset);
+            let (found, is_whole) = (own.clone().sum::<i64>(), own.count() == topic.partitions.len());
+            let (before, after) = history.broker.as_ref().map(|it| it.ends_around(topic.id, time)).unwrap_or_default();
+            // The samples include the partitions that are unavailable now.
+            found.max(before.filter(|_| is_whole).unwrap_or(0)).min(after.unwrap_or(i64::MAX))
         };
         let sum = |(time, at)| topics.iter().map(|topic| of_topic(topic, time, at)).sum();
         let mut sums: Vec<i64> = times.into_iter().zip(&offsets).map(sum).collect();

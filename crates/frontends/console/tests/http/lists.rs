@@ -138,6 +138,20 @@ async fn records_that_are_gone_still_count_as_written() {
 }
 
 #[tokio::test]
+async fn a_timestamp_in_the_future_does_not_move_later_records_into_the_last_bar() {
+    let site = Site::start().await;
+    let (topic, now_ms) = (site.create_topic("t", 1).await, SystemClock.now_ms());
+    for minutes in [60, -30, -30] {
+        let batch = BatchBuilder::new().record(now_ms + minutes * 60_000, None, Some(b"x")).build().unwrap();
+        site.client.append(&topic, 0, batch).await.unwrap();
+    }
+    let (at_ms, topic_ends) = (now_ms - 29 * 60_000, Some(vec![(topic.id, Some(3))]));
+    site.history.note(BrokerSample { at_ms, topic_ends, ..BrokerSample::default() });
+    let bars = site.json("/topics/t/partitions").await["written"]["records"].take();
+    assert_eq!(bars.as_array().unwrap()[..55].iter().filter_map(Value::as_i64).sum::<i64>(), 3, "{bars}");
+}
+
+#[tokio::test]
 async fn each_record_is_counted_in_the_bar_of_its_timestamp() {
     let site = Site::start().await;
     let (topic, now_ms) = (site.create_topic("t", 4).await, SystemClock.now_ms());

@@ -69,7 +69,8 @@ pub(super) async fn check(
     let starts = client.known_offsets(&topics, OffsetAt::Start).await;
     let expiring = expiring(client, &topics, &ends, &mut found.unchecked).await?;
     let (mut records, unread_ends) = (NextRecords::default(), Ends::new(&topics, &ends));
-    omit_markers(context, &mut records, stalls, &mut behind, &unread_ends, &expiring).await;
+    let is_expiring = |at: &TopicPartition, offset| expires_within(at, offset, &starts, &expiring).is_some();
+    omit_markers(context, &mut records, stalls, &mut behind, &unread_ends, is_expiring).await;
     // Losses that can still be prevented come first.
     found.warnings.extend(behind.iter().filter_map(|it| about_to_lose(it, &starts, &expiring)));
     find_stuck(context, &mut records, stalls, &behind, &unread_ends, found).await;
@@ -83,27 +84,28 @@ pub(super) async fn check(
     Ok(())
 }
 
-/// Omits the partitions in which the only unread offset is a transaction marker that is about to expire.
+/// Omits the partitions in which only transaction markers are about to expire unread, up to a group's first partition
+/// with a record, which its warning is about.
 async fn omit_markers(
     context: &RequestContext,
     records: &mut NextRecords,
     stalls: &Stalls,
     behind: &mut [GroupLag<'_>],
     ends: &Ends,
-    expiring: &BTreeMap<TopicPartition, (i64, i64)>,
+    is_expiring: impl Fn(&TopicPartition, i64) -> bool,
 ) {
-    let is_candidate = |(at, offset): &&(TopicPartition, i64)| {
-        ends.offset(at) == Some(offset + 1) && expiring.get(at).is_some_and(|(before, _)| offset < before)
-    };
     for GroupLag { listing, offsets, .. } in behind {
-        let candidates: Vec<_> = offsets.iter().filter(is_candidate).cloned().collect();
+        let expiring: Vec<_> = offsets.iter().filter(|(at, offset)| is_expiring(at, *offset)).cloned().collect();
         let mut markers = BTreeSet::new();
-        for (at, mut stall) in stalls.observe(&listing.id, &candidates, ends) {
-            if stall.is_caught_up
-                || matches!(records.waiting(context, stalls, &listing.id, (&at, &mut stall)).await, Ok(None))
-            {
-                markers.insert(at);
+        for (at, mut stall) in stalls.observe(&listing.id, &expiring, ends) {
+            if !stall.is_caught_up {
+                // After a failure, the offsets count as records.
+                drop(records.waiting(context, stalls, &listing.id, (&at, &mut stall)).await);
             }
+            if !stall.is_caught_up {
+                break;
+            }
+            markers.insert(at);
         }
         offsets.retain(|(at, _)| !markers.contains(at));
     }
@@ -191,16 +193,27 @@ async fn expiring(
     Ok(expiring)
 }
 
+/// Returns the time in milliseconds within which retention deletes an offset that still exists, if that is soon.
+fn expires_within(
+    at: &TopicPartition,
+    offset: i64,
+    starts: &BTreeMap<TopicPartition, i64>,
+    expiring: &BTreeMap<TopicPartition, (i64, i64)>,
+) -> Option<i64> {
+    let (before, soon_ms) = expiring.get(at)?;
+    (offset < *before && starts.get(at).is_none_or(|start| offset >= *start)).then_some(*soon_ms)
+}
+
 /// Returns a warning if retention will soon delete a group's unread records.
 fn about_to_lose(
     it: &GroupLag<'_>,
     starts: &BTreeMap<TopicPartition, i64>,
     expiring: &BTreeMap<TopicPartition, (i64, i64)>,
 ) -> Option<Warning> {
-    let (topic, soon) = it.offsets.iter().find_map(|(at, offset)| {
-        let (before, soon_ms) = expiring.get(at)?;
-        (offset < before && starts.get(at).is_none_or(|start| offset >= start)).then(|| (&at.0, span(*soon_ms)))
-    })?;
+    let (topic, soon) = it
+        .offsets
+        .iter()
+        .find_map(|(at, offset)| Some((&at.0, span(expires_within(at, *offset, starts, expiring)?))))?;
     let group = &it.listing.id;
     let what = format!(
         "the group {group} will lose records of {topic} within {soon} at most: retention is about to delete them"

@@ -159,7 +159,7 @@ pub(crate) fn causes(
     if lagging.is_empty() {
         if !unread.caught_up.is_empty() {
             causes.push(
-                "No record is waiting. The lag counts only offsets without one, such as transaction markers."
+                "No record is waiting. The lag counts only transaction markers, and aborted or deleted records."
                     .to_owned(),
             );
         }
