@@ -119,7 +119,8 @@ impl Garbage {
         self.items.iter().any(|item| item.generation >= self.released)
     }
 
-    /// Blocks the removal of the files that are in use now, until the pin expires. If there are too many pins, the oldest ones are dropped.
+    /// Blocks the removal of the files that are in use now, until the pin expires. If there are too many pins, the
+    /// oldest ones are dropped.
     pub(crate) fn pin(&mut self, id: PinId) {
         self.pins.insert(id, Pin { generation: self.generation, ..Pin::default() });
         while self.pins.len() > MAX_PINS {
@@ -168,7 +169,8 @@ impl Garbage {
         DueFiles(self.items.extract_if(.., is_due).map(|item| item.files).collect())
     }
 
-    /// Takes the files of a partition that neither a durable manifest nor an offer references, whatever their delay.
+    /// Takes the files of a partition that neither a durable manifest nor an offer references, whatever their delay. An
+    /// offer that is still being described needs none of them, since no checkpoint begins meanwhile.
     pub(crate) fn take_of(&mut self, partition: &Partition) -> DueFiles {
         let dir = partition.log.dir();
         let logs = self.pins.values().filter_map(|pin| pin.logs.get(&partition.id));

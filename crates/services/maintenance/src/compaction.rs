@@ -34,6 +34,9 @@ const REPLACED_BYTES: u64 = 256 * 1024 * 1024;
 /// The pause before a failed compaction is tried again. It is long, because corruption does not repair itself.
 const RETRY_AFTER_MS: i64 = 5 * 60 * 1000;
 
+/// The pause instead, if the compaction only has to wait for a checkpoint.
+const RETRY_SOON_MS: i64 = 1000;
+
 /// The minimum pause between two checks of all logs, whatever `log.cleaner.backoff.ms` says.
 const MIN_BACKOFF: Duration = Duration::from_millis(10);
 
@@ -83,10 +86,10 @@ async fn work_on(candidate: Candidate) {
     // The compaction counts as failed until it succeeds, so that a pass that panics is not tried again at once.
     let id = candidate.partition.id;
     let clock = service.env.stable_clock.clone();
-    let retry_later = || {
-        service.compactions.failed().insert(id, clock.now_ms().saturating_add(RETRY_AFTER_MS));
+    let retry_after = |pause_ms: i64| {
+        service.compactions.failed().insert(id, clock.now_ms().saturating_add(pause_ms));
     };
-    retry_later();
+    retry_after(RETRY_AFTER_MS);
     match compact(&service, &candidate).await {
         Ok(()) => {
             service.compactions.failed().remove(&id);
@@ -96,7 +99,8 @@ async fn work_on(candidate: Candidate) {
             if let GivenUp::Log(LogError::Corrupt { from, .. }) = err {
                 service.repair_requests.add(id, from);
             }
-            retry_later();
+            let is_brief = matches!(err, GivenUp::Checkpoint(_));
+            retry_after(if is_brief { RETRY_SOON_MS } else { RETRY_AFTER_MS });
         }
     }
 }
@@ -325,6 +329,8 @@ fn report(partition: &Partition, reason: &GivenUp) {
         GivenUp::Log(LogError::Corrupt { .. }) => {
             tracing::error!(%topic, index, %reason, "a log can't be compacted, and grows until it is repaired");
         }
+        // This is usual while a replica catches up. A shard that can't take checkpoints reports that itself.
+        GivenUp::Checkpoint(_) => tracing::debug!(%topic, index, %reason, "a compaction waits"),
         _ => tracing::warn!(%topic, index, %reason, "a compaction failed; the broker retries later"),
     }
 }

@@ -240,17 +240,18 @@ async fn compaction_continues_when_a_segment_has_more_old_versions_than_names() 
     let (broker, mut client) = start(&SimDisk::new(0)).await;
     let settings = [
         ("cleanup.policy", "compact"),
-        ("internal.segment.bytes", "2000"),
-        ("min.cleanable.dirty.ratio", "0.01"),
+        ("internal.segment.bytes", "20000"),
+        ("min.cleanable.dirty.ratio", "0"),
         ("file.delete.delay.ms", "864000000"),
     ];
     client.create("events", &settings).await;
-    for round in 0..100 {
-        for _ in 0..2 {
-            let value = format!("{round}{}", "x".repeat(1000)); // a segment holds only one
-            assert_eq!(client.produce("events", Some("key"), Some(&value)).await, 0);
-        }
-        until(async || client.records("events").await.len() == 2).await;
+    for key in 0..100 {
+        assert_eq!(client.produce("events", Some(&key.to_string()), Some("old")).await, 0);
+    }
+    // Each of these values closes the segment of the one before, so each pass removes a record from the first segment.
+    for key in 0..100 {
+        assert_eq!(client.produce("events", Some(&key.to_string()), Some(&"x".repeat(15_000))).await, 0);
+        until(async || !client.records("events").await.contains_key(&(key - 1))).await;
     }
     broker.stop().await;
 }
