@@ -8,7 +8,7 @@ use disk::SimDisk;
 use model::{Clock, SystemClock};
 use tokio::time::Instant;
 
-use crate::own::{SETTINGS, in_process};
+use crate::own::{LISTENERS, SETTINGS, in_process};
 
 /// A wall clock that follows the simulated timers, with an error.
 pub(crate) struct SimulatedClock {
@@ -35,5 +35,5 @@ pub(crate) async fn start_by(clock: Arc<dyn Clock>, disk: &SimDisk, settings: &[
 
 /// Starts a broker whose wall clock follows the simulated timers.
 pub(crate) async fn start_with_simulated_clock() -> Running {
-    start_by(SimulatedClock::new(0), &SimDisk::new(0), SETTINGS).await
+    start_by(SimulatedClock::new(0), &SimDisk::new(0), &[SETTINGS, LISTENERS].concat()).await
 }

@@ -7,9 +7,9 @@ use disk::SimDisk;
 use model::ErrorCode;
 use tokio::time::{Duration, Instant, timeout};
 
-use crate::clock::start_with_simulated_clock;
 use crate::offset_commit::commit;
 use crate::offset_fetch::{committed, fetch_offsets};
+use crate::own::clock::start_with_simulated_clock;
 use crate::own::{start, target};
 use crate::queues::{Worker, configure, read, try_read};
 use crate::support::requests::{append, delete_records, list_offsets, produce, produced};

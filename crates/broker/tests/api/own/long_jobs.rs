@@ -7,8 +7,8 @@ use disk::{Disk, SimDisk};
 use model::Clock;
 use tokio::time::{Duration, sleep};
 
-use crate::clock::{SimulatedClock, start_by};
 use crate::lanes::acknowledge;
+use crate::own::clock::{SimulatedClock, start_by};
 use crate::own::{start, target};
 use crate::queues::{ACCEPT, Worker, configure, read, write};
 use crate::support::requests::{append, delete_records};

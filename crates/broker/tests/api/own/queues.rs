@@ -11,8 +11,8 @@ use tokio::time::{Duration, Instant};
 use wire::messages::share_fetch_request::{AcknowledgementBatch, FetchPartition, FetchTopic};
 use wire::messages::{FetchRequest, ShareFetchRequest};
 
-use crate::clock::start_with_simulated_clock;
 use crate::incremental_alter_configs::{DONE, GROUP, SET, TOPIC, alter, rejected};
+use crate::own::clock::start_with_simulated_clock;
 use crate::own::{start, target};
 use crate::support::requests::{append, fetch, produce, produced, str_bytes};
 use crate::support::{Connection, Target, Topic, a_moment, error};

@@ -13,8 +13,8 @@ use wire::messages::{
     ApiVersionsRequest, GetTelemetrySubscriptionsRequest, GetTelemetrySubscriptionsResponse, PushTelemetryRequest,
 };
 
-use crate::clock::start_by;
 use crate::incremental_alter_configs::{CLIENT_METRICS, DONE, SET, alter};
+use crate::own::clock::start_by;
 use crate::own::target;
 use crate::support::requests::str_bytes;
 use crate::support::{Connection, error};
