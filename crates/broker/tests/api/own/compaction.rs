@@ -1,5 +1,5 @@
 //! Tests compaction as clients see it. All runs in one thread. Timers are simulated, so a test does not really wait,
-//! but timestamps come from the real clock.
+//! but most timestamps come from the real clock.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,6 +16,7 @@ use wire::messages::{
 };
 
 use crate::client::{Client, name, text};
+use crate::own::clock::{SimulatedClock, start_by};
 use crate::own::in_process;
 
 /// The error code of a record that its topic doesn't take.
@@ -253,5 +254,20 @@ async fn compaction_continues_when_a_segment_has_more_old_versions_than_names() 
         assert_eq!(client.produce("events", Some(&key.to_string()), Some(&"x".repeat(15_000))).await, 0);
         until(async || !client.records("events").await.contains_key(&(key - 1))).await;
     }
+    broker.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn compaction_continues_soon_after_a_failed_checkpoint() {
+    let disk = SimDisk::new(0);
+    let broker = start_by(SimulatedClock::new(0), &disk, &[]).await;
+    let mut client = Client::of(&broker);
+    client.create("events", &[("cleanup.policy", "compact"), ("internal.segment.bytes", "500")]).await;
+    for _ in 0..40 {
+        assert_eq!(client.produce("events", Some("key"), Some(&"x".repeat(50))).await, 0);
+    }
+    disk.fail_opens("topics", 1); // the first checkpoint must sync this directory
+    tokio::time::sleep(Duration::from_secs(60)).await; // several rounds of the cleaner
+    assert!(client.records("events").await.len() < 10);
     broker.stop().await;
 }
