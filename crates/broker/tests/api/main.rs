@@ -1,5 +1,5 @@
 //! Tests each API on the wire, against a broker in this process. The broker has a disk in memory and one thread. Timers
-//! are simulated, so a test does not really wait. In a scenario, the broker's wall clock follows them.
+//! and the wall clock are simulated, so a test does not really wait.
 //!
 //! There is one file for each API. Its functions are scenarios: they send requests to a broker, and check the
 //! responses. A scenario must not depend on anything that only Tidelog has. `tests/like_kafka` runs the same scenarios

@@ -57,7 +57,7 @@ impl Client {
 
     /// Produces a batch with one record, and returns the error.
     pub(crate) async fn produce(&mut self, topic: &str, key: Option<&str>, value: Option<&str>) -> i16 {
-        let now_ms = model::Clock::now_ms(&model::SystemClock);
+        let now_ms = model::Clock::now_ms(&crate::own::in_process::SimulatedClock);
         let batch = BatchBuilder::new().record(now_ms, key.map(str::as_bytes), value.map(str::as_bytes));
         let data = PartitionProduceData::default().with_records(Some(batch.build().unwrap()));
         let data = TopicProduceData::default().with_name(name(topic)).with_partition_data(vec![data]);

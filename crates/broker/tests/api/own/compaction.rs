@@ -1,5 +1,4 @@
-//! Tests compaction as clients see it. All runs in one thread. Timers are simulated, so a test does not really wait,
-//! but most timestamps come from the real clock.
+//! Tests compaction as clients see it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,14 +15,18 @@ use wire::messages::{
 };
 
 use crate::client::{Client, name, text};
-use crate::own::clock::{SimulatedClock, start_by};
-use crate::own::in_process;
+use crate::own::in_process::{self, SimulatedClock};
 
 /// The error code of a record that its topic doesn't take.
 const INVALID_RECORD: i16 = 87;
 
 async fn start(disk: &SimDisk) -> (Running, Client) {
-    let settings = ["offsets.topic.num.partitions=1", "offsets.topic.segment.bytes=1048576", "shards.per.broker=1"];
+    let settings = [
+        "offsets.topic.num.partitions=1",
+        "offsets.topic.segment.bytes=1048576",
+        "shards.per.broker=1",
+        "log.retention.check.interval.ms=60000",
+    ];
     let broker = in_process::start(disk, &settings).await;
     let client = Client::of(&broker);
     (broker, client)
@@ -89,15 +92,15 @@ impl Client {
     }
 }
 
-/// Waits until a condition is true, for at most about one hour of simulated time.
+/// Waits until a condition is true, for less than the five minutes after which a failed compaction is retried.
 async fn until(mut is_so: impl AsyncFnMut() -> bool) {
-    for _ in 0..3600 {
+    for _ in 0..240 {
         if is_so().await {
             return;
         }
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
-    panic!("it has not come to that within an hour");
+    panic!("it has not come to that within four minutes");
 }
 
 /// Returns the last value of each key.
@@ -207,7 +210,6 @@ async fn the_topic_of_group_offsets_does_not_grow_for_ever_and_loses_no_offset()
     broker.stop().await;
 }
 
-/// A failed compaction would wait for five minutes of the real clock.
 #[tokio::test(start_paused = true)]
 async fn compaction_continues_as_soon_as_an_open_transaction_has_ended() {
     let (broker, mut client) = start(&SimDisk::new(0)).await;
@@ -218,7 +220,7 @@ async fn compaction_continues_as_soon_as_an_open_transaction_has_ended() {
     let init = InitProducerIdRequest::default().with_transactional_id(Some(id.clone()));
     let producer = client.ask(5, &init.with_transaction_timeout_ms(900_000)).await;
     let batch = BatchBuilder::new().producer(producer.producer_id.0, producer.producer_epoch, 0).transactional();
-    let batch = batch.record(model::Clock::now_ms(&model::SystemClock), Some(b"key"), Some(b"first")).build().ok();
+    let batch = batch.record(model::Clock::now_ms(&SimulatedClock), Some(b"key"), Some(b"first")).build().ok();
     let data = vec![PartitionProduceData::default().with_records(batch)];
     let data = vec![TopicProduceData::default().with_name(name("events")).with_partition_data(data)];
     let produce = ProduceRequest::default().with_transactional_id(Some(id.clone())).with_acks(-1).with_topic_data(data);
@@ -260,14 +262,12 @@ async fn compaction_continues_when_a_segment_has_more_old_versions_than_names() 
 #[tokio::test(start_paused = true)]
 async fn compaction_continues_soon_after_a_failed_checkpoint() {
     let disk = SimDisk::new(0);
-    let broker = start_by(SimulatedClock::new(0), &disk, &[]).await;
-    let mut client = Client::of(&broker);
+    let (broker, mut client) = start(&disk).await;
     client.create("events", &[("cleanup.policy", "compact"), ("internal.segment.bytes", "500")]).await;
     for _ in 0..40 {
         assert_eq!(client.produce("events", Some("key"), Some(&"x".repeat(50))).await, 0);
     }
     disk.fail_opens("topics", 1); // the first checkpoint must sync this directory
-    tokio::time::sleep(Duration::from_secs(60)).await; // several rounds of the cleaner
-    assert!(client.records("events").await.len() < 10);
+    until(async || client.records("events").await.len() < 10).await;
     broker.stop().await;
 }

@@ -3,10 +3,11 @@
 use std::rc::Rc;
 
 use disk::SimDisk;
-use model::{Clock, ErrorCode, SystemClock};
+use model::{Clock, ErrorCode};
 use record::{BatchBuilder, BatchView, Records};
 
 use crate::incremental_alter_configs::{GROUP, SET, TOPIC, alter, rejected, value};
+use crate::own::in_process::SimulatedClock;
 use crate::own::{start, target};
 use crate::queues::{DEAD_LETTERS, REJECT, Worker, configure, write};
 use crate::support::requests::{fetch, list_offsets, produce, produced};
@@ -42,7 +43,7 @@ async fn the_dead_letter_of_an_old_record_is_not_deleted_at_once() {
     write(&mut connection, &topic, "old", "k", ("from", "shop")).await; // with the timestamp 1,000
     let kept = target.topic_with("kept", 1, &[ENABLE, ("retention.ms", "-1")]).await;
     assert_eq!(reject(&target, &mut connection, &topic, &kept).await.0, 1_000);
-    let now_ms = SystemClock.now_ms();
+    let now_ms = SimulatedClock.now_ms();
     let week = target.topic_with("week", 1, &[ENABLE, ("retention.ms", "604800000")]).await;
     assert!(reject(&target, &mut connection, &topic, &week).await.0 >= now_ms, "it has the time of its death");
 }
@@ -77,7 +78,7 @@ async fn a_large_record_is_in_its_dead_letter_if_the_topic_allows_that() {
     let dead = target.topic_with("dead", 1, &[ENABLE, large]).await;
     let mut connection = target.connect().await;
     let content = vec![b'x'; 3 << 20];
-    let batch = BatchBuilder::new().record(SystemClock.now_ms(), None, Some(&content)).build().unwrap();
+    let batch = BatchBuilder::new().record(SimulatedClock.now_ms(), None, Some(&content)).build().unwrap();
     let written = connection.call_unrecorded(13, &produce(13, &topic, 0, batch)).await;
     assert_eq!(produced(&written).0, ErrorCode::None);
     assert_eq!(reject(&target, &mut connection, &topic, &dead).await.1, content.len());

@@ -3,18 +3,19 @@
 use std::io::IoSlice;
 use std::path::Path;
 use std::rc::Rc;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use disk::{Disk, Open, SimDisk};
-use model::ErrorCode;
+use model::{Clock, ErrorCode};
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair};
 use security::{Scram, ScramClient, bearer_message};
 use wire::messages::{MetadataRequest, SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest};
 
 use crate::audit::Log;
+use crate::own::in_process::SimulatedClock;
 use crate::own::{start, target};
 use crate::support::requests::str_bytes;
 use crate::support::{Connection, Target, error};
@@ -88,7 +89,7 @@ impl Issuer {
     }
 
     fn token(&self, user: &str, audience: &str, lasts_s: u64) -> String {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
+        let now = SimulatedClock.now_ms().unsigned_abs() / 1000;
         let expires = now + lasts_s;
         let header = r#"{"alg":"ES256","kid":"one"}"#.to_owned();
         let claims = format!(r#"{{"iss":"id","aud":"{audience}","sub":"{user}","iat":{now},"exp":{expires}}}"#);

@@ -9,7 +9,6 @@ use tokio::time::{Duration, Instant, timeout};
 
 use crate::offset_commit::commit;
 use crate::offset_fetch::{committed, fetch_offsets};
-use crate::own::clock::start_with_simulated_clock;
 use crate::own::{start, target};
 use crate::queues::{Worker, configure, read, try_read};
 use crate::support::requests::{append, delete_records, list_offsets, produce, produced};
@@ -182,7 +181,7 @@ async fn a_worker_that_reads_and_commits_on_one_connection_is_answered_at_once()
 
 #[tokio::test(start_paused = true)]
 async fn a_commit_does_not_acknowledge_what_the_worker_gave_back() {
-    let running = Rc::new(start_with_simulated_clock().await);
+    let running = Rc::new(start(&SimDisk::new(0), &[]).await);
     let target = target("queues::given_back", &running);
     let topic = target.topic("a").await;
     let queue = target.topic_with("queue", 1, &[("queue.topic", &topic.name)]).await;

@@ -1,14 +1,15 @@
 //! Queues over long times: jobs that take days, records that are deleted meanwhile, and clocks that are corrected.
 
 use std::rc::Rc;
-use std::sync::atomic::Ordering;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
 
 use disk::{Disk, SimDisk};
 use model::Clock;
 use tokio::time::{Duration, sleep};
 
 use crate::lanes::acknowledge;
-use crate::own::clock::{SimulatedClock, start_by};
+use crate::own::in_process::{self, SimulatedClock};
 use crate::own::{start, target};
 use crate::queues::{ACCEPT, Worker, configure, read, write};
 use crate::support::requests::{append, delete_records};
@@ -54,11 +55,22 @@ async fn jobs_that_are_deleted_before_they_are_finished_are_counted() {
     assert_eq!(running.broker.metrics.snapshot().await.work.deleted_unfinished, 2);
 }
 
+struct WrongClock {
+    error_ms: AtomicI64,
+}
+
+impl Clock for WrongClock {
+    fn now_ms(&self) -> i64 {
+        SimulatedClock.now_ms() + self.error_ms.load(Ordering::Relaxed)
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn delays_follow_a_clock_that_is_corrected_after_the_start() {
     for (error_ms, delay_ms) in [(600_000, 120_000), (-600_000, 5_000)] {
-        let clock = SimulatedClock::new(error_ms);
-        let running = Rc::new(start_by(clock.clone(), &SimDisk::new(0), &[]).await);
+        let clock = Arc::new(WrongClock { error_ms: error_ms.into() });
+        let env = in_process::env(Arc::new(SimDisk::new(0)), clock.clone());
+        let running = Rc::new(in_process::start_in(env, &[]).await);
         clock.error_ms.store(0, Ordering::Relaxed);
         let target = target("long_jobs::corrected", &running);
         let (topic, group) = (target.topic("a").await, target.name("g"));
@@ -75,9 +87,9 @@ async fn delays_follow_a_clock_that_is_corrected_after_the_start() {
 
 #[tokio::test(start_paused = true)]
 async fn a_lane_keeps_no_closed_segments_of_finished_jobs() {
-    let (clock, disk) = (SimulatedClock::new(0), SimDisk::new(0));
+    let disk = SimDisk::new(0);
     let settings = ["data-dir=data", "log.roll.ms=60000", "log.segment.delete.delay.ms=0"];
-    let running = Rc::new(start_by(clock, &disk, &settings).await);
+    let running = Rc::new(in_process::start(&disk, &settings).await);
     let target = target("long_jobs::segments", &running);
     let topic = target.topic("a").await;
     let queue = target.topic_with("queue", 1, &[("queue.topic", &topic.name)]).await;

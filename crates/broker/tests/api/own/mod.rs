@@ -1,6 +1,5 @@
 //! Starts brokers in this process, for the scenarios and for the tests in this folder, which don't run on Kafka.
 
-pub(crate) mod clock;
 #[path = "../../in_process/mod.rs"]
 pub(crate) mod in_process;
 
@@ -27,8 +26,6 @@ pub(crate) const SETTINGS: &[&str] = &[
     "delegation.token.secret.key=of these tests",
 ];
 
-const LISTENERS: &[&str] = &["listeners=PLAINTEXT://localhost:9092,SASL_PLAINTEXT://localhost:9093"];
-
 /// The name of the listener where clients log in.
 const WITH_LOGIN: &str = "SASL_PLAINTEXT";
 
@@ -43,13 +40,13 @@ pub(crate) async fn play<F: Future<Output = ()>>(name: &str, scenario: impl FnOn
 
 /// Starts a new broker for a scenario.
 pub(crate) async fn new_target(scenario: &str) -> Target {
-    target(scenario, &Rc::new(clock::start_with_simulated_clock().await))
+    target(scenario, &Rc::new(start(&SimDisk::new(0), &[]).await))
 }
 
-/// Starts a broker on `disk`, with more settings and the real wall clock.
-#[allow(dead_code, reason = "`tests/like_kafka` runs only scenarios")]
+/// Starts a broker on `disk`, with more settings.
 pub(crate) async fn start(disk: &SimDisk, settings: &[&str]) -> Running {
-    in_process::start(disk, &[SETTINGS, LISTENERS, settings].concat()).await
+    let listeners = ["listeners=PLAINTEXT://localhost:9092,SASL_PLAINTEXT://localhost:9093"];
+    in_process::start(disk, &[SETTINGS, &listeners, settings].concat()).await
 }
 
 /// Returns a running broker as the target of a scenario. Topics and groups get the scenario's name.

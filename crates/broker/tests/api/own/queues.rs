@@ -5,14 +5,14 @@ use std::rc::Rc;
 use broker::Running;
 use disk::SimDisk;
 use futures::future::join_all;
-use model::{Clock, ErrorCode, SystemClock};
+use model::{Clock, ErrorCode};
 use record::{BatchBuilder, BatchView, Header, Records};
 use tokio::time::{Duration, Instant};
 use wire::messages::share_fetch_request::{AcknowledgementBatch, FetchPartition, FetchTopic};
 use wire::messages::{FetchRequest, ShareFetchRequest};
 
 use crate::incremental_alter_configs::{DONE, GROUP, SET, TOPIC, alter, rejected};
-use crate::own::clock::start_with_simulated_clock;
+use crate::own::in_process::SimulatedClock;
 use crate::own::{start, target};
 use crate::support::requests::{append, fetch, produce, produced, str_bytes};
 use crate::support::{Connection, Target, Topic, a_moment, error};
@@ -294,7 +294,7 @@ async fn metrics_count_a_groups_records_by_their_state() {
         [("share.auto.offset.reset", "earliest"), ("queue.delay.enable", "true"), (DEAD_LETTERS, &dead.name)];
     configure(&mut connection, &group, &settings).await;
     let mut worker = Worker::new(&before, &group, &topic).await;
-    let due_ms = (SystemClock.now_ms() + 3_600_000).to_string();
+    let due_ms = (SimulatedClock.now_ms() + 3_600_000).to_string();
     write(&mut connection, &topic, "later", "k", ("queue.due.ms", &due_ms)).await;
     append(&mut connection, &topic, 0, &[&["hopeless", "done", "at work"]]).await;
     assert_eq!(worker.ask(&[]).await, [(1, 1), (2, 1), (3, 1)]);
@@ -358,7 +358,7 @@ async fn a_topic_that_takes_no_dead_letters_is_rejected_when_it_is_set() {
 
 #[tokio::test(start_paused = true)]
 async fn a_delayed_record_comes_when_it_is_due_and_holds_up_no_other() {
-    let running = Rc::new(start_with_simulated_clock().await);
+    let running = Rc::new(start(&SimDisk::new(0), &[]).await);
     let target = target("queues::delayed", &running);
     let (topic, group) = (target.topic("a").await, target.name("g"));
     let mut connection = target.connect().await;
@@ -366,7 +366,7 @@ async fn a_delayed_record_comes_when_it_is_due_and_holds_up_no_other() {
         [("share.auto.offset.reset", "earliest"), ("queue.delay.enable", "true"), ("queue.retry.pause.ms", "3000")];
     configure(&mut connection, &group, &settings).await;
     let mut worker = Worker::new(&target, &group, &topic).await;
-    let now_ms = SystemClock.now_ms();
+    let now_ms = SimulatedClock.now_ms();
     write(&mut connection, &topic, "later", "k", ("queue.due.ms", &(now_ms + 5_000).to_string())).await;
     write(&mut connection, &topic, "now", "k", ("queue.delay.ms", "0")).await;
     let begun = Instant::now();
@@ -381,7 +381,7 @@ async fn a_delayed_record_comes_when_it_is_due_and_holds_up_no_other() {
 
 #[tokio::test(start_paused = true)]
 async fn each_waiting_worker_gets_a_delayed_record_when_it_is_due() {
-    let running = Rc::new(start_with_simulated_clock().await);
+    let running = Rc::new(start(&SimDisk::new(0), &[]).await);
     let target = target("queues::due", &running);
     let (topic, group) = (target.topic("a").await, target.name("g"));
     let mut connection = target.connect().await;
@@ -394,7 +394,7 @@ async fn each_waiting_worker_gets_a_delayed_record_when_it_is_due() {
         let mut batch = BatchBuilder::new();
         for delay_ms in ["1000", "2000"] {
             let header = Header { key: b"queue.delay.ms", value: Some(delay_ms.as_bytes()) };
-            batch.push(SystemClock.now_ms(), None, Some(b"later"), &[header]);
+            batch.push(SimulatedClock.now_ms(), None, Some(b"later"), &[header]);
         }
         connection.call_unrecorded(13, &produce(13, &topic, 0, batch.build().unwrap())).await;
     };

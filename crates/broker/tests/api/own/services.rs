@@ -11,7 +11,7 @@ use bucket::SimStore;
 use controller::{Growth, Layout, TopicSpec, UserChange};
 use coordinator::{CommitPartition, CommitRequest, CommitTopic, DeleteOffsetsRequest, Producer};
 use disk::SimDisk;
-use model::{SystemClock, TopicName, Verdict};
+use model::{TopicName, Verdict};
 use partitions::Deadline;
 use push_queue::{Consumer, Credit, Message, Notice, Options};
 use queue_spec::{DeadLetterRoute, Kind, PushSpec, QueueSpec, ShareSpec, Source};
@@ -242,7 +242,7 @@ async fn a_fenced_broker_rejects_every_change() {
 async fn a_change_that_the_backup_lacks_is_not_confirmed_but_audited() {
     let (log, _guard) = Log::record();
     let store = Arc::new(SimStore::default());
-    let mut env = in_process::env(Arc::new(SimDisk::new(0)), Arc::new(SystemClock));
+    let mut env = in_process::env(Arc::new(SimDisk::new(0)), Arc::new(in_process::SimulatedClock));
     env.store = Some(store.clone());
     let backup = ["remote.storage.url=file:///simulated", "remote.sync.ms=0"];
     let running = in_process::start_in(env, &[SETTINGS, &backup].concat()).await;

@@ -14,8 +14,7 @@ use wire::messages::{
 };
 
 use crate::incremental_alter_configs::{CLIENT_METRICS, DONE, SET, alter};
-use crate::own::clock::start_by;
-use crate::own::target;
+use crate::own::{in_process, target};
 use crate::support::requests::str_bytes;
 use crate::support::{Connection, error};
 
@@ -31,7 +30,8 @@ impl Clock for ManualClock {
 
 async fn broker() -> (Rc<Running>, Arc<ManualClock>) {
     let clock = Arc::new(ManualClock::default());
-    let running = start_by(clock.clone(), &SimDisk::new(0), &["telemetry.max.bytes=100"]).await;
+    let env = in_process::env(Arc::new(SimDisk::new(0)), clock.clone());
+    let running = in_process::start_in(env, &["telemetry.max.bytes=100"]).await;
     (Rc::new(running), clock)
 }
 
