@@ -179,7 +179,7 @@ fn rules(config: &TopicConfig) -> CompactionRules {
 enum GivenUp {
     #[error(transparent)]
     Log(#[from] LogError),
-    #[error("the checkpoint before the compaction failed: {0}")]
+    #[error("no checkpoint covers the closed segments yet: {0}")]
     Checkpoint(String),
     #[error("the disk is full")]
     DiskFull,
@@ -330,7 +330,7 @@ fn report(partition: &Partition, reason: &GivenUp) {
             tracing::error!(%topic, index, %reason, "a log can't be compacted, and grows until it is repaired");
         }
         // This is usual while a replica catches up. A shard that can't take checkpoints reports that itself.
-        GivenUp::Checkpoint(_) => tracing::debug!(%topic, index, %reason, "a compaction waits"),
+        GivenUp::Checkpoint(_) => tracing::debug!(%topic, index, %reason, "a compaction waits, and is retried soon"),
         _ => tracing::warn!(%topic, index, %reason, "a compaction failed; the broker retries later"),
     }
 }
