@@ -4,6 +4,7 @@ use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use bytes::Bytes;
 
@@ -27,6 +28,14 @@ enum State {
 }
 
 impl Call {
+    /// Gives the other broker this long to reply, instead of [`CALL_TIMEOUT`](crate::CALL_TIMEOUT).
+    pub fn with_timeout(self, timeout: Duration) -> Self {
+        if let State::Waiting { link, call, .. } = &self.0 {
+            link.set_timeout(*call, timeout);
+        }
+        self
+    }
+
     pub(crate) fn rejected(reason: CallError) -> Self {
         Call(State::Rejected(reason))
     }

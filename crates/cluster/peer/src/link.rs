@@ -105,6 +105,7 @@ struct Waiting {
     reply: oneshot::Sender<Result<Bytes, CallError>>,
     /// The time at which the call fails. It is set after the call has been sent.
     deadline: Option<Instant>,
+    timeout: Duration,
     lane: Urgency,
     /// The bytes that the call takes from the queue, and then from the window.
     charge: usize,
@@ -177,11 +178,20 @@ impl Link {
         let (reply, received) = oneshot::channel();
         let call = state.next_call;
         state.next_call += 1;
-        state.waiting.insert(call, Waiting { reply, deadline: None, lane, charge, is_sent: false });
+        state
+            .waiting
+            .insert(call, Waiting { reply, deadline: None, timeout: CALL_TIMEOUT, lane, charge, is_sent: false });
         state.lanes[lane as usize].queued_bytes += charge;
         state.lanes[lane as usize].queue.push_back(Outgoing { call, kind, message });
         state.wake();
         Ok((call, received))
+    }
+
+    /// Replaces the [`CALL_TIMEOUT`] of a call that was just queued.
+    pub(crate) fn set_timeout(&self, call: u64, timeout: Duration) {
+        if let Some(waiting) = self.state.lock().waiting.get_mut(&call) {
+            (waiting.timeout, waiting.deadline) = (timeout, None);
+        }
     }
 
     /// Cancels a call whose caller no longer waits for the reply.
@@ -196,7 +206,7 @@ impl Link {
         let mut state = self.state.lock();
         let mut late = Vec::new();
         for (call, waiting) in state.waiting.iter_mut().filter(|(call, it)| it.is_sent && Some(**call) != being_sent) {
-            if *waiting.deadline.get_or_insert(now + CALL_TIMEOUT) <= now {
+            if *waiting.deadline.get_or_insert(now + waiting.timeout) <= now {
                 late.push(*call);
             }
         }

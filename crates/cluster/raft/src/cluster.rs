@@ -7,7 +7,9 @@ use futures::future::BoxFuture;
 use model::{BrokerId, Times};
 
 use crate::transport::{Reply, Request};
-use crate::{ChangeError, Follower, Group, LogProgress, MemberId, Members, RaftError, StateMachine, core};
+use crate::{
+    ChangeError, Follower, Group, LeaderProcess, LogProgress, MemberId, Members, RaftError, StateMachine, core,
+};
 
 impl<S: StateMachine> Group<S> {
     /// Answers another member's request: the receiving end of a [`Transport`](crate::Transport).
@@ -21,9 +23,15 @@ impl<S: StateMachine> Group<S> {
     }
 
     /// Returns true if this member has stopped because its leader's log conflicts with entries that are committed here.
-    /// That means that a majority lost entries it had confirmed. This member must rejoin the group as a new member.
+    /// That means that a majority lost entries it had confirmed, and this member may have their only copy.
     pub fn is_contradicted(&self) -> bool {
         self.running().shared.is_contradicted()
+    }
+
+    /// Returns the last leader that this member has followed. Pass it to the next start in
+    /// [`Config::followed`](crate::Config::followed), so that the member notices if a majority repeats that term.
+    pub fn leader_process(&self) -> Option<LeaderProcess> {
+        self.running().shared.leader_process()
     }
 
     /// Returns the group's members, as far as this member knows.

@@ -8,7 +8,7 @@ use model::{Cadence, Clock, RaftGroupId, SystemClock, TimerDelay};
 use tokio::runtime::Handle;
 
 use crate::transport::{Alone, Transport};
-use crate::{CatchUp, MemberId};
+use crate::{CatchUp, LeaderProcess, MemberId};
 
 /// Returns the vote that a rejoining member starts with, to be saved in its [journal](journal::GroupLog::save_vote).
 /// The vote names a leader that the member has heard of, so that the member does not take the group for a new one.
@@ -84,6 +84,8 @@ pub struct Config {
     /// Identifies this broker's process, and differs after each restart. Other members use it to check whether a
     /// process that died is the one that was leading.
     pub incarnation: u64,
+    /// The last [leader](crate::Group::leader_process) that this member followed before its start, if that is known.
+    pub followed: Option<LeaderProcess>,
     /// The timeouts of heartbeats and elections.
     pub timings: Timings,
     /// The wall clock. A leader uses it to detect that its machine was suspended.
@@ -113,6 +115,7 @@ impl Config {
             proposal_budget_bytes: MAX_PROPOSED_BYTES,
             transport: Arc::new(Alone),
             incarnation: 0,
+            followed: None,
             timings: Timings::default(),
             clock: Arc::new(SystemClock),
             replication_thread: None,

@@ -81,7 +81,7 @@ pub use error::{ChangeError, ProposeError, RaftError};
 pub use group::{Group, Proposal};
 pub use journal::EntryId;
 pub use member_id::MemberId;
-pub use members::{Follower, LogProgress, LogSummary, Members};
+pub use members::{Follower, LeaderProcess, LogProgress, LogSummary, Members};
 pub use state_machine::{Applied, CatchUp, Kept, StateMachine};
 pub use status::Status;
 pub use transport::Transport;

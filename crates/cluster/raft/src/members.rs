@@ -45,6 +45,15 @@ pub struct LogSummary {
     pub voters: Vec<BTreeSet<MemberId>>,
 }
 
+/// The process that has led a term.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct LeaderProcess {
+    /// The term.
+    pub term: u64,
+    /// See [`Config::incarnation`](crate::Config::incarnation).
+    pub incarnation: u64,
+}
+
 /// The extent of a member's log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct LogProgress {

@@ -19,7 +19,8 @@ use tokio::time::timeout;
 
 use super::fsm::CheckpointResult;
 use super::{
-    Failure, Raft, Running, SharedMember, catch_up, change, install_snapshot, leadership_transfer, lease, messages,
+    Failure, Raft, Running, SharedMember, catch_up, change, election, install_snapshot, leadership_transfer, lease,
+    messages,
 };
 use crate::transport::{Reply, Request};
 use crate::{ChangeError, MemberId, RaftError};
@@ -86,8 +87,7 @@ impl Running {
 
     /// See [`Group::leader_died`](crate::Group::leader_died).
     pub(crate) fn leader_died(&self, broker: BrokerId, incarnation: u64) -> BoxFuture<'_, ()> {
-        let stand =
-            self.while_it_runs(leadership_transfer::leader_died(&self.raft, &self.shared, broker.0, incarnation));
+        let stand = self.while_it_runs(election::leader_died(&self.raft, &self.shared, broker.0, incarnation));
         Box::pin(async move { stand.await.unwrap_or_default() })
     }
 
@@ -137,16 +137,13 @@ impl Running {
 /// Answers a request of another member.
 async fn answer(raft: &Raft, shared: &Arc<SharedMember>, request: Request) -> Result<Reply, Failure> {
     shared.check_not_hung()?;
+    if shared.contradicts(&request) {
+        return Err(format!("{} holds other committed entries than its leader", shared.group).into());
+    }
     Ok(match request {
-        Request::PreVote(candidacy) => lease::pre_vote(raft, shared, candidacy).await?,
+        Request::PreVote(candidacy) => lease::pre_vote(raft, shared, candidacy).await,
         Request::Vote(candidacy) => lease::vote(raft, shared, candidacy).await?,
-        Request::Append(append) if shared.contradicts(&append) => {
-            return Err(format!("{} holds other committed entries than its leader", shared.group).into());
-        }
-        Request::Append(append) => {
-            shared.heard(&append);
-            messages::append_reply(&raft.append_entries(messages::append_request(append)?).await?)
-        }
+        Request::Append(append) => lease::append(raft, shared, append).await?,
         Request::TransferLeadership(transfer) => {
             shared.lease.end(transfer.term_vote); // so that this member may vote for the next leader at once
             let answer = raft.handle_transfer_leader(messages::transfer_leader_request(transfer)).await?;

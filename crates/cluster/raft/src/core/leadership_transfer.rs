@@ -1,19 +1,16 @@
-//! Changes the leader without waiting for an election timeout: by a leadership transfer, or when the leader's process
-//! is known to be dead. Also has the queries about the group: its members, their progress, the majority and the lease.
+//! Transfers leadership to another member. Also has the queries about the group: its members, their progress, the
+//! majority and the lease.
 
 use std::time::Duration;
 
-use futures::future::join_all;
 use journal::EntryId;
 use openraft::LogIdOptionExt;
 use openraft::async_runtime::watch::WatchReceiver;
-use openraft::raft::TransferLeaderRequest;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::progress::Moment;
-use super::types::{Vote, entry_id};
-use super::{Raft, SharedMember, messages};
-use crate::transport::{ElectionRequest, Reply, Request};
+use super::types::entry_id;
+use super::{Raft, SharedMember};
 use crate::{ChangeError, Follower, LogProgress, MemberId, Members};
 
 /// Entries that a voter may lack when leadership is transferred to it. The group writes nothing until it has them.
@@ -22,11 +19,6 @@ const MAX_SUCCESSOR_LAG: u64 = 1000;
 const SUCCESSOR_TIMEOUT: Duration = Duration::from_secs(1);
 /// The interval at which the voters' progress is polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
-/// The maximum time for other voters to report their last entry after the leader has died.
-const LAST_ENTRY_TIMEOUT: Duration = Duration::from_millis(50);
-/// How long this member delays its candidacy for each voter that is a better candidate: one with more entries, or with
-/// as many and a lower id. The delay lets the better candidate win its election, which takes two disk writes.
-const ELECTION_DELAY: Duration = Duration::from_millis(100);
 
 /// Transfers leadership to the voter with the longest log, among those that `may` accepts. Returns that voter.
 pub(super) async fn transfer_leadership(
@@ -93,63 +85,6 @@ async fn successor(
             _ => sleep(POLL_INTERVAL).await,
         }
     }
-}
-
-/// Starts an election immediately if this member's leader was the process `incarnation` of `broker`, which is known to
-/// be dead.
-///
-/// Nobody needs to wait for the lease of a dead leader, so the request for votes is marked as a leadership transfer. A
-/// lease lets a leader answer reads by itself. A dead process answers nothing, and the broker's next process never
-/// resumes the old term. The other voters must have heard of the death too, see [`lease`](super::lease).
-///
-/// The leader's appends carry its incarnation. So a late report of a death can't disturb a broker that has restarted
-/// and was elected again. Even if the report is wrong, Raft's usual rules on terms and majorities decide who leads and
-/// which entries survive.
-pub(super) async fn leader_died(raft: &Raft, shared: &SharedMember, broker: i32, incarnation: u64) {
-    let Some(gone) = shared.dead_leader(incarnation).filter(|term_vote| term_vote.candidate.broker == broker) else {
-        return;
-    };
-    let state = raft.with_raft_state(|state| {
-        let voters: Vec<MemberId> = state.membership_state.effective().voter_ids().collect();
-        (*state.vote_ref(), voters)
-    });
-    let Ok((vote, voters)) = state.await else { return };
-    let last = raft.data_metrics().borrow_watched().last_log;
-    if vote != messages::vote(gone) {
-        return; // this member has heard of another leader or candidate since
-    }
-    shared.lease.end(gone); // so that this member may vote for another one at once
-    if !voters.contains(&shared.me) {
-        return; // learners do not stand for election
-    }
-    let better = better_placed(shared, &vote, last.map(entry_id), &voters).await;
-    sleep(ELECTION_DELAY * better).await;
-    // The request names the vote that it replaces. If this member has voted for another candidate meanwhile, nothing
-    // happens.
-    let stand = TransferLeaderRequest::new(vote, shared.me, last);
-    if let Ok(Err(err)) = raft.handle_transfer_leader(stand).await {
-        tracing::debug!("raft group {}: does not stand for election: {err}", shared.group);
-    }
-}
-
-/// Counts the other voters that have more entries than this member, or as many and a lower id. They are asked for a
-/// pre-vote: the response contains their last entry, and the request changes nothing.
-async fn better_placed(shared: &SharedMember, gone: &Vote, last: Option<journal::EntryId>, voters: &[MemberId]) -> u32 {
-    let mut term_vote = messages::term_vote(gone);
-    (term_vote.term, term_vote.candidate, term_vote.elected) = (term_vote.term + 1, shared.me, false);
-    let others = voters.iter().filter(|voter| **voter != shared.me && **voter != gone.leader_id.voter);
-    let ask = |voter: &MemberId| {
-        let request = Request::PreVote(ElectionRequest { term_vote, last, transferred: true });
-        let voter = *voter;
-        let reply = timeout(LAST_ENTRY_TIMEOUT, shared.transport.call(shared.group, voter, request));
-        async move { (voter, reply.await) }
-    };
-    let replies = join_all(others.map(ask)).await;
-    let better = replies.iter().filter(|(voter, reply)| match reply {
-        Ok(Ok(Reply::Vote { last: theirs, .. })) => *theirs > last || (*theirs == last && *voter < shared.me),
-        _ => false,
-    });
-    better.count() as u32
 }
 
 /// Returns the other members as the leader knows them, and the index after the log's last entry. The list is empty if

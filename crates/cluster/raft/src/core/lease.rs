@@ -1,6 +1,8 @@
 //! The lease that a member grants to its leader. During the lease the member votes for no other candidate, so that the
-//! leader may serve reads locally. openraft keeps the lease; this module adds what openraft does not know:
+//! leader may serve reads locally. This module enforces the lease in place of openraft, which ties it to the timeouts
+//! of an election.
 //!
+//! * A heartbeat renews the lease without waiting for the disk. So a slow disk costs no leader its majority.
 //! * A lease outlives the process that granted it. So a restarted member grants no vote for the duration of a lease,
 //!   unless the candidate is the leader that holds the lease.
 //! * A candidate may claim that the leader's lease has ended, because the leader is transferring its leadership or is
@@ -9,100 +11,135 @@
 
 use std::time::Duration;
 
+use model::Mutex;
 use openraft::async_runtime::watch::WatchReceiver;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
 use super::encoding::decode_vote;
-use super::types::entry_id;
-use super::{Failure, Raft, SharedMember, messages};
+use super::types::log_id;
+use super::{Failure, Raft, SharedMember, is_in_lease, messages};
 use crate::MemberId;
-use crate::transport::{ElectionRequest, Reply, TermVote};
+use crate::transport::{Append, Appended, ElectionRequest, Reply, TermVote};
 
 /// How long a voter waits to learn for itself that its leader's lease has ended. All members learn this within
 /// milliseconds, but the candidate's request may arrive first.
 const LEASE_END_TIMEOUT: Duration = Duration::from_millis(100);
 
-/// The lease state that openraft does not track: a lease granted before a restart, and a lease that ended early.
+/// The state that decides whether this member may vote, besides the leader that it has heard last.
 #[derive(Debug)]
 pub(super) struct Lease {
     started: Instant,
-    /// The leader that this member followed before the broker restarted.
-    before_start: Option<TermVote>,
+    /// The candidate that had this member's vote before the broker restarted. It may lead even if the journal does not
+    /// say so, because that mark is saved late.
+    pub(super) before_start: Option<TermVote>,
     /// The last leader that is known to need no lease any more.
     ended: watch::Sender<Option<TermVote>>,
+    vote_saved_at: Mutex<Option<Instant>>,
 }
 
 impl Lease {
     /// Creates the state of a member that starts with this vote in its journal.
     pub(super) fn new(me: MemberId, vote: Option<&[u8]>) -> Self {
         let vote = vote.and_then(decode_vote).map(|vote| messages::term_vote(&vote));
-        let before_start = vote.filter(|vote| vote.elected && vote.candidate != me);
-        Lease { started: Instant::now(), before_start, ended: watch::Sender::new(None) }
-    }
-
-    /// Returns the leader that this member followed before the restart, unless that leader's lease is known to have
-    /// ended.
-    pub(super) fn before_start(&self) -> Option<TermVote> {
-        self.before_start.filter(|leader| *self.ended.borrow() != Some(*leader))
-    }
-
-    /// Returns the latest time at which this member may have granted a lease to the leader of `term` before the
-    /// restart.
-    pub(super) fn granted(&self, term: u64) -> Option<Instant> {
-        self.before_start().filter(|leader| leader.term == term).map(|_| self.started)
+        let started = Instant::now();
+        Lease {
+            started,
+            before_start: vote.filter(|vote| vote.candidate != me),
+            ended: watch::Sender::new(None),
+            vote_saved_at: Mutex::new(Some(started)),
+        }
     }
 
     /// Notes that a leader needs no lease any more: it transfers its leadership, or its process is dead.
     pub(super) fn end(&self, leader: TermVote) {
         self.ended.send_replace(Some(leader));
     }
+
+    /// Returns the time at which the last vote was saved, or `None` while one is being saved.
+    pub(super) fn vote_saved_at(&self) -> Option<Instant> {
+        *self.vote_saved_at.lock()
+    }
+
+    /// Awaits the write of a vote, and records when it ends.
+    pub(super) async fn while_saving_vote<T>(&self, write: impl Future<Output = T>) -> T {
+        *self.vote_saved_at.lock() = None;
+        let result = write.await;
+        *self.vote_saved_at.lock() = Some(Instant::now());
+        result
+    }
 }
 
-/// Answers a request for a pre-vote, which changes nothing here.
-pub(super) async fn pre_vote(raft: &Raft, shared: &SharedMember, candidacy: ElectionRequest) -> Result<Reply, Failure> {
-    if is_bound(shared, candidacy.term_vote.candidate) || shared.has_missed_repair(&candidacy) {
-        return reject(raft).await;
+/// Returns the leader that this member follows, and the end of its lease, which may be in the past.
+pub(super) fn granted(raft: &Raft, shared: &SharedMember) -> Option<(TermVote, Instant)> {
+    let term = raft.server_metrics().borrow_watched().vote.leader_id.term;
+    let is_current = |(leader, _): &(TermVote, Instant)| leader.term >= term;
+    let before_start = shared.lease.before_start.map(|leader| (leader, shared.lease.started));
+    let (leader, heard) = shared.leader_heard().filter(is_current).or(before_start.filter(is_current))?;
+    Some((leader, heard + Duration::from_millis(shared.timings.election_max_ms)))
+}
+
+/// Passes an append to openraft, which responds once all earlier entries are on the disk. A heartbeat is answered before
+/// that, if the entry that it follows is on the disk already.
+pub(super) async fn append(raft: &Raft, shared: &SharedMember, append: Append) -> Result<Reply, Failure> {
+    let leader = messages::vote(append.term_vote);
+    let may_overtake = append.entries.is_empty()
+        && shared.log.has_unwritten()
+        && append.previous.is_none_or(|id| shared.log.entry_id(id.index) == Some(id))
+        && raft.watch_log_progress().get().is_some_and(|flushed| {
+            flushed.vote.leader_id == leader.leader_id && flushed.last_log_id >= append.previous.map(log_id)
+        });
+    shared.heard(&append);
+    let appended = raft.append_entries(messages::append_request(append)?);
+    // openraft runs this after the append, and after each vote that came before it.
+    let still_follows = raft.with_raft_state(move |state| *state.vote_ref() == leader);
+    tokio::select! {
+        biased;
+        appended = appended => Ok(messages::append_reply(&appended?)),
+        Ok(true) = still_follows, if may_overtake => Ok(Reply::Append(Appended::All)),
     }
-    Ok(messages::vote_reply(&raft.pre_vote(messages::vote_request(candidacy)).await?))
+}
+
+/// Answers a request for a pre-vote, which changes nothing here, and does not wait for the disk.
+pub(super) async fn pre_vote(raft: &Raft, shared: &SharedMember, candidacy: ElectionRequest) -> Reply {
+    let is_granted = may_vote(raft, shared, &candidacy).await
+        && shared.lease.vote_saved_at().is_some()
+        && candidacy.last >= shared.last_entry();
+    reply(raft, shared, is_granted)
 }
 
 /// Answers a request for a vote.
-pub(super) async fn vote(raft: &Raft, shared: &SharedMember, mut candidacy: ElectionRequest) -> Result<Reply, Failure> {
-    candidacy.transferred = candidacy.transferred && has_ended(raft, shared).await?;
-    if (!candidacy.transferred && is_bound(shared, candidacy.term_vote.candidate))
-        || shared.has_missed_repair(&candidacy)
-    {
-        return reject(raft).await;
+pub(super) async fn vote(raft: &Raft, shared: &SharedMember, candidacy: ElectionRequest) -> Result<Reply, Failure> {
+    if !may_vote(raft, shared, &candidacy).await {
+        return Ok(reply(raft, shared, false));
     }
-    Ok(messages::vote_reply(&raft.vote(messages::vote_request(candidacy)).await?))
+    // The flag makes openraft skip its own check of the lease.
+    let request = messages::vote_request(ElectionRequest { transferred: true, ..candidacy });
+    Ok(messages::vote_reply(&raft.vote(request).await?))
 }
 
-/// Returns true if `candidate` must not get the vote, because a leader may still rely on a lease that this member
-/// granted before its restart. That leader itself may get the vote, since a leader never resumes its old term.
-fn is_bound(shared: &SharedMember, candidate: MemberId) -> bool {
-    let lasts = shared.lease.started.elapsed() < Duration::from_millis(shared.timings.election_max_ms);
-    lasts && shared.lease.before_start().is_some_and(|leader| leader.candidate != candidate)
-}
-
-/// Returns true if this member knows that its leader needs no lease any more.
-async fn has_ended(raft: &Raft, shared: &SharedMember) -> Result<bool, Failure> {
-    let leader = messages::term_vote(&raft.with_raft_state(|state| *state.vote_ref()).await?);
-    if !leader.elected {
-        return Ok(true); // candidates have no lease
-    }
-    if leader.candidate == shared.me {
-        return Ok(shared.has_ended_own_lease(leader.term));
-    }
+/// Returns true if no leader relies on a lease from this member. The leader itself may get the vote, since a leader never
+/// resumes its old term.
+async fn may_vote(raft: &Raft, shared: &SharedMember, candidacy: &ElectionRequest) -> bool {
+    let is_free = |ended: &Option<TermVote>| {
+        granted(raft, shared).is_none_or(|(leader, until)| {
+            until <= Instant::now()
+                || leader.candidate == candidacy.term_vote.candidate
+                || (candidacy.transferred && *ended == Some(leader))
+        })
+    };
     let mut ended = shared.lease.ended.subscribe();
-    let has_ended = timeout(LEASE_END_TIMEOUT, ended.wait_for(|ended| *ended == Some(leader))).await;
-    Ok(matches!(has_ended, Ok(Ok(_))))
+    if candidacy.transferred {
+        timeout(LEASE_END_TIMEOUT, ended.wait_for(is_free)).await.ok(); // checked again below
+    }
+    let own = messages::term_vote(&raft.server_metrics().borrow_watched().vote);
+    let leads = own.elected && own.candidate == shared.me;
+    let has_own_lease = leads && !shared.has_ended_own_lease(own.term) && is_in_lease(raft, shared);
+    is_free(&ended.borrow()) && !has_own_lease && !shared.has_missed_repair(candidacy)
 }
 
-/// Rejects a vote. The reply contains this member's last entry all the same: after the death of a leader, the other
-/// members compare it with theirs.
-async fn reject(raft: &Raft) -> Result<Reply, Failure> {
-    let vote = raft.with_raft_state(|state| *state.vote_ref()).await?;
-    let last = raft.data_metrics().borrow_watched().last_log.map(entry_id);
-    Ok(Reply::Vote { term_vote: messages::term_vote(&vote), last, granted: false })
+/// Returns a reply with this member's last entry. After the death of a leader, the other members compare it with theirs.
+fn reply(raft: &Raft, shared: &SharedMember, granted: bool) -> Reply {
+    let term_vote = messages::term_vote(&raft.server_metrics().borrow_watched().vote);
+    Reply::Vote { term_vote, last: shared.last_entry(), granted }
 }

@@ -186,9 +186,16 @@ impl RaftLogStorage<Types> for LogStore {
         self.clone()
     }
 
+    /// Waits for the disk, and openraft does nothing else meanwhile. The exception is a vote that only marks the
+    /// candidate of the saved vote as elected. Nothing relies on that mark after a restart, and a new leader must send
+    /// heartbeats at once. If its write fails, so does the next append.
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
         let bytes = encode_vote(vote);
-        durable(|done| self.log.save_vote(bytes, done)).await
+        if vote.committed && self.vote()?.is_some_and(|saved| saved.leader_id == vote.leader_id) {
+            self.log.save_vote(bytes, Box::new(|_| ()));
+            return Ok(());
+        }
+        self.shared.lease.while_saving_vote(durable(|done| self.log.save_vote(bytes, done))).await
     }
 
     /// Saves the commit index with the next write, without a sync of its own. If a crash loses the index, a follower

@@ -15,8 +15,10 @@
 //! | `messages`, `encoding` | openraft's messages as ours; the bytes of votes and memberships |
 //! | `types` | the types that openraft is configured with |
 //! | `runtime` | the async runtime of openraft's tasks |
+//! | `election` | when this member stands for election |
+//! | `conflict` | detects a leader that lacks committed entries |
 //! | `leadership_transfer` | leadership transfer, the leader's lease, and the state of the members |
-//! | `lease` | the follower's side of a lease: votes that must wait for it |
+//! | `lease` | the follower's side of a lease: heartbeats that renew it, and votes that must wait for it |
 //! | `change`, `stopped` | membership changes; the membership of a member that is not started |
 //! | `progress`, `follower_lag` | followers' progress as the leader sees it; a follower's own lag |
 //! | `catch_up`, `install_snapshot` | purging the journal, and installing a snapshot: the leader's side; the follower's side |
@@ -26,6 +28,8 @@ mod backlog;
 mod calls;
 mod catch_up;
 mod change;
+mod conflict;
+mod election;
 mod encoding;
 mod erased;
 mod follower_lag;

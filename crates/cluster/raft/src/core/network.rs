@@ -2,7 +2,6 @@
 
 use std::future::Future;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
@@ -34,7 +33,7 @@ impl RaftNetworkFactory<Types> for Network {
     type Network = Peer;
 
     async fn new_client(&mut self, target: MemberId, (): &()) -> Peer {
-        Peer { target, shared: self.shared.clone(), is_behind: AtomicBool::new(false) }
+        Peer::new(target, self.shared.clone())
     }
 }
 
@@ -66,14 +65,6 @@ impl RaftNetworkV2<Types> for Peer {
         _: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
         self.call(Request::Vote(messages::election_request(&request)), messages::vote_response).await
-    }
-
-    async fn pre_vote(
-        &mut self,
-        request: VoteRequest<Types>,
-        _: RPCOption,
-    ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        self.call(Request::PreVote(messages::election_request(&request)), messages::vote_response).await
     }
 
     async fn transfer_leader(

@@ -22,10 +22,14 @@ pub(crate) struct Peer {
     pub(super) target: MemberId,
     pub(super) shared: Arc<SharedMember>,
     /// True once the member is known to lack entries of earlier terms.
-    pub(super) is_behind: AtomicBool,
+    is_behind: AtomicBool,
 }
 
 impl Peer {
+    pub(super) fn new(target: MemberId, shared: Arc<SharedMember>) -> Self {
+        Peer { target, shared, is_behind: AtomicBool::new(false) }
+    }
+
     /// Sends a request and reads the reply. Any failure is reported as "unreachable", so that openraft waits before the
     /// next call.
     pub(super) fn call<T>(

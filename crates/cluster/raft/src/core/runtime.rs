@@ -3,7 +3,7 @@
 //! * Very short sleeps only yield. openraft sleeps for a microsecond to batch completed writes, and tokio's timer would
 //!   round that up to a millisecond. Deadlines more than a microsecond away still use the timer. Otherwise a periodic
 //!   tick would fire early, and keep firing until its deadline.
-//! * Random numbers (election timeouts, phases of ticks) come from the seed of the group's task, see [`seeded`]. So a
+//! * Random numbers come from the seed of the group's task, see [`seeded`]. So a
 //!   simulated cluster behaves the same in each run.
 //! * A task belongs to the process that spawns it, see [`model::spawn`].
 

@@ -11,13 +11,12 @@ use model::{Cadence, Clock, Histogram, Mutex, RaftGroupId, TimerDelay};
 use tokio::time::Instant;
 
 use super::backlog::Backlog;
-use super::encoding::decode_vote;
 use super::follower_lag::FollowerLag;
 use super::install_snapshot::Installation;
 use super::lease::Lease;
 use super::progress::Progress;
-use crate::transport::{Append, ElectionRequest, TermVote, Transport};
-use crate::{CatchUp, Config, Follower, MemberId, Timings};
+use crate::transport::{Append, ElectionRequest, Request, TermVote, Transport};
+use crate::{CatchUp, Config, Follower, LeaderProcess, MemberId, Timings};
 
 /// The time without progress after which a state machine counts as hung.
 const HUNG_AFTER: Duration = Duration::from_secs(2);
@@ -58,11 +57,13 @@ pub(crate) struct SharedMember {
     own_lease_ended: AtomicU64,
     /// The last leader that this member has heard from since it started.
     followed: Mutex<Option<Followed>>,
+    /// See [`Config::followed`].
+    followed_before: Option<LeaderProcess>,
     pub(super) lease: Lease,
     /// The lag of this member behind the leader.
     lag: Mutex<FollowerLag>,
     /// The group's part of the journal.
-    log: GroupLog,
+    pub(super) log: GroupLog,
     /// True if a leader's log conflicts with entries that are committed here.
     contradicted: AtomicBool,
     /// True once the error about a missed repair (see `has_missed_repair`) has been logged.
@@ -96,6 +97,7 @@ impl SharedMember {
             max_retained_bytes: config.max_retained_bytes,
             own_lease_ended: AtomicU64::new(0),
             followed: Mutex::new(None),
+            followed_before: config.followed,
             lease: Lease::new(config.me, log.state().vote.as_deref()),
             lag: Mutex::default(),
             log,
@@ -130,7 +132,7 @@ impl SharedMember {
     /// Returns true if the candidate was repaired after the loss of a majority (its log has a membership from
     /// `force_voters`), and this member was not.
     pub(super) fn has_missed_repair(&self, candidacy: &ElectionRequest) -> bool {
-        let has_missed = super::stopped::lacks_forced_voters(self.log.state().last, candidacy.last);
+        let has_missed = super::stopped::lacks_forced_voters(self.last_entry(), candidacy.last);
         if has_missed && !self.has_logged_missed_repair.swap(true, Ordering::Relaxed) {
             tracing::error!(
                 raft_group = %self.group, repaired = candidacy.term_vote.candidate.broker,
@@ -140,27 +142,35 @@ impl SharedMember {
         has_missed
     }
 
-    /// Returns true if the leader's log conflicts with entries that are committed here, and records the conflict for
-    /// [`Self::is_contradicted`]. Such a conflict arises when a majority has lost entries that it had acknowledged.
-    /// openraft assumes that this is impossible, and would continue as if the entries were the same.
-    pub(super) fn contradicts(&self, append: &Append) -> bool {
-        let state = self.log.state();
-        let Some(EntryId { index: committed, .. }) = state.committed else { return false };
-        let mut theirs = append.previous.into_iter().chain(append.entries.iter().map(|entry| entry.id));
-        let is_other = |id: EntryId| self.log.entry_id(id.index).is_some_and(|ours| ours != id);
-        // Appends of older terms do not count: an old leader may have entries that were never committed.
-        let term = || state.vote.as_deref().and_then(decode_vote).map_or(0, |vote| vote.leader_id.term);
-        let contradicts =
-            theirs.by_ref().take_while(|id| id.index <= committed).any(is_other) && append.term_vote.term >= term();
-        if contradicts && !self.contradicted.swap(true, Ordering::SeqCst) {
-            let (group, leader) = (self.group, append.term_vote.candidate);
-            tracing::error!(
-                raft_group = %group,
-                %leader,
-                "the leader has other entries than those that are committed here"
-            );
+    /// Returns true if the sender's log [conflicts](super::conflict) with entries that are committed here, and records
+    /// that for [`Self::is_contradicted`].
+    pub(super) fn contradicts(&self, request: &Request) -> bool {
+        if super::conflict::contradicts(&self.log, self.leader_process(), request)
+            && !self.contradicted.swap(true, Ordering::SeqCst)
+        {
+            tracing::error!(raft_group = %self.group, "the leader has other entries than those that are committed here");
         }
-        contradicts
+        self.is_contradicted()
+    }
+
+    /// See [`Group::leader_process`](crate::Group::leader_process).
+    pub(crate) fn leader_process(&self) -> Option<LeaderProcess> {
+        let heard =
+            self.followed.lock().map(|it| LeaderProcess { term: it.term_vote.term, incarnation: it.incarnation });
+        heard.or(self.followed_before)
+    }
+
+    /// Returns the last entry in the log, which need not be on the disk yet.
+    pub(super) fn last_entry(&self) -> Option<EntryId> {
+        self.log.state().last
+    }
+
+    /// Returns the seed for random numbers. It differs between members: two members with the same election timeouts
+    /// would stand against each other in every term. It is the same in each run of a simulation.
+    pub(super) fn seed(&self) -> u64 {
+        let (high, low) = self.me.directory.as_u64_pair();
+        let parts = [high, low, u64::from(self.me.broker.cast_unsigned()), u64::from(self.group.0)];
+        parts.into_iter().fold(0, |seed: u64, part| (seed ^ part).wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(29))
     }
 
     pub(crate) fn is_contradicted(&self) -> bool {
@@ -195,14 +205,13 @@ impl SharedMember {
     pub(super) fn dead_leader(&self, incarnation: u64) -> Option<TermVote> {
         match *self.followed.lock() {
             Some(last) => (last.incarnation == incarnation).then_some(last.term_vote),
-            None => self.lease.before_start(),
+            None => self.lease.before_start,
         }
     }
 
-    /// Returns the time at which the leader of this term was heard last, as far as this member knows.
-    pub(super) fn leader_heard(&self, term: u64) -> Option<Instant> {
-        let heard = self.followed.lock().filter(|last| last.term_vote.term == term).map(|last| last.at);
-        heard.or_else(|| self.lease.granted(term))
+    /// Returns the last leader that was heard since the start, and the time of its last message.
+    pub(super) fn leader_heard(&self) -> Option<(TermVote, Instant)> {
+        self.followed.lock().map(|last| (last.term_vote, last.at))
     }
 
     pub(super) fn needed_from(&self) -> u64 {

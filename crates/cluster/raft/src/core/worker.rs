@@ -1,7 +1,7 @@
 //! The life of a Raft group: replay, start, elect, watch, stop. openraft is configured here.
 
-use std::future;
 use std::io;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -23,7 +23,7 @@ use super::fsm::{CheckpointWaiter, Machine};
 use super::log_store::LogStore;
 use super::network::Network;
 use super::types::{LogId, Types, log_id};
-use super::{Raft, SharedMember, catch_up, followers, is_in_lease, runtime};
+use super::{Raft, SharedMember, catch_up, election, followers, is_in_lease, runtime};
 use crate::{Config, MemberId, RaftError, Status, Timings};
 
 /// The pauses before the next calls to a member that can't be reached, in the notation of openraft's configuration.
@@ -49,6 +49,10 @@ const REASON_TIMEOUT: Duration = Duration::from_secs(1);
 /// The time without a lease after which a leader is no longer [ready](Status::ready). The other members may have elected
 /// a new one by then.
 const CUT_OFF_AFTER: Duration = Duration::from_millis(500);
+
+/// openraft's election timeout in milliseconds. Its timer is off, so this only limits how long it waits for a vote, and
+/// for the disk of the member that is to take over a leadership.
+const VOTE_TIMEOUT_MS: u64 = 30_000;
 
 /// The maximum number of callers that wait for one checkpoint. Callers take turns, so there is more than one only if
 /// earlier callers stopped waiting.
@@ -90,8 +94,9 @@ pub(crate) fn start(
         let checkpointed = Arc::new(Mutex::new(state.position()));
         let (applier, applying) = Applier::new(state, shared.backlog.clone());
         let runs = Arc::default();
+        let seed = shared.seed();
         let machine = Machine { applier, executor, log, checkpointed, waiters, runs, alive: alive.clone(), shared };
-        let (thread, seed) = (config.replication_thread.clone().unwrap_or_else(Handle::current), seed(&config));
+        let thread = config.replication_thread.clone().unwrap_or_else(Handle::current);
         let replicating = run(config, journal, machine, Channels { started, terms, checkpoints, all_gone });
         let replicating = model::spawn_in(&thread, runtime::seeded(seed, replicating));
         applying.await;
@@ -212,25 +217,19 @@ async fn settle(store: &mut LogStore) -> io::Result<()> {
 fn openraft_config(group: RaftGroupId, timings: Timings) -> Result<Arc<openraft::Config>, Arc<str>> {
     let config = openraft::Config {
         cluster_name: group.to_string(),
-        // `Watcher::run` triggers the heartbeats. openraft still uses the interval for two things. It is the timeout of
-        // one heartbeat. And a follower notices within about a fifth of it that it must stand for election. A leader
-        // whose heartbeats take 250 ms or more keeps losing its lease, which is why the documentation requires round
-        // trips of at most 200 ms.
+        // `election` and `lease` have the timers of elections, and `Watcher::run` triggers the heartbeats.
+        enable_tick: false,
         enable_heartbeat: false,
-        heartbeat_interval: timings.election_min_ms - 1, // the longest that openraft accepts
-        election_timeout_min: timings.election_min_ms,
-        election_timeout_max: timings.election_max_ms,
-        // A leader that reaches some members but no majority falls silent for this long, so that these members can
-        // elect another leader. The last heartbeat before the silence may go out late, after the one before it has
-        // timed out.
-        quorum_loss_probe_interval: Some(3 * timings.election_max_ms),
+        enable_pre_vote: Some(false),
+        election_timeout_min: VOTE_TIMEOUT_MS,
+        election_timeout_max: VOTE_TIMEOUT_MS + 1,
+        // The timeout of one heartbeat. A leader whose heartbeats take 250 ms or more keeps losing its lease, which is
+        // why the documentation requires round trips of at most 200 ms.
+        heartbeat_interval: timings.election_min_ms,
         // A leader that openraft makes step down would not call `SharedMember::end_own_lease`. `change::set_members`
         // transfers its leadership instead.
         removed_leader_step_down: StepDownPolicy::Never,
         backoff: BACK_OFF.to_owned(),
-        // The tick runs only while a leader is missing, see `Watcher::publish`.
-        enable_tick: false,
-        enable_pre_vote: Some(true),
         // A leader that crashed before flushing its own entries, and then resumed its term, would write a different
         // entry at an index that it has already used.
         enable_leader_restore: Some(false),
@@ -248,25 +247,6 @@ fn openraft_config(group: RaftGroupId, timings: Timings) -> Result<Arc<openraft:
     config.validate().map(Arc::new).map_err(|error| error.to_string().into())
 }
 
-/// Returns the seed for random numbers. It differs between members: two members with the same election timeouts would
-/// stand against each other in every term. It is the same in each run of a simulation.
-fn seed(config: &Config) -> u64 {
-    let (high, low) = config.me.directory.as_u64_pair();
-    let parts = [high, low, u64::from(config.me.broker.cast_unsigned()), u64::from(config.group.0)];
-    parts.into_iter().fold(0, |seed: u64, part| (seed ^ part).wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(29))
-}
-
-/// The periodic work of a member while its status does not change.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum PeriodicWork {
-    /// None, since there are no other members.
-    Nothing,
-    /// Sends heartbeats.
-    Lead,
-    /// Checks at `until` whether the leader is still alive.
-    Follow { until: Instant },
-}
-
 /// Publishes the state of openraft as a [`Status`], until the group ends.
 struct Watcher<'a> {
     shared: Arc<SharedMember>,
@@ -282,27 +262,23 @@ struct Watcher<'a> {
 impl Watcher<'_> {
     async fn run(mut self, mut stopping: watch::Receiver<bool>) {
         let mut server = self.raft.server_metrics();
+        let (raft, shared) = (self.raft.clone(), self.shared.clone());
+        let mut elections = pin!(election::run(&raft, &shared));
         let mut next_heartbeat = Instant::now();
         while !*stopping.borrow() {
-            let duty = self.publish();
-            let due = async {
-                match duty {
-                    PeriodicWork::Nothing => future::pending().await,
-                    PeriodicWork::Lead => sleep_until(next_heartbeat).await,
-                    PeriodicWork::Follow { until } => sleep_until(until).await,
-                }
-            };
+            let sends_heartbeats = self.publish();
             let ended = tokio::select! {
                 biased;
                 changed = server.changed() => changed.is_err(),
                 changed = self.terms.changed() => changed.is_err(),
                 changed = stopping.changed() => changed.is_err(),
-                () = due => duty == PeriodicWork::Lead && {
+                () = sleep_until(next_heartbeat), if sends_heartbeats => {
                     next_heartbeat = self.shared.cadence.next(Duration::from_millis(self.shared.timings.heartbeat_ms));
                     self.note_progress();
-                    self.raft.trigger().heartbeat().await.is_err()
+                    (!self.gives_way() && self.raft.trigger().heartbeat().await.is_err())
                         || catch_up::purge_given_up(&self.raft, &self.shared).await.is_err()
                 }
+                () = &mut elections => true,
             };
             if ended {
                 break;
@@ -316,7 +292,6 @@ impl Watcher<'_> {
             let ended = async { while server.changed().await.is_ok() {} };
             timeout(REASON_TIMEOUT, ended).await.ok();
         }
-        let raft = self.raft;
         // The result does not matter: a panic was already logged.
         raft.shutdown().await.ok();
         let ended = raft.metrics().borrow_watched().running_state.clone();
@@ -329,8 +304,8 @@ impl Watcher<'_> {
         self.status.send_modify(|status| status.failed = failed);
     }
 
-    /// Publishes the status, switches openraft's tick on or off, and returns the next regular work.
-    fn publish(&mut self) -> PeriodicWork {
+    /// Publishes the status. Returns true if this member leads others.
+    fn publish(&mut self) -> bool {
         let (leader, term, members) = {
             let server = self.raft.server_metrics();
             let server = server.borrow_watched();
@@ -338,28 +313,24 @@ impl Watcher<'_> {
         };
         let leads = leader == Some(self.shared.me);
         let has_begun = leads && *self.terms.borrow() == term;
-        let lacks_lease = has_begun && members > 1 && !is_in_lease(&self.raft, &self.shared);
+        let lacks_lease = leads && members > 1 && !is_in_lease(&self.raft, &self.shared);
         self.lease_lost = lacks_lease.then(|| self.lease_lost.unwrap_or_else(Instant::now));
-        let is_cut_off =
-            self.lease_lost.is_some_and(|at| at.elapsed() >= CUT_OFF_AFTER + self.shared.lateness.time_limit());
-        let ready = if leads { has_begun && !is_cut_off } else { leader.is_some() };
+        let ready = if leads { has_begun && self.cut_off_for().is_none() } else { leader.is_some() };
         let now = Status { leader: leader.map(MemberId::broker), term, ready, stopped: false, failed: false };
         self.status.send_if_modified(|status| std::mem::replace(status, now) != now);
+        leads && members > 1
+    }
 
-        let now = Instant::now();
-        let time_limit = Duration::from_millis(self.shared.timings.election_max_ms) + self.shared.lateness.time_limit();
-        let until = self.shared.leader_heard(term).map(|heard| heard + time_limit).filter(|until| *until > now);
-        let follows = members > 1 && !leads;
-        // openraft's tick is on only while a follower is not hearing from a leader, because the tick causes most of the
-        // cost of an idle group.
-        self.raft.runtime_config().tick(follows && until.is_none());
-        if follows {
-            PeriodicWork::Follow { until: until.unwrap_or(now + time_limit) }
-        } else if members > 1 {
-            PeriodicWork::Lead
-        } else {
-            PeriodicWork::Nothing
-        }
+    /// Returns how long this leader has been cut off from its majority, if it is.
+    fn cut_off_for(&self) -> Option<Duration> {
+        self.lease_lost?.elapsed().checked_sub(CUT_OFF_AFTER + self.shared.lateness.time_limit())
+    }
+
+    /// Returns true if this leader must send no heartbeats now. A leader that reaches some members but no majority falls
+    /// silent, so that these members can elect another leader. After each silence it tries again for as long.
+    fn gives_way(&self) -> bool {
+        let phase_ms = u128::from(3 * self.shared.timings.election_max_ms);
+        self.cut_off_for().is_some_and(|time| (time.as_millis() / phase_ms).is_multiple_of(2))
     }
 
     /// On the leader: records the followers' progress, which determines the in-sync replicas and the entries that
