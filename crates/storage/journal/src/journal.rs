@@ -17,7 +17,7 @@ use crate::shared::{Handle, SharedJournal};
 use crate::stats::Counters;
 use crate::writer::Writer;
 use crate::written::WrittenState;
-use crate::{GroupLog, GroupState, JournalError, Options, Recovery, Stats};
+use crate::{GroupLog, GroupState, JournalError, Latency, Options, Recovery, Stats};
 
 /// A journal. Clones share it. When the last handle is dropped, including those of groups, queued requests are still
 /// written in the background. Use [`shutdown`](Journal::shutdown) to wait for them.
@@ -138,6 +138,17 @@ impl Journal {
     /// work while this is true.
     pub fn out_of_space(&self) -> bool {
         self.handle.shared.counters.out_of_space.load(Ordering::Relaxed)
+    }
+
+    /// Returns the time that writes take.
+    pub fn latency(&self) -> Latency {
+        self.handle.shared.queue.latency()
+    }
+
+    /// Keeps the [latency](Self::latency) current, with an empty write if the disk seems slow and has been idle. Call this
+    /// periodically.
+    pub fn probe(&self) {
+        self.handle.shared.queue.probe();
     }
 
     /// Returns the journal's counters.

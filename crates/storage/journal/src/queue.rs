@@ -17,7 +17,7 @@ use crate::entry::EntryWithCrc;
 use crate::files::OpenFile;
 use crate::group::Group;
 use crate::writer::Synced;
-use crate::{Done, EntryId};
+use crate::{Done, EntryId, Latency};
 
 /// The operation that a request asks for.
 pub(crate) enum Operation {
@@ -41,6 +41,13 @@ pub(crate) struct Request {
     pub(crate) done: Option<Done>,
 }
 
+impl Request {
+    /// Returns false for a committed id, which travels with the next write, and does not cause one.
+    pub(crate) fn needs_write(&self) -> bool {
+        !matches!(self.operation, Operation::Committed(_))
+    }
+}
+
 /// The part of the queue that is under the lock.
 #[derive(Default)]
 struct QueueContent {
@@ -51,6 +58,9 @@ struct QueueContent {
     synced: Option<io::Result<Synced>>,
     /// True if `Journal::renew` has requested a roll to new files.
     renews: bool,
+    /// True if a write is wanted, only to measure its time.
+    probes: bool,
+    latency: Latency,
     /// Notified when the writer has stopped. Set if somebody has asked it to stop.
     shutdown: Option<oneshot::Sender<()>>,
     /// The error with which the writer must fail.
@@ -83,6 +93,7 @@ pub(crate) struct WriterSignals {
     pub(crate) prepared: Option<io::Result<OpenFile>>,
     pub(crate) synced: Option<io::Result<Synced>>,
     pub(crate) renews: bool,
+    pub(crate) probes: bool,
     pub(crate) abort: Option<io::Error>,
     pub(crate) shutdown: Option<oneshot::Sender<()>>,
 }
@@ -100,11 +111,11 @@ impl Queue {
             let bytes: usize = entries.as_slice().iter().map(|checked| checked.entry.payload.len()).sum();
             self.bytes.fetch_add(bytes as u64, Ordering::Relaxed);
         }
-        // A committed id travels with the next write, and does not cause a write.
-        if matches!(request.operation, Operation::Committed(_)) {
+        if !request.needs_write() {
             replace_or_push(&mut waiting.requests, request);
             return Ok(());
         }
+        waiting.latency.begin();
         let gatherer = self.gatherer.get().filter(|_| matches!(request.operation, Operation::Append(_)));
         waiting.requests.push_back(request);
         drop(waiting);
@@ -146,6 +157,27 @@ impl Queue {
     pub(crate) fn renew(&self) {
         self.waiting.lock().renews = true;
         self.notify.notify_one();
+    }
+
+    /// See [`Journal::probe`](crate::Journal::probe).
+    pub(crate) fn probe(&self) {
+        let mut waiting = self.waiting.lock();
+        if waiting.closed.is_none() && waiting.latency.needs_probe() {
+            waiting.probes = true;
+            waiting.latency.begin();
+            self.notify.notify_one();
+        }
+    }
+
+    pub(crate) fn latency(&self) -> Latency {
+        self.waiting.lock().latency
+    }
+
+    /// Notes the end of a write. `taken` are the requests that the writer has taken, but not written yet.
+    pub(crate) fn written(&self, bytes: u64, taken: &VecDeque<Request>) {
+        let mut waiting = self.waiting.lock();
+        let has_more = taken.iter().chain(&waiting.requests).any(Request::needs_write);
+        waiting.latency.end(bytes, has_more);
     }
 
     /// Asks the writer to stop, and closes the queue. `ended` is notified when the writer has stopped.
@@ -192,6 +224,7 @@ impl Queue {
     pub(crate) fn close(&self, reason: String, requests: &mut VecDeque<Request>) -> WriterSignals {
         let mut waiting = self.waiting.lock();
         waiting.closed.get_or_insert(reason);
+        waiting.latency = Latency::default();
         waiting.take(requests)
     }
 
@@ -227,6 +260,7 @@ impl QueueContent {
             prepared: self.prepared.take(),
             synced: self.synced.take(),
             renews: std::mem::take(&mut self.renews),
+            probes: std::mem::take(&mut self.probes),
             shutdown: self.shutdown.take(),
             abort: self.abort.take(),
         }
@@ -237,7 +271,7 @@ impl QueueContent {
 /// committed ids, the new one replaces it. So the order relative to all other requests is preserved.
 fn replace_or_push(requests: &mut VecDeque<Request>, committed: Request) {
     for request in requests.iter_mut().rev() {
-        if !matches!(request.operation, Operation::Committed(_)) {
+        if request.needs_write() {
             break;
         }
         if Arc::ptr_eq(&request.group, &committed.group) {

@@ -22,7 +22,7 @@ use crate::format::file_header::FileHeader;
 use crate::format::write::{WriteHeader, encode};
 use crate::format::{PAGE_BYTES, Position};
 use crate::group::Group;
-use crate::queue::{Operation, Request};
+use crate::queue::Request;
 use crate::recovery::Tail;
 use crate::shared::SharedJournal;
 use crate::stats::count;
@@ -54,6 +54,8 @@ pub(crate) struct Writer {
     sync_error: Option<io::Error>,
     /// True if a switch to a new file was requested, and has not happened yet.
     is_roll_requested: bool,
+    /// True if a write was requested to measure its time, and has not happened yet.
+    is_probe_requested: bool,
     /// The number of times that the journal was opened. It is stored in the header of every write.
     opening: u32,
     /// True if there was a write since the journal was opened.
@@ -87,6 +89,7 @@ impl Writer {
             last_sync: Instant::now(),
             sync_error: None,
             is_roll_requested: false,
+            is_probe_requested: false,
             opening: tail.opening,
             wrote: false,
             restored: std::mem::take(&mut tail.restored),
@@ -155,6 +158,7 @@ impl Writer {
         let taken = self.shared.queue.take(&mut self.waiting);
         self.shutdown = self.shutdown.take().or(taken.shutdown);
         self.is_roll_requested |= taken.renews;
+        self.is_probe_requested |= taken.probes;
         if let Some(prepared) = taken.prepared {
             self.space.set_next(prepared);
         }
@@ -197,8 +201,9 @@ impl Writer {
             self.space.switch();
             return self.write(self.new_batch()).await; // the state of the groups
         }
-        if self.waiting.iter().all(|request| matches!(request.operation, Operation::Committed(_))) {
-            return Progress::Idle;
+        let is_probe_requested = std::mem::take(&mut self.is_probe_requested);
+        if !self.waiting.iter().any(Request::needs_write) {
+            return if is_probe_requested { self.probe().await } else { Progress::Idle };
         }
         let mut batch = self.new_batch();
         let first = self.waiting.front().map_or(0, |request| batch.bytes_with(request));
@@ -213,6 +218,16 @@ impl Writer {
                 count(&self.shared.counters.stalls, 1);
                 return Progress::Stalled;
             }
+        }
+        self.write(batch).await
+    }
+
+    /// Writes a batch without requests, if the file has room for it.
+    async fn probe(&mut self) -> Progress {
+        let batch = self.new_batch();
+        if batch.padded_bytes() > self.space.room(0) {
+            self.shared.queue.written(0, &self.waiting);
+            return Progress::Idle;
         }
         self.write(batch).await
     }
@@ -302,6 +317,7 @@ impl Writer {
             group.apply_written(change, position, *step, shared.cache_bytes());
         }
         shared.queue.subtract_bytes(batch.entry_bytes);
+        shared.queue.written(batch.entry_bytes, &self.waiting);
         // A successful write clears `out_of_space`, unless the next file is still not ready.
         shared.counters.out_of_space.fetch_and(!self.space.next_is_ready(), Ordering::Relaxed);
         count(&shared.counters.writes, 1);
@@ -324,8 +340,7 @@ impl Writer {
     /// Ends the journal with a write that has the `clean_stop` flag. This last write also carries the waiting committed
     /// ids, and its header records how far the journal was synced.
     async fn stop_cleanly(&mut self) {
-        let only_committed_ids =
-            self.waiting.iter().all(|request| matches!(request.operation, Operation::Committed(_)));
+        let only_committed_ids = !self.waiting.iter().any(Request::needs_write);
         if only_committed_ids && self.unwritten.is_none() && (self.wrote || !self.waiting.is_empty()) {
             self.write_stop_mark().await;
         }
