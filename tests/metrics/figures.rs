@@ -83,6 +83,7 @@ pub(crate) const METRICS: &[(&str, f64, f64)] = &[
     ("tidelog_journal_sync_seconds_count", 10.0, 1e6),
     ("tidelog_journal_sync_seconds_sum / tidelog_journal_sync_seconds_count", 1e-6, 1.0),
     ("tidelog_disk_io_wait_seconds", 0.0, 10.0),
+    ("tidelog_disk_write_latency_seconds", 0.0, 10.0),
     ("tidelog_journal_written_bytes_total", 20_000.0, 1e9),
     ("tidelog_journal_writes_total", 10.0, 1e6),
     ("tidelog_journal_live_bytes", 20_000.0, 1e9),

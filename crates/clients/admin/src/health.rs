@@ -141,7 +141,8 @@ impl ClusterState {
         found.extend(self.lost());
         found.extend(self.leaderless_partitions());
         found.extend(self.leaderless_shards());
-        found.extend(self.cluster.away.iter().map(|broker| self.offline_problem(broker)));
+        let unexplained = self.cluster.away.iter().filter(|broker| !self.has_reported(broker.id));
+        found.extend(unexplained.map(|broker| self.offline_problem(broker)));
         found.extend(self.reported(false));
         found.extend(self.behind());
         found.extend(self.few_controllers());
@@ -176,6 +177,11 @@ impl ClusterState {
                      `tidelog cluster replicate`, and create new topics with three"
                 .to_owned(),
         })
+    }
+
+    /// Returns true if a broker has reported a problem. Its fix replaces the general one, which may be wrong for it.
+    fn has_reported(&self, id: BrokerId) -> bool {
+        self.reported.iter().any(|it| it.broker == Some(id) && !it.is_notice)
     }
 
     fn reported(&self, notices: bool) -> impl Iterator<Item = Problem> {
@@ -267,8 +273,12 @@ impl ClusterState {
         let behind = counts.into_iter().filter(|(id, _)| is_there(id));
         let problem = |(id, count): (BrokerId, usize)| Problem {
             what: format!("broker {id} is behind on {}", partitions(count)),
-            hint: "it catches up automatically; if the lag of its shards does not shrink, read the broker's log"
-                .to_owned(),
+            hint: if self.has_reported(id) {
+                "see its other problem"
+            } else {
+                "it catches up automatically; if the lag of its shards does not shrink, read the broker's log"
+            }
+            .to_owned(),
         };
         behind.map(problem).collect()
     }

@@ -68,5 +68,5 @@ pub use image::{
 };
 /// An advertised address.
 pub use placement::{Defaults, Growth, Layout, TopicSpec};
-pub use shard_health::ShardHealth;
+pub use shard_health::{Faults, ShardHealth};
 pub use store::{checkpointed, checkpointed_image};

@@ -67,6 +67,8 @@ pub struct Node {
     pub(crate) clients: OnceLock<AnswerCall>,
     /// True if the cluster has removed this broker while it runs.
     pub(crate) is_removed: AtomicBool,
+    /// True if only the reserve of the disk is free. The task that measures the free space sets it.
+    pub is_disk_full: AtomicBool,
     /// The signal that stops the background work.
     pub stop: Stop,
 }

@@ -27,7 +27,7 @@ use crate::directory::bucket_record::BucketRecord;
 use crate::directory::meta::Meta;
 use crate::directory::restore::ownership::{check_no_backup_exists, is_taken_over};
 use crate::directory::sizes::{Sizes, journal_options, shards_per_broker};
-use crate::directory::{self, Lock, group_dir, watch};
+use crate::directory::{self, Lock, followed, group_dir, watch};
 use crate::error::StartError;
 use crate::host::bucket;
 use crate::host::descriptors::Descriptors;
@@ -38,13 +38,15 @@ use crate::joining::enter::enter;
 use crate::joining::founding::OtherBrokers;
 use crate::joining::port::Port;
 use crate::joining::register;
+use crate::leadership::bad_disk;
 use crate::live_config::LiveConfig;
 use crate::members;
+use crate::members::conflicts;
 use crate::members::follow;
 use crate::members::lost_shards::ReportedHealth;
 use crate::members::maintenance;
 use crate::members::power_loss;
-use crate::members::rejoin_controller::{UnstartedController, distrust_if_diverged};
+use crate::members::rejoin_controller::UnstartedController;
 use crate::members::restarts;
 use crate::members::restored;
 use crate::members::untrusted::UntrustedReplicas;
@@ -114,6 +116,9 @@ impl Node {
         report(&recovery, config.durability());
         // This must precede the start of any group, since a running group acknowledges entries.
         power_loss::note_lost_power(&env, &config, &dir, &journal, links.peers().is_some())?;
+        if links.peers().is_some() {
+            links.followed.load(&*env.disk, &dir);
+        }
         let env_of_groups = Env { executor: workers.clone(), ..env.clone() };
         let controller = start_controller(&config, &env_of_groups, &meta, &links, sizes, &journal, listeners).await?;
         restored::mark_shards(&*env.disk, &dir, &links, &controller).await.map_err(unusable)?;
@@ -132,6 +137,7 @@ impl Node {
             bucket,
             bucket_access: BucketAccess::new(bucket_record),
             is_removed: false.into(),
+            is_disk_full: false.into(),
             stop: Stop::default(),
             untrusted: UntrustedReplicas::default(),
             repair_requests: RepairRequests::default(),
@@ -187,6 +193,8 @@ impl Node {
             model::spawn(members::run(self.clone()));
             model::spawn(moves::run(self.clone()));
             model::spawn(maintenance::run(self.clone()));
+            model::spawn(bad_disk::run(self.clone()));
+            model::spawn(followed::run(self.clone()));
         } else {
             model::spawn(restarts::run(self.clone()));
         }
@@ -337,6 +345,9 @@ async fn start_controller(
         Bootstrap { cluster_id, broker: broker.clone(), shards, features: initial_levels(), founders }
     });
     let registered = register::register(links, config, &controller, bootstrap, broker).await;
-    distrust_if_diverged(&controller, env, &data_dir);
+    if controller.group().is_contradicted() {
+        conflicts::mark(&*env.disk, &data_dir, RaftGroupId::CONTROLLER);
+        unstarted.wait_for_operator().await;
+    }
     registered.map(|()| controller)
 }

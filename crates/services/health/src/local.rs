@@ -28,6 +28,7 @@ impl Health {
     pub async fn problems(self: &Arc<Self>) -> Vec<Problem> {
         let mut found = self.problems_with_others();
         found.extend(self.problems_of_replicas());
+        found.extend(self.conflicts().into_iter().filter(|(id, _)| *id == self.id()).map(|(_, problem)| problem));
         found.extend(self.catch_up.problem(self).await);
         found.extend(self.local_problems().await);
         found.sort_by_key(|problem| problem.effect as u8);
@@ -37,7 +38,7 @@ impl Health {
     /// Returns the problems that only this broker can see. Excludes offline brokers and leaderless shards, which other
     /// brokers can see for themselves.
     pub(crate) async fn local_problems(&self) -> Vec<Problem> {
-        let mut found: Vec<Problem> = self.hung_disk().into_iter().chain(self.problems_of_disk()).collect();
+        let mut found: Vec<Problem> = self.slow_disk().into_iter().chain(self.problems_of_disk()).collect();
         found.extend(self.rejected_writes());
         found.extend(self.open_access());
         found.extend(self.invalid_certificates().await);

@@ -1,7 +1,8 @@
 //! Measures the free space on the disk. Records are rejected while there is too little (`partitions::DiskSpace`).
-//! This is a separate task, because a checkpoint may take long, especially on a full disk. It also logs a disk that hangs.
+//! This is a separate task, because a checkpoint may take long, especially on a full disk. It also logs a disk that is slow.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use crate::forecast::DiskUsage;
@@ -12,10 +13,11 @@ const MEASURE_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Measures the free space until the broker stops.
 pub(crate) async fn run(service: Arc<Maintenance>) {
-    let mut was_hung = false;
+    let mut was_slow = false;
     while service.tick(MEASURE_INTERVAL).await {
-        let hung = service.hung_disk();
-        match (std::mem::replace(&mut was_hung, hung.is_some()), hung) {
+        service.journal.probe();
+        let slow = service.slow_disk();
+        match (std::mem::replace(&mut was_slow, slow.is_some()), slow) {
             (false, Some(problem)) => tracing::error!("{}; {}", problem.what, problem.hint),
             (true, None) => tracing::info!("the disk responds again"),
             _ => {}
@@ -23,6 +25,7 @@ pub(crate) async fn run(service: Arc<Maintenance>) {
         if let Some(available_bytes) = service.partitions.disk_space.measure(&service.journal) {
             service.counters.disk.note(available_bytes);
         }
+        service.is_disk_full.store(service.partitions.disk_space.is_full(), Ordering::Relaxed);
     }
 }
 

@@ -52,6 +52,8 @@ pub struct Snapshot {
     pub has_failed_disk: bool,
     /// The age of the oldest unfinished read, write or sync on any of the broker's disks.
     pub io_wait: Duration,
+    /// The mean time of the journal's recent writes, with their syncs.
+    pub write_latency: Duration,
     /// The disk's size and free space, or `None` if unknown.
     pub disk: Option<DiskUsage>,
     /// The background work.
@@ -125,6 +127,7 @@ impl Metrics {
             journal_live_bytes: self.journal.live_bytes(),
             has_failed_disk: failed || self.journal.failed(),
             io_wait: self.env.disk.io_wait(),
+            write_latency: self.journal.latency().mean(),
             disk: self.maintenance.disk_usage(),
             work: Work {
                 checkpoints: counters.checkpoints.times(),

@@ -54,6 +54,18 @@ impl Repair {
                          {reason}; if they never come back, --accept-loss lets it continue without those records"
                     );
                 }
+                Finding::Conflict { group } => {
+                    repairable += 1;
+                    let choice = if lost_brokers.is_empty() {
+                        "--accept-loss discards them, and the broker copies the others' instead; to keep them, see \
+                         \"Replicas that conflict\" in docs/clusters.md"
+                    } else {
+                        "they are kept"
+                    };
+                    eprintln!(
+                        "{group}: this replica has acknowledged entries that the other brokers have lost; {choice}"
+                    );
+                }
                 Finding::NoMajority { group, survivors, newest } => {
                     repairable += 1;
                     let ids: Vec<String> = survivors.iter().map(|member| member.broker.to_string()).collect();

@@ -8,7 +8,7 @@ use crate::apply::{Outcome, Rejection};
 use crate::command::{Arrival, Command, FinishMoves, MovePartitions, PartitionMove};
 use crate::error::SubmitError;
 use crate::image::ClusterImage;
-use crate::placement::{Layout, Planner};
+use crate::placement::Layout;
 
 /// A partition whose records are lost.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -35,7 +35,7 @@ impl Controller {
                 self.missing_shards(image, lost.iter().filter_map(|lost| layout(image, lost)).collect())
             },
             plan: |image: &ClusterImage, lost: &[&LostPartition]| {
-                let mut planner = Planner::new(image).without(&self.leaderless_shards(image));
+                let mut planner = self.planner(image);
                 let mut plan = |lost: &LostPartition| -> Result<PartitionMove, Rejection> {
                     let from = image.partition(lost.id).ok_or_else(deleted)?.shard;
                     let to = planner.plan_successor(&layout(image, lost).ok_or_else(deleted)?)?;

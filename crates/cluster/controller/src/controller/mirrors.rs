@@ -9,7 +9,7 @@ use super::{Controller, TopicResult};
 use crate::command::{ChangeMirror, Command, MirrorChange};
 use crate::error::SubmitError;
 use crate::image::ClusterImage;
-use crate::placement::{Planner, TopicSpec};
+use crate::placement::TopicSpec;
 
 /// A topic that a mirror creates.
 #[derive(Clone, Debug)]
@@ -39,7 +39,7 @@ impl Controller {
                 self.missing_shards(image, specs.iter().map(|spec| spec.topic.layout.clone()).collect())
             },
             plan: |image: &ClusterImage, specs: &[&MirroredSpec]| {
-                let mut planner = Planner::new(image).without(&self.leaderless_shards(image));
+                let mut planner = self.planner(image);
                 let plan = |spec: &&MirroredSpec| {
                     let mut topic = planner.plan_topic(&spec.topic, self.new_topic_id())?;
                     topic.partitions.iter_mut().for_each(|partition| partition.base_epoch = spec.base_epoch);

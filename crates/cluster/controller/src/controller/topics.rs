@@ -1,9 +1,8 @@
 //! The calls of [`Controller`] that create, extend and delete topics.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use model::{RaftGroupId, TopicId};
+use model::TopicId;
 
 use super::plans::Planning;
 use super::{Controller, unexpected};
@@ -12,6 +11,7 @@ use crate::command::{Command, CreatePartitions, CreateTopics, DeleteTopics, NewT
 use crate::error::SubmitError;
 use crate::image::{ClusterImage, TopicImage};
 use crate::placement::{Growth, Layout, Planner, TopicSpec, missing_shards, replication_factor};
+use crate::shard_health::Faults;
 
 /// The result for one topic of a request.
 pub type TopicResult = Result<Arc<TopicImage>, Rejection>;
@@ -32,7 +32,7 @@ impl Controller {
                 self.missing_shards(image, new.map(|spec| spec.layout.clone()).collect())
             },
             plan: |image: &ClusterImage, specs: &[&TopicSpec]| {
-                let mut planner = Planner::new(image).without(&self.leaderless_shards(image));
+                let mut planner = self.planner(image);
                 let plans = check(image, specs).into_iter().zip(specs).map(|(checked, spec)| {
                     checked?;
                     Ok((planner.plan_topic(spec, self.new_topic_id())?, image.version()))
@@ -60,7 +60,7 @@ impl Controller {
                 self.missing_shards(image, growths.iter().filter_map(|growth| layout(image, growth)).collect())
             },
             plan: |image: &ClusterImage, growths: &[&Growth]| {
-                let mut planner = Planner::new(image).without(&self.leaderless_shards(image));
+                let mut planner = self.planner(image);
                 growths.iter().map(|growth| planner.plan_growth(growth)).collect()
             },
             command: |topics| Command::CreatePartitions(CreatePartitions { topics }),
@@ -78,11 +78,16 @@ impl Controller {
     }
 
     pub(super) fn missing_shards(&self, image: &ClusterImage, layouts: Vec<Layout>) -> Vec<ShardRequest> {
-        missing_shards(image, &layouts, self.inner.config.shards_per_broker, &self.leaderless_shards(image))
+        let Faults { leaderless, replaced, .. } = self.inner.config.shard_health.faults(image);
+        let mut missing = missing_shards(image, &layouts, self.inner.config.shards_per_broker, &leaderless);
+        missing.retain(|it| it.members.iter().filter(|id| !replaced.contains(id)).count() > it.members.len() / 2);
+        missing
     }
 
-    pub(super) fn leaderless_shards(&self, image: &ClusterImage) -> BTreeSet<RaftGroupId> {
-        self.inner.config.shard_health.leaderless_shards(image)
+    /// Returns a planner that avoids the current faults.
+    pub(super) fn planner<'a>(&self, image: &'a ClusterImage) -> Planner<'a> {
+        let Faults { leaderless, impaired, .. } = self.inner.config.shard_health.faults(image);
+        Planner::new(image).without(&leaderless).avoiding(impaired)
     }
 
     pub(super) fn new_topic_id(&self) -> TopicId {

@@ -8,7 +8,7 @@ use crate::apply::Outcome;
 use crate::command::{ChangeTopology, Command, NewTopic};
 use crate::error::SubmitError;
 use crate::image::ClusterImage;
-use crate::placement::{Planner, TopicSpec};
+use crate::placement::TopicSpec;
 
 impl Controller {
     /// Changes exchanges, queues or bindings. `topic` is created together with the queue that `change` declares.
@@ -22,11 +22,7 @@ impl Controller {
         };
         let planning = Planning {
             missing_shards: |image: &ClusterImage, _: &[&()]| self.missing_shards(image, vec![topic.layout.clone()]),
-            plan: |image: &ClusterImage, _: &[&()]| {
-                vec![
-                    Planner::new(image).without(&self.leaderless_shards(image)).plan_topic(&topic, self.new_topic_id()),
-                ]
-            },
+            plan: |image: &ClusterImage, _: &[&()]| vec![self.planner(image).plan_topic(&topic, self.new_topic_id())],
             command: |mut planned: Vec<NewTopic>| {
                 Command::ChangeTopology(ChangeTopology { change: change.clone(), topic: planned.pop() })
             },

@@ -46,6 +46,8 @@ pub struct Planner<'a> {
     loads: BTreeMap<RaftGroupId, u32>,
     /// The number of partitions that were planned so far, for [`MAX_PARTITIONS_PER_REQUEST`].
     planned: usize,
+    /// The brokers that get replicas only if there is no other choice.
+    avoided: BTreeSet<BrokerId>,
 }
 
 /// The number of partitions of one topic in each shard.
@@ -59,7 +61,7 @@ impl<'a> Planner<'a> {
             by_members.entry((shard.members.as_slice(), shard.pinned)).or_default().push(shard.id);
         }
         let loads = image.shards().map(|shard| (shard.id, shard.partitions)).collect();
-        Planner { image, by_members, loads, planned: 0 }
+        Planner { image, by_members, loads, planned: 0, avoided: BTreeSet::new() }
     }
 
     /// Keeps new partitions away from these shards, because they have no leader.
@@ -67,6 +69,12 @@ impl<'a> Planner<'a> {
     pub fn without(mut self, leaderless: &BTreeSet<RaftGroupId>) -> Self {
         self.by_members.values_mut().for_each(|shards| shards.retain(|shard| !leaderless.contains(shard)));
         self
+    }
+
+    /// Keeps new partitions away from these brokers, as far as the replication factor allows.
+    #[must_use]
+    pub fn avoiding(self, avoided: BTreeSet<BrokerId>) -> Self {
+        Planner { avoided, ..self }
     }
 
     /// Plans a new topic. Returns its part of the command, or Kafka's error. A validate-only request gets its response
@@ -135,18 +143,18 @@ impl<'a> Planner<'a> {
         topic_load: &mut TopicLoad,
     ) -> Result<Vec<PartitionImage>, Rejection> {
         layout::check_replication_factor(self.image, replication_factor)?;
-        let shards = |may_lead: &dyn Fn(BrokerId) -> bool| -> Vec<RaftGroupId> {
-            let fits = |members: &[BrokerId]| members.len() == replication_factor && may_lead(members[0]);
-            self.by_members
-                .iter()
-                .filter(|((members, pinned), _)| !pinned && fits(members))
-                .flat_map(|(_, ids)| ids)
-                .copied()
-                .collect()
+        // The lowest rank wins. Partitions with a leader that is offline would have to wait for a failover first.
+        let rank = |members: &[BrokerId]| {
+            let is_available = self.image.broker(members[0]).is_some_and(|broker| broker.is_available());
+            let avoided = members.iter().filter(|id| self.avoided.contains(id)).count();
+            (!is_available || self.avoided.contains(&members[0]), avoided)
         };
-        // Partitions with a leader that is offline would have to wait for a failover first.
-        let with_leader = shards(&|leader| self.image.broker(leader).is_some_and(|broker| broker.is_available()));
-        let shards = if with_leader.is_empty() { shards(&|_| true) } else { with_leader };
+        let candidates = self.by_members.iter().filter_map(|((members, pinned), ids)| {
+            (!pinned && members.len() == replication_factor && !ids.is_empty()).then(|| (rank(members), ids))
+        });
+        let best = candidates.clone().map(|(rank, _)| rank).min();
+        let shards: Vec<RaftGroupId> =
+            candidates.filter(|(rank, _)| Some(*rank) == best).flat_map(|(_, ids)| ids).copied().collect();
         self.place_among(&shards, partitions, topic_load)
     }
 

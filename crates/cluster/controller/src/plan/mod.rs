@@ -73,7 +73,7 @@ pub struct Seen {
     /// the time since the planning broker began to listen, so that a new controller leader does not fence all other
     /// brokers.
     pub silent: Duration,
-    /// How long heartbeats have been arriving without interruption.
+    /// How long heartbeats have been arriving without interruption, and without a report of a bad disk.
     pub steady: Duration,
     /// True if the broker's process is known to be dead.
     pub gone: bool,

@@ -1,5 +1,5 @@
-//! This broker's *gossip*: its report of the groups that it leads or follows closely. It is sent on each new connection,
-//! and to all brokers when it changes.
+//! This broker's *gossip*: its report of the groups that it leads or follows closely, and of its condition. It is
+//! sent on each new connection, and to all brokers when it changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
@@ -19,7 +19,7 @@ use crate::leadership::leaders::{GroupReport, gossip};
 
 impl Links {
     /// Rebuilds the report. If it has changed, records it like that of another broker, and sends it to all others.
-    pub(super) fn refresh_gossip(&self) {
+    pub(crate) fn refresh_gossip(&self) {
         // Locked first, so that an older report never replaces a newer one.
         let mut current = self.gossip.lock();
         let new = self.build_gossip();
@@ -48,7 +48,7 @@ impl Links {
             GroupReport { group, term, in_sync, members }
         };
         let led: Vec<GroupReport> = self.led().into_iter().map(group_report).collect();
-        gossip(&led, &self.readable_shards())
+        [&gossip(&led, &self.readable_shards())[..], &self.conditions.encode(self.me)].concat().into()
     }
 
     /// Returns the shards that this broker follows closely enough for consumers to read them here. The gossip reports

@@ -20,7 +20,9 @@ use crate::calls::gossip::{announce, connected, refresh_regularly};
 use crate::calls::kinds;
 use crate::calls::member::Member;
 use crate::copies::throttle::Throttle;
+use crate::directory::followed::FollowedLeaders;
 use crate::joining::broker_addresses;
+use crate::leadership::conditions::Conditions;
 use crate::leadership::leaders::Leaders;
 use crate::leadership::report::{self, Report};
 use crate::members::removal_requests::RemovalRequests;
@@ -73,6 +75,10 @@ pub struct Links {
     node: OnceLock<AnswerCall>,
     /// The leaders of all groups, as far as this broker has heard.
     pub leaders: Leaders,
+    /// The faults that the brokers have reported about themselves.
+    pub(crate) conditions: Conditions,
+    /// The leaders that the replicas here have followed.
+    pub(crate) followed: FollowedLeaders,
     /// Notifies one listener that this broker has become the leader of a group.
     pub became_leader: Notify,
     /// The replicas that have asked to be removed from groups that this broker leads.
@@ -111,6 +117,8 @@ impl Links {
             corrupt_shards: Mutex::default(),
             node: OnceLock::new(),
             leaders: Leaders::default(),
+            conditions: Conditions::default(),
+            followed: FollowedLeaders::default(),
             became_leader: Notify::new(),
             removal_requests: RemovalRequests::default(),
             restored: RestoredReplicas::default(),
@@ -194,6 +202,11 @@ impl Links {
         led.collect()
     }
 
+    /// Returns those of the voters with which this broker is connected.
+    pub(crate) fn connected(&self, voters: BTreeSet<MemberId>) -> BTreeSet<MemberId> {
+        connected(voters, &self.peers().map(|peers| peers.states().borrow().clone()).unwrap_or_default())
+    }
+
     /// `replica.lag.time.max.ms`
     pub(crate) fn lag(&self) -> Duration {
         Duration::from_millis(self.lag_ms.load(Ordering::Relaxed))
@@ -202,8 +215,7 @@ impl Links {
     /// Transfers leadership of all groups that this broker leads. Resolves when other members lead. Only connected
     /// members are chosen: a broker that has just stopped may look up to date by its last responses.
     pub async fn transfer_leadership(&self) {
-        let states = self.peers().map(|peers| peers.states().borrow().clone()).unwrap_or_default();
-        let candidates = |member: &dyn Member| connected(member.members().all_voters(), &states);
+        let candidates = |member: &dyn Member| self.best_successors(self.connected(member.members().all_voters()));
         let led = self.led().into_iter().map(|(_, _, member)| (candidates(&*member), member));
         let led = led.filter(|(candidates, _)| !candidates.is_empty());
         join_all(led.map(|(candidates, member)| async move { member.transfer_leadership(candidates).await })).await;

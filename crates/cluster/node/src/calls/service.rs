@@ -106,6 +106,7 @@ impl peer::Service for PeerService {
 
     fn on_gossip(&self, from: &Identity, gossip: Bytes) {
         if let Some(links) = self.links.upgrade().filter(|_| !gossip.is_empty()) {
+            links.conditions.note_gossip(from.broker, &gossip);
             links.leaders.note_report(from.broker, &gossip);
         }
     }

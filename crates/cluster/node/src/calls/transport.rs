@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use model::RaftGroupId;
 use peer::{Message, Urgency};
@@ -12,6 +13,9 @@ use raft::transport::{Call, Request, Transport, Unreachable, decode_reply, encod
 use crate::calls::kinds;
 use crate::calls::links::Links;
 use crate::directory::sizes::Sizes;
+
+/// The timeout for a reply. A member with a slow disk replies after two syncs: the one in progress, and its own.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The transport of this broker's Raft groups.
 pub(crate) struct PeerTransport(Weak<Links>);
@@ -37,7 +41,7 @@ impl Transport for PeerTransport {
         Box::pin(async move {
             let peers = peers.ok_or_else(|| unreachable("this broker is not in a cluster".to_owned()))?;
             let message = Message::new(head, parts);
-            let reply = peers.call(to.broker(), kinds::RAFT, urgency, message).await;
+            let reply = peers.call(to.broker(), kinds::RAFT, urgency, message).with_timeout(REPLY_TIMEOUT).await;
             let reply = reply.map_err(|err| unreachable(err.to_string()))?;
             decode_reply(reply).ok_or_else(|| unreachable("it responded in the format of another version".to_owned()))
         })
@@ -63,6 +67,7 @@ pub(crate) fn raft_config(
         max_retained_bytes: sizes.retained_bytes,
         transport: PeerTransport::over(links),
         incarnation: links.incarnation,
+        followed: links.followed.of(group),
         replication_thread: links.replication_thread.clone(),
         cadence: links.cadence,
         lateness: links.lateness.clone(),

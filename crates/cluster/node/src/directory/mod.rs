@@ -5,6 +5,7 @@
 //! |---|---|
 //! | `meta`, `boot` | the identity of the directory; the marker that reveals a lost page cache |
 //! | `bucket_record` | the bucket that the directory has used |
+//! | `followed` | the leaders that the replicas have followed |
 //! | `journal_dir` | the journal on a separate disk |
 //! | `sizes` | sizes that fit the disk |
 //! | `repair` | lets a shard continue without its corrupt entries, while no broker runs |
@@ -17,6 +18,7 @@
 pub(crate) mod boot;
 pub(crate) mod bucket_record;
 mod exposure;
+pub(crate) mod followed;
 pub(crate) mod journal_dir;
 mod lost_brokers;
 pub(crate) mod meta;

@@ -2,6 +2,7 @@
 //! can't restore.
 
 use std::collections::BTreeSet;
+use std::io;
 use std::path::Path;
 
 use config::BrokerConfig;
@@ -13,9 +14,10 @@ use shard::{Loss, LostRecords};
 
 use crate::directory::meta::{self, Meta};
 use crate::directory::sizes::{Sizes, journal_options};
-use crate::directory::{self, checkpointed, group_dir, groups_with_dirs, lost_brokers};
+use crate::directory::{self, checkpointed, followed, group_dir, groups_with_dirs, lost_brokers, stored_groups};
 use crate::error::StartError;
 use crate::host::env::Env;
+use crate::members::conflicts::{CONFLICT, DISCARDED};
 
 /// The maximum number of segments that are open while a shard is examined.
 const OPEN_SEGMENTS: usize = 64;
@@ -33,6 +35,12 @@ pub enum Finding {
         group: RaftGroupId,
         /// The reason, in words.
         reason: String,
+    },
+    /// The replica has committed entries that its leader lacks. The repair gives the replica up, unless the other side is
+    /// among the lost brokers.
+    Conflict {
+        /// The group of a shard, or the controller's.
+        group: RaftGroupId,
     },
     /// The group has lost its majority. It can continue with the surviving replicas, which may lack confirmed entries.
     NoMajority {
@@ -85,12 +93,27 @@ pub async fn repair(
         if accept_loss {
             accept(&env, &dir, me, &findings, &journal).await?;
         }
+        findings.extend(
+            find_conflicts(&env, &dir).map_err(|reason| StartError::DataDirectory { path: dir.clone(), reason })?,
+        );
         // This must follow the repair above, because it can't read a corrupt log.
         let without_majority = find_lost_majorities(&env, &dir, me, &journal, lost_brokers)?;
         if accept_loss {
             accept(&env, &dir, me, &without_majority, &journal).await?;
         }
         findings.extend(without_majority);
+        if accept_loss {
+            for finding in &findings {
+                if let Finding::Conflict { group } = *finding {
+                    let done = if lost_brokers.is_empty() {
+                        give_up(&env, &dir, &journal, group)
+                    } else {
+                        shard::trust(&*env.disk, &group_dir(&dir, group))
+                    };
+                    done.map_err(|reason| StartError::Repair { group, reason })?;
+                }
+            }
+        }
         Ok(findings)
     };
     let done = done.await;
@@ -119,7 +142,9 @@ fn find(
     shards.extend(groups_with_dirs(&*env.disk, dir).map_err(failed)?);
     for group in shards.into_iter().filter(|group| *group != RaftGroupId::CONTROLLER) {
         let options = shard_options(env, dir, me, group);
-        if let Some(reason) = shard::distrusted(&*env.disk, &options.dir).map_err(failed)? {
+        if let Some(reason) = shard::distrusted(&*env.disk, &options.dir).map_err(failed)?
+            && ![CONFLICT, DISCARDED].contains(&&*reason)
+        {
             findings.push(Finding::Distrusted { group, reason });
         }
         match shard::examine(options, journal) {
@@ -129,6 +154,36 @@ fn find(
         }
     }
     Ok(findings)
+}
+
+fn find_conflicts(env: &Env, dir: &Path) -> io::Result<Vec<Finding>> {
+    let mut findings = Vec::new();
+    for group in groups_with_dirs(&*env.disk, dir)? {
+        if shard::distrusted(&*env.disk, &group_dir(dir, group))?
+            .is_some_and(|reason| [CONFLICT, DISCARDED].contains(&&*reason))
+        {
+            findings.push(Finding::Conflict { group });
+        }
+    }
+    Ok(findings)
+}
+
+/// Marks a conflicting replica, so that the next start replaces it. With the controller's replica, those of all replicated
+/// shards are given up, since the broker has not started them to compare their logs.
+fn give_up(env: &Env, dir: &Path, journal: &Journal, group: RaftGroupId) -> io::Result<()> {
+    let disk = &*env.disk;
+    if disk.exists(&followed::path(dir))? {
+        disk.remove_file(&followed::path(dir))?;
+        disk.sync_dir(dir)?;
+    }
+    if group == RaftGroupId::CONTROLLER {
+        for shard in stored_groups(disk, dir, journal)?.into_iter().filter(|shard| *shard != group) {
+            if raft::stored_members(&journal.group(shard), checkpointed(disk, dir, shard)?.as_ref())?.all().len() > 1 {
+                shard::distrust(disk, &group_dir(dir, shard), DISCARDED)?;
+            }
+        }
+    }
+    shard::distrust(disk, &group_dir(dir, group), DISCARDED)
 }
 
 /// Finds the groups that have no majority without the `lost` brokers.
@@ -180,7 +235,7 @@ async fn accept(
                 }
                 Err(reason) => (*group, Err(reason)),
             },
-            Finding::BeyondRepair(_) => continue,
+            Finding::Conflict { .. } | Finding::BeyondRepair(_) => continue,
         };
         done.map_err(|reason| StartError::Repair { group, reason })?;
     }

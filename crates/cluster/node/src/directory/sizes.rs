@@ -49,6 +49,14 @@ pub struct Sizes {
 }
 
 impl Sizes {
+    /// Returns the size of the journal's live entries above which records are rejected. Checkpoints then free too little:
+    /// a shard is corrupt or can't write, or more is produced than they can free. Without a bound, the journal would fill
+    /// the disk and make the next start slow.
+    pub fn max_journal_bytes(self) -> u64 {
+        const MAX_CHECKPOINTS_BEHIND: u64 = 16;
+        self.checkpoint_bytes.saturating_mul(MAX_CHECKPOINTS_BEHIND)
+    }
+
     /// The time after a checkpoint during which [`burst_bytes`](Self::burst_bytes) applies.
     pub const BURST_DURATION: Duration = Duration::from_secs(4);
 

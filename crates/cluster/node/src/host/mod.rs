@@ -9,7 +9,7 @@
 //! | `workers` | the threads of the Raft groups and of the journal |
 //! | `descriptors` | divides the open files between segments and clients |
 //! | `cgroup`, `memory` | find the memory limit, and divide it between buffers, caches and threads |
-//! | `hung_disk` | detects a disk that does not respond |
+//! | `slow_disk` | detects a disk that does not respond |
 //! | `process` | the memory and the CPU time of this process |
 //! | `striped`, `log_limit` | counters for many threads; a limit on the log lines that clients cause |
 //! | `sockets` | binds the sockets of a host name |
@@ -19,10 +19,10 @@ pub(crate) mod bucket;
 pub(crate) mod cgroup;
 pub(crate) mod descriptors;
 pub(crate) mod env;
-pub(crate) mod hung_disk;
 pub(crate) mod log_limit;
 pub(crate) mod memory;
 pub(crate) mod process;
+pub(crate) mod slow_disk;
 pub(crate) mod sockets;
 pub(crate) mod stable_clock;
 pub(crate) mod striped;

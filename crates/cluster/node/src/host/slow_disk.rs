@@ -1,4 +1,4 @@
-//! A disk that does not finish a read, a write or a sync, and reports no error either.
+//! A disk that finishes reads, writes or syncs late or never, and reports no error.
 
 use std::time::Duration;
 
@@ -12,13 +12,25 @@ const SLOW: Duration = Duration::from_secs(10);
 const HUNG: Duration = Duration::from_secs(30);
 
 impl Node {
-    /// Returns a problem if a disk has not responded for a while.
-    pub fn hung_disk(&self) -> Option<Problem> {
-        let wait = Some(self.env.disk.io_wait()).filter(|wait| *wait >= SLOW)?;
-        Some(Problem::new(
-            if wait < HUNG { Effect::Limited } else { Effect::Down },
-            format!("a disk has not responded for {} s", wait.as_secs()),
-            "check the data and journal volumes, and the kernel's log; the broker continues when the disk responds",
-        ))
+    /// Returns a problem if a disk has not responded for a while, or if the journal's writes keep taking long.
+    pub fn slow_disk(&self) -> Option<Problem> {
+        let latency = self.journal.latency();
+        // A journal that waits for free space is reported as full.
+        let of_journal = if self.journal.out_of_space() { Duration::ZERO } else { latency.current() };
+        let wait = self.env.disk.io_wait().max(of_journal);
+        if wait >= SLOW {
+            return Some(Problem::new(
+                if wait < HUNG { Effect::Limited } else { Effect::Down },
+                format!("a disk has not responded for {} s", wait.as_secs()),
+                "check the data and journal volumes, and the kernel's log; the broker continues when the disk responds",
+            ));
+        }
+        latency.is_slow().then(|| {
+            Problem::limited(
+                format!("the disk is slow: a write of the journal takes {} ms", latency.mean().as_millis()),
+                "check the journal's volume, its IOPS limit, and the kernel's log; meanwhile, brokers with faster disks lead \
+                 where they can",
+            )
+        })
     }
 }

@@ -14,6 +14,9 @@ use crate::node::Node;
 /// leaders by then: an election starts about a second after the old leader's last heartbeat ([`raft::Timings`]).
 const LOST_AFTER: Duration = Duration::from_secs(1);
 
+/// The time of one write after which a journal counts as hung. It is twice the slowest sync that a cluster works with.
+const STUCK_AFTER: Duration = Duration::from_secs(10);
+
 /// The problem of a broker that runs after its removal, and the fix.
 pub(crate) const REMOVAL: (&str, &str) =
     ("this broker was removed from the cluster", "stop it and delete its data directory, or restart it to join again");
@@ -35,9 +38,12 @@ impl Node {
     }
 
     /// Returns true if this broker no longer learns of the cluster's changes, so that clients should use another one. It
-    /// [is cut off](Self::is_cut_off), or its journal has failed.
+    /// [is cut off](Self::is_cut_off), its journal has failed or hangs, or the controller's replica has stopped.
     pub fn is_stale(&self, image: &ClusterImage) -> bool {
-        self.is_cut_off(image) || (self.journal.failed() && image.controllers().len() > 1)
+        let is_stuck = self.journal.failed()
+            || self.journal.latency().current() >= STUCK_AFTER
+            || self.controller.group().is_contradicted();
+        self.is_cut_off(image) || (is_stuck && image.controllers().len() > 1)
     }
 
     /// Waits until this broker [is stale](Self::is_stale).

@@ -5,8 +5,11 @@
 //! | `leaders`, `report` | the leaders of all groups; a leader's report on its group |
 //! | `led_partition`, `coordinators` | the partitions that this broker leads; finds the coordinator of a group or transaction |
 //! | `cut_off` | detects that this broker is isolated, so its view of the leaders may be stale |
+//! | `conditions`, `bad_disk` | the condition of each broker's disk; the transfer of leaderships away from a bad one |
 //! | `transfer` | leadership transfer to a chosen member |
 
+pub(crate) mod bad_disk;
+pub(crate) mod conditions;
 pub(crate) mod coordinators;
 pub(crate) mod cut_off;
 pub(crate) mod leaders;

@@ -61,8 +61,9 @@ impl Node {
 
     /// Removes the replicas of shards that no longer exist, and finishes the removal of those that this broker has left.
     pub(crate) async fn forget_removed_shards(self: &Arc<Self>, image: &ClusterImage) {
-        let (removed, others): (Vec<_>, Vec<_>) =
+        let (mut removed, others): (Vec<_>, Vec<_>) =
             self.groups_here().into_iter().partition(|group| image.is_removed(*group));
+        removed.retain(|group| !self.has_conflict(*group));
         let running = self.shards.load_full();
         let is_of_others = |group: &RaftGroupId| image.shard(*group).is_some_and(|shard| !self.is_member(shard));
         for group in others.into_iter().filter(|group| !running.contains_key(group) && is_of_others(group)) {

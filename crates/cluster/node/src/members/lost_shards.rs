@@ -5,13 +5,14 @@
 //! partitions. If no broker has any of its data, its records are lost, and its partitions can only be recreated empty.
 
 use std::collections::BTreeSet;
-use std::sync::Weak;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
-use controller::{ClusterImage, ShardHealth};
+use controller::{BrokerImage, ClusterImage, Faults, ShardHealth, ShardImage};
 use futures::future::join_all;
 use model::{BrokerId, RaftGroupId};
+use peer::PeerState;
 use tokio::time::timeout;
 
 use crate::calls::kinds;
@@ -39,14 +40,26 @@ impl Links {
     }
 }
 
-/// Tells the controller which shards have no leader.
+/// Tells the controller where new partitions would not work.
 #[derive(Debug)]
 pub(crate) struct ReportedHealth(pub(crate) Weak<Links>);
 
 impl ShardHealth for ReportedHealth {
-    fn leaderless_shards(&self, image: &ClusterImage) -> BTreeSet<RaftGroupId> {
-        let Some(links) = self.0.upgrade() else { return BTreeSet::new() };
-        &links.leaderless_shards(image) | &links.corrupt_shards.lock()
+    fn faults(&self, image: &ClusterImage) -> Faults {
+        let Some(links) = self.0.upgrade() else { return Faults::default() };
+        // A broker with a new data directory can register only when its old session has expired.
+        let states = links.peers().map(|peers| peers.states().borrow().clone()).unwrap_or_default();
+        let is_replaced = |broker: &&Arc<BrokerImage>| {
+            states.get(&broker.id).and_then(PeerState::identity).is_some_and(|it| it.directory != broker.directory)
+        };
+        let replaced: BTreeSet<BrokerId> = image.brokers().filter(is_replaced).map(|broker| broker.id).collect();
+        let lacks_majority = |shard: &&Arc<ShardImage>| {
+            let stopped = &links.conditions.brokers(|condition| condition.stopped.contains(&shard.id.0)) | &replaced;
+            shard.members.iter().filter(|id| !stopped.contains(id)).count() <= shard.members.len() / 2
+        };
+        let mut leaderless = &links.leaderless_shards(image) | &links.corrupt_shards.lock();
+        leaderless.extend(image.shards().filter(lacks_majority).map(|shard| shard.id));
+        Faults { leaderless, impaired: links.impaired_brokers(), replaced }
     }
 }
 

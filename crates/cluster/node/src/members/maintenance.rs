@@ -15,6 +15,7 @@ use peer::PeerState;
 use tokio::time::Instant;
 
 use crate::directory::sizes::shards_per_broker;
+use crate::leadership::conditions::Condition;
 use crate::members::is_as_wanted;
 use crate::node::Node;
 
@@ -30,6 +31,8 @@ pub(crate) async fn run(node: Arc<Node>) {
     let mut observer = Observer::new();
     while node.tick(CHECK_INTERVAL).await {
         let image = node.image();
+        let with_bad_disks = node.links.conditions.brokers(Condition::has_bad_disk);
+        observer.bad_disk_at.extend(with_bad_disks.into_iter().map(|id| (id, Instant::now())));
         if !has_to_plan(&node, &image) {
             observer.forget();
             continue;
@@ -141,11 +144,18 @@ struct Observer {
     begun: Instant,
     empty: BTreeMap<RaftGroupId, Instant>,
     leaderless: BTreeMap<RaftGroupId, Instant>,
+    /// The last time at which each broker had a bad disk.
+    bad_disk_at: BTreeMap<BrokerId, Instant>,
 }
 
 impl Observer {
     fn new() -> Self {
-        Observer { begun: Instant::now(), empty: BTreeMap::new(), leaderless: BTreeMap::new() }
+        Observer {
+            begun: Instant::now(),
+            empty: BTreeMap::new(),
+            leaderless: BTreeMap::new(),
+            bad_disk_at: BTreeMap::new(),
+        }
     }
 
     /// Forgets the times, since the shards may change while nobody looks.
@@ -175,16 +185,16 @@ impl Observer {
     fn look(&self, node: &Node, image: &ClusterImage) -> BTreeMap<BrokerId, Seen> {
         let states = node.links.peers().map(|peers| peers.states().borrow().clone()).unwrap_or_default();
         let time = |since: Instant| since.max(self.begun).elapsed();
-        let up = |since, directory| Seen {
+        let up = |id, since: Instant, directory| Seen {
             silent: Duration::ZERO,
-            steady: time(since),
+            steady: time(self.bad_disk_at.get(&id).map_or(since, |at| since.max(*at))),
             gone: false,
             directory: Some(directory),
         };
         let down = |since, gone| Seen { silent: time(since), steady: Duration::ZERO, gone, directory: None };
         let seen = |id: BrokerId| match states.get(&id) {
-            _ if id == node.id() => up(self.begun, node.meta.directory_id),
-            Some(PeerState::Up { identity, since }) => up(*since, identity.directory),
+            _ if id == node.id() => up(id, self.begun, node.meta.directory_id),
+            Some(PeerState::Up { identity, since }) => up(id, *since, identity.directory),
             Some(PeerState::Down { since, gone, .. }) => down(*since, *gone),
             None => down(self.begun, false),
         };

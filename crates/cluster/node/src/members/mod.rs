@@ -9,9 +9,11 @@
 //! | `restarts` | restarts replicas that have failed |
 //! | `untrusted`, `power_loss`, `restored` | replicas that can not be trusted |
 //! | `rejoin`, `rejoin_controller`, `removal_requests` | replaces untrusted replicas with new ones |
+//! | `conflicts` | keeps replicas that have committed entries which their leader lacks |
 //! | `maintenance` | automatic changes: fencing, replacement of brokers, balance |
 //! | `empty_shards` | keeps empty shards that still have objects in the bucket |
 
+pub(crate) mod conflicts;
 mod empty_shards;
 pub(crate) mod follow;
 pub(crate) mod leave;

@@ -7,7 +7,7 @@
 //! has, once the newest log of all members is certain to win the election.
 //!
 //! Relaxed durability guarantees no more than this. Another member may have applied entries that all logs have lost. Such a
-//! member stops as soon as the next leader's log conflicts with its own, and rejoins as a new replica.
+//! member stops as soon as the next leader's log conflicts with its own, and [keeps its files](crate::members::conflicts).
 
 use std::path::Path;
 
@@ -21,7 +21,6 @@ use shard::{distrust, distrusted};
 use crate::directory::{boot, group_dir, stored_groups};
 use crate::error::StartError;
 use crate::host::env::Env;
-use crate::members::restored::RESTORED;
 use crate::members::untrusted::Reason;
 use crate::node::Node;
 
@@ -56,7 +55,7 @@ pub(crate) fn note_lost_power(
             let mut groups = stored_groups(disk, dir, journal)?;
             groups.remove(&RaftGroupId::CONTROLLER); // the controller's entries are synced in this mode too
             groups.retain(
-                |group| !matches!(distrusted(disk, &group_dir(dir, *group)), Ok(Some(reason)) if reason == RESTORED),
+                |group| !matches!(distrusted(disk, &group_dir(dir, *group)), Ok(Some(reason)) if reason != IN_DOUBT),
             );
             tracing::warn!(
                 members = groups.len(),

@@ -33,19 +33,17 @@ use std::sync::Arc;
 use controller::ClusterImage;
 use model::RaftGroupId;
 use raft::{MemberId, vote_after};
-use shard::{ShardError, distrust, distrusted, is_left, mark_left};
+use shard::{ShardError, distrusted, is_left, mark_left};
 
 use crate::calls::kinds;
 use crate::directory::group_dir;
 use crate::leadership::report::Report;
+use crate::members::conflicts::{self, DISCARDED};
 use crate::members::power_loss::IN_DOUBT;
-use crate::members::rejoin_controller::distrust_if_diverged;
 use crate::members::restored::{self, Decision, RESTORED};
 use crate::members::untrusted::Reason;
 use crate::node::Node;
-
-/// The content of the marker file of a replica whose committed entries conflict with its leader's log.
-pub(crate) const CONTRADICTED: &str = "the leader has other entries than those that are committed here";
+use crate::problem::Problem;
 
 impl Node {
     /// Returns true if the replica is marked as untrusted and must not start. Also records the reason, so that the
@@ -62,10 +60,11 @@ impl Node {
             Ok(None) => return false,
             Ok(Some(reason)) if reason == IN_DOUBT => Reason::InDoubt,
             Ok(Some(reason)) if reason == RESTORED => Reason::Restored,
-            Ok(Some(_)) => Reason::Contradicted,
+            Ok(Some(reason)) if reason == DISCARDED => Reason::Corrupt,
+            Ok(Some(_)) => Reason::Conflict,
             Err(reason) => {
                 tracing::error!(raft_group = %group, %reason, "the mark of an untrusted replica can't be read");
-                Reason::Corrupt
+                return true; // it may be the mark of a replica that must be kept
             }
         };
         self.untrusted.add(group, reason);
@@ -85,11 +84,15 @@ impl Node {
     /// Advances the recovery of each untrusted replica by one step. Returns true if any replica may start now. Called
     /// about twice a second; each call repeats the removal requests to the leaders.
     pub(crate) async fn rejoin_shards(self: &Arc<Self>, image: &ClusterImage) -> bool {
-        self.stop_contradicted().await;
+        self.keep_conflicting_replicas().await;
         let decisions = self.start_restored_replicas(image).await;
         let mut needs_restart = decisions.values().any(|decision| *decision == Decision::Start);
         let mut distrusted = self.untrusted.all();
         distrusted.retain(|group, _| !matches!(decisions.get(group), Some(Decision::Start | Decision::Wait)));
+        for (group, _) in distrusted.extract_if(.., |_, reason| *reason == Reason::Conflict) {
+            let Problem { what, hint, .. } = conflicts::problem(&[group.0].into());
+            self.untrusted.log_state(group, &format!("{what}; {hint}"));
+        }
         let has_others = |group: &RaftGroupId| {
             image.shard(*group).is_some_and(|shard| shard.members.iter().any(|member| *member != self.id()))
         };
@@ -155,29 +158,6 @@ impl Node {
             self.links.restored.remove(group);
         }
         is_free
-    }
-
-    /// Stops the replicas whose committed entries conflict with their leader's log.
-    async fn stop_contradicted(&self) {
-        distrust_if_diverged(&self.controller, &self.env, &self.config().data_dir());
-        let running = self.shards.load_full();
-        for (group, here) in running.iter().filter(|(_, here)| here.shard.group().is_contradicted()) {
-            let dir = group_dir(&self.config().data_dir(), *group);
-            if let Err(err) = distrust(&*self.env.disk, &dir, CONTRADICTED) {
-                tracing::warn!(
-                    raft_group = %group,
-                    %err,
-                    "a replica could not be marked as untrusted; the broker retries"
-                );
-                continue;
-            }
-            self.links.unregister_member(*group);
-            let mut shards = BTreeMap::clone(&self.shards.load());
-            shards.remove(group);
-            self.shards.store(Arc::new(shards));
-            here.shard.shutdown().await;
-            self.untrusted.add(*group, Reason::Contradicted);
-        }
     }
 }
 

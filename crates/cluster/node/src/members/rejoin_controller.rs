@@ -2,16 +2,15 @@
 //! a shard's replica, but during broker startup, because the rest of the startup needs the cluster image.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::future::pending;
 use std::io;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use config::BrokerConfig;
-use controller::Controller;
 use journal::Journal;
 use model::RaftGroupId;
-use shard::{distrust, distrusted, is_left, mark_left};
+use shard::{distrusted, is_left, mark_left};
 use tokio::time::{Instant, sleep};
 
 use crate::calls::kinds;
@@ -20,10 +19,13 @@ use crate::directory::group_dir;
 use crate::error::StartError;
 use crate::host::env::Env;
 use crate::joining::register::discover_brokers;
+use crate::leadership::conditions::Condition;
 use crate::leadership::report::Report;
+use crate::members::conflicts::{self, DISCARDED};
 use crate::members::leave::remove_marked;
-use crate::members::rejoin::{CONTRADICTED, vote_of};
+use crate::members::rejoin::vote_of;
 use crate::members::restored::{self, Decision};
+use crate::problem::Problem;
 
 const GROUP: RaftGroupId = RaftGroupId::CONTROLLER;
 
@@ -55,6 +57,9 @@ impl UnstartedController<'_> {
             return Ok(());
         }
         if let Some(reason) = distrusted(disk, &group_dir(&data_dir, GROUP)).map_err(self.failed())? {
+            if reason != DISCARDED {
+                self.wait_for_operator().await;
+            }
             return self.replace(self.failed()(io::Error::other(reason))).await;
         }
         if !restored::is_marked(disk, &data_dir).map_err(self.failed())? {
@@ -64,6 +69,17 @@ impl UnstartedController<'_> {
             Ok(()) => self.leave(self.while_discovering(self.restored()).await).await,
             Err(error) => self.replace(self.failed()(error)).await,
         }
+    }
+
+    /// Keeps a broker from starting whose replica [conflicts](conflicts) with its leader. The leader's image may lack
+    /// topics that only this broker has, and a start would delete them. The broker stays connected, so that the status
+    /// of the cluster shows the reason.
+    pub(crate) async fn wait_for_operator(&self) {
+        let condition = Condition { rejects_writes: true, conflicts: [GROUP.0].into(), ..Condition::default() };
+        let Problem { what, hint, .. } = conflicts::problem(&condition.conflicts);
+        tracing::error!("this broker does not start: {what}; {hint}");
+        self.links.set_condition(condition);
+        self.while_discovering(pending()).await;
     }
 
     /// Asks the group's leader to remove an unusable replica, then deletes the replica's files. Retries as long as
@@ -162,19 +178,6 @@ impl UnstartedController<'_> {
     fn failed(&self) -> impl FnOnce(io::Error) -> StartError + use<> {
         let path = group_dir(&self.config.data_dir(), GROUP);
         |reason| StartError::DataDirectory { path, reason }
-    }
-}
-
-/// Marks the controller's replica as untrusted if it has committed entries that its leader lacks. This happens to a
-/// surviving broker when all voters are lost and restored from backups. The replica has already stopped, and the next
-/// start of the broker replaces it.
-pub(crate) fn distrust_if_diverged(controller: &Controller, env: &Env, data_dir: &Path) {
-    let dir = group_dir(data_dir, GROUP);
-    if controller.group().is_contradicted()
-        && !matches!(distrusted(&*env.disk, &dir), Ok(Some(_)))
-        && let Err(error) = distrust(&*env.disk, &dir, CONTRADICTED)
-    {
-        tracing::warn!(%error, "the controller's replica could not be marked as untrusted");
     }
 }
 

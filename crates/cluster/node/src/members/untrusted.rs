@@ -7,14 +7,14 @@ use model::{Mutex, RaftGroupId};
 /// The reason why a replica must not start.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Reason {
-    /// The replica's files are corrupt.
+    /// The replica's files are corrupt, or an operator has given them up.
     Corrupt,
     /// The replica may have lost entries it confirmed, see [`power_loss`](crate::members::power_loss).
     InDoubt,
     /// The replica was restored from a backup and lacks everything newer, see [`restored`](crate::members::restored).
     Restored,
-    /// The leader's log conflicts with entries that this replica has committed.
-    Contradicted,
+    /// The leader's log lacks entries that this replica has committed, see [`conflicts`](crate::members::conflicts).
+    Conflict,
 }
 
 /// The replicas on this broker that must not start.

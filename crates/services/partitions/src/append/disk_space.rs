@@ -18,11 +18,6 @@ use shard::Health;
 
 use crate::append::rejected::Rejected;
 
-/// The maximum amount of data in the journal, as a multiple of `journal.checkpoint.bytes`. If the journal grows beyond
-/// that, checkpoints free too little: a shard is corrupt or can't write, or more is produced than checkpoints can free.
-/// Without a bound, the journal would fill the disk and make the next start slow.
-const MAX_CHECKPOINTS_BEHIND: u64 = 16;
-
 /// The disk space and journal size that decide if produce is admitted. The free space is measured now and then.
 pub struct DiskSpace {
     disk: Arc<dyn Disk>,
@@ -47,7 +42,7 @@ impl DiskSpace {
             disk,
             dir,
             reserve_bytes: sizes.reserve_bytes,
-            max_live_bytes: sizes.checkpoint_bytes.saturating_mul(MAX_CHECKPOINTS_BEHIND),
+            max_live_bytes: sizes.max_journal_bytes(),
             full: AtomicBool::new(false),
             behind: AtomicBool::new(false),
             left_bytes: AtomicU64::new(0),

@@ -254,7 +254,7 @@ impl Node {
     /// Returns true if this broker has no usable replica of a shard, and is not about to start one.
     pub(crate) fn is_absent(&self, group: RaftGroupId) -> bool {
         match self.untrusted.reason(group) {
-            Some(reason) => matches!(reason, Reason::Corrupt | Reason::Contradicted),
+            Some(reason) => matches!(reason, Reason::Corrupt | Reason::Conflict),
             None => {
                 !self.has_local_state(group) && self.image().shard(group).is_some_and(|shard| !self.is_member(shard))
             }

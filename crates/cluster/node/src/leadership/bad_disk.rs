@@ -1,0 +1,114 @@
+//! Reports this broker's [condition](super::conditions), and transfers its leaderships while it can't write, or writes
+//! much more slowly than the others. Once it has recovered, it gets them back like a broker that was restarted.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use futures::future::join_all;
+use model::{BrokerId, RaftGroupId};
+use raft::MemberId;
+use shard::Shard;
+
+use super::conditions::{Condition, rounded_ms};
+use crate::calls::links::Links;
+use crate::members::untrusted::Reason;
+use crate::node::Node;
+
+/// The interval at which the condition is checked.
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Runs until the broker stops.
+pub(crate) async fn run(node: Arc<Node>) {
+    let mut was_impaired = false;
+    loop {
+        node.links.set_condition(node.condition());
+        // If all disks become slow at once, the others report that only a moment later.
+        let is_impaired = node.links.impaired_brokers().contains(&node.id());
+        if std::mem::replace(&mut was_impaired, is_impaired) && is_impaired {
+            node.links.hand_over().await;
+        }
+        if !node.tick(CHECK_INTERVAL).await {
+            return;
+        }
+    }
+}
+
+impl Node {
+    fn condition(&self) -> Condition {
+        let untrusted = self.untrusted.all();
+        let groups_with = |reasons: &[Reason]| -> BTreeSet<u32> {
+            untrusted.iter().filter(|(_, reason)| reasons.contains(reason)).map(|(group, _)| group.0).collect()
+        };
+        // Without the controller's replica, this broker would open no new partition, and learn of no revoked permission.
+        let has_old_image = self.controller.group().is_contradicted();
+        let mut conflicts = groups_with(&[Reason::Conflict]);
+        conflicts.extend(has_old_image.then_some(RaftGroupId::CONTROLLER.0));
+        let is_full = self.is_disk_full.load(Ordering::Relaxed);
+        let rejects_writes = is_full
+            || has_old_image
+            || self.journal.failed()
+            || self.journal.live_bytes() > self.sizes.max_journal_bytes()
+            || self.shards.load().values().any(|here| !here.shard.health().accepts_writes());
+        Condition {
+            rejects_writes,
+            is_full,
+            write_ms: rounded_ms(self.journal.latency().expected()),
+            stopped: groups_with(&[Reason::Corrupt, Reason::Conflict]),
+            conflicts,
+        }
+    }
+
+    /// Returns the brokers with a full disk, if a shard has no majority without them. New records would use up their
+    /// reserve, which they need to delete old ones.
+    pub fn full_majority(&self, shard: &Shard) -> Option<BTreeSet<BrokerId>> {
+        let full = self.links.conditions.brokers(|condition| condition.is_full);
+        if full.is_empty() {
+            return None;
+        }
+        let voters: BTreeSet<BrokerId> = shard.group().members().all_voters().iter().map(|it| it.broker()).collect();
+        ((&voters - &full).len() <= voters.len() / 2).then(|| &voters & &full)
+    }
+}
+
+impl Links {
+    /// Changes this broker's condition, and tells the others.
+    pub(crate) fn set_condition(&self, condition: Condition) {
+        let me = self.voter().broker();
+        if condition != self.conditions.of(me) {
+            self.conditions.set(me, condition);
+            self.refresh_gossip();
+        }
+    }
+
+    /// Returns the brokers that should not lead because of their condition.
+    pub(crate) fn impaired_brokers(&self) -> BTreeSet<BrokerId> {
+        self.conditions.impaired(|| self.connected_brokers().into_keys().chain([self.voter().broker()]).collect())
+    }
+
+    /// Transfers each group in which the other members form a majority that is better off than this broker.
+    async fn hand_over(&self) {
+        let me = self.voter().broker();
+        let rejecting = self.conditions.brokers(|condition| condition.rejects_writes);
+        let no_better = if rejecting.contains(&me) { rejecting } else { self.impaired_brokers() };
+        let transfers = self.led().into_iter().filter_map(|(group, _, member)| {
+            let voters = member.members().all_voters();
+            let mut better: BTreeSet<MemberId> = self.connected(voters.clone());
+            better.retain(|voter| !no_better.contains(&voter.broker()));
+            (better.len() > voters.len() / 2).then(|| {
+                tracing::warn!(raft_group = %group, "this broker writes too slowly or not at all, and transfers a leadership");
+                member.transfer_leadership(self.best_successors(better))
+            })
+        });
+        join_all(transfers).await;
+    }
+
+    /// Removes the impaired brokers from the candidates for a leadership, unless all are impaired.
+    pub(crate) fn best_successors(&self, candidates: BTreeSet<MemberId>) -> BTreeSet<MemberId> {
+        let impaired = self.impaired_brokers();
+        let healthy: BTreeSet<MemberId> =
+            candidates.iter().filter(|it| !impaired.contains(&it.broker())).copied().collect();
+        if healthy.is_empty() { candidates } else { healthy }
+    }
+}

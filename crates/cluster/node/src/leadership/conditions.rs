@@ -1,0 +1,138 @@
+//! The condition of each broker's disk and replicas, as the brokers report it in their gossip. Leadership transfers, the
+//! placement of new partitions, and the status use it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use model::{BrokerId, RwLock};
+use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
+
+/// The write latency from which a broker may be too slow to lead.
+const MIN_SLOW_MS: u64 = 256;
+
+/// How many times slower than the majority a broker must be to be too slow. If all disks are slow, a transfer gains nothing.
+const SLOW_FACTOR: u64 = 4;
+
+/// The faults of a broker that keeps running. The default is a broker without any.
+///
+/// Brokers send this type to each other, so the fields must keep their names and types.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Condition {
+    /// True if the broker rejects records, for any reason.
+    pub(crate) rejects_writes: bool,
+    /// True if only the reserve of its disk is free.
+    pub(crate) is_full: bool,
+    /// The latency of its journal, see [`rounded_ms`].
+    pub(crate) write_ms: u64,
+    /// The shards whose replicas there are stopped until they are replaced.
+    pub(crate) stopped: BTreeSet<u32>,
+    /// The groups whose replicas there [conflict](crate::members::conflicts) with their leaders.
+    pub(crate) conflicts: BTreeSet<u32>,
+}
+
+impl Condition {
+    /// Returns true if the broker gets no leadership for balance. A transfer to a slow disk stops writes for several syncs.
+    pub(crate) fn has_bad_disk(&self) -> bool {
+        self.rejects_writes || self.write_ms >= MIN_SLOW_MS
+    }
+}
+
+/// Rounds a latency down to a power of two, and that of a fast disk to zero, so that the gossip rarely changes.
+pub(crate) fn rounded_ms(latency: Duration) -> u64 {
+    let ms = u64::try_from(latency.as_millis()).unwrap_or(u64::MAX);
+    if ms < MIN_SLOW_MS / SLOW_FACTOR { 0 } else { 1 << ms.ilog2() }
+}
+
+/// The last reported conditions of the brokers that have faults, which may include this one.
+#[derive(Debug, Default)]
+pub(crate) struct Conditions(RwLock<BTreeMap<BrokerId, Condition>>);
+
+impl Conditions {
+    pub(crate) fn of(&self, broker: BrokerId) -> Condition {
+        self.0.read().get(&broker).cloned().unwrap_or_default()
+    }
+
+    pub(crate) fn set(&self, broker: BrokerId, condition: Condition) {
+        let mut faulty = self.0.write();
+        if condition == Condition::default() {
+            faulty.remove(&broker);
+        } else {
+            faulty.insert(broker, condition);
+        }
+    }
+
+    /// Returns the brokers whose condition `matches`. The function must reject the default.
+    pub(crate) fn brokers(&self, matches: impl Fn(&Condition) -> bool) -> BTreeSet<BrokerId> {
+        self.0.read().iter().filter(|(_, condition)| matches(condition)).map(|(id, _)| *id).collect()
+    }
+
+    /// Returns the brokers that should not lead: they reject writes, or write much more slowly than a majority of those
+    /// that `live` returns.
+    pub(crate) fn impaired(&self, live: impl FnOnce() -> BTreeSet<BrokerId>) -> BTreeSet<BrokerId> {
+        if self.0.read().is_empty() {
+            return BTreeSet::new();
+        }
+        let mut latencies: Vec<u64> = live().into_iter().map(|id| self.of(id).write_ms).collect();
+        latencies.sort_unstable();
+        let of_majority = latencies.get(latencies.len() / 2).copied().unwrap_or(0);
+        let too_slow_ms = MIN_SLOW_MS.max(of_majority.saturating_mul(SLOW_FACTOR));
+        self.brokers(|condition| condition.rejects_writes || condition.write_ms >= too_slow_ms)
+    }
+
+    /// Returns the bytes that follow the report of leaders in a broker's gossip. Earlier versions ignore them there.
+    pub(crate) fn encode(&self, broker: BrokerId) -> Vec<u8> {
+        let encode = |condition| rmp_serde::to_vec_named(condition).expect("writing numbers to memory cannot fail");
+        self.0.read().get(&broker).map(encode).unwrap_or_default()
+    }
+
+    /// Notes the condition in another broker's gossip.
+    pub(crate) fn note_gossip(&self, from: BrokerId, gossip: &[u8]) {
+        let mut values = rmp_serde::Deserializer::new(gossip);
+        let condition = IgnoredAny::deserialize(&mut values).and_then(|_| Condition::deserialize(&mut values));
+        self.set(from, condition.unwrap_or_default());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use model::RaftGroupId;
+
+    use super::*;
+    use crate::leadership::leaders::{Leaders, gossip};
+
+    #[test]
+    fn only_a_broker_that_is_much_slower_than_the_majority_is_impaired() {
+        let impaired = |latencies_ms: &[u64]| -> Vec<i32> {
+            let conditions = Conditions::default();
+            for (id, ms) in (1..).zip(latencies_ms) {
+                let write_ms = rounded_ms(Duration::from_millis(*ms));
+                conditions.set(BrokerId(id), Condition { write_ms, ..Condition::default() });
+            }
+            let live = || (1..).map(BrokerId).take(latencies_ms.len()).collect();
+            conditions.impaired(live).into_iter().map(|id| id.0).collect()
+        };
+        assert_eq!(impaired(&[2, 800, 5]), [2]);
+        assert_eq!(impaired(&[300, 300, 5_000]), [3]);
+        assert_eq!(impaired(&[800, 1, 1, 800, 1]), [1, 4]);
+        for similar_or_needed in [&[1, 1, 150][..], &[250, 260, 300], &[1, 800], &[1, 800, 800]] {
+            assert_eq!(impaired(similar_or_needed), [0; 0], "{similar_or_needed:?}");
+        }
+    }
+
+    #[test]
+    fn a_condition_follows_a_report_that_earlier_versions_can_read() {
+        let (sender, receiver, leaders, id) =
+            (Conditions::default(), Conditions::default(), Leaders::default(), BrokerId(2));
+        for condition in
+            [Condition { is_full: true, stopped: [4].into(), ..Condition::default() }, Condition::default()]
+        {
+            sender.set(id, condition.clone());
+            let bytes = [&gossip(&[], &[RaftGroupId(7)])[..], &sender.encode(id)].concat();
+            receiver.note_gossip(id, &bytes);
+            leaders.note_report(id, &bytes);
+            assert_eq!((receiver.of(id), leaders.is_readable(RaftGroupId(7), id)), (condition, true));
+        }
+    }
+}
