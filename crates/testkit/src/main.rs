@@ -8,8 +8,8 @@ use std::time::Duration;
 use clap::{Args, Parser, Subcommand};
 use rustix::time::{ClockId, clock_gettime};
 use testkit::sim::{
-    Step, Summary, run_cluster, run_large_cluster, run_with_all_clients, run_with_amqp, run_with_bucket,
-    run_with_mirror, run_with_sqs,
+    Step, Summary, run_cluster, run_large_cluster, run_with_all_clients, run_with_amqp, run_with_bad_disk,
+    run_with_bucket, run_with_mirror, run_with_sqs,
 };
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::fmt::format::Writer;
@@ -69,6 +69,9 @@ struct Simulate {
     /// Add a second cluster that mirrors the first.
     #[arg(long, conflicts_with_all = ["all_clients", "bucket", "amqp"])]
     mirror: bool,
+    /// Keep one disk slow, stalled, full, read-only or corrupt, and check availability and the status meanwhile.
+    #[arg(long, conflicts_with_all = ["all_clients", "bucket", "amqp", "sqs", "mirror"])]
+    bad_disk: bool,
     /// Print the log of each run too.
     #[arg(long)]
     verbose: bool,
@@ -132,8 +135,12 @@ fn large_cluster(brokers: u16, partitions: u32) -> ExitCode {
 }
 
 fn simulate(
-    Simulate { seeds, from, seed, brokers, all_clients, bucket, amqp, sqs, mirror, verbose }: Simulate,
+    Simulate { seeds, from, seed, brokers, all_clients, bucket, amqp, sqs, mirror, bad_disk, verbose }: Simulate,
 ) -> ExitCode {
+    if bad_disk && brokers < 3 {
+        eprintln!("--bad-disk needs at least three brokers");
+        return ExitCode::FAILURE;
+    }
     if verbose {
         let usual = || Targets::new().with_default(LevelFilter::INFO).with_target("openraft", LevelFilter::WARN);
         let from_env = std::env::var("RUST_LOG").ok().and_then(|filter| filter.parse().ok());
@@ -150,6 +157,7 @@ fn simulate(
             (false, false) if amqp => run_with_amqp,
             (false, false) if sqs => run_with_sqs,
             (false, false) if mirror => run_with_mirror,
+            (false, false) if bad_disk => run_with_bad_disk,
             (false, false) => run_cluster,
         };
         let report = run(seed, brokers);

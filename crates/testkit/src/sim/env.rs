@@ -9,7 +9,8 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use model::{BoxFuture, Clock, Executor, Mutex, Process, Random};
-use tokio::time::{Instant, Sleep, sleep};
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout};
 
 use super::rng::Rng;
 
@@ -69,20 +70,34 @@ impl Random for SimRandom {
 pub(crate) struct SimThreads {
     pub(crate) rng: Arc<Mutex<Rng>>,
     pub(crate) process: Process,
+    /// The time that each job and each step of the journal waits for a slow disk.
+    pub(crate) disk_delay: watch::Receiver<Duration>,
 }
 
 impl Executor for SimThreads {
-    fn worker(&self, _name: &str, work: BoxFuture) {
-        tokio::spawn(self.process.run(Slowed { work, rng: self.rng.clone(), asleep: None }));
+    fn worker(&self, name: &str, work: BoxFuture) {
+        let disk_delay = (name == "journal").then(|| self.disk_delay.clone());
+        tokio::spawn(self.process.run(Slowed { work, rng: self.rng.clone(), disk_delay, asleep: None }));
     }
 
     fn blocking(&self, job: Box<dyn FnOnce() + Send + 'static>) {
         let pause = pause(&self.rng);
+        let slow_disk = wait_for_disk(&self.disk_delay);
         tokio::spawn(self.process.run(async move {
             sleep(pause.unwrap_or_default()).await;
+            if let Some(slow_disk) = slow_disk {
+                slow_disk.await;
+            }
             job();
         }));
     }
+}
+
+/// Returns the wait for a slow disk, if it is slow. The wait ends early if the disk's speed changes.
+fn wait_for_disk(delay: &watch::Receiver<Duration>) -> Option<BoxFuture> {
+    let mut delay = delay.clone();
+    let time = Some(*delay.borrow_and_update()).filter(|time| !time.is_zero())?;
+    Some(Box::pin(async move { drop(timeout(time, delay.changed()).await) }))
 }
 
 /// Chooses a pause: usually none, sometimes the time of a slow fsync, or of a disk that hangs for a moment.
@@ -99,7 +114,8 @@ fn pause(rng: &Mutex<Rng>) -> Option<Duration> {
 struct Slowed {
     work: BoxFuture,
     rng: Arc<Mutex<Rng>>,
-    asleep: Option<Pin<Box<Sleep>>>,
+    disk_delay: Option<watch::Receiver<Duration>>,
+    asleep: Option<BoxFuture>,
 }
 
 impl Future for Slowed {
@@ -107,7 +123,8 @@ impl Future for Slowed {
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
         if self.asleep.is_none() {
-            self.asleep = pause(&self.rng).map(|pause| Box::pin(sleep(pause)));
+            let slow_disk = self.disk_delay.as_ref().and_then(wait_for_disk);
+            self.asleep = slow_disk.or_else(|| Some(Box::pin(sleep(pause(&self.rng)?))));
         }
         if let Some(asleep) = &mut self.asleep {
             if asleep.as_mut().poll(context).is_pending() {

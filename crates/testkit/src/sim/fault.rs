@@ -1,5 +1,7 @@
 //! The kinds of faults.
 
+use std::time::Duration;
+
 /// A kind of fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Fault {
@@ -47,6 +49,38 @@ pub(crate) enum Fault {
     PowerCutWithoutNewest,
     /// A new broker joins. This happens once in a run.
     Join,
+}
+
+/// A fault of a disk that lasts while its broker runs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum BadDisk {
+    /// Each sync takes this long.
+    Slow(Duration),
+    /// The same on all brokers.
+    AllSlow(Duration),
+    /// No write ends.
+    Stalled,
+    /// Less than the reserve is free.
+    Full,
+    /// Each write fails.
+    ReadOnly,
+    /// A bit of a segment is wrong.
+    Corrupt,
+}
+
+impl BadDisk {
+    /// Returns true if the broker still counts for a majority.
+    pub(crate) fn can_write(self) -> bool {
+        matches!(self, BadDisk::Slow(_) | BadDisk::AllSlow(_) | BadDisk::Corrupt)
+    }
+
+    /// Returns the time of a sync that a write may have to wait for.
+    pub(crate) fn sync_time(self) -> Duration {
+        match self {
+            BadDisk::Slow(time) | BadDisk::AllSlow(time) => time,
+            _ => Duration::ZERO,
+        }
+    }
 }
 
 /// The messages that a network partition stops.

@@ -1,8 +1,11 @@
 //! The brokers of a run.
 
+use std::io;
 use std::sync::Arc;
 
+use client::{Client, Options};
 use config::BrokerConfig;
+use model::{BoxFuture, Dialer, HostPort, Stream};
 
 use super::network::Links;
 use super::node::Node;
@@ -66,5 +69,34 @@ impl Fleet {
     pub(crate) fn at(&self, address: &str) -> Option<&Arc<Node>> {
         let number = self.addresses.iter().position(|known| known == address)?;
         self.nodes.get(number)
+    }
+}
+
+/// Returns a client of a cluster, as the command line uses it.
+pub(crate) fn client_of(fleet: &Arc<Fleet>) -> Client {
+    let bootstrap = fleet.addresses().iter().filter_map(|address| address.parse().ok()).collect();
+    Client::new(bootstrap, Options { network: Some(Arc::new(Clients(fleet.clone()))), ..Options::default() })
+}
+
+/// The network between a cluster and its clients.
+pub(crate) struct Clients(pub(crate) Arc<Fleet>);
+
+impl Clients {
+    fn connect(&self, host: &str) -> Option<tokio::io::DuplexStream> {
+        let node = self.0.nodes().iter().find(|node| address(node.id()).split(':').next() == Some(host))?;
+        node.connect().map(|(stream, _)| stream)
+    }
+}
+
+impl std::fmt::Debug for Clients {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("a simulated network")
+    }
+}
+
+impl Dialer for Clients {
+    fn dial(&self, to: &HostPort) -> BoxFuture<io::Result<Box<dyn Stream>>> {
+        let stream = self.connect(&to.host).map(|stream| Box::new(stream) as _);
+        Box::pin(std::future::ready(stream.ok_or_else(|| io::ErrorKind::ConnectionRefused.into())))
     }
 }

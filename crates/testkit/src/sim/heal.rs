@@ -35,9 +35,18 @@ pub(crate) async fn is_led(context: &Context, without: Option<i32>) -> bool {
 
 /// Does the same as [`is_led`], with another timeout.
 pub(crate) async fn is_led_within(context: &Context, without: Option<i32>, time_limit: Duration) -> bool {
+    are_written_within(context, |place| place.topic.replicas >= 3, without, time_limit).await
+}
+
+/// Returns true if each chosen partition accepts a record in time. No request goes to the broker `without`.
+pub(crate) async fn are_written_within(
+    context: &Context,
+    is_chosen: impl Fn(&SimPartition) -> bool,
+    without: Option<i32>,
+    time_limit: Duration,
+) -> bool {
     let mut writes = JoinSet::new();
-    let topics = context.topics.all();
-    for place in topics.iter().filter(|topic| topic.replicas >= 3).flat_map(|topic| topic.places()) {
+    for place in context.topics.all().iter().flat_map(|topic| topic.places()).filter(is_chosen) {
         let context = context.clone();
         writes.spawn(async move {
             timeout(time_limit, write(&context, &place, without)).await.is_ok() || is_gone(&context, &place.topic)

@@ -5,6 +5,7 @@
 //!
 //! * power cuts that lose and tear unsynced writes, kills, stops and pauses;
 //! * a full disk, failed fsyncs and writes, unreadable files, flipped bits;
+//! * a disk that stays slow, stalled, full, read-only or corrupt;
 //! * broken connections, and wrong clocks;
 //! * in a cluster also network partitions (of one broker, of two, in one direction), slow links, wiped disks, and the
 //!   end of all brokers at once. Meanwhile partitions move and brokers are drained;
@@ -35,6 +36,7 @@
 //! | `backups` | the failures of an object store; the restore of all brokers at the end |
 //! | `fault`, `nemesis` | the kinds of faults, and who causes them |
 //! | `heal`, `handled`, `replicas` | the checks after the faults |
+//! | `status` | checks the cluster's status against the faults |
 //! | `promises` | checks in addition to the [history](crate::history) |
 //! | `large_cluster` | hundreds of brokers without clients, and their traffic |
 //! | `tampering` | deliberate errors, for tests of the checks |
@@ -63,6 +65,7 @@ mod rng;
 mod run;
 mod scenario;
 mod sqs;
+mod status;
 mod tampering;
 #[cfg(test)]
 mod tests;
@@ -74,5 +77,6 @@ pub use large_cluster::{Metadata, Step, run_large_cluster};
 pub use promises::{Finding, Rule};
 pub use report::{Report, Summary};
 pub use run::{
-    elapsed, run, run_cluster, run_with_all_clients, run_with_amqp, run_with_bucket, run_with_mirror, run_with_sqs,
+    elapsed, run, run_cluster, run_with_all_clients, run_with_amqp, run_with_bad_disk, run_with_bucket,
+    run_with_mirror, run_with_sqs,
 };

@@ -47,6 +47,7 @@ pub(crate) struct Node {
     tampering: Tampering,
     links: Arc<Links>,
     clock: Arc<SimClock>,
+    disk_delay: watch::Sender<Duration>,
     state: Mutex<State>,
 }
 
@@ -117,6 +118,7 @@ impl Node {
             tampering: tampering.clone(),
             links: links.clone(),
             clock: Arc::new(world.clock.another()),
+            disk_delay: watch::Sender::default(),
             state: Mutex::new(state),
         })
     }
@@ -133,6 +135,21 @@ impl Node {
     /// The current disk. Each end of the broker replaces it, so ask again after a restart.
     pub(crate) fn disk(&self) -> SimDisk {
         self.state.lock().disk.clone()
+    }
+
+    /// Makes each sync take this long, also after a restart.
+    pub(crate) fn set_sync_time(&self, time: Duration) {
+        self.disk_delay.send_replace(time);
+    }
+
+    /// Runs `tidelog repair --accept-loss`. The broker must be down.
+    #[cfg(test)]
+    pub(crate) async fn repair(&self, lost_brokers: &[i32]) -> Vec<broker::Finding> {
+        let (_, process, env) = self.begin_life(mpsc::channel(BACKLOG).0);
+        let findings = broker::repair(&self.config, env, &lost_brokers.iter().copied().collect(), true).await;
+        process.kill();
+        self.down(Down::Kill).await;
+        findings.unwrap()
     }
 
     pub(crate) fn has_bucket(&self) -> bool {
@@ -262,7 +279,11 @@ impl Node {
             clock: self.clock.clone(),
             stable_clock: Arc::new(StableClock::new(self.clock.clone(), move || uptime.elapsed().as_millis() as i64)),
             random: self.world.random.clone(),
-            executor: Arc::new(SimThreads { rng: self.world.threads.clone(), process: process.clone() }),
+            executor: Arc::new(SimThreads {
+                rng: self.world.threads.clone(),
+                process: process.clone(),
+                disk_delay: self.disk_delay.subscribe(),
+            }),
             disk: self.tampering.disk(self.id, state.disk.clone()),
             dialer: Arc::new(SimDialer { links: self.links.clone(), me }),
             boot: if self.tampering.hides_power_cuts {

@@ -55,6 +55,11 @@ pub fn run_with_all_clients(seed: u64, brokers: u8) -> Report {
     run_with(seed, brokers, &Tampering { has_all_clients: true, ..Tampering::default() })
 }
 
+/// Runs a seed in which a disk stays bad. It needs at least three brokers.
+pub fn run_with_bad_disk(seed: u64, brokers: u8) -> Report {
+    run_with(seed, brokers, &Tampering { has_bad_disk: true, ..Tampering::default() })
+}
+
 /// Runs a seed with SQS clients.
 pub fn run_with_sqs(seed: u64, brokers: u8) -> Report {
     run_with(seed, brokers, &Tampering { has_sqs: true, ..Tampering::default() })
@@ -101,6 +106,7 @@ pub(crate) fn run_with(seed: u64, brokers: u8, tampering: &Tampering) -> Report 
         (true, _) => " --all-clients",
         (false, Some(_)) => " --bucket",
         (false, None) if tampering.has_amqp => " --amqp",
+        (false, None) if tampering.has_bad_disk => " --bad-disk",
         (false, None) if tampering.has_sqs => " --sqs",
         (false, None) if tampering.is_mirrored => " --mirror",
         (false, None) => "",

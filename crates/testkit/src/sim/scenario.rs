@@ -86,7 +86,7 @@ impl Scenario {
         let joins = brokers > 3 && rng.one_in(2); // at least three founders remain
         // With `durability=relaxed`, a power cut of another broker could destroy the last copy.
         let wipes = brokers > 1 && fsync && (rng.one_in(3) || tampering.bucket.is_some() && rng.one_in(2));
-        let replication = Replication { brokers, is_required: wipes || !fsync };
+        let replication = Replication { brokers, is_required: wipes || !fsync || tampering.has_bad_disk };
         let topics: Vec<NewTopic> = (0..1 + rng.index(3)).map(|number| topic(rng, replication, number)).collect();
         let some_topics = |rng: &mut Rng| -> Vec<usize> {
             let all = 0..topics.len();
@@ -120,6 +120,9 @@ impl Scenario {
         if tampering.bucket.is_some() {
             scenario.draw_bucket(rng);
         }
+        if tampering.has_bad_disk {
+            scenario.prepare_bad_disk(rng);
+        }
         if tampering.has_sqs {
             scenario.settings.push("sqs=localhost".to_owned());
         }
@@ -151,6 +154,16 @@ impl Scenario {
             scenario.settings.extend(AUTHORIZER_SETTINGS.map(str::to_owned));
         }
         scenario
+    }
+
+    /// Keeps the replicas where they are, so that the checks know which partitions have a majority. Such a run is long,
+    /// so its producers are slow.
+    fn prepare_bad_disk(&mut self, rng: &mut Rng) {
+        (self.joins, self.moves, self.drains, self.recreates_topic) = (false, false, false, false);
+        if !rng.one_in(4) {
+            self.fault_time = Duration::ZERO;
+        }
+        self.producers.iter_mut().for_each(|(style, _)| style.pause_ms = 500);
     }
 
     fn draw_transactors(&mut self, rng: &mut Rng) {

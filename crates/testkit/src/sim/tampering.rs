@@ -73,6 +73,8 @@ pub(crate) struct Tampering {
     /// True if there may also be transactional producers, groups of the new protocol, share groups, and permissions.
     /// Such runs take several times as long.
     pub(crate) has_all_clients: bool,
+    /// True if one disk stays bad for a long time, after the other faults.
+    pub(crate) has_bad_disk: bool,
     /// True if there are AMQP clients too.
     pub(crate) has_amqp: bool,
     /// True if there are SQS clients too.

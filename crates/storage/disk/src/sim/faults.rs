@@ -10,6 +10,8 @@ use rustix::io::Errno;
 pub(super) struct Faults {
     /// True after a power cut.
     pub(super) crashed: bool,
+    /// True if all mutating operations fail.
+    pub(super) is_read_only: bool,
     /// The sequence number of the mutating operation at which the power fails.
     pub(super) crash_at: Option<u64>,
     /// The sequence number of the mutating operation that returns an error.

@@ -91,9 +91,14 @@ impl SimDisk {
         self.state().faults.failing_reads.push((path.to_owned(), range));
     }
 
+    /// Makes all mutating operations fail, as after the kernel has remounted a file system read-only.
+    pub fn make_read_only(&self) {
+        self.state().faults.is_read_only = true;
+    }
+
     /// Removes all faults that were planned with [`fail_at`](SimDisk::fail_at), [`crash_at`](SimDisk::crash_at),
-    /// [`fail_syncs`](SimDisk::fail_syncs), [`fail_opens`](SimDisk::fail_opens) and
-    /// [`fail_reads`](SimDisk::fail_reads).
+    /// [`fail_syncs`](SimDisk::fail_syncs), [`fail_opens`](SimDisk::fail_opens),
+    /// [`fail_reads`](SimDisk::fail_reads) and [`make_read_only`](SimDisk::make_read_only).
     pub fn heal(&self) {
         let mut state = self.state();
         state.faults = faults::Faults { crashed: state.faults.crashed, ..Default::default() };

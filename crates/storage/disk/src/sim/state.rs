@@ -119,6 +119,9 @@ impl DiskState {
         operation: impl FnOnce(&mut Self) -> io::Result<T>,
     ) -> io::Result<T> {
         self.faults.check_power()?;
+        if self.faults.is_read_only {
+            return Err(io::ErrorKind::ReadOnlyFilesystem.into());
+        }
         self.mutations += 1;
         if self.operations.len() == MAX_OPERATIONS {
             self.operations.pop_front();

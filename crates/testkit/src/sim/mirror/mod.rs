@@ -6,19 +6,17 @@
 mod ways_back;
 
 use std::collections::BTreeMap;
-use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Client, ClientError, OffsetAt, Options, TopicPartition};
+use client::{Client, ClientError, OffsetAt, TopicPartition};
 use mirror_api::{MirrorOptions, Request, Response, Source};
-use model::{BoxFuture, Dialer, HostPort, Stream};
 use record::{BatchBuilder, BatchView, Marker};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::client::{Admin, Context, NewTopic};
-use super::fleet::{self, Fleet};
+use super::fleet::{Clients, Fleet, client_of};
 use super::nemesis::Nemesis;
 use super::promises::Rule;
 use super::run::start_all;
@@ -236,33 +234,5 @@ impl Log {
         }
         let uncommitted = self.committed.iter().find(|it| common(it) && !source.committed.contains(it));
         uncommitted.map(|offset| format!("the batch at {offset} is committed only in the copy"))
-    }
-}
-
-fn client_of(fleet: &Arc<Fleet>) -> Client {
-    let bootstrap = fleet.addresses().iter().filter_map(|address| address.parse().ok()).collect();
-    Client::new(bootstrap, Options { network: Some(Arc::new(Clients(fleet.clone()))), ..Options::default() })
-}
-
-/// The network between a cluster and its clients.
-struct Clients(Arc<Fleet>);
-
-impl Clients {
-    fn connect(&self, host: &str) -> Option<tokio::io::DuplexStream> {
-        let node = self.0.nodes().iter().find(|node| fleet::address(node.id()).split(':').next() == Some(host))?;
-        node.connect().map(|(stream, _)| stream)
-    }
-}
-
-impl std::fmt::Debug for Clients {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("a simulated network")
-    }
-}
-
-impl Dialer for Clients {
-    fn dial(&self, to: &HostPort) -> BoxFuture<io::Result<Box<dyn Stream>>> {
-        let stream = self.connect(&to.host).map(|stream| Box::new(stream) as _);
-        Box::pin(std::future::ready(stream.ok_or_else(|| io::ErrorKind::ConnectionRefused.into())))
     }
 }

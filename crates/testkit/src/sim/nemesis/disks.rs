@@ -1,5 +1,6 @@
 //! Faults of disks: they fill up, fail, cannot be read, or have wrong bits.
 
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -16,14 +17,8 @@ use crate::sim::node::{Node, Started};
 impl Worker {
     /// Lets the disk fill up, and later gives it space again.
     pub(super) async fn fill_disk(&mut self, node: &Arc<Node>) {
-        const LARGE_CAPACITY: u64 = 1 << 40;
         self.context.world.count("full disks");
-        let disk = node.disk();
-        let more_bytes = self.rng.within(0..6 << 20); // the broker keeps 4 MiB in reserve (`disk.reserve.bytes`)
-        // The used bytes are the difference between a capacity and the free space.
-        disk.set_capacity(Some(LARGE_CAPACITY));
-        let free = disk.available_bytes(Path::new("")).unwrap_or_default();
-        disk.set_capacity(Some(LARGE_CAPACITY - free + more_bytes));
+        self.leave_free(node, 0..6 << 20);
         sleep(self.rng.millis(500..6_000)).await;
         if self.rng.one_in(4) {
             // A restart must not need free space.
@@ -34,6 +29,16 @@ impl Worker {
         if self.context.fleet.is_alone() && node.is_up() {
             heal::expect_writable(&self.context, "a full disk").await;
         }
+    }
+
+    /// Limits a disk, so that some bytes are free. The broker keeps 4 MiB in reserve (`disk.reserve.bytes`).
+    pub(super) fn leave_free(&mut self, node: &Node, bytes: Range<u64>) {
+        const LARGE_CAPACITY: u64 = 1 << 40;
+        let disk = node.disk();
+        // The used bytes are the difference between a capacity and the free space.
+        disk.set_capacity(Some(LARGE_CAPACITY));
+        let free = disk.available_bytes(Path::new("")).unwrap_or_default();
+        disk.set_capacity(Some(LARGE_CAPACITY - free + self.rng.within(bytes)));
     }
 
     /// Lets a sync fail, and then restarts the broker.

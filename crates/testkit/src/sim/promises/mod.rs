@@ -75,6 +75,8 @@ pub enum Rule {
     ControllerForked,
     /// A broker did not start or stop in time, or others did not take over.
     Unavailable,
+    /// `tidelog cluster status` missed a fault, named a healthy broker, or advised a needless loss of data.
+    WrongStatus,
     /// Something did not work again in time after the end of the faults.
     NotHealed,
     /// The broker's or the simulation's code panicked.

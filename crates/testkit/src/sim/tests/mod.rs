@@ -1,5 +1,6 @@
 //! The simulation repeats itself exactly, finds nothing in a correct broker, and finds deliberate errors.
 
+mod bad_disks;
 mod buckets;
 mod churn;
 mod clocks;
@@ -10,6 +11,7 @@ mod intercepted;
 mod links;
 mod permissions;
 mod shares;
+mod stale_majority;
 mod takeovers;
 mod transactions;
 

@@ -1,0 +1,141 @@
+//! Brokers that keep running with a bad disk.
+
+use std::slice;
+use std::sync::Arc;
+use std::time::Duration;
+
+use disk::Disk;
+use tokio::time::{Instant, sleep};
+
+use super::takeovers::{BALANCING_TIME, cluster_of, make_topic, write_to_all};
+use crate::sim::client::{Admin, Context, NewTopic};
+use crate::sim::fault::Down;
+use crate::sim::node::Node;
+use crate::sim::run::{in_simulated_time, start_all};
+use crate::sim::topics::Topic;
+use crate::sim::{Summary, heal, run_with_bad_disk, status};
+
+#[test]
+fn a_cluster_keeps_serving_and_tells_the_truth_while_a_disk_is_bad() {
+    let mut summary = Summary::default();
+    (0..16).for_each(|seed| summary.add(run_with_bad_disk(seed, 3)));
+    (0..4).for_each(|seed| summary.add(run_with_bad_disk(seed, 5)));
+    assert!(summary.failed.is_empty() && summary.counts["disks that stay bad"] == 20, "{summary}");
+}
+
+async fn balanced_cluster(brokers: i32) -> (Context, Arc<Topic>) {
+    let context = cluster_of(brokers).await;
+    let topic = make_topic(&context, Admin::new(&context, "admin"), "orders").await;
+    sleep(BALANCING_TIME).await;
+    (context, topic)
+}
+
+#[test]
+fn elections_take_a_few_syncs_however_slow_these_are() {
+    for (sync_ms, slow) in [(300, 0..3), (800, 1..2), (5_000, 1..2), (5_000, 0..3)] {
+        for is_frozen in [false, true] {
+            in_simulated_time(1, async {
+                let (context, _) = balanced_cluster(3).await;
+                let (nodes, sync_time) = (context.fleet.nodes(), Duration::from_millis(sync_ms));
+                nodes[slow.clone()].iter().for_each(|node| node.set_sync_time(sync_time));
+                let before = status::fetch(&context).await.unwrap();
+                if is_frozen {
+                    nodes[2].pause()
+                } else {
+                    nodes[2].down(Down::Kill).await
+                }
+                let is_led = heal::is_led_within(&context, Some(3), Duration::from_secs(2) + 6 * sync_time).await;
+                assert!(is_led, "{sync_ms} ms on {slow:?}, frozen: {is_frozen}");
+                nodes[2].down(Down::Kill).await;
+                let after = status::fetch(&context).await.unwrap();
+                let mut shards = before.shards.iter().zip(&after.shards);
+                assert!(shards.all(|(old, new)| new.term <= old.term + 2), "{:?}", after.shards);
+            });
+        }
+    }
+}
+
+fn fill(node: &Node) {
+    node.disk().set_capacity(Some(1 << 40));
+    let free = node.disk().available_bytes("".as_ref()).unwrap();
+    node.disk().set_capacity(Some((1 << 40) - free + (3 << 20)));
+}
+
+/// Creates a topic, checks that it accepts records at once, and returns the brokers with a replica.
+async fn brokers_of_new_topic(context: &Context, replicas: i16, without: i32) -> Vec<i32> {
+    let (name, begun) = (format!("new-{replicas}"), Instant::now());
+    let new = NewTopic { name: name.clone(), partitions: 12, replicas, configs: Vec::new(), nth: 0 };
+    context.topics.add(Admin::new(context, "admin").without(without).create(&new).await);
+    assert!(heal::are_written_within(context, |it| it.topic.name == name, None, heal::FAILOVER_TIMEOUT).await);
+    assert!(begun.elapsed() < heal::FAILOVER_TIMEOUT, "{:?}", begun.elapsed());
+    let state = status::fetch(context).await.unwrap();
+    let topic = state.topics.iter().find(|topic| topic.name == name).unwrap();
+    topic.partitions.iter().flat_map(|partition| &partition.replicas).map(|id| id.0).collect()
+}
+
+#[test]
+fn a_broker_with_a_full_disk_gets_no_new_partitions() {
+    in_simulated_time(1, async {
+        let (context, _) = balanced_cluster(5).await;
+        fill(&context.fleet.nodes()[1]);
+        sleep(Duration::from_secs(1)).await;
+        for replicas in [1, 3] {
+            assert!(!brokers_of_new_topic(&context, replicas, 2).await.contains(&2), "{replicas} replicas");
+        }
+    });
+}
+
+#[test]
+fn no_leader_uses_up_the_reserve_of_a_full_majority() {
+    in_simulated_time(1, async {
+        let (context, topic) = balanced_cluster(3).await;
+        for node in &context.fleet.nodes()[..2] {
+            fill(node);
+            sleep(Duration::from_secs(2)).await;
+        }
+        for place in topic.places() {
+            assert!(!heal::are_written_within(&context, |it| *it == place, None, Duration::from_secs(1)).await);
+        }
+        let codes = write_to_all(&context, &topic, 6).await;
+        assert!(codes.iter().any(|(_, code)| *code == model::ErrorCode::KafkaStorageError), "{codes:?}");
+        context.fleet.nodes()[0].disk().set_capacity(None);
+        assert!(heal::is_led(&context, None).await);
+    });
+}
+
+#[test]
+fn no_partition_is_placed_on_a_shard_that_was_lost_with_a_disk() {
+    for (how, down_ms) in [(Down::PowerCut, 0), (Down::Kill, 0), (Down::Kill, 2_000), (Down::Stop, 2_000)] {
+        in_simulated_time(1, async {
+            let context = cluster_of(3).await;
+            let single = NewTopic { name: "old".to_owned(), partitions: 12, replicas: 1, configs: Vec::new(), nth: 0 };
+            Admin::new(&context, "admin").create(&single).await;
+            sleep(BALANCING_TIME).await;
+            let node = &context.fleet.nodes()[2];
+            node.down(how).await;
+            node.wipe();
+            sleep(Duration::from_millis(down_ms)).await;
+            node.start(Duration::from_secs(2)).await;
+            brokers_of_new_topic(&context, 1, node.id()).await;
+        });
+    }
+}
+
+#[test]
+fn no_partition_is_placed_on_a_shard_with_a_corrupt_majority() {
+    in_simulated_time(1, async {
+        let (context, _) = balanced_cluster(3).await;
+        let nodes = context.fleet.nodes();
+        for node in &nodes[1..] {
+            node.down(Down::Stop).await;
+            let (disk, dir) = (node.disk(), std::path::Path::new("data/groups/1"));
+            disk.list(dir).unwrap().iter().for_each(|file| disk.flip_bit(&dir.join(&file.name), 9, 1).unwrap());
+        }
+        for node in &nodes[1..] {
+            assert!(start_all(&context, slice::from_ref(node), "with a corrupt shard").await);
+        }
+        sleep(BALANCING_TIME).await;
+        assert!(!heal::is_led(&context, None).await);
+        brokers_of_new_topic(&context, 3, 0).await;
+    });
+}

@@ -1,0 +1,103 @@
+//! A majority that has forgotten acknowledged records, because one broker missed them and another one was started from an
+//! older snapshot of its volume.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use client::OffsetAt;
+use tokio::time::sleep;
+
+use super::takeovers::{BALANCING_TIME, cluster_of, make_topic};
+use crate::sim::client::{Admin, Context};
+use crate::sim::fault::Down;
+use crate::sim::fleet::client_of;
+use crate::sim::run::{all_down, in_simulated_time, start_all};
+use crate::sim::status::{self, Faulty};
+use crate::sim::{heal, replicas};
+
+/// Leaves broker 1 with records that brokers 2 and 3 don't have, and starts it beside them. The seed chooses the moment of
+/// the snapshot, and how much each side writes. Also returns the end offsets on broker 1.
+async fn split_histories(seed: u64) -> (Context, BTreeMap<i32, i64>) {
+    let context = cluster_of(3).await;
+    let nodes = context.fleet.nodes();
+    let write = async |rounds: u64| {
+        for _ in 0..rounds {
+            assert!(heal::is_led(&context, None).await);
+        }
+    };
+    make_topic(&context, Admin::new(&context, "admin"), "orders").await;
+    sleep(BALANCING_TIME).await;
+    write(1).await;
+    let early = nodes[2].disk().copy(seed);
+    nodes[1].down(Down::Stop).await;
+    sleep(Duration::from_secs(2)).await;
+    let snapshot = if seed.is_multiple_of(2) { early } else { nodes[2].disk().copy(seed) };
+    write(3).await;
+    let acknowledged = ends(&context).await;
+    sleep(Duration::from_secs(1)).await;
+    all_down(&[nodes[0].clone(), nodes[2].clone()], if seed % 4 < 2 { Down::Stop } else { Down::Kill }).await;
+    nodes[2].put_disk_back(snapshot);
+    assert!(start_all(&context, &nodes[1..], "as a stale majority").await);
+    write(if seed % 8 < 4 { 1 } else { 10 }).await;
+    nodes[0].start(BALANCING_TIME).await;
+    (context, acknowledged)
+}
+
+/// The status must name broker 1, and the others must keep serving. That holds after a restart too.
+async fn expect_conflict(context: &Context) {
+    let node = &context.fleet.nodes()[0];
+    for _ in 0..2 {
+        sleep(2 * BALANCING_TIME).await;
+        status::expect_truth(context, &Faulty::from([(1, &["other brokers have lost"][..])]), BALANCING_TIME).await;
+        assert!(heal::is_led(context, Some(1)).await);
+        node.down(Down::Kill).await;
+        node.start(BALANCING_TIME).await;
+    }
+    assert_eq!(context.world.findings(), []);
+}
+
+/// Returns the end offsets of all partitions.
+async fn ends(context: &Context) -> BTreeMap<i32, i64> {
+    let client = client_of(&context.fleet);
+    let indexes: Vec<i32> = (0..12).collect();
+    client.list_offsets(&client.topic("orders").await.unwrap(), &indexes, OffsetAt::End).await.unwrap()
+}
+
+/// Checks that the cluster is healthy again, with these records on all replicas.
+async fn expect_recovered(context: &Context, expected_ends: BTreeMap<i32, i64>) {
+    assert!(start_all(context, context.fleet.nodes(), "after the repair").await);
+    sleep(2 * BALANCING_TIME).await;
+    status::expect_truth(context, &Faulty::new(), heal::RECOVERY_TIMEOUT).await;
+    assert_eq!(ends(context).await, expected_ends);
+    replicas::expect_equal(context).await;
+    assert_eq!(context.world.findings(), []);
+}
+
+#[test]
+fn the_last_good_replica_is_kept_and_can_replace_the_others() {
+    for seed in 0..8 {
+        in_simulated_time(seed, async {
+            let (context, acknowledged) = split_histories(seed).await;
+            expect_conflict(&context).await;
+            let nodes = context.fleet.nodes();
+            all_down(nodes, Down::Stop).await;
+            nodes[0].repair(&[2, 3]).await;
+            nodes[1..].iter().for_each(|node| node.wipe());
+            expect_recovered(&context, acknowledged).await;
+        });
+    }
+}
+
+#[test]
+fn an_operator_can_give_up_the_last_good_replica() {
+    for seed in [1, 6] {
+        in_simulated_time(seed, async {
+            let (context, _) = split_histories(seed).await;
+            expect_conflict(&context).await;
+            let of_majority = ends(&context).await;
+            all_down(context.fleet.nodes(), Down::Stop).await;
+            assert!(!context.fleet.nodes()[0].repair(&[]).await.is_empty());
+            expect_recovered(&context, of_majority).await;
+        });
+    }
+}
