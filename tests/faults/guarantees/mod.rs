@@ -5,6 +5,7 @@
 //! | module | subject |
 //! |---|---|
 //! | `durability` | killed, frozen, cut-off and fenced brokers; full disks; restores |
+//! | `failures` | each row of the table of failures in `docs/guarantees.md`, in a cluster |
 //! | `reading` | corrupt batches, an unreachable bucket, clients that stop reading or vanish |
 //! | `access` | passwords, ACLs, the audit log, quotas |
 //! | `kafka`, `http`, `amqp`, `sqs`, `redis` | the drivers |
@@ -12,6 +13,7 @@
 mod access;
 mod amqp;
 mod durability;
+mod failures;
 mod http;
 mod kafka;
 mod reading;

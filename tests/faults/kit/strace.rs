@@ -63,7 +63,19 @@ impl Fault {
     /// Blocks this call and all later ones in a running process, until the returned strace ends.
     #[track_caller]
     pub(crate) fn blocks(&self, process: u32) -> Child {
-        attach_strace(process, Path::new("/dev/null"), self.arguments("delay_enter=600s", "+"))
+        self.slows_running(process, 600_000)
+    }
+
+    /// Delays this call and all later ones in a running process, until the returned strace ends.
+    #[track_caller]
+    pub(crate) fn slows_running(&self, process: u32, delay_ms: u32) -> Child {
+        attach_strace(process, Path::new("/dev/null"), self.arguments(&format!("delay_enter={delay_ms}ms"), "+"))
+    }
+
+    /// Makes this call and all later ones fail in a running process, until the returned strace ends.
+    #[track_caller]
+    pub(crate) fn fails_running(&self, process: u32) -> Child {
+        attach_strace(process, Path::new("/dev/null"), self.arguments("error=EIO", "+"))
     }
 
     /// `later` is `+` to include the calls after this one.
