@@ -13,14 +13,10 @@ const ENOUGH_CONTROLLERS: usize = 3;
 /// The maximum number of topics or partitions that a problem names.
 const MAX_NAMES: usize = 10;
 
-/// The fix if a shard has no leader although no broker is offline.
-const NO_MAJORITY: &str = "the replicas normally elect a leader within seconds; otherwise too few of them can be \
-                           trusted, as after corruption, or round trips between brokers take over 200 ms: see the \
-                           brokers' logs and docs/troubleshooting.md; if most disks are lost, see \
-                           `tidelog repair --help` for --lost-brokers";
-
-/// The fix if the brokers that are offline can't come back.
-const LOST_DISKS: &str = "if their disks are lost, see `tidelog repair --help` for --lost-brokers";
+/// The fix if a shard has no leader although most of its brokers are online. If disks are lost, the brokers report that.
+const NO_MAJORITY: &str = "the replicas normally elect a leader within seconds, or when one of them has caught up; \
+                           otherwise too few of them can be trusted, as after corruption, or round trips between \
+                           brokers take over 200 ms: see the brokers' logs and docs/troubleshooting.md";
 
 /// The state of the cluster, as its brokers describe it.
 pub struct ClusterState {
@@ -154,7 +150,7 @@ impl ClusterState {
         self.controller.is_none().then(|| Problem {
             what: "the controller has no leader, so the cluster's metadata can't be changed".to_owned(),
             hint: format!(
-                "start the offline brokers{}: the controller needs a majority of its voters{reach}; {LOST_DISKS}",
+                "start the offline brokers{}: the controller needs a majority of its voters{reach}",
                 self.ids_away()
             ),
         })
@@ -208,10 +204,13 @@ impl ClusterState {
         let replicas: BTreeSet<&BrokerId> = partitions.iter().flat_map(|it| it.replicas).collect();
         let away = self.cluster.away.iter().filter(|broker| replicas.contains(&broker.id));
         let away: Vec<String> = away.map(|broker| broker.id.to_string()).collect();
-        let hint = if away.is_empty() {
+        let lacks_majority = |it: &UnderReplicated<'_>| {
+            2 * self.cluster.away.iter().filter(|broker| it.replicas.contains(&broker.id)).count() >= it.replicas.len()
+        };
+        let hint = if !partitions.iter().any(lacks_majority) {
             NO_MAJORITY.to_owned()
         } else if partitions.iter().any(|it| it.replicas.len() > 1) {
-            format!("start more of the brokers {}: a majority of the replicas is needed; {LOST_DISKS}", list(away))
+            format!("start more of the brokers {}: a majority of the replicas is needed", list(away))
         } else {
             format!("start the offline brokers ({}): these partitions have no other replica", list(away))
         };

@@ -94,6 +94,7 @@ impl Node {
     /// Applies changed settings from the cluster image. Call this after each change of the image.
     pub fn take_settings(&self) {
         self.settings.apply(&self.image(), self.id());
+        self.links.set_copy_rate(self.config().catch_up_max_bytes_per_second());
     }
 
     /// Returns the cluster image as this broker knows it.

@@ -102,7 +102,6 @@ impl Node {
         memory.log(&config);
         links.set_lag_ms(config.replica_lag_time_max_ms());
         links.set_has_readable_followers(config.reads_from_followers());
-        links.set_copy_rate(config.catch_up_max_bytes_per_second());
         let (journal, recovery) = Journal::open(
             env.disk.clone(),
             &journal_folder,
@@ -119,6 +118,7 @@ impl Node {
         restored::mark_shards(&*env.disk, &dir, &links, &controller).await.map_err(unusable)?;
         let settings = Arc::new(LiveConfig::new(config.clone()));
         settings.apply(&controller.image(), BrokerId(meta.node_id));
+        links.set_copy_rate(settings.load().catch_up_max_bytes_per_second());
         let descriptors = Descriptors::within(env.descriptors);
         let files = FileCache::with_buffer_memory(env.disk.clone(), descriptors.segments, memory.write_buffer_bytes);
         if let Some(bucket) = &bucket {

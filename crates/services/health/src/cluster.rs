@@ -29,7 +29,7 @@ pub struct Describe {}
 /// A broker's description of itself.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Description {
-    /// The problems of its machine.
+    /// The problems of its machine and its replicas.
     pub(crate) problems: Vec<Problem>,
     /// The highest supported level of each feature.
     pub features: BTreeMap<String, i16>,
@@ -59,8 +59,11 @@ impl PeerRequest for Describe {
     fn answer(self, service: Arc<Health>) -> BoxFuture<Description> {
         Box::pin(async move {
             let settings = service.config().shared();
+            let mut problems = service.local_problems().await;
+            problems.extend(service.lost_majority());
+            problems.extend(service.catch_up_progress());
             Description {
-                problems: service.local_problems().await,
+                problems,
                 features: controller::initial_levels(),
                 settings: settings.into_iter().map(|(name, value)| (name.to_owned(), value)).collect(),
                 bucket: Some(service.maintenance.describe_bucket()),

@@ -78,9 +78,7 @@ impl Health {
             found.push(Problem::down(what, format!("check the network and their logs; {LOST_DISKS}")));
             found.extend(self.link_problems().into_values());
         } else if self.controller.leader().is_none() {
-            let hint = format!(
-                "an election is in progress, or a majority is offline: start the offline brokers; {LOST_DISKS}"
-            );
+            let hint = "an election is in progress, or a majority is offline: `tidelog cluster status` shows which";
             found.push(Problem::down("the controller has no leader", hint));
         }
         if image.broker(self.id()).is_some_and(|broker| broker.fenced) {

@@ -278,6 +278,16 @@ pub fn disk_bytes_needed(ours: Option<&PartitionLog>, theirs: &LogDescription) -
     Ok(plans_from(ours, theirs)?.into_iter().map(room).sum())
 }
 
+/// Returns the bytes of the batches that copying the log `theirs` fetches. `ours` is this replica's log.
+pub fn missing_bytes(ours: Option<&PartitionLog>, theirs: &LogDescription) -> Result<u64, LogError> {
+    let missing = |plan: SegmentPlan| match plan.missing {
+        MissingPart::Nothing(_) | MissingPart::InBucket => 0,
+        MissingPart::End(segment, _) => plan.theirs.log_bytes - segment.info.log_bytes,
+        MissingPart::All => plan.theirs.log_bytes,
+    };
+    Ok(plans_from(ours, theirs)?.into_iter().map(missing).sum())
+}
+
 /// Compares the log `theirs` with `ours`. Returns a plan for each non-empty segment of `theirs`.
 fn plans_from(ours: Option<&PartitionLog>, theirs: &LogDescription) -> Result<Vec<SegmentPlan>, LogError> {
     match ours {

@@ -232,14 +232,15 @@ fn a_broker_that_has_lost_the_others_reports_what_is_missing() {
             shards.iter().filter(is_replicated).all(|shard| shard["leader"].is_null())
         });
         let is_alone = (2..=3).all(|id| of_broker(status, id)["state"] == "away");
-        has_no_leaders && is_alone && of_broker(status, 1)["state"] == "serves"
+        let has_no_majority = status["problems"].to_string().contains("broker 1: there is no majority");
+        has_no_leaders && is_alone && has_no_majority && of_broker(status, 1)["state"] == "serves"
     });
     let problems: Vec<&str> =
         status["problems"].as_array().unwrap().iter().filter_map(|it| it["problem"].as_str()).collect();
     assert!(problems[0].starts_with("the controller has no leader"), "{problems:?}");
     assert_eq!(problems[1], "3 partitions have no leader, and can't be written or read");
     assert!(problems[2].starts_with("broker 2 (127.") && problems[3].starts_with("broker 3 (127."), "{problems:?}");
-    assert_eq!(problems.len(), 4, "{problems:?}");
+    assert_eq!(problems.len(), 5, "{problems:?}");
     assert_eq!(carries(&status, 1, &before), carries(&before, 1, &before));
     (2..=3).for_each(|id| cluster.broker(id).restart().unwrap());
     wait_for(at, "healthy again", |status| status["healthy"] == true);

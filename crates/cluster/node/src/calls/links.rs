@@ -19,6 +19,7 @@ use tokio::time::Instant;
 use crate::calls::gossip::{announce, connected, refresh_regularly};
 use crate::calls::kinds;
 use crate::calls::member::Member;
+use crate::copies::progress::RunningCopies;
 use crate::copies::throttle::Throttle;
 use crate::joining::broker_addresses;
 use crate::leadership::leaders::Leaders;
@@ -84,6 +85,8 @@ pub struct Links {
     /// The rate limits for copying shard snapshots and batches: inbound and outbound.
     pub(crate) copy_in: Throttle,
     pub(crate) copy_out: Throttle,
+    /// The shard snapshots that this broker is copying.
+    pub(crate) copies: RunningCopies,
 }
 
 /// This broker's member of a group, with a watch on its status.
@@ -116,6 +119,7 @@ impl Links {
             restored: RestoredReplicas::default(),
             copy_in: Throttle::new(DEFAULT_COPY_RATE),
             copy_out: Throttle::new(DEFAULT_COPY_RATE),
+            copies: RunningCopies::default(),
         })
     }
 

@@ -1,27 +1,49 @@
 //! Copies a snapshot of a shard's state to a member that lacks entries which the leader's journal has already purged.
 //! The leader sends an *offer* that describes the snapshot, and the member fetches the data in chunks over the
 //! connection between the two brokers.
+//!
+//! Both brokers limit the rate, unless the copy [is urgent](is_urgent).
 
+use std::convert::Infallible;
 use std::fmt;
 use std::io;
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use futures::future::BoxFuture;
-use model::{BrokerId, RaftGroupId};
+use model::{BrokerId, Mutex, RaftGroupId};
 use peer::Message;
 use raft::{CatchUp, Kept, MemberId};
-use shard::{CorruptAtSource, Reading, Source};
+use shard::{CorruptAtSource, PIECE_BYTES, Reading, Source};
+use tokio::time::sleep;
 
 use crate::calls::kinds;
 use crate::calls::links::Links;
 use crate::copies::batch_repair;
+use crate::copies::progress::Progress;
+use crate::leadership::report::Report;
 
 /// The length of the group's id, which comes first in a request.
 const GROUP_BYTES: usize = 4;
 
 /// The error for calls that come while the broker stops.
 const STOPPING: &str = "this broker is being stopped";
+
+/// A voter that has not been caught up for this long is not counted on for commits.
+const MAX_VOTER_LAG_MS: u64 = 2_000;
+
+/// The interval at which a copying member asks its leader if the copy is urgent.
+const URGENCY_CHECK_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Returns true if a shard takes no writes until a member has caught up, because fewer than a majority of its voters
+/// keep up. A leader gives no `report` before it has committed an entry, and while it lacks a majority.
+fn is_urgent(report: Option<&Report>) -> bool {
+    let Some(report) = report else { return true };
+    let voters = report.members.iter().filter(|member| member.votes);
+    let keeping_up = voters.clone().filter(|voter| voter.caught_up_ms.is_some_and(|ago| ago <= MAX_VOTER_LAG_MS));
+    keeping_up.count() <= voters.count() / 2
+}
 
 /// Fetches the snapshot that a shard's leader has offered to this broker.
 pub(crate) struct PeerCatchUp {
@@ -40,15 +62,18 @@ impl CatchUp for PeerCatchUp {
     fn fetch(&self, group: RaftGroupId, from: MemberId, offer: Bytes) -> BoxFuture<'static, io::Result<Kept>> {
         let (links, reserve_bytes) = (self.links.clone(), self.reserve_bytes);
         Box::pin(async move {
-            let shard =
-                links.upgrade().ok_or_else(|| io::Error::other(STOPPING))?.shard(group).map_err(io::Error::other)?;
-            let leader = Leader { links, group, broker: from.broker() };
-            let fetched = shard.fetch_offered(offer, &leader, reserve_bytes).await;
+            let links = links.upgrade().ok_or_else(|| io::Error::other(STOPPING))?;
+            let shard = links.shard(group).map_err(io::Error::other)?;
+            let leader = Leader { progress: links.copies.begin(), links, group, broker: from.broker() };
+            let fetched = tokio::select! {
+                biased;
+                fetched = shard.fetch_offered(offer, &leader, reserve_bytes) => fetched,
+                never = leader.watch_urgency() => match never {},
+            };
             let corrupt = fetched.as_ref().err().and_then(|reason| reason.get_ref()?.downcast_ref::<CorruptAtSource>());
-            let place = corrupt.map(|corrupt| (corrupt.partition, corrupt.offset));
-            if let (Some(place), Some(links)) = (place, leader.links.upgrade()) {
+            if let Some(place) = corrupt.map(|corrupt| (corrupt.partition, corrupt.offset)) {
                 // Notify the leader, so that it may repair the corruption before the next fetch.
-                batch_repair::report_corruption(&links, leader.broker, place).await;
+                batch_repair::report_corruption(&leader.links, leader.broker, place).await;
             }
             fetched
         })
@@ -63,22 +88,41 @@ impl fmt::Debug for PeerCatchUp {
 
 /// The leader of a shard, on another broker.
 struct Leader {
-    links: Weak<Links>,
+    links: Arc<Links>,
     group: RaftGroupId,
     broker: BrokerId,
+    progress: Arc<Mutex<Progress>>,
+}
+
+impl Leader {
+    /// Keeps [`Progress::is_urgent`] up to date.
+    async fn watch_urgency(&self) -> Infallible {
+        loop {
+            let reports = self.links.ask_of(self.broker, kinds::REPORT, &[self.group]).await;
+            self.progress.lock().is_urgent = is_urgent(reports.first().map(|(_, report)| report));
+            sleep(URGENCY_CHECK_INTERVAL).await;
+        }
+    }
 }
 
 impl Source for Leader {
+    fn begin(&self, staged_bytes: u64, missing_bytes: u64) {
+        let mut progress = self.progress.lock();
+        (progress.copied_bytes, progress.total_bytes) = (staged_bytes, missing_bytes);
+    }
+
     fn read(&self, request: Bytes) -> Reading {
         let mut body = BytesMut::with_capacity(GROUP_BYTES + request.len());
         body.put_u32_le(self.group.0);
         body.put_slice(&request);
-        let (links, broker) = (self.links.clone(), self.broker);
+        let (links, broker, progress) = (self.links.clone(), self.broker, self.progress.clone());
         Box::pin(async move {
-            let links = links.upgrade().ok_or_else(|| io::Error::other(STOPPING))?;
             let reply = links.ask(broker, kinds::CATCH_UP, body.freeze()).await;
             let reply = reply.map_err(|err| io::Error::other(format!("broker {broker}: {err}")))?;
-            links.copy_in.spend(reply.len()).await;
+            progress.lock().copied_bytes += reply.len() as u64;
+            if !progress.lock().is_urgent {
+                links.copy_in.spend(reply.len()).await;
+            }
             Ok(reply)
         })
     }
@@ -88,10 +132,13 @@ impl Source for Leader {
 pub(crate) async fn serve(links: &Links, body: Bytes) -> Result<Message, String> {
     let (group, request) = split(&body).ok_or("a request that is too short")?;
     let shard = links.shard(group)?;
+    let is_urgent = is_urgent(Report::of(shard.group()).as_ref());
     // With a low rate limit, use small chunks, so that each is sent before its call times out.
-    let max_bytes = links.copy_in.piece_bytes().min(links.copy_out.piece_bytes());
+    let max_bytes = if is_urgent { PIECE_BYTES } else { links.copy_out.piece_bytes() };
     let piece = shard.read_offered(request, max_bytes).await.map_err(|err| err.to_string())?;
-    links.copy_out.spend(piece.len()).await;
+    if !is_urgent {
+        links.copy_out.spend(piece.len()).await;
+    }
     Ok(Message::from(piece))
 }
 

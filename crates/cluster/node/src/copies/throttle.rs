@@ -13,6 +13,10 @@ use tokio::time::{Instant, sleep};
 /// takes: a call that waits behind the chunks of many other calls must still be answered before its timeout.
 const PIECES_PER_SECOND: u64 = 32;
 
+/// The longest idle time that earns credit. A copy does not wait here while its chunk is read, sent and written, or
+/// waits in the other broker's throttle. Without credit for that time, it would stay far below the rate.
+const MAX_CREDIT: Duration = Duration::from_millis(200);
+
 /// The interval at which a waiting copy checks if the rate has changed or the copy was cancelled.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -45,8 +49,7 @@ impl Throttle {
     }
 }
 
-/// A rate limiter shared by several copies. The rate may change at any time. Callers proceed in arrival order. Idle
-/// time earns no credit for later bursts.
+/// A rate limiter shared by several copies. The rate may change at any time. Callers proceed in arrival order.
 #[derive(Default)]
 pub(crate) struct Meter(Mutex<Spent>);
 
@@ -55,7 +58,7 @@ pub(crate) struct Meter(Mutex<Spent>);
 struct Spent {
     /// The bytes of all callers so far.
     bytes: f64,
-    /// The bytes whose waiting time is over.
+    /// The bytes whose waiting time is over. The part beyond `bytes` is credit.
     paid: f64,
     /// The time at which `paid` was last computed.
     at: Option<Instant>,
@@ -88,13 +91,15 @@ impl Meter {
 }
 
 impl Spent {
-    /// Advances `paid` by the bytes that the rate allows for the time since the last call. `paid` never exceeds
-    /// `bytes`, so idle time earns no credit.
+    /// Advances `paid` by the bytes that the rate allows for the time since the last call, up to
+    /// [`MAX_CREDIT`].
     fn pay(&mut self, rate: Option<u64>) {
         let now = Instant::now();
         let passed = self.at.replace(now).map_or(Duration::ZERO, |at| now - at);
-        let paid = rate.map_or(self.bytes, |rate| self.paid + passed.as_secs_f64() * rate as f64);
-        self.paid = paid.min(self.bytes);
+        self.paid = rate.map_or(self.bytes, |rate| {
+            let bytes_in = |time: Duration| time.as_secs_f64() * rate as f64;
+            (self.paid + bytes_in(passed)).min(self.bytes + bytes_in(MAX_CREDIT))
+        });
     }
 
     /// Returns the remaining wait until `paid` reaches `mine`, or `None` if the wait is over.
@@ -125,7 +130,7 @@ mod tests {
         tokio::time::sleep(Duration::from_secs(5)).await;
         let later = Instant::now();
         throttle.spend(4 * MIB).await;
-        assert_eq!(later.elapsed().as_millis(), 500, "what was not used before is gone");
+        assert_eq!(later.elapsed().as_millis(), 300, "only a little of the idle time counts");
     }
 
     #[tokio::test(start_paused = true)]

@@ -6,6 +6,7 @@
 //! |---|---|
 //! | `follow` | starts and removes shards, as the cluster image says |
 //! | `leave`, `lost_shards` | removes replicas; replaces shards that have lost their disks |
+//! | `lost_majority` | reports groups that can't recover without their missing brokers |
 //! | `restarts` | restarts replicas that have failed |
 //! | `untrusted`, `power_loss`, `restored` | replicas that can not be trusted |
 //! | `rejoin`, `rejoin_controller`, `removal_requests` | replaces untrusted replicas with new ones |
@@ -15,6 +16,7 @@
 mod empty_shards;
 pub(crate) mod follow;
 pub(crate) mod leave;
+mod lost_majority;
 pub(crate) mod lost_shards;
 pub(crate) mod maintenance;
 pub(crate) mod power_loss;

@@ -26,6 +26,9 @@ pub type Reading = Pin<Box<dyn Future<Output = io::Result<Bytes>> + Send>>;
 
 /// The source of pieces: the leader's [`Shard::read_offered`](crate::Shard::read_offered), over the network.
 pub trait Source: Send + Sync {
+    /// Announces the bytes of the batches that the member lacks, and how many of them earlier tries have staged.
+    fn begin(&self, _staged_bytes: u64, _missing_bytes: u64) {}
+
     /// Sends a request and returns the reply. There is one request at a time, so a source can slow down the whole
     /// fetch.
     fn read(&self, request: Bytes) -> Reading;
@@ -173,7 +176,8 @@ impl Fetch<'_> {
     async fn partitions(&self, state: &OfferedState) -> io::Result<Vec<CompactionHold>> {
         let logs: Vec<(Replica, LogDescription)> =
             state.partitions.iter().map(|offered| (offered.replica(), offered.record.log.clone())).collect();
-        let held = self.blocking(move |here| here.prepare(&logs)).await?;
+        let (held, staged_bytes, missing_bytes) = self.blocking(move |here| here.prepare(&logs)).await?;
+        self.source.begin(staged_bytes, missing_bytes);
         for offered in &state.partitions {
             let replica = offered.replica();
             self.partition(&replica, offered.record.log.clone()).await.map_err(|err| named(&replica, err))?;
@@ -228,18 +232,20 @@ impl Fetch<'_> {
 
 impl LocalShard {
     /// Prepares the stage: removes files that are not needed, checks that the missing data fits on the disk, and stops
-    /// compaction of the partitions.
-    fn prepare(&self, logs: &[(Replica, LogDescription)]) -> io::Result<Vec<CompactionHold>> {
+    /// compaction of the partitions. Also returns the staged and the missing bytes.
+    fn prepare(&self, logs: &[(Replica, LogDescription)]) -> io::Result<(Vec<CompactionHold>, u64, u64)> {
         self.stage.remove_others(&*self.disk, logs.iter().map(|(replica, _)| replica))?;
-        let (mut held, mut needed) = (Vec::new(), 0);
+        let (mut held, mut needed, mut missing) = (Vec::new(), 0, 0);
         for (replica, theirs) in logs {
             let ours = replica.find(&self.view);
             held.extend(ours.as_ref().map(|partition| partition.log.hold_compaction()));
             let log = ours.as_ref().map(|partition| &partition.log);
             needed += log::disk_bytes_needed(log, theirs).map_err(io::Error::other)?;
+            missing += log::missing_bytes(log, theirs).map_err(io::Error::other)?;
         }
-        self.check_space(needed.saturating_sub(self.stage.size_bytes(&*self.disk)?))?;
-        Ok(held)
+        let staged = self.stage.size_bytes(&*self.disk)?;
+        self.check_space(needed.saturating_sub(staged))?;
+        Ok((held, staged, missing))
     }
 
     /// Returns an error unless `needed` bytes are free on the disk, in addition to the reserve.

@@ -22,8 +22,8 @@ pub(super) const SETTINGS: &[Setting] = &[
         .works("`host:port` on which AMQP clients log in without TLS, or `off`. It has the users of the most secure listener. Use it only on a trusted network. With it, `amqp` is off unless it is set."),
     long("broker.replacement.ms").default("1800000").at_least(0)
         .works("Time after which other brokers take over the replicas of an offline broker."),
-    long("catch.up.max.bytes.per.second").default("67108864").at_least(1_048_576)
-        .works("Rate limit for copying the state of shards between brokers, in bytes per second. It applies separately to receiving and to sending."),
+    long("catch.up.max.bytes.per.second").default("67108864").at_least(1_048_576).cluster_wide()
+        .works("Rate limit for copying the state of shards between brokers, in bytes per second. It applies separately to receiving and to sending, and not to a copy that a shard needs for its majority."),
     list("certificate.hosts").default("")
         .works("Additional host names by which clients reach this broker, such as that of a load balancer. The certificate that `secure` generates includes them."),
     string("cluster.advertise")

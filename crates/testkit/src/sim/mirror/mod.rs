@@ -239,7 +239,7 @@ impl Log {
     }
 }
 
-fn client_of(fleet: &Arc<Fleet>) -> Client {
+pub(super) fn client_of(fleet: &Arc<Fleet>) -> Client {
     let bootstrap = fleet.addresses().iter().filter_map(|address| address.parse().ok()).collect();
     Client::new(bootstrap, Options { network: Some(Arc::new(Clients(fleet.clone()))), ..Options::default() })
 }

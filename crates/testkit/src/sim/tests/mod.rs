@@ -1,6 +1,7 @@
 //! The simulation repeats itself exactly, finds nothing in a correct broker, and finds deliberate errors.
 
 mod buckets;
+mod catch_up;
 mod churn;
 mod clocks;
 mod clusters;
@@ -8,6 +9,7 @@ mod faulty_disks;
 mod groups;
 mod intercepted;
 mod links;
+mod operator;
 mod permissions;
 mod shares;
 mod takeovers;

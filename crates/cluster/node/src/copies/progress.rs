@@ -1,0 +1,61 @@
+//! The progress of the shard snapshots that this broker is copying. `tidelog cluster status` shows it.
+
+use std::sync::{Arc, Weak};
+
+use model::Mutex;
+
+use crate::node::Node;
+use crate::problem::Problem;
+
+/// The progress of one copy.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Progress {
+    /// The bytes that have arrived, also in earlier attempts.
+    pub(crate) copied_bytes: u64,
+    /// The bytes of the records that the replica lacks. 0 until the snapshot's description has arrived.
+    pub(crate) total_bytes: u64,
+    /// True if the shard can't commit without this replica, so that the copy has no rate limit.
+    pub(crate) is_urgent: bool,
+}
+
+/// The running copies, at most one for each shard.
+#[derive(Default)]
+pub(crate) struct RunningCopies(Mutex<Vec<Weak<Mutex<Progress>>>>);
+
+impl RunningCopies {
+    /// Adds a copy. It counts as running until the result is dropped.
+    pub(crate) fn begin(&self) -> Arc<Mutex<Progress>> {
+        let progress = Arc::default();
+        let mut copies = self.0.lock();
+        copies.retain(|copy| copy.strong_count() > 0);
+        copies.push(Arc::downgrade(&progress));
+        progress
+    }
+}
+
+impl Node {
+    /// Returns a problem with the progress of this broker's copies, if any are running.
+    pub fn catch_up_progress(&self) -> Option<Problem> {
+        let running = self.links.copies.0.lock().clone();
+        let copies: Vec<Progress> = running.iter().filter_map(Weak::upgrade).map(|copy| *copy.lock()).collect();
+        let total_bytes: u64 = copies.iter().map(|copy| copy.total_bytes).sum();
+        if total_bytes == 0 {
+            return None;
+        }
+        // The total does not include the indexes.
+        let copied_bytes: u64 = copies.iter().map(|copy| copy.copied_bytes.min(copy.total_bytes)).sum();
+        let (copied, total) = (copied_bytes >> 20, total_bytes.div_ceil(1 << 20));
+        let shards = if copies.len() == 1 { "1 shard".to_owned() } else { format!("{} shards", copies.len()) };
+        let what = format!("it is catching up on {shards}, and has copied {copied} of {total} MiB");
+        let hint = if copies.iter().any(|copy| copy.is_urgent) {
+            "keep it running: a majority needs its replicas, so it copies them without a rate limit".to_owned()
+        } else {
+            let rate = self.config().catch_up_max_bytes_per_second() >> 20;
+            format!(
+                "it copies up to {rate} MiB per second; to change that, run `tidelog config set broker all \
+                 catch.up.max.bytes.per.second=N`"
+            )
+        };
+        Some(Problem::limited(what, hint))
+    }
+}

@@ -1,0 +1,127 @@
+//! A broker that was offline for so long that it copies its leader's state, under a rate limit.
+
+use std::slice;
+use std::sync::Arc;
+use std::time::Duration;
+
+use model::ErrorCode;
+
+use super::operator::{cluster, create, set, status, until};
+use super::takeovers::{leader, write_to_all};
+use crate::sim::client::Context;
+use crate::sim::fault::Down;
+use crate::sim::heal;
+use crate::sim::node::Node;
+use crate::sim::run::{in_simulated_time, start_all};
+use crate::sim::topics::Topic;
+
+/// The time that the copy takes at the limit of 1 MiB per second.
+const AT_THE_LIMIT: Duration = Duration::from_secs(24);
+
+/// A cluster in which a follower has just begun to copy 24 MiB.
+struct Copying {
+    context: Context,
+    topic: Arc<Topic>,
+    leader: Arc<Node>,
+    other_follower: Arc<Node>,
+}
+
+async fn copying() -> Copying {
+    let settings = [
+        "journal.checkpoint.bytes=1048576",
+        "catch.up.max.bytes.per.second=1048576",
+        "auto.leader.rebalance.enable=false",
+    ];
+    let context = cluster(1, 3, &settings).await;
+    // With their random delays, some connections are hardly faster than the limit.
+    context.fleet.links().slow_down((1..=3).flat_map(|from| (1..=3).map(move |to| (from, to))), Duration::ZERO);
+    let topic = create(&context, "large", 1, 3).await;
+    let leader = context.fleet.at(&leader(&context, &topic, None).await).unwrap().clone();
+    let followers: Vec<_> = context.fleet.nodes().iter().filter(|node| node.id() != leader.id()).cloned().collect();
+    followers[0].down(Down::Stop).await;
+    for _ in 0..4 * AT_THE_LIMIT.as_secs() {
+        until("written", async || accepts(&context, &topic, 256 << 10).await).await;
+    }
+    assert!(start_all(&context, slice::from_ref(&followers[0]), "after a stop").await);
+    Copying { context, topic, leader, other_follower: followers[1].clone() }
+}
+
+async fn accepts(context: &Context, topic: &Topic, bytes: usize) -> bool {
+    write_to_all(context, topic, bytes).await.iter().any(|(_, code)| *code == ErrorCode::None)
+}
+
+/// Waits until the follower has the partition's records.
+async fn until_copied(context: &Context) -> Duration {
+    let has_all = |node: &Arc<Node>| {
+        let shards = node.broker().unwrap().shards.load_full();
+        let partitions = shards.values().flat_map(|here| here.shard.view().all());
+        partitions.map(|partition| partition.log.size_bytes()).sum::<u64>() >= AT_THE_LIMIT.as_secs() << 20
+    };
+    until("copied", async || context.fleet.nodes().iter().all(has_all)).await
+}
+
+#[test]
+fn a_copy_runs_at_its_limit() {
+    in_simulated_time(1, async {
+        let took = until_copied(&copying().await.context).await;
+        assert!(took > AT_THE_LIMIT.mul_f64(0.95) && took < AT_THE_LIMIT.mul_f64(1.2), "{took:?}");
+    });
+}
+
+#[test]
+fn status_shows_the_progress_of_a_copy_and_a_higher_limit_applies_immediately() {
+    in_simulated_time(1, async {
+        let Copying { context, .. } = copying().await;
+        for progress in ["is catching up on 1 shard, and has copied 2 of", "has copied 4 of"] {
+            until(progress, async || status(&context).await.contains(progress)).await;
+        }
+        set(&context, "catch.up.max.bytes.per.second", "67108864").await;
+        let took = until_copied(&context).await;
+        assert!(took < AT_THE_LIMIT / 3, "{took:?}");
+        until("healthy", async || heal::is_whole(&context).await && status(&context).await.is_empty()).await;
+    });
+}
+
+#[test]
+fn a_copy_that_a_majority_needs_has_no_limit_and_status_advises_no_repair() {
+    for is_leader_killed in [true, false] {
+        in_simulated_time(1, async {
+            let Copying { context, topic, leader, other_follower } = copying().await;
+            if is_leader_killed { leader } else { other_follower }.down(Down::Kill).await;
+            let mut advice = String::new();
+            let offline = until("writable", async || {
+                advice += &status(&context).await;
+                accepts(&context, &topic, 6).await
+            });
+            let offline = offline.await;
+            assert!(offline < AT_THE_LIMIT / 3, "{offline:?}");
+            assert!(advice.contains("a majority needs") && !advice.contains("--lost-brokers"), "{advice}");
+        });
+    }
+}
+
+#[test]
+fn status_advises_a_repair_only_without_a_majority_of_the_disks() {
+    in_simulated_time(1, async {
+        let context = cluster(1, 3, &[]).await;
+        create(&context, "orders", 3, 3).await;
+        let nodes = context.fleet.nodes();
+        let controller = nodes[0].broker().unwrap().controller.leader().unwrap();
+        let lost = &nodes[controller.0 as usize - 1];
+        lost.down(Down::PowerCut).await;
+        let mut advice = String::new();
+        until("led", async || {
+            advice += &status(&context).await;
+            advice.contains("is offline")
+        })
+        .await;
+        assert!(advice.contains("no leader") && !advice.contains("--lost-brokers"), "{advice}");
+
+        // A broker with an empty disk is connected, but it is not the voter that the groups know.
+        let wiped = &nodes[controller.0 as usize % 3];
+        wiped.down(Down::Kill).await;
+        wiped.wipe();
+        wiped.start(Duration::from_secs(3)).await;
+        assert!(status(&context).await.contains("--lost-brokers"));
+    });
+}
