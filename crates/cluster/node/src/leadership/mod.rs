@@ -143,17 +143,26 @@ impl Node {
     pub fn leadership(&self, image: &ClusterImage, topic: &TopicImage, index: i32) -> Option<Leadership> {
         let place = topic.partition(index)?;
         let replicas = image.replicas(place);
-        let Some(Lead { term, leader, in_sync, .. }) = self.lead_of(place.shard) else {
+        let Some(lead) = self.lead_of(place.shard) else {
             // All replicas of a new partition are in sync, as in Kafka.
             return Some(Leadership { leader: None, epoch: place.leader_epoch(0), in_sync: replicas.to_vec() });
         };
-        // As in Kafka, a fenced broker leaves the in-sync replicas at once.
-        let is_fenced = |id: &BrokerId| image.broker(*id).is_none_or(|broker| broker.fenced);
-        let keeps_up = |id: &&BrokerId| **id == leader || (in_sync.contains(*id) && !is_fenced(id));
-        let in_sync = replicas.iter().filter(keeps_up).copied().collect();
+        let Lead { term, leader, .. } = lead;
+        let in_sync = replicas.iter().copied().filter(|id| self.is_in_sync(image, &lead, *id)).collect();
         let id = PartitionId { topic: topic.id, index };
-        let leads = !is_fenced(&leader) && (leader != self.id() || self.leads_here(place.shard, id));
+        let leads = self.is_live(image, leader) && (leader != self.id() || self.leads_here(place.shard, id));
         Some(Leadership { leader: leads.then_some(leader), epoch: place.leader_epoch(term), in_sync })
+    }
+
+    /// Returns true if a replica is in sync, for clients and for `min.insync.replicas`. As in Kafka, a broker that is
+    /// not live leaves the in-sync replicas at once.
+    pub fn is_in_sync(&self, image: &ClusterImage, lead: &Lead, id: BrokerId) -> bool {
+        id == lead.leader || (lead.in_sync.contains(&id) && self.is_live(image, id))
+    }
+
+    /// Returns true if clients may be sent to a broker: it is registered and not fenced.
+    pub fn is_live(&self, image: &ClusterImage, id: BrokerId) -> bool {
+        image.broker(id).is_some_and(|broker| !broker.fenced)
     }
 
     /// Returns true if clients may be told that this broker leads a partition. The broker must have applied the entry

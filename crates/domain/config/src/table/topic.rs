@@ -80,7 +80,7 @@ pub(super) const SETTINGS: &[Setting] = &[
     long("min.compaction.lag.ms").default("0").at_least(0).inherits(&[from("log.cleaner.min.compaction.lag.ms")])
         .works("Minimum time that a record stays uncompacted."),
     int("min.insync.replicas").default("1").at_least(1).inherits(&[from("min.insync.replicas")])
-        .works("Number of replicas that must have a record before it is acknowledged with `acks=all`, at most the number of replicas of the topic. A majority always has it, so only higher values have an effect: then writes are rejected while fewer replicas are in sync."),
+        .works("Number of replicas that must have a record before it is acknowledged with `acks=all`, at most the number of replicas of the topic. A majority always has it. While fewer replicas are in sync, writes are rejected before they are appended."),
     boolean("preallocate").default("false").inherits(&[from("log.preallocate")])
         .idle(NOT_PREALLOCATED, "Reserves the full disk space of a new segment at once."),
     string("queue.owner").default("").internal()

@@ -185,19 +185,28 @@ pub(crate) fn check_takes_records(topic: &TopicImage) -> Result<(), Rejected> {
 /// Returns the number of replicas that must have the write before it is acknowledged, if that is more than a majority.
 /// Every acknowledgement waits for a majority anyway.
 ///
-/// The number is `min.insync.replicas`, limited to the number of replicas, as in Kafka. If it is more than a majority,
-/// and fewer replicas are in sync, the write is rejected.
+/// The number is `min.insync.replicas`, limited to the number of replicas, as in Kafka. If Metadata shows fewer
+/// replicas in sync, the write is rejected. It would otherwise be appended, fail, and be appended again by each retry.
 pub(crate) fn required_replicas(
     service: &Partitions,
     image: &ClusterImage,
     replica: &Replica<'_>,
     min_in_sync: i32,
-) -> Result<Option<usize>, ErrorCode> {
-    let required = usize::try_from(min_in_sync).unwrap_or(1).min(image.replicas(replica.place).len());
-    if required <= 1 || required <= replica.shard.group().majority() {
+) -> Result<Option<usize>, Rejected> {
+    let replicas = image.replicas(replica.place);
+    let required = usize::try_from(min_in_sync).unwrap_or(1).min(replicas.len());
+    if required <= 1 {
         return Ok(None);
     }
-    let in_sync = service.lead_of(replica.place.shard).map_or_else(|| [].into(), |lead| lead.in_sync);
     // If the in-sync replicas are not known yet, the acknowledgement still waits for enough replicas.
-    if !in_sync.is_empty() && in_sync.len() < required { Err(ErrorCode::NotEnoughReplicas) } else { Ok(Some(required)) }
+    if let Some(lead) = service.lead_of(replica.place.shard).filter(|lead| !lead.in_sync.is_empty()) {
+        let in_sync = replicas.iter().filter(|id| service.is_in_sync(image, &lead, **id)).count();
+        if in_sync < required {
+            let reason = format!(
+                "min.insync.replicas needs {required} replicas in sync, but there are {in_sync}: see `tidelog cluster status`"
+            );
+            return Err(Rejected::because(ErrorCode::NotEnoughReplicas, reason));
+        }
+    }
+    Ok((required > replica.shard.group().majority()).then_some(required))
 }

@@ -9,6 +9,7 @@ mod faulty_disks;
 mod groups;
 mod intercepted;
 mod links;
+mod min_in_sync;
 mod operator;
 mod permissions;
 mod shares;
