@@ -109,12 +109,12 @@ impl Node {
     }
 
     /// Returns the broker that clients use to administer the cluster: the controller's leader, or this broker while
-    /// that leader is unknown or fenced.
+    /// that leader is unknown or not live.
     ///
     /// Any broker can handle admin requests. But a response must always include a broker id, as in Kafka: without one,
     /// librdkafka waits for the next broker to join or leave, until its request times out.
     pub fn administrator(&self, image: &ClusterImage) -> BrokerId {
-        let is_there = |id: &BrokerId| image.broker(*id).is_some_and(|broker| !broker.fenced);
+        let is_there = |id: &BrokerId| self.is_live(image, *id);
         if self.is_stale(image) {
             // If this broker is cut off, the majority is among the brokers that it can't reach.
             let others = image.controllers().iter().copied().filter(|id| *id != self.id() && is_there(id));

@@ -26,6 +26,8 @@ pub enum PeerState {
         /// True if the last connected process is known to be dead. Either it said good-bye as it stopped, or its
         /// connection broke and its port rejects a new one ([`crate::Options::rejection_means_gone`]).
         gone: bool,
+        /// True if that process said good-bye. Unlike a rejected connection, this can't be the work of a firewall.
+        stopped: bool,
         /// The time at which the last connection ended, or at which this broker was first told of the other.
         since: Instant,
     },
@@ -51,6 +53,11 @@ impl PeerState {
             PeerState::Up { .. } => true,
             PeerState::Down { since, .. } => since.elapsed() < time,
         }
+    }
+
+    /// Returns true if the last connected process said good-bye as it stopped.
+    pub fn has_stopped(&self) -> bool {
+        matches!(self, PeerState::Down { stopped: true, .. })
     }
 
     /// Returns true if the process is known to be dead.

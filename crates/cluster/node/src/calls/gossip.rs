@@ -140,7 +140,7 @@ mod tests {
             let identity = Arc::new(Identity::new(BrokerId(id), directory, place.clone(), None, random));
             (BrokerId(id), PeerState::Up { identity, since: Instant::now() })
         };
-        let gone = PeerState::Down { reason: "stopped".to_owned(), gone: true, since: Instant::now() };
+        let gone = PeerState::Down { reason: "stopped".to_owned(), gone: true, stopped: true, since: Instant::now() };
         let states = BTreeMap::from([up(2, 2), (BrokerId(3), gone), up(4, 9)]);
         let all = voters(&[(1, 1), (2, 2), (3, 3), (4, 4), (5, 5)]);
         assert_eq!(connected(all, &states), voters(&[(2, 2)]));

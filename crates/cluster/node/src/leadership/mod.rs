@@ -19,6 +19,7 @@ use std::sync::Arc;
 
 use controller::{ClusterImage, PartitionImage, ShardImage, TopicImage};
 use model::{BrokerId, ErrorCode, PartitionId, RaftGroupId};
+use peer::{PeerState, Peers};
 use shard::{Partition, Shard};
 
 use crate::leadership::leaders::Lead;
@@ -160,9 +161,11 @@ impl Node {
         id == lead.leader || (lead.in_sync.contains(&id) && self.is_live(image, id))
     }
 
-    /// Returns true if clients may be sent to a broker: it is registered and not fenced.
+    /// Returns true if clients may be sent to a broker: it is registered, not fenced, and has not said good-bye. The
+    /// controller fences a stopped broker only a moment after its process has ended, and only if it has a majority.
     pub fn is_live(&self, image: &ClusterImage, id: BrokerId) -> bool {
-        image.broker(id).is_some_and(|broker| !broker.fenced)
+        let has_stopped = |peers: &Peers| peers.states().borrow().get(&id).is_some_and(PeerState::has_stopped);
+        image.broker(id).is_some_and(|broker| !broker.fenced) && !self.links.peers().is_some_and(has_stopped)
     }
 
     /// Returns true if clients may be told that this broker leads a partition. The broker must have applied the entry

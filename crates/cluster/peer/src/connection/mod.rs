@@ -23,8 +23,9 @@ use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use model::{BoxFuture, BrokerId};
+use tokio::io::{copy, sink};
 use tokio::task::yield_now;
-use tokio::time::{Duration, Instant};
+use tokio::time::{Duration, Instant, timeout_at};
 
 use crate::frame::{FrameType, Goodbye, Head, Violation};
 use crate::handshake::greeting::{Purpose, put_identity, take_identity};
@@ -105,6 +106,8 @@ pub(crate) struct Connection {
     neighbors: Option<Arc<[BrokerId]>>,
     /// The time at which this end began to close the connection.
     leaving: Option<Instant>,
+    /// True if this end closes the connection because its process ends.
+    is_stopping: bool,
     /// True once this end has announced that it sends no more calls. `they_retired` is the same for the other end.
     we_retired: bool,
     they_retired: bool,
@@ -135,6 +138,7 @@ impl Connection {
             introduction: None,
             neighbors: None,
             leaving: None,
+            is_stopping: false,
             we_retired: false,
             they_retired: false,
         }
@@ -142,7 +146,7 @@ impl Connection {
 
     /// Runs the connection until it ends.
     pub(crate) async fn run(mut self) -> End {
-        poll_fn(move |cx| {
+        let end = poll_fn(|cx| {
             for _ in 0..MAX_TURNS {
                 match self.turn(cx) {
                     Ok(true) => {}
@@ -153,7 +157,13 @@ impl Connection {
             cx.waker().wake_by_ref();
             Poll::Pending
         })
-        .await
+        .await;
+        if let (End::Left(_), Some(since)) = (&end, self.leaving.filter(|_| self.is_stopping)) {
+            // The other end closes the connection when it has read the good-bye. So it knows of the stop before this
+            // process has ended, and no reset for unread bytes can overtake the good-bye.
+            timeout_at(since + GOODBYE_TIME, copy(&mut self.stream, &mut sink())).await.ok();
+        }
+        end
     }
 
     /// Does one turn. Returns true if there may be more to do. Otherwise the task is woken when there is.
@@ -361,6 +371,7 @@ impl Connection {
     fn say_goodbye(&mut self, reason: Goodbye, words: String) {
         if self.leaving.is_none() {
             self.leaving = Some(Instant::now());
+            self.is_stopping = matches!(reason, Goodbye::Stopping);
             self.put_control(FrameType::Goodbye, reason as u8, words.into());
         }
     }

@@ -325,7 +325,7 @@ impl Table {
         if link.is_direct() {
             entry.history.failed(end.words());
         }
-        entry.state = PeerState::Down { reason: end.words().to_owned(), gone, since: Instant::now() };
+        entry.state = PeerState::Down { reason: end.words().to_owned(), gone, stopped: gone, since: Instant::now() };
         entry.changed.notify_one();
         if entry.address.is_none() && !entry.has_keeper {
             self.entries.remove(&link.broker);
@@ -350,7 +350,8 @@ impl Table {
             PeerState::Down { since, .. } => since,
             PeerState::Up { .. } => Instant::now(),
         };
-        entry.state = PeerState::Down { reason: words.to_owned(), gone: is_gone, since };
+        entry.state =
+            PeerState::Down { reason: words.to_owned(), gone: is_gone, stopped: entry.state.has_stopped(), since };
         let is_new = entry.last_fault != words;
         words.clone_into(&mut entry.last_fault);
         is_new
@@ -395,6 +396,7 @@ impl Entry {
             state: PeerState::Down {
                 reason: "there was no connection yet".to_owned(),
                 gone: false,
+                stopped: false,
                 since: Instant::now(),
             },
             has_met: false,

@@ -29,7 +29,7 @@ pub(crate) fn guard(_: &mut DescribeClusterRequest, access: &Access) -> Guard<De
     })
 }
 
-/// Returns the brokers with their addresses on the client's listener. The controller decides which brokers are fenced.
+/// Returns the brokers with their addresses on the client's listener. A broker that has stopped counts as fenced.
 /// If this broker has not reached a majority of the controllers for a while, the brokers that it can't reach are
 /// reported as fenced too.
 pub(crate) async fn handle(context: Context, request: DescribeClusterRequest) -> DescribeClusterResponse {
@@ -44,7 +44,8 @@ pub(crate) async fn handle(context: Context, request: DescribeClusterRequest) ->
     }
     let image = context.broker.image();
     let is_cut_off = context.broker.is_cut_off(&image);
-    let brokers = image.brokers().filter(|broker| !broker.fenced || request.include_fenced_brokers);
+    let is_live = |id| context.broker.is_live(&image, id);
+    let brokers = image.brokers().filter(|broker| is_live(broker.id) || request.include_fenced_brokers);
     let brokers = brokers.filter_map(|broker| {
         let place = broker.listeners.get(&context.peer.listener.name)?;
         let described = DescribeClusterBroker::default()
@@ -52,7 +53,7 @@ pub(crate) async fn handle(context: Context, request: DescribeClusterRequest) ->
             .with_host(StrBytes::from_string(place.host.clone()))
             .with_port(i32::from(place.port))
             .with_rack(broker.rack.clone().map(StrBytes::from_string));
-        let is_away = broker.fenced || (is_cut_off && context.broker.has_lost(broker.id));
+        let is_away = !is_live(broker.id) || (is_cut_off && context.broker.has_lost(broker.id));
         // `is_fenced` exists only in version 2, the only one that can ask for fenced brokers.
         Some(described.with_is_fenced(is_away && request.include_fenced_brokers))
     });

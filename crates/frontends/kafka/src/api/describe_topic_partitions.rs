@@ -157,7 +157,7 @@ fn described(
             .with_isr_nodes(wire_ids(&in_sync))
             .with_eligible_leader_replicas(Some(Vec::new()))
             .with_last_known_elr(Some(Vec::new()))
-            .with_offline_replicas(wire_ids(&offline_replicas(image, &context.peer.listener, place)));
+            .with_offline_replicas(wire_ids(&offline_replicas(context, image, place)));
         Some(partition)
     });
     DescribeTopicPartitionsResponseTopic::default()

@@ -92,7 +92,7 @@ fn find(context: &Context, key_type: i8, key: StrBytes) -> Coordinator {
         _ => Err((ErrorCode::InvalidRequest, MALFORMED)),
     };
     let found = found.and_then(|leader| {
-        let endpoint = endpoint(&image, &context.peer.listener, leader);
+        let endpoint = endpoint(context, &image, leader);
         endpoint.ok_or((ErrorCode::CoordinatorNotAvailable, "The coordinator has no address on this listener."))
     });
     let success = if context.version < MANY_SINCE { "NONE" } else { "" };

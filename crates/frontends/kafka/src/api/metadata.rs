@@ -107,7 +107,7 @@ pub(crate) async fn handle(context: Context, request: MetadataRequest) -> Metada
     }
     let on_topics = Operations::TOPIC.if_asked(request.include_topic_authorized_operations);
     let topics = topics.into_iter().map(|topic| topic.with_topic_authorized_operations(on_topics)).collect();
-    let brokers = endpoints(&image, &context.peer.listener);
+    let brokers = endpoints(&context, &image);
     let brokers = brokers.map(|broker| {
         MetadataResponseBroker::default()
             .with_node_id(BrokerId(broker.id.0))
@@ -195,8 +195,8 @@ fn described(
     let guesses = context.version < EPOCHS_SINCE && is_stale;
     let partitions = topic.numbered().filter_map(|(index, place)| {
         let Leadership { leader, epoch, in_sync } = broker.leadership(image, topic, index)?;
-        let other_replica = || image.replicas(place).iter().copied().find(|id| guesses && *id != broker.id());
-        let leader = leader.or_else(other_replica);
+        let is_guess = |id: &model::BrokerId| guesses && *id != broker.id() && broker.is_live(image, *id);
+        let leader = leader.or_else(|| image.replicas(place).iter().copied().find(is_guess));
         let error = if leader.is_some() { ErrorCode::None } else { ErrorCode::LeaderNotAvailable };
         let partition = MetadataResponsePartition::default()
             .with_error_code(error.code())
@@ -205,7 +205,7 @@ fn described(
             .with_leader_epoch(epoch)
             .with_replica_nodes(wire_ids(image.replicas(place)))
             .with_isr_nodes(wire_ids(&in_sync))
-            .with_offline_replicas(wire_ids(&offline_replicas(image, &context.peer.listener, place)));
+            .with_offline_replicas(wire_ids(&offline_replicas(context, image, place)));
         Some(partition)
     });
     MetadataResponseTopic::default()

@@ -52,7 +52,7 @@ impl<'a> CurrentLeaders<'a> {
         if !self.has_fields {
             return None;
         }
-        let endpoint = endpoint(&image, &self.context.peer.listener, leader)?;
+        let endpoint = endpoint(self.context, &image, leader)?;
         self.leaders.insert(leader, endpoint);
         Some((leader, epoch))
     }

@@ -1,10 +1,11 @@
 //! The addresses at which clients reach the brokers.
 
-use access::Listener;
 use broker_core::Broker;
 use controller::{ClusterImage, PartitionImage};
 use model::BrokerId;
 use wire::StrBytes;
+
+use crate::request::context::Context;
 
 /// A broker's address, as the clients of one listener see it.
 pub(crate) struct BrokerEndpoint {
@@ -19,10 +20,10 @@ pub(crate) fn advertised_cluster_id(broker: &Broker, image: &ClusterImage) -> St
     StrBytes::from_string(broker.config().advertised_cluster_id(image.cluster_id()).to_owned())
 }
 
-/// Returns the addresses of all live brokers, for a client of `listener`.
-pub(crate) fn endpoints<'a>(image: &'a ClusterImage, listener: &'a Listener) -> impl Iterator<Item = BrokerEndpoint> {
-    image.live_brokers().filter_map(|broker| {
-        let endpoint = broker.listeners.get(&listener.name)?;
+/// Returns the addresses of all live brokers, on the client's listener.
+pub(crate) fn endpoints<'a>(context: &'a Context, image: &'a ClusterImage) -> impl Iterator<Item = BrokerEndpoint> {
+    image.brokers().filter(|broker| context.broker.is_live(image, broker.id)).filter_map(|broker| {
+        let endpoint = broker.listeners.get(&context.peer.listener.name)?;
         Some(BrokerEndpoint {
             id: broker.id,
             host: endpoint.host.clone(),
@@ -32,15 +33,16 @@ pub(crate) fn endpoints<'a>(image: &'a ClusterImage, listener: &'a Listener) -> 
     })
 }
 
-/// Returns the address of a live broker, for a client of `listener`.
-pub(crate) fn endpoint(image: &ClusterImage, listener: &Listener, id: BrokerId) -> Option<BrokerEndpoint> {
-    endpoints(image, listener).find(|broker| broker.id == id)
+/// Returns the address of a live broker, on the client's listener.
+pub(crate) fn endpoint(context: &Context, image: &ClusterImage, id: BrokerId) -> Option<BrokerEndpoint> {
+    endpoints(context, image).find(|broker| broker.id == id)
 }
 
-/// Returns the replicas of a partition that clients of `listener` can't reach.
-pub(crate) fn offline_replicas(image: &ClusterImage, listener: &Listener, place: &PartitionImage) -> Vec<BrokerId> {
+/// Returns the replicas of a partition that the client can't reach.
+pub(crate) fn offline_replicas(context: &Context, image: &ClusterImage, place: &PartitionImage) -> Vec<BrokerId> {
     let is_reachable = |id: BrokerId| {
-        image.broker(id).is_some_and(|broker| !broker.fenced && broker.listeners.contains_key(&listener.name))
+        let listens = image.broker(id).is_some_and(|broker| broker.listeners.contains_key(&context.peer.listener.name));
+        listens && context.broker.is_live(image, id)
     };
     image.replicas(place).iter().copied().filter(|id| !is_reachable(*id)).collect()
 }

@@ -13,6 +13,7 @@ mod min_in_sync;
 mod operator;
 mod permissions;
 mod shares;
+mod stopped_brokers;
 mod takeovers;
 mod transactions;
 
