@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::{Cadence, Clock, RaftGroupId, SystemClock, TimerDelay};
+use model::{BrokerId, Cadence, Clock, RaftGroupId, SystemClock, TimerDelay};
 use tokio::runtime::Handle;
 
 use crate::transport::{Alone, Transport};
@@ -74,6 +74,8 @@ pub struct Config {
     pub me: MemberId,
     /// The first voters. They are used only while the group has no history at all.
     pub bootstrap: BTreeSet<MemberId>,
+    /// The broker among the first voters that should win the first election.
+    pub first_leader: Option<BrokerId>,
     /// The size of the largest proposal, and of all unanswered proposals together.
     pub max_proposed_bytes: usize,
     /// Bytes of unanswered proposals above which [`crate::Group::propose`] waits, if that is less than
@@ -109,6 +111,7 @@ impl Config {
             group,
             me,
             bootstrap,
+            first_leader: None,
             max_proposed_bytes: MAX_PROPOSED_BYTES,
             proposal_budget_bytes: MAX_PROPOSED_BYTES,
             transport: Arc::new(Alone),

@@ -5,6 +5,7 @@
 
 use std::io;
 
+use journal::EntryId;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest, VoteResponse};
 
 use super::SharedMember;
@@ -29,9 +30,12 @@ pub(super) fn election_request(request: &VoteRequest<Types>) -> ElectionRequest 
 }
 
 pub(super) fn vote_request(request: ElectionRequest) -> VoteRequest<Types> {
+    // Each founder writes the same first entry, with its own broker id. That id must not make a candidate's log seem
+    // older than the voter's, or the founder with the lowest id could never win the first election.
+    let last = request.last.map(|id| if id.index == 0 { EntryId { node: i32::MAX, ..id } } else { id });
     VoteRequest {
         vote: vote(request.term_vote),
-        last_log_id: request.last.map(log_id),
+        last_log_id: last.map(log_id),
         leadership_transfer: request.transferred,
     }
 }

@@ -16,6 +16,7 @@
 //! | `types` | the types that openraft is configured with |
 //! | `runtime` | the async runtime of openraft's tasks |
 //! | `leadership_transfer` | leadership transfer, the leader's lease, and the state of the members |
+//! | `first_election` | the head start of a new group's preferred leader |
 //! | `lease` | the follower's side of a lease: votes that must wait for it |
 //! | `change`, `stopped` | membership changes; the membership of a member that is not started |
 //! | `progress`, `follower_lag` | followers' progress as the leader sees it; a follower's own lag |
@@ -28,6 +29,7 @@ mod catch_up;
 mod change;
 mod encoding;
 mod erased;
+mod first_election;
 mod follower_lag;
 mod fsm;
 mod install_snapshot;

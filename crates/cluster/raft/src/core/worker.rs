@@ -23,7 +23,7 @@ use super::fsm::{CheckpointWaiter, Machine};
 use super::log_store::LogStore;
 use super::network::Network;
 use super::types::{LogId, Types, log_id};
-use super::{Raft, SharedMember, catch_up, followers, is_in_lease, runtime};
+use super::{Raft, SharedMember, catch_up, first_election, followers, is_in_lease, runtime};
 use crate::{Config, MemberId, RaftError, Status, Timings};
 
 /// The pauses before the next calls to a member that can't be reached, in the notation of openraft's configuration.
@@ -136,6 +136,9 @@ async fn run(config: Config, journal: Journal, machine: Machine, channels: Chann
     let (taken_part, ()) = futures::join!(taking_part, async { drop(started.send(Ok(running))) });
     if let Err(reason) = taken_part {
         tracing::error!("raft group {} does not take part in elections: {reason}", config.group);
+    }
+    if let Some(preferred) = config.first_leader.filter(|_| is_new && config.bootstrap.len() > 1) {
+        first_election::favor(preferred, raft.clone(), shared.clone());
     }
     Watcher { shared, raft, journal, terms, status: &status, lease_lost: None }.run(stopping).await;
     all_gone.recv().await;

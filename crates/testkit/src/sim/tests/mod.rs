@@ -6,6 +6,7 @@ mod churn;
 mod clocks;
 mod clusters;
 mod faulty_disks;
+mod first_leaders;
 mod groups;
 mod intercepted;
 mod links;
