@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use config::BrokerConfig;
 use controller::{Bootstrap, Controller, Environment, Registration, initial_levels};
+use futures::future::{join, join_all};
 use journal::Journal;
 use log::FileCache;
 use model::{BrokerId, HostPort, RaftGroupId};
@@ -199,12 +200,10 @@ impl Node {
 
     /// Stops all replicas, the journal and the connections with other brokers.
     pub async fn shut_down(&self) {
-        let mut shards = pin!(async {
-            for here in self.shards.load_full().values() {
-                here.shard.shutdown().await;
-            }
-            self.controller.shutdown().await;
-        });
+        // All groups are told at once. One that still ran when the journal is closed would take that for a disk failure.
+        let running = self.shards.load_full();
+        let shards = join_all(running.values().map(|here| here.shard.shutdown()));
+        let mut shards = pin!(join(self.controller.shutdown(), shards));
         if timeout(SHARD_STOP_TIMEOUT, &mut shards).await.is_err() {
             self.journal.shutdown().await;
             if timeout(CHECKPOINT_GRACE, &mut shards).await.is_err() {

@@ -178,9 +178,6 @@ fn a_broker_that_was_removed_while_it_was_frozen_says_so_and_lists_no_stale_topi
     let mut cluster = Cluster::start_as(&vec![launch.clone(); 3]).unwrap();
     cluster.join(&launch).unwrap();
     let (at, removed) = (&cluster.brokers()[0].address(), &cluster.brokers()[3].address());
-    // A broker that is removed while it still starts joins again, so this one does some work first.
-    run(removed, &["topic", "create", "earlier"]);
-    wait_for(removed, "healthy", |status| status["healthy"] == true);
     cluster.broker(4).process().signal(Signal::STOP).unwrap();
     run(at, &["cluster", "drain", "4", "--wait"]);
     run(at, &["cluster", "remove", "4", "--yes"]);

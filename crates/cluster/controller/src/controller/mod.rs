@@ -215,11 +215,20 @@ impl Controller {
     /// this broker's disk was wiped, the conflict is with its own old registration, which will soon be fenced, so
     /// retry.
     pub async fn register(&self, registration: Registration) -> Result<(), SubmitError> {
+        self.wait_for_image(self.submit_registration(registration).await?).await
+    }
+
+    /// Like [`register`](Self::register), but does not wait for this broker's image. Returns the version of the image
+    /// that has the registration.
+    pub async fn submit_registration(&self, registration: Registration) -> Result<u64, SubmitError> {
         let known = self.image().broker(registration.id).cloned();
         if known.is_some_and(|known| !known.fenced && registration.is_same_as(&known)) {
-            return Ok(());
+            return Ok(self.image().version());
         }
-        self.submit(Command::RegisterBroker(registration)).await.map(drop)
+        match self.submit(Command::RegisterBroker(registration)).await? {
+            Outcome::BrokerRegistered { epoch } => Ok(epoch),
+            other => Err(unexpected(&other)),
+        }
     }
 
     /// Changes settings. Each resource succeeds or fails independently. A [stale](Rejection::is_stale) rejection means

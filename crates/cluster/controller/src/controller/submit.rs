@@ -34,7 +34,7 @@ impl Controller {
     /// Submits a command to the leader of the controller's group, on whichever broker that is.
     ///
     /// When this returns, the image of *this* broker includes the change, or the state that caused the rejection. A
-    /// rejected registration is the exception, because the log is not replicated to an unregistered broker.
+    /// registration is the exception, because the log is not replicated to a broker that was rejected or removed again.
     ///
     /// Waits while the group elects a leader or replays its log. Sends the command again if it was not written, or if
     /// it [may be applied twice](Command::is_repeatable).
@@ -49,8 +49,7 @@ impl Controller {
         let mut may_be_written = false;
         let done = async {
             let Applied { outcome, index } = self.deliver(entry, command.is_repeatable(), &mut may_be_written).await?;
-            let will_get_log = outcome.is_ok() || !matches!(command, Command::RegisterBroker(_));
-            if will_get_log {
+            if !matches!(command, Command::RegisterBroker(_)) {
                 self.wait_for_image(index).await?;
             }
             Ok(outcome?)
@@ -170,7 +169,7 @@ impl Controller {
 
     /// Waits until this broker has applied the entry at `index`, so that its image is at least as new as the leader's
     /// answer. Returns an error if that will never happen.
-    async fn wait_for_image(&self, index: u64) -> Result<(), SubmitError> {
+    pub async fn wait_for_image(&self, index: u64) -> Result<(), SubmitError> {
         let (mut images, mut status) = (self.watch(), self.status());
         let published = &self.inner.published;
         let stopped = || SubmitError::Unavailable(ProposeError::Stopped { group: RaftGroupId::CONTROLLER });

@@ -2,6 +2,8 @@
 //!
 //! A broker gets the controller's log only after it is registered. So it asks the brokers in its settings for the
 //! addresses of all others, keeps connections with them, and learns from their heartbeats who leads the controller.
+//!
+//! A broker that was removed before its start joins again. A process that has been a member never does.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -51,19 +53,23 @@ pub(crate) async fn register(
 ) -> Result<(), StartError> {
     let Some(peers) = links.peers() else {
         controller.ready().await?;
-        return Ok(try_register(controller, bootstrap.as_ref(), &registration).await?);
+        let version = try_register(controller, bootstrap.as_ref(), &registration).await?;
+        return Ok(controller.wait_for_image(version).await?);
     };
     let failures = watch::Sender::new(String::new());
-    let registered = register_among_others(links, controller, bootstrap.as_ref(), &registration, &failures);
+    let registered = async {
+        let version = register_among_others(links, controller, bootstrap.as_ref(), &registration, &failures).await?;
+        tokio::select! {
+            biased;
+            known = until_known(controller, &registration, version) => known,
+            never = report_removal(links, registration.id) => match never {},
+        }
+    };
     tokio::select! {
         biased;
         registered = registered => registered?,
         never = discover_brokers(links, peers, config, &failures) => match never {},
     }
-    let mut images = controller.watch();
-    let is_known =
-        |image: &Arc<ClusterImage>| image.broker(registration.id).is_some_and(|known| registration.is_same_as(known));
-    images.wait_for(is_known).await.map_err(|_| StartError::Controller(ControllerError::Stopped))?;
     // The registration in the image may date from an earlier run. The image may then be stale, and lack the revocation
     // of permissions while this broker was down.
     if config.authorizer().is_some() {
@@ -80,21 +86,46 @@ pub(crate) async fn register(
     Ok(())
 }
 
-/// Tries to register until it succeeds. `failures` are the brokers that did not answer, as text for the log.
+/// Waits until the local image has reached `version`, and has the registration.
+async fn until_known(controller: &Controller, registration: &Registration, version: u64) -> Result<(), StartError> {
+    if let Err(err) = controller.wait_for_image(version).await {
+        controller.ready().await?; // its error names the cause
+        return Err(err.into());
+    }
+    let is_known =
+        |image: &Arc<ClusterImage>| image.broker(registration.id).is_some_and(|known| registration.is_same_as(known));
+    controller.watch().wait_for(is_known).await.map_err(|_| StartError::Controller(ControllerError::Stopped))?;
+    Ok(())
+}
+
+/// Logs it if this broker is removed before its image has its registration. The start then waits for the operator,
+/// because a supervisor would restart a broker that exits, and it would join again.
+async fn report_removal(links: &Arc<Links>, id: BrokerId) -> Infallible {
+    loop {
+        sleep(REMOVAL_CHECK_INTERVAL).await;
+        if is_listed(links, id).await == Some(false) {
+            tracing::warn!("{}; {}", REMOVAL.0, REMOVAL.1);
+            return std::future::pending().await;
+        }
+    }
+}
+
+/// Tries to register until it succeeds, and returns the version of the image that has the registration. `failures` are
+/// the brokers that did not answer, as text for the log.
 async fn register_among_others(
     links: &Links,
     controller: &Controller,
     bootstrap: Option<&Bootstrap>,
     registration: &Registration,
     failures: &watch::Sender<String>,
-) -> Result<(), StartError> {
+) -> Result<u64, StartError> {
     let mut status = controller.status();
     let (begun, mut last_warning) = (Instant::now(), String::new());
     loop {
         let leader = status.borrow_and_update().leader.or_else(|| controller_leader(links));
         let (err, pause) = match leader {
             Some(_) => match try_register(controller, bootstrap, registration).await {
-                Ok(()) => return Ok(()),
+                Ok(version) => return Ok(version),
                 Err(err) => (err.to_string(), REFUSED_BACKOFF),
             },
             None => (format!("the controller has no leader yet{}{LOST_DISKS}", *failures.borrow()), LEADER_BACKOFF),
@@ -105,7 +136,7 @@ async fn register_among_others(
         }
         tokio::select! {
             biased;
-            changed = status.changed() => if changed.is_err() { return Ok(controller.ready().await?) },
+            changed = status.changed() => if changed.is_err() { return Ok(controller.ready().await.map(|()| 0)?) },
             () = sleep(pause) => {}
         }
     }
@@ -114,11 +145,12 @@ async fn register_among_others(
 /// Registers this broker again if the cluster removed it before its start, and notices a later removal. The log is not
 /// replicated to a removed broker, so its own image may still list it, and [`register`] then had nothing to do.
 pub(crate) async fn watch_registration(node: Arc<Node>) {
-    let Some(registration) = node.image().broker(node.id()).map(|own| Registration::of(own)) else { return };
-    tokio::select! {
-        biased;
-        () = node.stop.requested() => return,
-        () = confirm(&node.links, &node.controller, &registration) => {}
+    if let Some(registration) = node.image().broker(node.id()).map(|own| Registration::of(own)) {
+        tokio::select! {
+            biased;
+            () = node.stop.requested() => return,
+            () = confirm(&node.links, &node.controller, &registration) => {}
+        }
     }
     while node.tick(REMOVAL_CHECK_INTERVAL).await {
         let group = node.controller.group();
@@ -138,10 +170,11 @@ async fn is_listed(links: &Arc<Links>, id: BrokerId) -> Option<bool> {
     Some(broker_addresses::decode(&listed)?.contains_key(&id))
 }
 
-/// Registers this broker unless the controller's leader lists it. Retries until that has succeeded.
+/// Registers this broker if it was removed before its start: the controller's leader does not list it, and has never
+/// sent its log to this process. Retries until that has succeeded.
 async fn confirm(links: &Arc<Links>, controller: &Controller, registration: &Registration) {
     let attempt = async || {
-        if !is_listed(links, registration.id).await? {
+        if !is_listed(links, registration.id).await? && controller.group().kept_up_ago().is_none() {
             controller.submit(Command::RegisterBroker(registration.clone())).await.ok()?;
             tracing::info!("this broker was removed from the cluster, and has joined it again");
         }
@@ -161,11 +194,11 @@ async fn try_register(
     controller: &Controller,
     bootstrap: Option<&Bootstrap>,
     broker: &Registration,
-) -> Result<(), SubmitError> {
+) -> Result<u64, SubmitError> {
     if let Some(bootstrap) = bootstrap.filter(|_| !controller.image().is_bootstrapped()) {
         controller.bootstrap(bootstrap.clone()).await?;
     }
-    controller.register(broker.clone()).await
+    controller.submit_registration(broker.clone()).await
 }
 
 /// Maintains connections to the known brokers, and asks the configured brokers for the addresses of further ones. Never

@@ -5,6 +5,7 @@ mod catch_up;
 mod churn;
 mod clocks;
 mod clusters;
+mod departures;
 mod faulty_disks;
 mod first_leaders;
 mod groups;
