@@ -96,6 +96,7 @@ impl Node {
     /// Applies changed settings from the cluster image. Call this after each change of the image.
     pub fn take_settings(&self) {
         self.settings.apply(&self.image(), self.id());
+        self.links.set_copy_rate(self.config().catch_up_max_bytes_per_second());
     }
 
     /// Returns the cluster image as this broker knows it.
@@ -110,12 +111,12 @@ impl Node {
     }
 
     /// Returns the broker that clients use to administer the cluster: the controller's leader, or this broker while
-    /// that leader is unknown or fenced.
+    /// that leader is unknown or not live.
     ///
     /// Any broker can handle admin requests. But a response must always include a broker id, as in Kafka: without one,
     /// librdkafka waits for the next broker to join or leave, until its request times out.
     pub fn administrator(&self, image: &ClusterImage) -> BrokerId {
-        let is_there = |id: &BrokerId| image.broker(*id).is_some_and(|broker| !broker.fenced);
+        let is_there = |id: &BrokerId| self.is_live(image, *id);
         if self.is_stale(image) {
             // If this broker is cut off, the majority is among the brokers that it can't reach.
             let others = image.controllers().iter().copied().filter(|id| *id != self.id() && is_there(id));

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use config::BrokerConfig;
 use controller::{Bootstrap, Controller, Environment, Registration, initial_levels};
+use futures::future::{join, join_all};
 use journal::Journal;
 use log::FileCache;
 use model::{BrokerId, HostPort, RaftGroupId};
@@ -104,7 +105,6 @@ impl Node {
         memory.log(&config);
         links.set_lag_ms(config.replica_lag_time_max_ms());
         links.set_has_readable_followers(config.reads_from_followers());
-        links.set_copy_rate(config.catch_up_max_bytes_per_second());
         let (journal, recovery) = Journal::open(
             env.disk.clone(),
             &journal_folder,
@@ -124,6 +124,7 @@ impl Node {
         restored::mark_shards(&*env.disk, &dir, &links, &controller).await.map_err(unusable)?;
         let settings = Arc::new(LiveConfig::new(config.clone()));
         settings.apply(&controller.image(), BrokerId(meta.node_id));
+        links.set_copy_rate(settings.load().catch_up_max_bytes_per_second());
         let descriptors = Descriptors::within(env.descriptors);
         let files = FileCache::with_buffer_memory(env.disk.clone(), descriptors.segments, memory.write_buffer_bytes);
         if let Some(bucket) = &bucket {
@@ -207,12 +208,10 @@ impl Node {
 
     /// Stops all replicas, the journal and the connections with other brokers.
     pub async fn shut_down(&self) {
-        let mut shards = pin!(async {
-            for here in self.shards.load_full().values() {
-                here.shard.shutdown().await;
-            }
-            self.controller.shutdown().await;
-        });
+        // All groups are told at once. One that still ran when the journal is closed would take that for a disk failure.
+        let running = self.shards.load_full();
+        let shards = join_all(running.values().map(|here| here.shard.shutdown()));
+        let mut shards = pin!(join(self.controller.shutdown(), shards));
         if timeout(SHARD_STOP_TIMEOUT, &mut shards).await.is_err() {
             self.journal.shutdown().await;
             if timeout(CHECKPOINT_GRACE, &mut shards).await.is_err() {

@@ -12,6 +12,7 @@ use std::time::Duration;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use journal::EntryId;
+use model::BrokerId;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::raft::TransferLeaderRequest;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
@@ -28,14 +29,31 @@ const LAST_ENTRY_TIMEOUT: Duration = Duration::from_millis(50);
 /// as many and a lower id.
 const ELECTION_DELAY: Duration = Duration::from_millis(100);
 
+/// The head start of a new group's preferred leader, which may start its replica later than the others. Each founder votes
+/// for itself in term 1, so the winner of term 2 would otherwise be the one whose random delay ends first.
+const HEAD_START: Duration = Duration::from_millis(1800);
+
+/// The interval at which the preferred leader asks if the other founders have started.
+const HEAD_START_INTERVAL: Duration = Duration::from_millis(20);
+
 /// Stands for election whenever no leader has been heard for too long. Runs until it is dropped.
-pub(super) async fn run(raft: &Raft, shared: &Arc<SharedMember>) {
+pub(super) async fn run(raft: &Raft, shared: &Arc<SharedMember>, first_leader: Option<BrokerId>) {
     let mut server = raft.server_metrics();
     let mut random = fastrand::Rng::with_seed(shared.seed());
     let mut attempted = Instant::now();
     loop {
         let delay = Duration::from_millis(random.u64(shared.timings.election_min_ms..shared.timings.election_max_ms));
-        let due = || attempted.max(without_leader_from(raft, shared)) + delay;
+        let due = || {
+            let from = without_leader_from(raft, shared);
+            let vote = raft.server_metrics().borrow_watched().vote;
+            match first_leader.filter(|_| vote.leader_id.term <= 1 && !vote.committed) {
+                Some(first) if first != shared.me.broker() => {
+                    attempted.max(from + HEAD_START + shared.lateness.time_limit()) + delay
+                }
+                Some(_) if attempted < from + HEAD_START => attempted.max(from) + HEAD_START_INTERVAL,
+                _ => attempted.max(from) + delay,
+            }
+        };
         while !may_stand(raft, shared) || due() > Instant::now() {
             if may_stand(raft, shared) {
                 sleep_until(due()).await;

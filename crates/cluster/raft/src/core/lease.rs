@@ -104,7 +104,7 @@ pub(super) async fn append(raft: &Raft, shared: &SharedMember, append: Append) -
 pub(super) async fn pre_vote(raft: &Raft, shared: &SharedMember, candidacy: ElectionRequest) -> Reply {
     let is_granted = may_vote(raft, shared, &candidacy).await
         && shared.lease.vote_saved_at().is_some()
-        && candidacy.last >= shared.last_entry();
+        && candidacy.last.map(messages::comparable) >= shared.last_entry();
     reply(raft, shared, is_granted)
 }
 

@@ -5,6 +5,7 @@
 
 use std::io;
 
+use journal::EntryId;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest, VoteResponse};
 
 use super::SharedMember;
@@ -28,10 +29,16 @@ pub(super) fn election_request(request: &VoteRequest<Types>) -> ElectionRequest 
     }
 }
 
+/// Returns the last entry of a log as elections compare it. Each founder writes the same first entry, with its own broker id.
+/// That id must not count, or the founder with the lowest id could never win the first election.
+pub(super) fn comparable(last: EntryId) -> EntryId {
+    if last.index == 0 { EntryId { node: i32::MAX, ..last } } else { last }
+}
+
 pub(super) fn vote_request(request: ElectionRequest) -> VoteRequest<Types> {
     VoteRequest {
         vote: vote(request.term_vote),
-        last_log_id: request.last.map(log_id),
+        last_log_id: request.last.map(comparable).map(log_id),
         leadership_transfer: request.transferred,
     }
 }

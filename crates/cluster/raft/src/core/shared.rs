@@ -162,7 +162,7 @@ impl SharedMember {
 
     /// Returns the last entry in the log, which need not be on the disk yet.
     pub(super) fn last_entry(&self) -> Option<EntryId> {
-        self.log.state().last
+        self.log.state().last.map(super::messages::comparable)
     }
 
     /// Returns the seed for random numbers. It differs between members: two members with the same election timeouts

@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use journal::Journal;
-use model::{Executor, Mutex, RaftGroupId};
+use model::{BrokerId, Executor, Mutex, RaftGroupId};
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::Fatal;
 use openraft::storage::RaftLogStorage;
@@ -142,7 +142,8 @@ async fn run(config: Config, journal: Journal, machine: Machine, channels: Chann
     if let Err(reason) = taken_part {
         tracing::error!("raft group {} does not take part in elections: {reason}", config.group);
     }
-    Watcher { shared, raft, journal, terms, status: &status, lease_lost: None }.run(stopping).await;
+    let first_leader = config.first_leader.filter(|_| is_new);
+    Watcher { shared, raft, journal, terms, status: &status, lease_lost: None }.run(first_leader, stopping).await;
     all_gone.recv().await;
     drop(status); // handles wait for this
 }
@@ -260,10 +261,10 @@ struct Watcher<'a> {
 }
 
 impl Watcher<'_> {
-    async fn run(mut self, mut stopping: watch::Receiver<bool>) {
+    async fn run(mut self, first_leader: Option<BrokerId>, mut stopping: watch::Receiver<bool>) {
         let mut server = self.raft.server_metrics();
         let (raft, shared) = (self.raft.clone(), self.shared.clone());
-        let mut elections = pin!(election::run(&raft, &shared));
+        let mut elections = pin!(election::run(&raft, &shared, first_leader));
         let mut next_heartbeat = Instant::now();
         while !*stopping.borrow() {
             let sends_heartbeats = self.publish();

@@ -173,6 +173,11 @@ impl Links {
         self.state.lock().slow.get(&(from, to)).copied().unwrap_or_default()
     }
 
+    /// Returns true if a link was given a delay of zero. It then has no random delays either.
+    pub(super) fn is_fast(&self, from: i32, to: i32) -> bool {
+        self.state.lock().slow.get(&(from, to)).is_some_and(Duration::is_zero)
+    }
+
     /// Returns a receiver that is notified when links were repaired, or when a process has begun to listen. Call it
     /// before looking at a link, so that no change is missed.
     pub(super) fn changes(&self) -> watch::Receiver<()> {

@@ -2,16 +2,22 @@
 
 mod bad_disks;
 mod buckets;
+mod catch_up;
 mod churn;
 mod clocks;
 mod clusters;
+mod departures;
 mod faulty_disks;
+mod first_leaders;
 mod groups;
 mod intercepted;
 mod links;
+mod min_in_sync;
+mod operator;
 mod permissions;
 mod shares;
 mod stale_majority;
+mod stopped_brokers;
 mod takeovers;
 mod transactions;
 
