@@ -85,7 +85,7 @@ fn a_flipped_bit_in_a_record_costs_its_batch_alone() {
     flip(&segment, batch.at + HEADER_BYTES + 100);
     broker.restart().unwrap();
     let error = error_at(&broker, batch.offsets.start);
-    assert_eq!(error, KafkaError::MessageConsumption(RDKafkaErrorCode::BadMessage));
+    assert_eq!(error, KafkaError::MessageConsumption(RDKafkaErrorCode::InvalidMessage));
     all_but(&broker, &mut kept, batch.offsets);
 }
 

@@ -14,6 +14,7 @@ use crate::append::known_schemas::KnownSchemas;
 use crate::append::recompression::Recompressions;
 use crate::read::beyond_copy::BeyondCopy;
 use crate::read::failed_reads::FailedReads;
+use crate::read::refetches::Refetches;
 use crate::read::remote::RemoteReads;
 use crate::traffic::TopicTraffic;
 
@@ -25,6 +26,7 @@ pub struct Partitions {
     pub(crate) transactions: Arc<Transactions>,
     pub(crate) recompressions: Recompressions,
     pub(crate) schemas: KnownSchemas,
+    pub(crate) refetches: Refetches,
     /// The free space that appends may use.
     pub disk_space: DiskSpace,
     /// Delays appends while the disk is behind.
@@ -57,6 +59,7 @@ impl Partitions {
             transactions,
             recompressions: Recompressions::new(node.memory.recompressions),
             schemas: KnownSchemas::default(),
+            refetches: Refetches::default(),
             disk_space,
             backpressure: Backpressure::default(),
             failed_reads: FailedReads::default(),

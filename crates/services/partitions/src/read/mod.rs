@@ -8,6 +8,7 @@
 //! | `remote` | reads tiered segments in the background |
 //! | `nearby` | lets consumers read from a follower in their own rack (KIP-392) |
 //! | `beyond_copy` | decides if a reader that is ahead of a mirror's copy must wait |
+//! | `refetches` | verifies the records that a client fetches again |
 //! | `failed_reads` | remembers the partitions that can't be read |
 
 pub(crate) mod beyond_copy;
@@ -15,5 +16,6 @@ pub(crate) mod failed_reads;
 pub(crate) mod nearby;
 pub(crate) mod once;
 pub(crate) mod part;
+pub(crate) mod refetches;
 pub(crate) mod remote;
 pub(crate) mod wait;

@@ -77,6 +77,9 @@ async fn read_enough(
         }
         service.access.request_times.waited(begun.elapsed());
     }
+    if service.refetches.verify(&service.env, (reader.connection, &reader.disconnected), requested, &read).await {
+        read = read_once(service, requested, reader).await;
+    }
     send_back_to_leader(read, min_bytes)
 }
 

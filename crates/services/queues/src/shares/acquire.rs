@@ -137,6 +137,10 @@ impl SharePartition {
         // Keep reading until the member has acquired something. A read may find only aborted records, for example.
         while to.remaining > 0 && taken.acquired.is_empty() {
             let Some(from) = records.next(to.now, &to.limits) else { break };
+            // These records were served before. A member may have released them because they were corrupt.
+            let max = max_bytes as u64;
+            let served = ReadRange { from, to: records.end(), max_bytes: max, min_one_batch: true, may_wait: true };
+            self.partition.log.verify_again(&served);
             let (chunks, aborted) = self.read(from, max_bytes, only_committed)?;
             if chunks.is_empty() {
                 break;

@@ -10,7 +10,8 @@ use disk::{Chunk, Disk, File, Map, Open};
 use model::Mutex;
 
 use crate::LogError;
-use crate::files::read_ahead::read_into_cache;
+use crate::files::read_ahead::{distrust_uncached, is_range_cached, read_into_cache};
+use crate::files::trusted::TrustedRanges;
 use crate::segments::name::{Kind, Name};
 
 /// The number of read positions that are remembered for each segment. This many sequential readers can continue without
@@ -32,6 +33,7 @@ pub(crate) struct OpenSegment {
     /// `sync_failed` of the [log](crate::log_state::SharedLog).
     sync_failed: Arc<Mutex<bool>>,
     places: Mutex<ReadPositions>,
+    pub(crate) trusted: TrustedRanges,
 }
 
 /// A memory map of the `.log` file, with its length.
@@ -53,6 +55,7 @@ impl OpenSegment {
             unsynced: AtomicU8::new(0),
             sync_failed,
             places: Mutex::default(),
+            trusted: TrustedRanges::default(),
         }
     }
 
@@ -117,6 +120,16 @@ impl OpenSegment {
             Kind::OffsetIndex => self.offset_index.get().cloned(),
             Kind::TimeIndex => self.time_index.get().cloned(),
         }
+    }
+
+    /// Returns true if the page cache holds a range of the `.log` file. Otherwise the bytes that now come from the disk
+    /// are no longer trusted. So call this before reading the range.
+    pub(crate) fn probe(&self, range: Range<u64>) -> bool {
+        let is_cached = is_range_cached(&*self.log, range.clone());
+        if !is_cached {
+            distrust_uncached(&*self.log, &range, &self.trusted);
+        }
+        is_cached
     }
 
     /// Returns a range of the mapped `.log` file. A new map covers at least `reach` bytes, so that a growing segment need

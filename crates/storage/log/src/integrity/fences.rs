@@ -27,8 +27,8 @@ pub(crate) struct Hole {
     pub(crate) end: (u64, i64),
 }
 
-/// The holes that could not be repaired. Reads of them return an error. Otherwise a fetch would send the corrupt
-/// bytes, since it verifies no checksums.
+/// The holes that could not be repaired. Reads of them return an error, even if their bytes in the page cache are
+/// trusted.
 #[derive(Default)]
 pub(crate) struct Fences {
     /// True if there is any hole. While it is false, readers skip the lock.

@@ -1,4 +1,4 @@
-//! Reads batches in two ways: as ranges of files for sending to sockets, or as copies with verified checksums.
+//! Reads batches in two ways: as ranges of files for sending to sockets, or as copies.
 
 use std::io;
 use std::sync::Arc;
@@ -12,6 +12,7 @@ use crate::files::open_segment::OpenSegment;
 use crate::integrity::fences::Hole;
 use crate::log_state::SharedLog;
 use crate::read::range::ReadRange;
+use crate::read::verify::Verify;
 use crate::segments::name::Kind;
 use crate::segments::scan::{LocatedBatch, ScanError};
 use crate::segments::segment::Segment;
@@ -32,7 +33,7 @@ impl PartitionLog {
     /// `from` is in a gap. So the first batch may begin before `from`, and consumers skip these records. If
     /// `min_one_batch`, the first batch is returned even if it is larger than `max_bytes` (KIP-74).
     ///
-    /// The result is one copy for each segment. Checksums are not verified. At the log end the result is empty. An offset
+    /// The result is one copy for each segment. Checksums are verified. At the log end the result is empty. An offset
     /// beyond the log end or below the log start is an error. Blocks.
     pub fn read(&self, from: i64, max_bytes: usize, min_one_batch: bool) -> Result<Vec<Bytes>, LogError> {
         let range = ReadRange { from, to: i64::MAX, max_bytes: max_bytes as u64, min_one_batch, may_wait: true };
@@ -42,10 +43,11 @@ impl PartitionLog {
     /// Reads batches like [`read`](Self::read), up to an offset.
     pub fn read_range(&self, range: &ReadRange) -> Result<Vec<Bytes>, LogError> {
         let copy = |fetched: Fetched| fetched.chunks.iter().map(Chunk::read).collect::<io::Result<Vec<Bytes>>>();
+        let is_intact = |batches: &Bytes| BatchView::all(batches).all(|batch| batch.verify_crc().is_ok());
         match copy(self.fetch(range)?) {
-            Ok(batches) => Ok(batches),
-            // The file now knows the unreadable position. So a second fetch ends before it, or names the segment.
-            Err(_) => copy(self.fetch(range)?).map_err(|error| self.chunk_error(error)),
+            Ok(batches) if batches.iter().all(is_intact) => Ok(batches),
+            // A second fetch ends before the corrupt or unreadable batch, or names the segment.
+            _ => copy(self.fetch_verified(range, Verify::All)?).map_err(|error| self.chunk_error(error)),
         }
     }
 
@@ -99,8 +101,12 @@ impl PartitionLog {
     }
 
     /// Reads batches like [`read`](Self::read), without copying those in files. [`Fetched::is_cut`] is true if more of
-    /// the wanted batches follow.
+    /// the wanted batches follow. Batches that have come from the disk are verified when they are first fetched.
     pub fn fetch(&self, range: &ReadRange) -> Result<Fetched, LogError> {
+        self.fetch_verified(range, Verify::Untrusted)
+    }
+
+    pub(super) fn fetch_verified(&self, range: &ReadRange, verify: Verify) -> Result<Fetched, LogError> {
         let &ReadRange { from, to, max_bytes, min_one_batch, .. } = range;
         let has_space = min_one_batch || max_bytes > HEADER_BYTES as u64;
         if (!has_space || from >= to) && (self.log_start()..=self.log_end()).contains(&from) {
@@ -116,7 +122,7 @@ impl PartitionLog {
             let from = from.max(segment.info.base_offset);
             let rest =
                 ReadRange { from, max_bytes: remaining, min_one_batch: min_one_batch && chunks.is_empty(), ..*range };
-            match self.shared.read_segment(segment, &rest) {
+            match self.shared.read_segment(segment, &rest, verify) {
                 Ok(SegmentRead { bytes, to_end }) => {
                     remaining = remaining.saturating_sub(bytes.len() as u64);
                     chunks.extend((!bytes.is_empty()).then_some(bytes));
@@ -129,7 +135,7 @@ impl PartitionLog {
                 Err(LogError::Corrupt { .. } | LogError::Io { .. }) if !chunks.is_empty() => {
                     return Ok(Fetched { chunks, is_cut: false });
                 }
-                Err(_) if self.was_replaced(from, segment) => return self.fetch(range),
+                Err(_) if self.was_replaced(from, segment) => return self.fetch_verified(range, verify),
                 Err(error) => return Err(self.unless_dropped(from, error)),
             }
         }
@@ -148,7 +154,7 @@ impl PartitionLog {
                 Ok(Fetched { chunks, is_cut: !to_end })
             }
             // The write buffer was written to the files meanwhile.
-            None if chunks.is_empty() => self.fetch(range),
+            None if chunks.is_empty() => self.fetch_verified(range, verify),
             None => Ok(Fetched { chunks, is_cut: true }),
         }
     }
@@ -215,7 +221,7 @@ struct SegmentRead {
 impl SharedLog {
     /// Reads batches of one segment. Returns none if the segment ends before `range.from`, or if the first batch does
     /// not fit.
-    fn read_segment(&self, segment: &Segment, range: &ReadRange) -> Result<SegmentRead, LogError> {
+    fn read_segment(&self, segment: &Segment, range: &ReadRange, verify: Verify) -> Result<SegmentRead, LogError> {
         let log_bytes = segment.info.log_bytes;
         let nothing = SegmentRead { bytes: Chunk::default(), to_end: true };
         if log_bytes == 0 {
@@ -232,6 +238,9 @@ impl SharedLog {
             None => stop,
         };
         let limit = start.saturating_add(range.max_bytes);
+        let is_old = self.warmth.is_cold(range.from);
+        // A caller that must not wait has just probed old batches, with `is_cold`.
+        let mut is_cached = (is_old && !range.may_wait) || open.probe(start..limit.min(stop));
         let mut end = if limit >= stop { stop } else { self.end_up_to(segment, &open, start, limit)? };
         if end == start
             && start < stop
@@ -239,14 +248,16 @@ impl SharedLog {
             && let Some(first) = self.batch_at(segment, &open, start)?
         {
             end = first.end();
+            is_cached &= open.probe(start..end);
             open.remember(first.head.last_offset() + 1, end); // the next read of this reader begins here
         }
         if end == start {
             return Ok(SegmentRead { bytes: Chunk::default(), to_end: start == stop });
         }
-        let cold = range.may_wait && self.warmth.is_cold(range.from);
+        let cold = range.may_wait && is_old && !is_cached;
         let bytes = loop {
-            let error = match open.slice(start..end, self.reach(segment), cold) {
+            let chunk = open.slice(start..end, self.reach(segment), cold);
+            let error = match chunk.and_then(|chunk| self.intact_part(segment, &open, (chunk, start), verify)) {
                 Ok(bytes) => break bytes,
                 Err(error) => error,
             };
@@ -255,18 +266,10 @@ impl SharedLog {
                 None => return Err(self.unreadable(segment, ScanError::from_map(error, start), range.from)),
             }
         };
-        // Verify the checksums of batches from the bucket: the scrub does not read objects, and many clients don't
-        // verify checksums.
-        if !segment.is_here
-            && let Some(valid) = bytes.in_memory().map(|bytes| valid_bytes(bytes))
-            && valid < bytes.len()
-        {
-            if valid == 0 {
-                let problem = "a batch has a wrong checksum".into();
-                return Err(self.unreadable(segment, ScanError::Corrupt { position: start, problem }, range.from));
-            }
-            return Ok(SegmentRead { bytes: bytes.slice(0..valid), to_end: false });
+        if bytes.is_empty() {
+            return Err(self.corrupt_at(segment, &open, start, range.from));
         }
+        let end = start + bytes.len() as u64;
         self.remember_end(segment, &open, end);
         Ok(SegmentRead { bytes, to_end: end == stop && hole.is_none() })
     }
@@ -365,17 +368,6 @@ impl SharedLog {
         let is_current = active.base_offset == segment.info.base_offset && active.log_bytes == segment.info.log_bytes;
         is_current.then(|| state.files_end().unwrap_or_else(|| self.log_end.load(Ordering::Acquire)))
     }
-}
-
-/// Returns the length of the batches before the first one with a wrong checksum.
-fn valid_bytes(batches: &[u8]) -> usize {
-    let mut valid = 0;
-    while let Some(size) = BatchHeader::copy_of(&batches[valid..]).map(|head| head.size_bytes())
-        && batches.get(valid..valid + size).is_some_and(|it| BatchView::new(it).and_then(|it| it.verify_crc()).is_ok())
-    {
-        valid += size;
-    }
-    valid
 }
 
 impl ScanError {

@@ -76,6 +76,7 @@ impl SharedLog {
         let segment = self.with_indexes(segment).unwrap_or_else(|_| segment.clone());
         let mut scan = self.scan(&segment, &*open.log);
         let (position, misled) = self.start_by_index(&segment, open, &mut scan, offset);
+        open.probe(position..position + 1);
         let found = scan.ending_at_or_after(offset, position);
         if misled && found.is_ok() {
             // The batches are good, so the index is wrong. The next look-up rebuilds it.
@@ -93,10 +94,14 @@ impl SharedLog {
             let misled = tries > 0;
             match self.last_entry(segment, open, NEAR_END, |entry| i64::from(entry.relative_offset) < below) {
                 Ok(None) => return (0, misled),
-                Ok(Some((_, entry))) => match confirm(scan, segment, entry) {
-                    Ok(position) => return (position, misled),
-                    Err(_) => below = i64::from(entry.relative_offset),
-                },
+                Ok(Some((_, entry))) => {
+                    let position = u64::from(entry.position);
+                    open.probe(position..position + 1);
+                    match confirm(scan, segment, entry) {
+                        Ok(position) => return (position, misled),
+                        Err(_) => below = i64::from(entry.relative_offset),
+                    }
+                }
                 Err(_) => return (0, true),
             }
         }

@@ -5,4 +5,5 @@ pub(crate) mod look_up;
 pub(crate) mod page_cache;
 pub(crate) mod range;
 pub(crate) mod timestamps;
+pub(crate) mod verify;
 pub(crate) mod warm_offsets;

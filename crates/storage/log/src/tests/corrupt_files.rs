@@ -4,7 +4,7 @@ use bytes::Bytes;
 use disk::{Disk, Open, SimDisk};
 
 use super::common::*;
-use crate::{LogDescription, LogError, LogSettings, PartitionLog};
+use crate::{LogDescription, LogError, LogSettings, PartitionLog, ReadRange};
 
 /// Writes one segment of 40 batches and takes a checkpoint. Every fourth batch has an index entry, but not the last
 /// batch.
@@ -163,6 +163,23 @@ fn no_flipped_bit_of_a_base_offset_makes_a_reader_skip_records() {
             assert!(matches!(error, LogError::Corrupt { .. }), "batch {corrupt} bit {bit}: {error}");
             disk.flip_bit(&path(LOG), at, (bit % 8) as u8).unwrap();
         }
+    }
+}
+
+#[test]
+fn a_fetch_ends_before_a_batch_with_a_flipped_bit() {
+    const LEADER_EPOCH: std::ops::Range<u64> = 12..16; // only the scrub covers it
+    let disk = new_disk(1);
+    let (batches, description) = one_segment(&disk);
+    let size = batches[0].len() as u64;
+    let range = ReadRange { from: 0, to: i64::MAX, max_bytes: u64::MAX, min_one_batch: true, may_wait: true };
+    for (at, bit) in (0..size).filter(|at| !LEADER_EPOCH.contains(at)).flat_map(|at| [(at, 0), (at, 2)]) {
+        disk.flip_bit(&path(LOG), 20 * size + at, bit).unwrap();
+        let fetched = reopen(&disk, &description).fetch(&range).unwrap();
+        let fetched = fetched.chunks[0].read().unwrap();
+        // If the offsets of two batches overlap, either may be wrong.
+        assert!(fetched == batches[..20].concat() || fetched == batches[..19].concat(), "byte {at}, bit {bit}");
+        disk.flip_bit(&path(LOG), 20 * size + at, bit).unwrap();
     }
 }
 

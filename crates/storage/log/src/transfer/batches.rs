@@ -1,4 +1,4 @@
-//! Checks that received bytes are the expected batches.
+//! Checks that bytes from another replica or from the disk are the expected batches.
 
 use record::{BatchHeader, BatchView, HEADER_BYTES};
 
@@ -8,16 +8,18 @@ pub(crate) struct Batches {
     next: i64,
     /// The offset that all batches must be below.
     end: i64,
+    /// The size of the last valid batch.
+    last_bytes: usize,
 }
 
 impl Batches {
     pub(crate) fn new(next: i64, end: i64) -> Self {
-        Batches { next, end }
+        Batches { next, end, last_bytes: 0 }
     }
 
     /// Returns the length of the complete, valid batches at the start of `bytes`. Returns an error only if the first
     /// batch is invalid.
-    pub(super) fn whole_in(&mut self, bytes: &[u8]) -> Result<usize, String> {
+    pub(crate) fn whole_in(&mut self, bytes: &[u8]) -> Result<usize, String> {
         let mut whole = 0;
         loop {
             match self.first_in(&bytes[whole..]) {
@@ -34,6 +36,11 @@ impl Batches {
         self.next
     }
 
+    /// Returns the size of the last valid batch, or 0 if there was none.
+    pub(crate) fn last_bytes(&self) -> usize {
+        self.last_bytes
+    }
+
     /// Checks the first batch and returns its size, or 0 if the batch is not complete.
     pub(crate) fn first_in(&mut self, bytes: &[u8]) -> Result<usize, String> {
         let Some(head) = BatchHeader::copy_of(bytes) else { return Ok(0) };
@@ -48,6 +55,7 @@ impl Batches {
         let Some(batch) = bytes.get(..size) else { return Ok(0) };
         BatchView::new(batch).and_then(|batch| batch.verify_crc()).map_err(|err| err.to_string())?;
         self.next = last + 1;
+        self.last_bytes = size;
         Ok(size)
     }
 }

@@ -82,6 +82,7 @@ impl SharedLog {
             open.log.write_all_at(&parts, position).map_err(self.io_error(Kind::Log, active.name()))?;
             open.wrote(Kind::Log);
             let end = position + parts.iter().map(|part| part.len() as u64).sum::<u64>();
+            open.trusted.add(position..end);
             let path = || Kind::Log.path(&self.dir, active.name());
             let target = || Target { path: path(), sync_failed: self.sync_failed.clone() };
             self.files.write_back.wrote(&*open.log, target, position, end);
