@@ -8,6 +8,7 @@ use client::{Client, ClientError, NewTopic, OffsetAt, Resource, SettingSource};
 use model::ErrorCode;
 use serde_json::{Map, Value, json};
 
+mod accept_loss;
 mod alter;
 mod delete_records;
 
@@ -16,6 +17,7 @@ use super::confirm::Confirm;
 use super::connect::Connect;
 use super::deletion::{IfExists, NotDeleted};
 use super::output::{Details, Output, Table, count};
+use accept_loss::AcceptLoss;
 use alter::Alter;
 use delete_records::DeleteRecords;
 
@@ -48,6 +50,12 @@ Examples:
   tidelog topic delete-records orders --partition 2 --before 1000
   tidelog topic delete-records orders --before end            (all records)")]
     DeleteRecords(DeleteRecords),
+    /// Give up the records that are corrupt on all replicas, so that consumers continue after them
+    #[command(after_help = "\
+Examples:
+  tidelog topic accept-loss orders --partition 2 --dry-run    (only show the offsets)
+  tidelog topic accept-loss orders --partition 2")]
+    AcceptLoss(AcceptLoss),
     /// Delete topics with all their records
     #[command(alias = "rm")]
     Delete(Delete),
@@ -127,6 +135,7 @@ impl Topic {
             Topic::Describe(describe) => describe.connect.run(|client| describe.print(client)),
             Topic::Alter(alter) => alter.run(),
             Topic::DeleteRecords(delete) => delete.run(),
+            Topic::AcceptLoss(accept) => accept.run(),
             Topic::Delete(delete) => delete.connect.run(|client| delete.delete(client)),
         }
     }

@@ -5,15 +5,16 @@ mod indexes;
 mod journal;
 mod manifests;
 mod repair;
+mod replicas;
 mod segments;
 mod while_mapped;
 
 use std::path::PathBuf;
 
 use rdkafka::error::KafkaError;
-use support::LIMIT;
 use support::librdkafka::{create_topic, producer};
-use testkit::process::{Broker, Launch};
+use support::{LIMIT, Program};
+use testkit::process::{Broker, Launch, binary};
 
 use crate::kit::records::KeptRecords;
 
@@ -56,6 +57,10 @@ fn serves_all_but(broker: &mut Broker, kept: &KeptRecords, (good, bad): (i32, i3
     kept.clone().produce(&broker.address(), good, 1, 10);
     let rejected = try_to_produce(broker, kept, bad);
     assert_eq!(rejected.len(), 1);
+}
+
+fn tidelog(address: &str, arguments: &str) -> Program {
+    Program::new(binary()).args(arguments.split(' ')).args(["--bootstrap", address])
 }
 
 fn names(line: &str, words: &[&str]) -> Option<()> {

@@ -11,9 +11,9 @@ use rdkafka::types::RDKafkaErrorCode;
 use support::librdkafka::{create_replicated_topic, read_messages, reader, text};
 use support::{LIMIT, Program};
 use tempfile::TempDir;
-use testkit::process::{Broker, Cluster, binary};
+use testkit::process::{Broker, Cluster};
 
-use super::{names, partition_dir};
+use super::{names, partition_dir, tidelog};
 use crate::kit::files::cut;
 
 const PASSWORD: &str = "only for this test";
@@ -75,10 +75,6 @@ impl Setup {
         self.tidelog("produce other").input("still works").run();
         assert_eq!(self.tidelog("consume other --from-beginning --no-follow").run(), "still works\n");
     }
-}
-
-fn tidelog(address: &str, arguments: &str) -> Program {
-    Program::new(binary()).args(arguments.split(' ')).args(["--bootstrap", address])
 }
 
 /// Returns the segment of `kept`, once the broker has written more than `bytes` to it.

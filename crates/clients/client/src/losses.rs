@@ -1,7 +1,11 @@
-//! Partitions that have lost all of their replicas.
+//! Partitions that have lost all of their replicas, and records that are corrupt on all replicas.
+
+use std::ops::Range;
+use std::time::Duration;
 
 use model::ErrorCode;
 use wire::messages::ElectLeadersRequest;
+use wire::messages::admin::{AdminRequest, LostRecordsRequest, decode_ranges, payload_of};
 
 use crate::{Client, ClientError};
 
@@ -11,7 +15,34 @@ const UNCLEAN: i8 = 1;
 /// The time that the cluster has for elections, in milliseconds.
 const TIMEOUT_MS: i32 = 10_000;
 
+/// The time that a broker may spend on rewriting segments, in addition to the client's timeout.
+const REWRITE_TIME: Duration = Duration::from_mins(10);
+
 impl Client {
+    /// Returns the offsets of a partition that are corrupt on all replicas. To give up their records, call it again with
+    /// these offsets as `accepted`.
+    ///
+    /// # Errors
+    /// Fails if there are no such offsets, or if a replica that may have an intact copy does not respond.
+    pub async fn lost_records(
+        &self,
+        topic: &str,
+        partition: i32,
+        accepted: &[Range<i64>],
+    ) -> Result<Vec<Range<i64>>, ClientError> {
+        let request = LostRecordsRequest { topic: topic.to_owned(), partition, accepted: accepted.to_vec() };
+        let request = AdminRequest::LostRecords(request).encode();
+        let call = || async {
+            let leader = self.broker(self.topic(topic).await?.leader(partition)?).await?;
+            let response = leader.call_within(&request, self.options().timeout + REWRITE_TIME).await?;
+            let what = || format!("accepting a loss in {topic}-{partition}");
+            ClientError::check(response.error_code, what, response.error_message.as_ref())?;
+            Ok(payload_of(&response).and_then(|payload| decode_ranges(payload)))
+        };
+        let unsupported = "this broker can't give up corrupt records: it is Apache Kafka, or an older Tidelog";
+        self.retry().run(call).await?.ok_or_else(|| ClientError::Invalid(unsupported.to_owned()))
+    }
+
     /// Restarts every partition that has lost all of its replicas as an empty partition. Returns the topic and index of
     /// each.
     ///

@@ -13,6 +13,7 @@
 //! bucket.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use bytes::Bytes;
 use log::{LogError, StoredRange, Upload};
@@ -120,6 +121,12 @@ impl Partition {
     pub fn substitute_segment(&self, base_offset: i64) -> Result<Option<Upload>, LogError> {
         let aborted = self.transactions().aborted().to_vec();
         self.log.substitute(base_offset, &aborted)
+    }
+
+    /// Returns the [substitutes](log::PartitionLog::substitute_batches) for batches that are lost.
+    pub fn substitute_batches(&self, offsets: Range<i64>) -> Bytes {
+        let aborted = self.transactions().aborted().to_vec();
+        self.log.substitute_batches(offsets, &aborted)
     }
 
     /// Replaces this replica's segments with the uploaded ones. Returns false if the uploaded range does not fit the

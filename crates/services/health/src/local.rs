@@ -44,8 +44,8 @@ impl Health {
         found.extend(self.missing_token_keys());
         found.extend(self.maintenance.problems_of_files());
         found.extend(self.disabled_compaction());
-        found.extend(self.partitions.failed_reads.problem(&self.image()));
-        found.extend(self.corruption());
+        found.extend(self.partitions.failed_reads.problem(self));
+        found.extend(self.maintenance.corruption());
         found.extend(self.maintenance.problems_of_bucket());
         found.extend(self.problems_of_mirrors());
         found.extend(self.crashes.problem());
@@ -153,19 +153,6 @@ impl Health {
             let what = "the journal is full; produce requests are rejected until a checkpoint frees it";
             Problem::limited(what, "read the broker's log: the disk is too slow, or a shard is corrupt")
         })
-    }
-
-    fn corruption(&self) -> Option<Problem> {
-        let corrupt = self.maintenance.corrupt_records();
-        let (topic, partition, range) = corrupt.first()?;
-        let more = if corrupt.len() > 1 { format!(" (and {} more ranges)", corrupt.len() - 1) } else { String::new() };
-        let what = format!(
-            "the records {} to {} of {topic}-{partition} are corrupt on this broker{more}",
-            range.start,
-            range.end - 1
-        );
-        let hint = "stop the broker and restore the file, or let consumers seek to a later offset";
-        Some(Problem::limited(what, hint))
     }
 
     /// Makes the broker unready even if other mechanisms work, so that a rolling restart stops here.

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use log::{LogError, SegmentCheck};
 use model::{PartitionId, TopicName};
+use node::{Problem, RepairState};
 use shard::Partition;
 use tokio::time::{Instant, timeout};
 
@@ -103,7 +104,7 @@ impl Scrub<'_> {
         tokio::select! {
             biased;
             () = self.service.stop.requested() => Err(Stopped),
-            _ = self.service.node.repair(id, offset) => Ok(()),
+            () = self.service.node.repair(id, offset) => Ok(()),
         }
     }
 
@@ -199,6 +200,9 @@ impl Scrub<'_> {
     async fn save(&mut self) {
         let corrupt = self.service.corrupt().map(|(partition, range)| (partition.id, range.start));
         self.progress.corrupt = corrupt.collect();
+        for (id, offset) in &self.progress.corrupt {
+            self.service.repair_requests.add(*id, *offset); // holes that were copied from a leader have no repair yet
+        }
         if self.progress != self.saved {
             self.progress.save(self.service).await;
             self.saved = self.progress.clone();
@@ -224,6 +228,31 @@ impl Maintenance {
     /// and a range of offsets. They are not served.
     pub fn corrupt_records(&self) -> Vec<(TopicName, i32, Range<i64>)> {
         self.corrupt().map(|(partition, range)| (partition.topic.clone(), partition.id.index, range)).collect()
+    }
+
+    /// Returns the problem of the corrupt records on this broker. Its hint gives up records only if no replica has them.
+    pub fn corruption(&self) -> Option<Problem> {
+        let mut corrupt = self.corrupt();
+        let (partition, range) = corrupt.next()?;
+        let (topic, index) = (&partition.topic, partition.id.index);
+        let more = match corrupt.count() {
+            0 => String::new(),
+            more => format!(" (and {more} more ranges)"),
+        };
+        let (first, last) = (range.start, range.end - 1);
+        let what = format!("the records {first} to {last} of {topic}-{index} are corrupt on this broker{more}");
+        let hint = match self.repair_requests.state(partition.id) {
+            Some(RepairState::Lost(_)) => format!(
+                "no replica has an intact copy: stop the broker and restore the file, or give up only the lost records \
+                 with `tidelog topic accept-loss {topic} --partition {index}`"
+            ),
+            Some(RepairState::Failed(reason)) => format!(
+                "another replica may have an intact copy, so start any offline brokers; the broker retries the repair \
+                 ({reason})"
+            ),
+            Some(RepairState::Repaired(_)) | None => "the broker tries to repair them from another replica".to_owned(),
+        };
+        Some(Problem::limited(what, hint))
     }
 
     fn corrupt(&self) -> impl Iterator<Item = (Arc<Partition>, Range<i64>)> {

@@ -11,12 +11,14 @@
 //! | `read` | reads records, and waits for new ones |
 //! | `bounds` | asks leaders for start and end offsets |
 //! | `delete_records` | raises log start offsets |
+//! | `lost_records` | gives up records that are corrupt on all replicas |
 //! | `tiers` | asks which segments of other replicas are in the bucket |
 //! | `traffic` | counts the records that clients write and read |
 
 mod append;
 mod bounds;
 mod delete_records;
+mod lost_records;
 mod read;
 mod service;
 mod tiers;

@@ -20,7 +20,7 @@ use crate::traffic::TopicTraffic;
 
 /// The partitions of a broker, as clients use them.
 pub struct Partitions {
-    node: Arc<Node>,
+    pub(crate) node: Arc<Node>,
     pub(crate) access: Arc<AccessControl>,
     pub(crate) backups: Arc<BackupSync>,
     pub(crate) transactions: Arc<Transactions>,

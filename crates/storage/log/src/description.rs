@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use crate::Hole;
 use crate::epochs::Epochs;
 use crate::segments::name::Kind;
 use crate::segments::segment::SegmentInfo;
@@ -28,6 +29,9 @@ pub struct LogDescription {
     pub(crate) epochs: Epochs,
     #[serde(default, rename = "segs")]
     pub(crate) segments: Vec<SegmentInfo>,
+    /// The holes around which another replica must copy the log. A manifest has none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) holes: Vec<Hole>,
 }
 
 fn is_zero(offset: &i64) -> bool {

@@ -30,8 +30,7 @@ pub enum LogError {
         end: i64,
     },
     /// Bytes on the disk are not those that were written. All other offsets can still be read.
-    #[error("{}: {problem} at byte {position}: the offsets from {from} to before {to} can't be read on this broker; \
-             restore the file or accept the loss", path.display())]
+    #[error("{}: {problem} at byte {position}: the offsets from {from} to before {to} can't be read on this broker", path.display())]
     Corrupt {
         /// The corrupt file, in the partition's directory.
         path: PathBuf,

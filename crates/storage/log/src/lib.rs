@@ -62,13 +62,13 @@ mod tests;
 
 pub use compaction::{
     AbortedTransaction, Compaction, CompactionHold, CompactionNeed, CompactionOrder, CompactionReport, CompactionRules,
-    CompactionStep,
+    CompactionStep, is_substitute,
 };
 pub use description::{DescribedFile, LogDescription};
 pub use error::LogError;
 pub use files::cache::{BUFFER_MEMORY_BYTES, FILES_PER_SEGMENT, FileCache};
 pub use integrity::check::SegmentCheck;
-pub use integrity::fences::CorruptRange;
+pub use integrity::fences::{CorruptRange, Hole};
 pub use integrity::file_check::first_corrupt_batch;
 pub use integrity::repair::Repaired;
 pub use partition_log::PartitionLog;

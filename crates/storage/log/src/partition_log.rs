@@ -37,6 +37,7 @@ impl PartitionLog {
             next_offset: start_offset,
             epochs: Epochs::default(),
             segments: Vec::new(),
+            holes: Vec::new(),
         };
         let log = Self::restore(files, dir, settings, &empty);
         log.shared.state().changed = true;

@@ -4,6 +4,9 @@
 //! Compaction runs on each replica separately, and may have removed tombstones. So a compacted segment is fetched
 //! whole. Files are fetched into the stage, a staging directory outside the log. Then [`adopt`](PartitionLog::adopt)
 //! moves them into the log.
+//!
+//! The holes that the other replica could not repair are not fetched. They are zeros here, and are fenced until they are
+//! repaired like any other corruption.
 
 mod adopt;
 mod batches;
@@ -21,7 +24,7 @@ use serde::{Deserialize, Serialize};
 use crate::log_state::SharedLog;
 use crate::segments::name::{Kind, Name};
 use crate::segments::segment::{Segment, SegmentInfo};
-use crate::{LogDescription, LogError, PartitionLog};
+use crate::{Hole, LogDescription, LogError, PartitionLog};
 pub(crate) use batches::Batches;
 use stage::StagedFiles;
 
@@ -91,6 +94,8 @@ struct IncomingFile {
     /// Received bytes that are not written yet: less than a batch.
     pending: BytesMut,
     batches: Batches,
+    /// The holes that are not skipped yet, in order.
+    holes: VecDeque<Hole>,
     file: Option<Arc<dyn File>>,
 }
 
@@ -108,12 +113,7 @@ impl Transfer {
         let in_stage = StagedFiles::open(&*disk, stage)?;
         let mut files = VecDeque::new();
         for plan in &plans {
-            // The position of the first missing batch, and the least offset that it may have.
-            let (from, first_offset) = match &plan.missing {
-                MissingPart::Nothing(_) | MissingPart::InBucket => continue,
-                MissingPart::End(segment, first_offset) => (segment.info.log_bytes, *first_offset),
-                MissingPart::All => (0, plan.theirs.base_offset),
-            };
+            let Some((from, first_offset)) = plan.missing.start_in(&plan.theirs) else { continue };
             let tag_of_log = if plan.is_pristine { "" } else { tag };
             // An earlier transfer may have begun at an earlier position, when the local log was shorter. Continue that
             // transfer's staged file.
@@ -127,6 +127,9 @@ impl Transfer {
                 let end = plan.theirs.bytes_of(kind);
                 let name = plan.theirs.name();
                 let pending = BytesMut::new();
+                // A segment that is fetched whole replaces the local one, which may have the only intact copy of a hole.
+                let is_skipped = |hole: &&Hole| from > 0 || !ours.is_some_and(|log| log.has_batches_of(hole));
+                let holes = plan.holes.iter().filter(|_| kind == Kind::Log).filter(is_skipped).cloned().collect();
                 if end > from {
                     files.push_back(IncomingFile {
                         name,
@@ -137,6 +140,7 @@ impl Transfer {
                         end,
                         pending,
                         batches,
+                        holes,
                         file: None,
                     });
                 }
@@ -160,7 +164,7 @@ impl Transfer {
     pub fn next(&self) -> Option<Piece> {
         let file = self.files.front()?;
         let position = file.written + file.pending.len() as u64;
-        let bytes = (file.end - position).min(PIECE_BYTES as u64);
+        let bytes = (file.stop() - position).min(PIECE_BYTES as u64);
         let Name { base_offset, digits } = file.name;
         Some(Piece { base_offset, digits, kind: file.kind as u8, position, bytes })
     }
@@ -179,7 +183,8 @@ impl Transfer {
         let (disk, stage) = (self.disk.clone(), self.stage.clone());
         let Some(file) = self.files.front_mut() else { return Ok(()) };
         let path = stage.join(&file.staged);
-        let missing = usize::try_from(file.end - file.written).unwrap_or(usize::MAX).saturating_sub(file.pending.len());
+        let missing =
+            usize::try_from(file.stop() - file.written).unwrap_or(usize::MAX).saturating_sub(file.pending.len());
         if bytes.is_empty() && file.kind != Kind::Log {
             self.files.pop_front(); // the other replica has lost this index; rebuild ours later
             return self.finish_whole_files();
@@ -200,15 +205,18 @@ impl Transfer {
             file.written += whole.len() as u64;
             pace_write_back(&*out, position, file.written - file.from);
         }
-        if file.written + file.pending.len() as u64 == file.end && !file.pending.is_empty() {
+        if file.written + file.pending.len() as u64 == file.stop() && !file.pending.is_empty() {
             return Err(corrupt(&path, file.written, "the segment ends within a batch".to_owned()));
         }
         self.finish_whole_files()
     }
 
-    /// Syncs the complete files now, so that little is left to sync when the log adopts them.
+    /// Advances to the next byte to fetch. Syncs the complete files now, so that little is left to sync when the log
+    /// adopts them.
     fn finish_whole_files(&mut self) -> Result<(), LogError> {
-        while let Some(file) = self.files.pop_front_if(|file| file.written == file.end) {
+        while let Some(first) = self.files.front_mut() {
+            first.skip_holes(&*self.disk, &self.stage)?;
+            let Some(file) = self.files.pop_front_if(|file| file.written == file.end) else { break };
             if let Some(open) = file.file {
                 sync_or_remove(&*self.disk, self.stage.join(&file.staged), &*open)?;
             }
@@ -254,7 +262,34 @@ fn sync_or_remove(disk: &dyn Disk, path: PathBuf, file: &dyn File) -> Result<(),
     })
 }
 
+impl PartitionLog {
+    /// Returns true if this log can read the start of another replica's hole.
+    fn has_batches_of(&self, hole: &Hole) -> bool {
+        let from = hole.start.from.max(self.log_start());
+        from < hole.end.1 && self.read_checked(from, 1).is_ok_and(|batches| !batches.is_empty())
+    }
+}
+
 impl IncomingFile {
+    /// Returns the position of the next hole, or of the file's end.
+    fn stop(&self) -> u64 {
+        self.holes.front().map_or(self.end, |hole| hole.start.position)
+    }
+
+    /// Extends the staged file by zeros for the holes that it has reached.
+    fn skip_holes(&mut self, disk: &dyn Disk, stage: &Path) -> Result<(), LogError> {
+        while let Some(Hole { end: (end, offset), .. }) =
+            self.holes.pop_front_if(|it| it.start.position <= self.written)
+        {
+            if end > self.written {
+                self.open(disk, stage)?.set_len(end - self.from).map_err(LogError::io(&stage.join(&self.staged)))?;
+                self.written = end;
+                self.batches.skip_to(offset);
+            }
+        }
+        Ok(())
+    }
+
     fn open(&mut self, disk: &dyn Disk, stage: &Path) -> Result<Arc<dyn File>, LogError> {
         if let Some(file) = &self.file {
             return Ok(file.clone());
@@ -304,6 +339,8 @@ struct SegmentPlan {
     /// True if no compaction has changed the segment, so that both replicas have the same bytes of it.
     is_pristine: bool,
     missing: MissingPart,
+    /// The holes in the missing part.
+    holes: Vec<Hole>,
 }
 
 /// The part of a segment that must be fetched.
@@ -317,6 +354,17 @@ enum MissingPart {
     InBucket,
     /// The segment is fetched whole.
     All,
+}
+
+impl MissingPart {
+    /// Returns the position of the first missing batch, and the least offset that it may have.
+    fn start_in(&self, theirs: &SegmentInfo) -> Option<(u64, i64)> {
+        match self {
+            MissingPart::Nothing(_) | MissingPart::InBucket => None,
+            MissingPart::End(segment, first_offset) => Some((segment.info.log_bytes, *first_offset)),
+            MissingPart::All => Some((0, theirs.base_offset)),
+        }
+    }
 }
 
 impl SharedLog {
@@ -360,7 +408,14 @@ fn plans(
             }
             _ => MissingPart::All,
         };
-        SegmentPlan { theirs: *info, end, is_pristine, missing }
+        let (position, from) = missing.start_in(info).unwrap_or((info.log_bytes, end));
+        let in_missing_part = |mut hole: Hole| {
+            hole.start.position = hole.start.position.max(position);
+            hole.start.from = hole.start.from.max(from);
+            (hole.start.name == info.name() && position < hole.end.0).then_some(hole)
+        };
+        let holes = theirs.holes.iter().cloned().filter_map(in_missing_part).collect();
+        SegmentPlan { theirs: *info, end, is_pristine, missing, holes }
     };
     with_batches.map(plan).collect()
 }

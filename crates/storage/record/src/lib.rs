@@ -73,4 +73,4 @@ pub use partitioner::partition_for_key;
 pub use recompress::{RecompressError, Recompression, recompress};
 pub use records::{Header, HeaderIter, Headers, RecordIter, RecordView, Records, TimestampOffset, first_at_or_after};
 pub use rejected::{RecordProblem, RejectedRecords};
-pub use retain::{Retained, Retention, retain};
+pub use retain::{Retained, Retention, empty_batch, retain};

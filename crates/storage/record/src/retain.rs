@@ -3,10 +3,11 @@
 use std::io::{BufWriter, Write};
 use std::ops::ControlFlow;
 
+use bytes::Bytes;
 use model::varint;
 
 use crate::RecompressError;
-use crate::builder::BuildError;
+use crate::builder::{BatchBuilder, BuildError};
 use crate::compression::compress_from;
 use crate::header::{
     Attributes, BatchView, CRC_COVERS_FROM, HEADER_BYTES, NONE, OVERHEAD_BYTES, TimestampType, crc32c,
@@ -184,6 +185,14 @@ fn emptied(batch: &BatchView<'_>) -> Vec<u8> {
     write_field(&mut out, 21, attributes.to_be_bytes());
     write_field(&mut out, 27, NONE.to_be_bytes());
     seal(out, 0).expect("a header alone is far below 2 GiB")
+}
+
+/// Builds a batch without records and without a producer, whose last offset is `last_offset_delta` above its first.
+pub fn empty_batch(last_offset_delta: i32, timestamp: i64) -> Bytes {
+    let mut batch =
+        BatchBuilder::new().record(timestamp, None, None).build().expect("it has one small record").to_vec();
+    write_field(&mut batch, 23, last_offset_delta.to_be_bytes());
+    emptied(&BatchView::new(&batch).expect("it was just built")).into()
 }
 
 /// Sets count, length and checksum.

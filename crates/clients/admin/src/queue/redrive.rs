@@ -170,14 +170,18 @@ impl Redrive<'_> {
     /// Adds the way to continue to the error for a corrupt dead letter.
     fn stopped_at(&self, offset: i64, error: ClientError) -> ClientError {
         let Redrive { topic, partition, .. } = self;
-        let after = match error {
-            ClientError::Unreadable { skip_to, .. } => skip_to,
-            _ if error.code() == Some(ErrorCode::CorruptMessage) => offset + 1,
+        let give_up = match error {
+            ClientError::Unreadable { skip_to, .. } => {
+                format!("delete-records {topic} --partition {partition} --before {skip_to}")
+            }
+            _ if error.code() == Some(ErrorCode::CorruptMessage) => {
+                format!("accept-loss {topic} --partition {partition}")
+            }
             _ => return error,
         };
         ClientError::Invalid(format!(
             "the redrive has stopped at offset {offset} of {topic}-{partition}, which is corrupt; repair it (see `tidelog \
-             cluster status`), or give it up with `tidelog topic delete-records {topic} --partition {partition} --before {after}`"
+             cluster status`), or give it up with `tidelog topic {give_up}`"
         ))
     }
 

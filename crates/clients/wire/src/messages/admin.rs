@@ -4,7 +4,9 @@
 //! A pseudo-topic names the variant, and tagged fields have its content. A broker that does not know a variant treats the
 //! topic as unknown, and omits the response's fields.
 
-use bytes::Bytes;
+use std::ops::Range;
+
+use bytes::{Buf, Bytes};
 
 use super::describe_quorum_request::{PartitionData, TopicData};
 use super::{DescribeQuorumRequest, DescribeQuorumResponse, TopicName};
@@ -35,6 +37,8 @@ pub enum AdminRequest {
     Mirror(Bytes),
     /// A request that sends or receives messages, in the format of the crate `queue-api`.
     Queue(Bytes),
+    /// Asks a partition's leader for the offsets that are corrupt on all replicas, or accepts their loss.
+    LostRecords(LostRecordsRequest),
 }
 
 impl AdminRequest {
@@ -51,6 +55,9 @@ impl AdminRequest {
             }
             Self::Mirror(body) => ("__mirror", Vec::new(), vec![(PAYLOAD, body)]),
             Self::Queue(body) => ("__queue", Vec::new(), vec![(PAYLOAD, body)]),
+            Self::LostRecords(LostRecordsRequest { topic, partition, accepted }) => {
+                ("__lost_records", vec![partition], vec![(TARGET, topic.into()), (PAYLOAD, encode_ranges(&accepted))])
+            }
         };
         let partitions = partitions.into_iter().map(|index| PartitionData::default().with_partition_index(index));
         let topic = TopicData::default()
@@ -78,9 +85,34 @@ impl AdminRequest {
             }
             "__mirror" => Self::Mirror(field(PAYLOAD)?),
             "__queue" => Self::Queue(field(PAYLOAD)?),
+            "__lost_records" => Self::LostRecords(LostRecordsRequest {
+                topic: text(TARGET)?,
+                partition: *partitions.first()?,
+                accepted: decode_ranges(&field(PAYLOAD)?)?,
+            }),
             _ => return None,
         })
     }
+}
+
+/// A request about the lost records of a partition. The response's payload has [their offsets](encode_ranges).
+pub struct LostRecordsRequest {
+    /// The topic's name.
+    pub topic: String,
+    /// The partition's index.
+    pub partition: i32,
+    /// The offsets of an earlier response, to accept their loss. Without any, nothing is changed.
+    pub accepted: Vec<Range<i64>>,
+}
+
+/// Encodes ranges of offsets: the start and the end of each, in 8 bytes, big-endian.
+pub fn encode_ranges(ranges: &[Range<i64>]) -> Bytes {
+    ranges.iter().flat_map(|range| [range.start, range.end]).flat_map(i64::to_be_bytes).collect()
+}
+
+/// Decodes the result of [`encode_ranges`].
+pub fn decode_ranges(bytes: &[u8]) -> Option<Vec<Range<i64>>> {
+    bytes.chunks(16).map(|mut range| Some(range.try_get_i64().ok()?..range.try_get_i64().ok()?)).collect()
 }
 
 /// A request, in HTTP's terms.
@@ -123,12 +155,12 @@ impl ManagementResponse {
     }
 }
 
-/// Returns the Kafka response that carries a response about mirrors or queues.
+/// Returns the Kafka response that carries a response about mirrors, queues or lost records.
 pub fn wrap_payload(body: Bytes) -> DescribeQuorumResponse {
     DescribeQuorumResponse::default().with_unknown_tagged_field(PAYLOAD, body)
 }
 
-/// Returns the response about mirrors or queues that a Kafka response carries, if any.
+/// Returns the response about mirrors, queues or lost records that a Kafka response carries, if any.
 pub fn payload_of(response: &DescribeQuorumResponse) -> Option<&Bytes> {
     response.unknown_tagged_fields.get(&PAYLOAD)
 }

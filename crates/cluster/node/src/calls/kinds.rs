@@ -84,3 +84,5 @@ pub const CHANGE_GROUP: u8 = 37;
 pub const LOG_BOUNDS: u8 = 38;
 /// Asks the coordinator of a group for the lock under which its queue is created or deleted.
 pub const LOCK_QUEUE: u8 = 39;
+/// Asks which offsets of a partition are corrupt in the receiver's replica.
+pub const CORRUPT_RANGES: u8 = 40;

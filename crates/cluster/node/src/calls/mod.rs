@@ -25,7 +25,7 @@ use bytes::Bytes;
 use model::RaftGroupId;
 use peer::{BoxFuture, Message};
 
-use crate::copies::{batch_repair, catch_up};
+use crate::copies::{batch_repair, catch_up, lost_batches};
 use crate::image_sync;
 use crate::leadership::{report, transfer};
 use crate::moves::MoveRequest;
@@ -51,6 +51,7 @@ pub(crate) fn answer(node: Option<Arc<Node>>, kind: u8, body: Bytes) -> BoxFutur
             kinds::MOVE => MoveRequest::serve(&node, body).await,
             kinds::BATCHES => batch_repair::serve(&node, body).await,
             kinds::CORRUPT => batch_repair::note_corruption(&node, &body),
+            kinds::CORRUPT_RANGES => lost_batches::serve(&node, &body),
             kinds::CATCH_UP => catch_up::serve(&node.links, body).await,
             kinds::IMAGE => image_sync::serve(&node.controller, &body).await.map(|()| Message::default()),
             other => match node.clients.get() {

@@ -5,34 +5,46 @@
 //! with the batches of another replica ([`PartitionLog::repair`](log::PartitionLog::repair)). This broker need not lead
 //! the shard: a partition log holds only committed batches, so a batch is identical on all replicas that have it.
 //!
-//! Batches that can't be repaired are no longer served. All other offsets are.
+//! Holes that can't be repaired are fenced: they are no longer served, but all other offsets are. Their repair is retried
+//! until a replica has an intact copy, or until [their loss is accepted](super::lost_batches).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use log::{CorruptRange, Repaired};
+use futures::future::join;
+use log::{CorruptRange, Hole, LogError, PartitionLog, Repaired};
 use model::{BrokerId, PartitionId, RaftGroupId};
 use peer::Message;
 use serde::{Deserialize, Serialize};
-use shard::Partition;
-use tokio::time::Instant;
+use shard::{Partition, Shard};
+use tokio::time::{Instant, sleep};
 
 use crate::calls::kinds;
 use crate::calls::links::Links;
+use crate::copies::repair_requests::RepairState;
 use crate::node::Node;
 
-/// The backoff after a failed repair. The partition is not repaired during this time, even if more reads find the
-/// corruption.
-const RETRY_BACKOFF: Duration = Duration::from_secs(30);
+/// The time for which a segment is not scanned again for the same offset, if the scan has failed. It is also the maximum
+/// pause between two retries for fenced holes.
+const MAX_BACKOFF: Duration = Duration::from_secs(30);
+
+/// The minimum pause between two retries for fenced holes. A retry usually takes a few small calls.
+const MIN_BACKOFF: Duration = Duration::from_secs(1);
+
+/// The pause between two retries, as a multiple of their duration.
+const BACKOFF_FACTOR: u32 = 20;
 
 /// The maximum number of bytes of batches in one answer, unless a single batch is larger.
-const READ_BYTES: usize = 1 << 20;
+pub(super) const READ_BYTES: usize = 1 << 20;
 
 /// The maximum number of bytes requested to fill one hole. If this many bytes do not reach the end of the hole, the
 /// other replica has different batch boundaries.
-const MAX_HOLE_BYTES: usize = 64 << 20;
+pub(super) const MAX_HOLE_BYTES: usize = 64 << 20;
+
+/// The reason why intact batches of another replica can't be used.
+pub(super) const DOES_NOT_FIT: &str = "the intact batches do not fit into the segment";
 
 /// A request for batches from another replica. It is encoded as an array without field names, so the fields and their
 /// order must not change.
@@ -46,114 +58,198 @@ struct BatchesRequest {
 
 /// Repairs partitions as corruption is found, until the broker stops.
 pub(crate) async fn run(node: Arc<Node>) {
-    let mut left_alone: BTreeMap<PartitionId, Instant> = BTreeMap::new();
+    tokio::select! {
+        biased;
+        () = node.stop.requested() => {}
+        _ = join(repair_requested(&node), retry_unrepaired(&node)) => {}
+    }
+}
+
+async fn repair_requested(node: &Arc<Node>) {
+    let mut left_alone: BTreeMap<(PartitionId, i64), Instant> = BTreeMap::new();
     loop {
-        tokio::select! {
-            biased;
-            () = node.stop.requested() => return,
-            () = node.repair_requests.added() => {}
-        }
-        left_alone.retain(|_, since| since.elapsed() < RETRY_BACKOFF);
+        node.repair_requests.added().await;
+        left_alone.retain(|_, since| since.elapsed() < MAX_BACKOFF);
         for (id, offset) in node.repair_requests.take() {
-            if !left_alone.contains_key(&id) && !node.repair(id, offset).await {
-                left_alone.insert(id, Instant::now());
+            let Some(repair) = Repair::of(node, id) else { continue };
+            let is_fenced = repair.partition.log.holes().iter().any(|hole| hole.offsets().contains(&offset));
+            if is_fenced {
+                // A replica that has copied a hole from its leader has made no attempt yet.
+                if matches!(node.repair_requests.state(id), None | Some(RepairState::Repaired(_))) {
+                    repair.retry().await;
+                }
+            } else if !left_alone.contains_key(&(id, offset)) && !repair.run(offset).await {
+                left_alone.insert((id, offset), Instant::now());
             }
         }
     }
 }
 
+async fn retry_unrepaired(node: &Arc<Node>) {
+    let mut pause = MIN_BACKOFF;
+    loop {
+        let unrepaired = node.repair_requests.unrepaired().await;
+        sleep(pause).await;
+        let began = Instant::now();
+        for id in unrepaired {
+            match Repair::of(node, id) {
+                Some(repair) => repair.retry().await,
+                None => node.repair_requests.set_state(id, RepairState::Repaired(Instant::now())),
+            }
+        }
+        pause = (began.elapsed() * BACKOFF_FACTOR).clamp(MIN_BACKOFF, MAX_BACKOFF);
+    }
+}
+
 impl Node {
     /// Repairs the segment that holds this offset. If the repair fails, the segment's corrupt ranges are no longer
-    /// served, and their offsets are logged. Returns true if no corruption is left.
-    pub async fn repair(self: &Arc<Self>, id: PartitionId, offset: i64) -> bool {
-        let shards = self.shards.load_full();
-        let here = shards.iter().find_map(|(shard, here)| Some((*shard, here.shard.view().get(id)?)));
-        let Some((shard, partition)) = here else { return true };
-        let Err(reason) = self.repair_segment(shard, &partition, offset).await else { return true };
-        let of = partition.clone();
-        let lost = self.env.blocking(move || of.log.fence_corruption(offset.max(of.log.log_start()))).await;
-        let (topic, index) = (&partition.topic, id.index);
-        match lost {
-            Ok(lost) => tracing::error!(
-                %topic, index, offsets = ?lost, reason,
+    /// served, and their offsets are logged.
+    pub async fn repair(self: &Arc<Self>, id: PartitionId, offset: i64) {
+        if let Some(repair) = Repair::of(self, id) {
+            repair.run(offset).await;
+        }
+    }
+}
+
+/// The repair of this broker's replica of a partition.
+pub(super) struct Repair<'a> {
+    pub(super) node: &'a Arc<Node>,
+    pub(super) shard: Shard,
+    pub(super) partition: Arc<Partition>,
+    /// The brokers with the other replicas.
+    pub(super) others: Vec<BrokerId>,
+}
+
+impl<'a> Repair<'a> {
+    /// Returns `None` if this broker does not have the partition.
+    pub(super) fn of(node: &'a Arc<Node>, id: PartitionId) -> Option<Self> {
+        let shards = node.shards.load();
+        let (shard, partition) =
+            shards.values().find_map(|here| Some((here.shard.clone(), here.shard.view().get(id)?)))?;
+        let mut others = node.image().shard(shard.id())?.members.clone();
+        others.retain(|member| *member != node.id());
+        Some(Repair { node, shard, partition, others })
+    }
+
+    /// Repairs the segment that holds this offset, or fences its holes. Returns true if no corruption was left to fence.
+    async fn run(&self, offset: i64) -> bool {
+        let Err(reason) = self.repair_segment(offset).await else { return true };
+        let Partition { topic, id, log, .. } = &*self.partition;
+        if let Err(error) = self.at_offset(offset, PartitionLog::fence_corruption).await {
+            tracing::error!(%topic, index = id.index, offset, reason, error, "corrupt batches could not be repaired");
+            return false;
+        }
+        self.retry().await;
+        let offsets = log.corrupt_ranges();
+        if !offsets.is_empty() {
+            tracing::error!(
+                %topic, index = id.index, ?offsets, reason,
                 "corrupt batches could not be repaired; these offsets are not served"
-            ),
-            Err(error) => {
-                tracing::error!(%topic, index, offset, reason, %error, "corrupt batches could not be repaired")
-            }
+            );
         }
         false
     }
 
-    /// Corrects a wrong header, and closes all holes in the segment that holds this offset.
-    async fn repair_segment(
-        self: &Arc<Self>,
-        shard: RaftGroupId,
-        partition: &Arc<Partition>,
-        offset: i64,
-    ) -> Result<(), String> {
-        let (topic, index) = (&partition.topic, partition.id.index);
-        let of = partition.clone();
-        let corrected = self.env.blocking(move || of.log.correct_header(offset.max(of.log.log_start()))).await;
-        if let Ok(Some(offset)) = corrected {
-            tracing::warn!(%topic, index, offset, "the corrupt header of a batch was corrected");
+    /// Corrects a wrong header, and closes the holes in the segment that holds this offset, up to the first that fails.
+    async fn repair_segment(&self, offset: i64) -> Result<(), String> {
+        let Partition { topic, id, log, .. } = &*self.partition;
+        let mut has_changed = false;
+        if let Ok(Some(offset)) = self.at_offset(offset, PartitionLog::correct_header).await {
+            tracing::warn!(%topic, index = id.index, offset, "the corrupt header of a batch was corrected");
+            has_changed = true;
         }
-        let image = self.image();
-        let members = image.shard(shard).map(|shard| shard.members.clone()).unwrap_or_default();
-        let others: Vec<BrokerId> = members.into_iter().filter(|member| *member != self.id()).collect();
-        while let Some(hole) = self.next_hole(partition, offset).await? {
-            let mut err = "the partition has no other replica".to_owned();
-            let mut closed_by = None;
-            for other in &others {
-                match self.close_hole(shard, partition, hole, *other).await {
-                    Ok(()) => closed_by = Some(*other),
-                    Err(failed) => err = format!("broker {other}: {failed}"),
-                }
-                if closed_by.is_some() {
-                    break;
-                }
-            }
-            let Some(other) = closed_by else { return Err(err) };
-            tracing::warn!(%topic, index, offset = hole.from, from = %other, "corrupt batches were replaced by another replica's");
+        while let Some(hole) = self.at_offset(offset, PartitionLog::first_hole).await? {
+            self.close_hole(hole).await?;
+            has_changed = true;
+        }
+        if has_changed && log.holes().is_empty() {
+            self.node.repair_requests.set_state(*id, RepairState::Repaired(Instant::now()));
         }
         Ok(())
     }
 
-    async fn next_hole(&self, partition: &Arc<Partition>, offset: i64) -> Result<Option<CorruptRange>, String> {
-        let partition = partition.clone();
-        let found = self.env.blocking(move || {
-            let offset = offset.max(partition.log.log_start());
-            if offset < partition.log.log_end() { partition.log.first_hole(offset) } else { Ok(None) }
-        });
-        found.await.map_err(|err| err.to_string())
+    /// Tries to repair all fenced holes, and records the result. Scans a segment only after it has changed.
+    pub(super) async fn retry(&self) {
+        let log = &self.partition.log;
+        let mut failure = "some batches are still corrupt".to_owned();
+        for holes in log.holes().chunk_by(Hole::shares_segment_with) {
+            if let Err(reason) = self.retry_segment(holes).await {
+                failure = reason;
+            }
+        }
+        let state = match self.lost_ranges().await {
+            _ if log.holes().is_empty() => RepairState::Repaired(Instant::now()),
+            Ok(lost) if lost.is_empty() => RepairState::Failed(failure),
+            Ok(lost) => RepairState::Lost(lost),
+            Err(reason) => RepairState::Failed(reason),
+        };
+        self.node.repair_requests.set_state(self.partition.id, state);
     }
 
-    /// Fills a hole with the batches at the same offsets on broker `other`. A large hole takes several requests.
-    async fn close_hole(
+    async fn retry_segment(&self, holes: &[Hole]) -> Result<(), String> {
+        let mut has_closed = false;
+        for hole in holes {
+            // The cause may have passed, or the page cache may still have an intact copy.
+            let is_readable_here = self.fill_in_place(hole.start, self.node.id()).await.is_ok();
+            has_closed |= is_readable_here || self.close_hole(hole.start).await.is_ok();
+        }
+        if has_closed {
+            self.at_offset(holes[0].start.from, PartitionLog::fence_corruption).await
+        } else {
+            self.rewrite(holes, &[]).await
+        }
+    }
+
+    /// Runs a blocking job for the segment that holds `offset`, or for the first one if that offset was deleted.
+    pub(super) async fn at_offset<T: Send + 'static>(
         &self,
-        shard: RaftGroupId,
-        partition: &Arc<Partition>,
-        mut hole: CorruptRange,
-        other: BrokerId,
-    ) -> Result<(), String> {
+        offset: i64,
+        job: fn(&PartitionLog, i64) -> Result<T, LogError>,
+    ) -> Result<T, String> {
+        let partition = self.partition.clone();
+        let job = move || job(&partition.log, offset.max(partition.log.log_start()).min(partition.log.log_end()));
+        self.node.env.blocking(job).await.map_err(|err| err.to_string())
+    }
+
+    /// Fills a hole from the first other replica that can provide its batches.
+    async fn close_hole(&self, hole: CorruptRange) -> Result<(), String> {
+        let mut reason = "the partition has no other replica".to_owned();
+        for other in &self.others {
+            if let Err(failure) = self.fill_in_place(hole, *other).await {
+                reason = format!("broker {other}: {failure}");
+                continue;
+            }
+            let (topic, index) = (&self.partition.topic, self.partition.id.index);
+            tracing::warn!(%topic, index, offset = hole.from, from = %other, "corrupt batches were replaced by another replica's");
+            return Ok(());
+        }
+        Err(reason)
+    }
+
+    /// Overwrites a hole with the batches at the same offsets on broker `source`. A large hole takes several requests.
+    async fn fill_in_place(&self, mut hole: CorruptRange, source: BrokerId) -> Result<(), String> {
         let mut max_bytes = READ_BYTES;
         loop {
-            let request = BatchesRequest { shard, partition: partition.id, from: hole.from, max_bytes };
-            let request = rmp_serde::to_vec(&request).expect("writing numbers to memory cannot fail");
-            let batches = self.links.ask(other, kinds::BATCHES, request.into()).await?;
-            self.links.copy_in.spend(batches.len()).await;
-            let (of, place) = (partition.clone(), hole);
-            let repaired = self.env.blocking(move || of.log.repair(&place, &batches)).await;
+            let batches = self.batches(source, hole.from, max_bytes).await?;
+            let partition = self.partition.clone();
+            let repaired = self.node.env.blocking(move || partition.log.repair(&hole, &batches)).await;
             match repaired.map_err(|err| err.to_string())? {
                 Repaired::Closed => return Ok(()),
                 Repaired::GoesOn(rest) => hole = rest,
                 // The same batches are requested again, with more after them.
                 Repaired::NeedsMore if max_bytes < MAX_HOLE_BYTES => max_bytes *= 2,
-                Repaired::NeedsMore | Repaired::DoesNotFit => {
-                    return Err("its batches do not fit, because compaction has rewritten them".to_owned());
-                }
+                Repaired::NeedsMore | Repaired::DoesNotFit => return Err(DOES_NOT_FIT.to_owned()),
             }
         }
+    }
+
+    /// Returns verified batches of the replica on broker `source`.
+    pub(super) async fn batches(&self, source: BrokerId, from: i64, max_bytes: usize) -> Result<Bytes, String> {
+        let request = BatchesRequest { shard: self.shard.id(), partition: self.partition.id, from, max_bytes };
+        let request = rmp_serde::to_vec(&request).expect("writing numbers to memory cannot fail");
+        let batches = self.node.links.ask(source, kinds::BATCHES, request.into()).await?;
+        self.node.links.copy_in.spend(batches.len()).await;
+        Ok(batches)
     }
 }
 
@@ -177,11 +273,19 @@ pub(crate) fn note_corruption(node: &Node, body: &[u8]) -> Result<Message, Strin
 pub(crate) async fn serve(node: &Arc<Node>, body: Bytes) -> Result<Message, String> {
     let BatchesRequest { shard, partition, from, max_bytes } =
         rmp_serde::from_slice(&body).map_err(|err| format!("a malformed request: {err}"))?;
-    let here = node.links.shard(shard)?;
-    let partition = here.view().get(partition).ok_or("this broker does not have the partition")?;
-    let max_bytes = max_bytes.min(MAX_HOLE_BYTES);
-    let read = move || partition.log.read_checked(from, max_bytes).map_err(|err| err.to_string());
-    let batches = node.env.blocking(read).await?;
+    let replica = replica_of(node, shard, partition)?;
+    let read = node.env.blocking(move || replica.log.read_checked(from, max_bytes.min(MAX_HOLE_BYTES))).await;
+    let batches = read.map_err(|err| {
+        if err.is_corruption() {
+            node.repair_requests.add(partition, from);
+        }
+        err.to_string()
+    })?;
     node.links.copy_out.spend(batches.iter().map(Bytes::len).sum()).await;
     Ok(Message { head: Bytes::new(), parts: batches })
+}
+
+/// Returns this broker's replica of a partition, for another broker's request.
+pub(super) fn replica_of(node: &Node, shard: RaftGroupId, partition: PartitionId) -> Result<Arc<Partition>, String> {
+    node.links.shard(shard)?.view().get(partition).ok_or_else(|| "this broker does not have the partition".to_owned())
 }

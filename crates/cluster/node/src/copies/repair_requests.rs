@@ -1,18 +1,37 @@
-//! The corrupt batches that reads have found, and that are to be repaired.
+//! The corrupt batches that reads have found, and the state of their repair.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
+use std::time::Duration;
 
 use model::{Mutex, PartitionId};
 use tokio::sync::Notify;
+use tokio::time::Instant;
 
 /// The maximum number of partitions that wait for repair. A disk with more corruption should be replaced.
 const MAX_WAITING: usize = 1024;
+
+/// The time for which a successful repair is remembered. Reads that have failed before it are forgotten by then.
+const REPAIRED_MAX_AGE: Duration = Duration::from_secs(60);
+
+/// The result of the last attempt to repair a partition.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum RepairState {
+    /// No corruption was left at this time.
+    Repaired(Instant),
+    /// Another replica may have an intact copy. The attempt has failed for this reason.
+    Failed(String),
+    /// No replica has an intact copy of these offsets.
+    Lost(Vec<Range<i64>>),
+}
 
 /// The partitions that need repair, each with an offset in the corrupt segment.
 #[derive(Default)]
 pub struct RepairRequests {
     waiting: Mutex<BTreeMap<PartitionId, i64>>,
     added: Notify,
+    states: Mutex<BTreeMap<PartitionId, RepairState>>,
+    state_set: Notify,
 }
 
 impl RepairRequests {
@@ -32,5 +51,30 @@ impl RepairRequests {
 
     pub(crate) fn take(&self) -> BTreeMap<PartitionId, i64> {
         std::mem::take(&mut self.waiting.lock())
+    }
+
+    /// Returns the result of the last attempt to repair a partition, unless that has succeeded long ago.
+    pub fn state(&self, partition: PartitionId) -> Option<RepairState> {
+        self.states.lock().get(&partition).cloned()
+    }
+
+    pub(crate) fn set_state(&self, partition: PartitionId, state: RepairState) {
+        let mut states = self.states.lock();
+        states.retain(|_, state| !matches!(state, RepairState::Repaired(at) if at.elapsed() > REPAIRED_MAX_AGE));
+        states.insert(partition, state);
+        self.state_set.notify_one();
+    }
+
+    /// Waits until there are partitions whose last repair has failed, and returns them.
+    pub(crate) async fn unrepaired(&self) -> Vec<PartitionId> {
+        loop {
+            let has_failed =
+                |(id, state): (&PartitionId, &RepairState)| (!matches!(state, RepairState::Repaired(_))).then_some(*id);
+            let failed: Vec<PartitionId> = self.states.lock().iter().filter_map(has_failed).collect();
+            if !failed.is_empty() {
+                return failed;
+            }
+            self.state_set.notified().await;
+        }
     }
 }

@@ -20,7 +20,7 @@ use model::{ErrorCode, RaftGroupId};
 use node::{Effect, MemberReport, Problem, Report};
 use security::Operation::Describe;
 use tokio::time::Instant;
-use wire::messages::admin::{AdminRequest, wrap_payload};
+use wire::messages::admin::{AdminRequest, LostRecordsRequest, encode_ranges, wrap_payload};
 use wire::messages::broker_status::BrokerStatus;
 use wire::messages::describe_quorum_response::{Listener, Node, PartitionData, ReplicaState, TopicData};
 use wire::messages::{BrokerId, DescribeQuorumRequest, DescribeQuorumResponse, describe_quorum_request};
@@ -75,6 +75,14 @@ pub(crate) async fn handle(context: Context, request: DescribeQuorumRequest) -> 
             return match mirror::answer(&broker.mirrors, context.client(), &body).await {
                 Ok(body) => wrap_payload(body.into()),
                 Err(error) => DescribeQuorumResponse::default().with_error_code(error.code()),
+            };
+        }
+        Some(AdminRequest::LostRecords(LostRecordsRequest { topic, partition, accepted })) => {
+            return match broker.partitions.lost_records(context.client(), &topic, partition, &accepted).await {
+                Ok(lost) => wrap_payload(encode_ranges(&lost)),
+                Err(rejection) => DescribeQuorumResponse::default()
+                    .with_error_code(rejection.code.code())
+                    .with_error_message(Some(text(rejection.message))),
             };
         }
         Some(AdminRequest::Shards(_)) | None => return with_topics(request.topics.into_iter().map(unknown).collect()),

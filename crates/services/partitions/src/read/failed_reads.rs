@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use controller::ClusterImage;
 use log::LogError;
 use model::{ErrorCode, Mutex, PartitionId};
-use node::Problem;
+use node::{Node, Problem, RepairState};
 use shard::Partition;
 use tokio::time::Instant;
 
@@ -26,7 +25,20 @@ impl Partitions {
             let corrupt_from = reason.corrupt_from().unwrap_or(offset);
             self.report_unreadable(partition.id, offset, corrupt_from, &reason.to_string());
         }
-        log_error_code(reason)
+        // Java's consumer throws an exception at CORRUPT_MESSAGE, but retries after this error.
+        if self.may_be_repaired(partition, reason) { ErrorCode::KafkaStorageError } else { log_error_code(reason) }
+    }
+
+    /// Returns true if a read has found corruption on this disk, and another replica may have an intact copy.
+    fn may_be_repaired(&self, partition: &Partition, reason: &LogError) -> bool {
+        let LogError::Corrupt { from, to, .. } = *reason else { return false };
+        let image = self.image();
+        let has_other_replicas = image.partition(partition.id).is_some_and(|place| image.replicas(place).len() > 1);
+        let is_lost = match self.repair_requests.state(partition.id) {
+            Some(RepairState::Lost(lost)) => lost.iter().any(|lost| lost.start < to && from < lost.end),
+            _ => false,
+        };
+        has_other_replicas && !is_lost && !partition.log.is_remote(from)
     }
 
     /// Does the same for records that can't be decoded. The repair begins at `corrupt_from`.
@@ -89,10 +101,11 @@ impl FailedReads {
         self.failed.lock().get(&partition).filter(|(.., time)| time.elapsed() < MAX_AGE).map(|(offset, ..)| *offset)
     }
 
-    /// Returns the problem, unless there is none. Partitions that were deleted are forgotten.
-    pub fn problem(&self, image: &ClusterImage) -> Option<Problem> {
+    /// Returns the problem, unless there is none.
+    pub fn problem(&self, node: &Node) -> Option<Problem> {
+        let image = node.image();
         let mut failed = self.failed.lock();
-        failed.retain(|partition, (.., time)| image.partition(*partition).is_some() && time.elapsed() < MAX_AGE);
+        failed.retain(|partition, (offset, _, time)| is_current(node, *partition, *offset, *time));
         let (partition, (offset, reason, _)) = failed.first_key_value()?;
         let name = image.topic_by_id(partition.topic).map(|topic| topic.name.to_string()).unwrap_or_default();
         let more = match failed.len() {
@@ -101,10 +114,20 @@ impl FailedReads {
         };
         let what =
             format!("{name}-{} can't be read on this broker from offset {offset}: {reason}{more}", partition.index);
-        let hint = "make the file or the object readable again, or restore it; the next read of that offset clears \
-                      this problem. If the records are lost, move consumers past them";
+        let hint = "the broker repairs corrupt batches from another replica. If the problem stays, make the file or the \
+                    object readable again, or restore it; the next read of that offset clears this problem";
         Some(Problem::limited(what, hint))
     }
+}
+
+/// Returns false if the records of a failed read have been deleted or repaired since. Fenced records are reported as
+/// corrupt instead.
+fn is_current(node: &Node, id: PartitionId, offset: i64, failed_at: Instant) -> bool {
+    let shards = node.shards.load();
+    let Some(partition) = shards.values().find_map(|here| here.shard.view().get(id)) else { return false };
+    let is_repaired = matches!(node.repair_requests.state(id), Some(RepairState::Repaired(at)) if at >= failed_at);
+    let is_fenced = partition.log.corrupt_ranges().iter().any(|range| range.contains(&offset));
+    failed_at.elapsed() < MAX_AGE && offset >= partition.log.log_start() && !is_repaired && !is_fenced
 }
 
 #[cfg(test)]
@@ -122,12 +145,5 @@ mod tests {
         assert_eq!(known(), 1, "other records");
         reads.remove(id, 7);
         assert_eq!((known(), reads.has_any.load(Ordering::Relaxed)), (0, false));
-    }
-
-    #[test]
-    fn partitions_that_do_not_exist_are_no_problem() {
-        let (reads, id) = (FailedReads::default(), PartitionId { topic: TopicId(uuid::Uuid::from_u128(1)), index: 0 });
-        reads.add(id, 7, &"denied");
-        assert_eq!(reads.problem(&ClusterImage::default()), None);
     }
 }

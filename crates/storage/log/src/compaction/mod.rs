@@ -25,6 +25,7 @@ mod order;
 mod output;
 mod replace;
 mod rewrite;
+mod splice;
 mod substitute;
 
 use std::collections::VecDeque;
@@ -35,6 +36,7 @@ pub use aborted::AbortedTransaction;
 pub use need::{CompactionNeed, CompactionRules};
 pub use order::CompactionOrder;
 pub(crate) use rewrite::Rewrite;
+pub use substitute::is_substitute;
 
 use crate::log_state::SharedLog;
 use crate::segments::segment::Segment;

@@ -1,8 +1,9 @@
 //! Replaces segments of the log by compacted ones, in one step.
 
+use std::ops::Range;
 use std::sync::atomic::Ordering;
 
-use crate::log_state::SharedLog;
+use crate::log_state::{LogState, SharedLog};
 use crate::segments::segment::{Segment, SegmentInfo};
 
 impl SharedLog {
@@ -19,14 +20,18 @@ impl SharedLog {
         if !is_closed || !are_there() || state.stored() > 0 {
             return false;
         }
-        let before = old.iter().map(|segment| segment.info.log_bytes).sum();
-        let after = new.iter().map(|info| info.log_bytes).sum();
-        state.segments.splice(places, new.iter().map(|info| Segment::new(*info)));
-        state.dropped.extend(old.iter().map(Segment::name));
+        self.swap_segments(&mut state, places, new);
+        true
+    }
+
+    /// Puts the segments `new`, whose files are synced, at these places. The caller holds the `write_lock`.
+    pub(super) fn swap_segments(&self, state: &mut LogState, places: Range<usize>, new: &[SegmentInfo]) {
+        self.size_bytes.fetch_add(new.iter().map(|info| info.log_bytes).sum(), Ordering::Relaxed);
+        for old in state.segments.splice(places, new.iter().map(|info| Segment::new(*info))) {
+            self.size_bytes.fetch_sub(old.info.log_bytes, Ordering::Relaxed);
+            state.dropped.push(old.name());
+        }
         state.changed = true;
         state.new_names = true;
-        self.size_bytes.fetch_add(after, Ordering::Relaxed);
-        self.size_bytes.fetch_sub(before, Ordering::Relaxed);
-        true
     }
 }

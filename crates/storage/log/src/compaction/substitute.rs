@@ -1,8 +1,11 @@
-//! Builds a substitute for a segment that is lost from the bucket. To readers and to later passes, the substitute looks
-//! as if compaction had removed all records of the segment.
+//! Builds substitutes for records whose loss was accepted: those of a segment that is lost from the bucket, or of batches
+//! that are corrupt on all replicas. To readers and to later passes, a substitute looks as if compaction had removed the
+//! records.
+
+use std::ops::Range;
 
 use bytes::Bytes;
-use record::{BatchBuilder, BatchHeader, BatchView, Marker, Retained, Retention, retain};
+use record::{BatchHeader, BatchView, Marker, NONE, empty_batch};
 
 use super::{AbortedTransaction, Rewrite};
 use crate::{LogError, PartitionLog, SegmentObject, Upload};
@@ -18,45 +21,57 @@ impl PartitionLog {
     /// Returns the upload that replaces the segment at `base_offset` by one without records, or `None` if the bucket has
     /// no such segment. The caller must keep compaction from running until the upload ends. Blocks.
     ///
-    /// The substitute has the markers of the `aborted` transactions that ended in the segment. Without them, consumers
-    /// would also skip the later transactions of these producers. It ends with a batch at the segment's last offset, so
-    /// that consumers advance past it even if no record follows.
-    ///
     /// # Errors
     /// Errors of the disk.
     pub fn substitute(&self, base_offset: i64, aborted: &[AbortedTransaction]) -> Result<Option<Upload>, LogError> {
         self.shared.prepare_once()?;
         let found = self.shared.state().segments.iter().find(|it| it.info.base_offset == base_offset).cloned();
         let Some(lost) = found.filter(|segment| segment.info.object.is_some()) else { return Ok(None) };
-        let (end, timestamp) = (self.shared.end_of(&lost), lost.info.newest_ms());
-        let mut batches: Vec<(i64, Bytes)> = Vec::new();
-        for transaction in aborted.iter().filter(|it| (base_offset..end).contains(&it.last_offset)) {
-            let producer_id = transaction.producer_id;
-            let marker = Marker { producer_id, producer_epoch: 0, commits: false, coordinator_epoch: 0 };
-            batches.push((transaction.last_offset, marker.batch(timestamp)));
-        }
-        if batches.last().is_none_or(|(offset, _)| *offset < end - 1) {
-            batches.extend(empty_batch(timestamp).map(|batch| (end - 1, batch)));
-        }
+        let (offsets, timestamp) = (base_offset..self.shared.end_of(&lost), lost.info.newest_ms());
         let mut rewrite = Box::new(Rewrite::new(self.shared.clone(), vec![lost]));
-        for (offset, batch) in batches {
-            let Some(mut head) = BatchHeader::copy_of(&batch) else { continue };
-            head.set_base_offset(offset);
-            head.set_leader_epoch(self.epoch_at(offset).unwrap_or(-1));
-            rewrite.push_batch(head, &[head.as_bytes(), &batch[head.as_bytes().len()..]].concat())?;
+        for batch in BatchView::all(&self.batches_without_records(offsets, aborted, timestamp)) {
+            rewrite.push_batch(batch.head(), batch.bytes())?;
         }
         rewrite.finish_output()?;
         Ok(Upload::of_rewrite(self.shared.clone(), rewrite))
     }
+
+    /// Returns the batches that take the place of corrupt ones. Other replicas recognize them with [`is_substitute`].
+    pub fn substitute_batches(&self, offsets: Range<i64>, aborted: &[AbortedTransaction]) -> Bytes {
+        self.batches_without_records(offsets, aborted, NONE)
+    }
+
+    /// Returns batches that span all `offsets`, so that consumers advance past them even if no record follows.
+    ///
+    /// They include the markers of the `aborted` transactions that ended there. Without these, consumers would also skip
+    /// the later transactions of the same producers.
+    fn batches_without_records(&self, offsets: Range<i64>, aborted: &[AbortedTransaction], timestamp: i64) -> Bytes {
+        let mut batches = Vec::new();
+        let mut next = offsets.start;
+        while next < offsets.end {
+            let ending = aborted.iter().filter(|it| (next..offsets.end).contains(&it.last_offset));
+            let batch = match ending.min_by_key(|it| it.last_offset) {
+                Some(&AbortedTransaction { producer_id, last_offset, .. }) if last_offset == next => {
+                    Marker { producer_id, producer_epoch: 0, commits: false, coordinator_epoch: 0 }.batch(timestamp)
+                }
+                later => {
+                    let end = later.map_or(offsets.end, |it| it.last_offset);
+                    empty_batch(i32::try_from(end - next - 1).unwrap_or(i32::MAX), timestamp)
+                }
+            };
+            let mut head = BatchHeader::copy_of(&batch).expect("a batch has a header");
+            head.set_base_offset(next);
+            head.set_leader_epoch(self.epoch_at(next).unwrap_or(-1));
+            batches.extend_from_slice(head.as_bytes());
+            batches.extend_from_slice(&batch[head.as_bytes().len()..]);
+            next = head.last_offset() + 1;
+        }
+        batches.into()
+    }
 }
 
-/// Builds a batch that spans one offset and has no record.
-fn empty_batch(timestamp: i64) -> Option<Bytes> {
-    let batch = BatchBuilder::new().record(timestamp, None, None).build().ok()?;
-    let retention =
-        Retention { limit: record::MAX_DECOMPRESSED_BATCH_BYTES, keep_emptied: true, delete_horizon_ms: None };
-    match retain(&BatchView::new(&batch).ok()?, &retention, |_| false).ok()? {
-        Retained::Rewritten(empty) => Some(empty.into()),
-        Retained::Whole | Retained::Nothing => None,
-    }
+/// Returns true for one of the [`substitute_batches`](PartitionLog::substitute_batches). Only they have neither a
+/// timestamp nor a client's record. Brokers of different versions rely on this rule.
+pub fn is_substitute(head: &BatchHeader) -> bool {
+    head.max_timestamp() == NONE && (head.count() == 0 || head.attributes().is_control())
 }

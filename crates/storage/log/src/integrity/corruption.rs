@@ -16,39 +16,55 @@ use crate::segments::segment::Segment;
 use crate::{CorruptRange, LogError, PartitionLog};
 
 impl PartitionLog {
-    /// Scans the segment that holds `offset`, and rejects reads of its corrupt ranges from now on. Returns these
-    /// ranges. They are served again once a check or [`first_hole`](Self::first_hole) finds no corruption in the
-    /// segment. Blocks.
+    /// Scans the segment that holds `offset`, and rejects reads of its holes from now on. They are served again once a
+    /// later scan finds no corruption there. Blocks.
     ///
     /// # Errors
     /// The offset is out of range; errors of the disk.
-    pub fn fence_corruption(&self, offset: i64) -> Result<Vec<Range<i64>>, LogError> {
-        let Some(segment) = self.segments_from(offset, 0)?.0.into_iter().next() else { return Ok(Vec::new()) };
-        let holes = self.shared.holes(&segment, usize::MAX)?;
-        let ranges = holes.iter().map(|hole| hole.start.from..hole.end.1).collect();
-        self.shared.fences.set(segment.name(), holes);
-        Ok(ranges)
+    pub fn fence_corruption(&self, offset: i64) -> Result<(), LogError> {
+        let Some((segment, end)) = self.segment_in_files(offset)? else { return Ok(()) };
+        self.shared.fences.set(segment.name(), self.shared.find_holes(&segment, end, usize::MAX)?);
+        Ok(())
     }
 
-    /// Returns the ranges of offsets that are corrupt and could not be repaired.
-    pub fn corrupt_ranges(&self) -> Vec<Range<i64>> {
+    /// Returns the fenced holes in order, including those below the log start whose segment still exists.
+    pub fn holes(&self) -> Vec<Hole> {
         if !self.shared.fences.any.load(Ordering::Acquire) {
             return Vec::new();
         }
         let state = self.shared.state();
-        self.shared.fences.holes().retain(|hole| state.place_of(hole.start.name).is_some());
-        self.shared.fences.holes().iter().map(|hole| hole.start.from..hole.end.1).collect()
+        let mut holes = self.shared.fences.holes();
+        holes.retain(|hole| state.place_of(hole.start.name).is_some_and(|place| state.segments[place].is_here));
+        holes.sort_by_key(|hole| (hole.start.name.base_offset, hole.start.position));
+        holes.clone()
+    }
+
+    /// Returns the offsets from the log start on that are corrupt and could not be repaired, in order.
+    pub fn corrupt_ranges(&self) -> Vec<Range<i64>> {
+        let ranges = self.holes().into_iter().map(|hole| hole.start.from.max(self.log_start())..hole.end.1);
+        ranges.filter(|range| !range.is_empty()).collect()
+    }
+
+    /// Returns the segment that holds `offset`, and the offset after the last batch in its file.
+    pub(super) fn segment_in_files(&self, offset: i64) -> Result<Option<(Segment, i64)>, LogError> {
+        self.shared.prepare_once()?;
+        let _write_lock = self.shared.write_lock(); // an append would move the end
+        let (segments, files_end) = self.segments_from(offset, 0)?;
+        Ok(segments.into_iter().next().map(|segment| {
+            let end = self.shared.end_of(&segment).min(files_end.unwrap_or(i64::MAX));
+            (segment, end)
+        }))
     }
 }
 
 impl SharedLog {
-    /// Returns up to `most` holes of a segment, from its start. Bypasses the page cache, which may still hold an intact
-    /// copy.
-    pub(crate) fn holes(&self, segment: &Segment, most: usize) -> Result<Vec<Hole>, LogError> {
+    /// Returns up to `most` holes of a segment whose file ends before the offset `end`. Bypasses the page cache, which
+    /// may still hold an intact copy.
+    pub(super) fn find_holes(&self, segment: &Segment, end: i64, most: usize) -> Result<Vec<Hole>, LogError> {
         if !segment.is_here {
             return Ok(Vec::new()); // the bucket has another copy of it
         }
-        let (name, info, end) = (segment.name(), &segment.info, (segment.info.log_bytes, self.end_of(segment)));
+        let (name, info, end) = (segment.name(), &segment.info, (segment.info.log_bytes, end));
         let start = CorruptRange { name, position: 0, from: info.base_offset, is_located: true };
         let path = Kind::Log.path(&self.dir, name);
         let file = match self.files.disk().open_uncached(&path) {

@@ -8,12 +8,13 @@
 use std::io::IoSlice;
 
 use disk::Open;
+use record::BatchHeader;
 
 use crate::CorruptRange;
 use crate::segments::name::Kind;
 use crate::segments::scan::{LocatedBatch, Scan};
 use crate::transfer::Batches;
-use crate::{LogError, PartitionLog};
+use crate::{LogError, PartitionLog, is_substitute};
 
 /// The result of a repair.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -24,7 +25,7 @@ pub enum Repaired {
     GoesOn(CorruptRange),
     /// The batches fit, but do not reach the end of the hole. Nothing was changed. Repeat the call with more batches.
     NeedsMore,
-    /// The other replica has these batches at other positions, because of compaction. Nothing was changed.
+    /// The other replica has these batches at other positions, because of compaction or an accepted loss. Nothing was changed.
     DoesNotFit,
 }
 
@@ -35,8 +36,8 @@ impl PartitionLog {
     /// # Errors
     /// The offset is out of range; errors of the disk.
     pub fn first_hole(&self, offset: i64) -> Result<Option<CorruptRange>, LogError> {
-        let Some(segment) = self.segments_from(offset, 0)?.0.into_iter().next() else { return Ok(None) };
-        let hole = self.shared.holes(&segment, 1)?.pop();
+        let Some((segment, end)) = self.segment_in_files(offset)? else { return Ok(None) };
+        let hole = self.shared.find_holes(&segment, end, 1)?.pop();
         if hole.is_none() {
             self.shared.fences.set(segment.name(), Vec::new());
         }
@@ -55,12 +56,7 @@ impl PartitionLog {
         let shared = &*self.shared;
         let _none_compacts = shared.compacting.lock();
         let write_lock = shared.write_lock();
-        shared.flush(&write_lock)?;
-        let segment = {
-            let state = shared.state();
-            let Some(place) = state.place_of(hole.name) else { return Ok(Repaired::Closed) };
-            state.segments[place].clone()
-        };
+        let Some(segment) = shared.flushed_segment(&write_lock, hole.name)? else { return Ok(Repaired::Closed) };
         let path = Kind::Log.path(&shared.dir, hole.name);
         let disk = shared.files.disk();
         let file = disk.open(&path, Open::Create).map_err(LogError::io(&path))?;
@@ -105,6 +101,10 @@ impl SegmentBounds {
         let mut checked = Batches::new(hole.from, self.end);
         let (mut bytes, mut is_cut) = (0, false);
         loop {
+            // Even a substitute of the same size would change the segment's header sum.
+            if BatchHeader::copy_of(&batches[bytes..]).is_some_and(|head| is_substitute(&head)) {
+                return Err(Repaired::DoesNotFit);
+            }
             match checked.first_in(&batches[bytes..]) {
                 Ok(0) if is_cut => {
                     let rest =

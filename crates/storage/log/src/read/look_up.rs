@@ -76,6 +76,9 @@ impl SharedLog {
         let segment = self.with_indexes(segment).unwrap_or_else(|_| segment.clone());
         let mut scan = self.scan(&segment, &*open.log);
         let (position, misled) = self.start_by_index(&segment, open, &mut scan, offset);
+        let after_hole = self.fences.end_before(segment.name(), offset);
+        let misled = misled && position >= after_hole; // an index entry may lead into the hole
+        let position = position.max(after_hole);
         open.probe(position..position + 1);
         let found = scan.ending_at_or_after(offset, position);
         if misled && found.is_ok() {

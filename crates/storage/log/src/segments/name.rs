@@ -2,6 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use serde::{Deserialize, Serialize};
+
 use crate::LogError;
 use crate::log_state::SharedLog;
 
@@ -51,7 +53,7 @@ impl Kind {
 ///
 /// Kafka's names have 20 digits. A compacted segment has more, so that its files can lie beside those of the segment
 /// that it replaces. Kafka's tools read the name as a number, so they accept these names too.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct Name {
     pub(crate) base_offset: i64,
     pub(crate) digits: u8,

@@ -1,5 +1,6 @@
 //! Reads a segment from start to end in large pieces, and checks each batch.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use disk::File;
@@ -58,6 +59,14 @@ impl SegmentReader {
             sum: HeaderSum::default(),
             last: (0, next_offset),
         }
+    }
+
+    /// Limits a new reader to the batches between two positions. It can't verify the header sum then.
+    pub(crate) fn within(mut self, positions: Range<u64>) -> Self {
+        self.position = positions.start;
+        self.segment.info.log_bytes = positions.end;
+        self.segment.info.header_sum = None;
+        self
     }
 
     /// Returns the next batch, or `None` at the end of the segment.

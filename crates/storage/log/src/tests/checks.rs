@@ -90,9 +90,9 @@ fn corruption_that_can_not_be_repaired_is_kept_from_readers_until_it_is_gone() {
     log.begin_checkpoint().1.run().unwrap();
     let flip = || disk.flip_bit(&path(FIRST), 2 * batches[0].len() as u64 + 100, 3).unwrap();
     flip();
-    assert_ne!(read(&log, 0, usize::MAX), batches.concat(), "a mapped read does not look at the records");
     let hole = 2..3;
-    assert_eq!(log.fence_corruption(0).unwrap(), std::slice::from_ref(&hole));
+    log.fence_corruption(0).unwrap();
+    assert_eq!(log.corrupt_ranges(), std::slice::from_ref(&hole));
     assert_eq!(log.corrupt_ranges(), [hole]);
     assert_eq!(read(&log, 0, usize::MAX), batches[..2].concat());
     assert!(matches!(log.read(2, usize::MAX, true), Err(LogError::Corrupt { from: 2, to: 3, .. })));

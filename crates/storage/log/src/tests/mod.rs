@@ -7,6 +7,7 @@ mod concurrency;
 mod corrupt_files;
 mod crashes;
 mod golden;
+mod holes;
 mod newest_batches;
 mod reading;
 mod repair;

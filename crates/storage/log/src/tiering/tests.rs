@@ -173,8 +173,8 @@ fn the_substitute_for_a_lost_segment_has_its_abort_markers_and_its_last_offset()
         let batch = BatchView::new(batch).unwrap();
         (batch.base_offset(), batch.count(), batch.producer_id(), batch.attributes().is_control())
     };
-    let found: Vec<_> = batches[..4].iter().map(describe).collect();
-    assert_eq!(found, [(4, 1, -1, false), (7, 1, 9, true), (9, 0, -1, false), (10, 1, -1, false)]);
-    assert_eq!(Marker::commits_of(&BatchView::new(&batches[1]).unwrap()), Some(false));
+    let found: Vec<_> = batches[..5].iter().map(describe).collect();
+    assert_eq!(found, [(4, 1, -1, false), (5, 0, -1, false), (7, 1, 9, true), (8, 0, -1, false), (10, 1, -1, false)]);
+    assert_eq!(Marker::commits_of(&BatchView::new(&batches[2]).unwrap()), Some(false));
     assert_eq!(log.base_offset_of(&lost), None);
 }

@@ -35,15 +35,19 @@ impl PartitionLog {
             shared.make_dir()?;
         }
         let staged = StagedFiles::open(&**shared.files.disk(), stage)?;
-        let segments: Result<Vec<Segment>, LogError> =
-            plans.into_iter().map(|plan| shared.adopt_segment(plan, &staged, tag)).collect();
-        shared.replace_all(theirs, segments?);
+        let mut segments = Vec::new();
+        for plan in plans {
+            let segment = shared.adopt_segment(&plan, &staged, tag)?;
+            shared.fences.add(segment.name(), plan.holes);
+            segments.push(segment);
+        }
+        shared.replace_all(theirs, segments);
         Ok(())
     }
 }
 
 impl SharedLog {
-    fn adopt_segment(&self, plan: SegmentPlan, staged: &StagedFiles, tag: &str) -> Result<Segment, LogError> {
+    fn adopt_segment(&self, plan: &SegmentPlan, staged: &StagedFiles, tag: &str) -> Result<Segment, LogError> {
         match &plan.missing {
             MissingPart::Nothing(segment) => {
                 let mut segment = segment.clone();
@@ -51,9 +55,9 @@ impl SharedLog {
                 (segment.info.sealed, segment.info.object) = (plan.theirs.sealed, plan.theirs.object);
                 Ok(segment)
             }
-            MissingPart::End(segment, _) => self.extend(segment, &plan, staged, tag),
+            MissingPart::End(segment, _) => self.extend(segment, plan, staged, tag),
             MissingPart::InBucket => Ok(Segment { is_here: false, ..Segment::new(plan.theirs) }),
-            MissingPart::All => self.move_in(&plan, staged, tag),
+            MissingPart::All => self.move_in(plan, staged, tag),
         }
     }
 

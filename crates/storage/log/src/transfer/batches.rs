@@ -36,6 +36,11 @@ impl Batches {
         self.next
     }
 
+    /// Continues after a hole that ends before this offset.
+    pub(super) fn skip_to(&mut self, offset: i64) {
+        self.next = offset;
+    }
+
     /// Returns the size of the last valid batch, or 0 if there was none.
     pub(crate) fn last_bytes(&self) -> usize {
         self.last_bytes

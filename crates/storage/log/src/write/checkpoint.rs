@@ -37,7 +37,9 @@ impl PartitionLog {
         let shared = &*self.shared;
         let write_lock = shared.write_lock();
         shared.flush(&write_lock)?;
-        Ok(shared.describe(&shared.state()))
+        // The batches of a hole that is not located have valid checksums, so they can be copied.
+        let holes = self.holes().into_iter().filter(|hole| hole.start.is_located).collect();
+        Ok(LogDescription { holes, ..shared.describe(&shared.state()) })
     }
 
     /// Removes the partition's directory with all files, and the topic's directory if it is then empty. Call this once
@@ -98,6 +100,7 @@ struct Work {
 impl SharedLog {
     fn describe(&self, state: &LogState) -> LogDescription {
         LogDescription {
+            holes: Vec::new(),
             log_start: self.log_start.load(Ordering::Acquire),
             next_offset: self.log_end.load(Ordering::Acquire),
             cleaned_to: state.cleaned_to,

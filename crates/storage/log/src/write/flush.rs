@@ -8,7 +8,8 @@ use crate::LogError;
 use crate::log_state::SharedLog;
 use crate::read::range::ReadRange;
 use crate::segments::index::OFFSET_ENTRY_BYTES;
-use crate::segments::name::Kind;
+use crate::segments::name::{Kind, Name};
+use crate::segments::segment::Segment;
 use crate::write::write_back::Target;
 use crate::write::write_buffer::BufferedBatches;
 
@@ -44,6 +45,17 @@ impl SharedLog {
     /// Writes the write buffer to the files, so that they hold the whole log.
     pub(crate) fn flush(&self, write_lock: &MutexGuard<'_, ()>) -> Result<(), LogError> {
         self.write_buffer(write_lock, Cause::Flush)
+    }
+
+    /// Returns a segment after a flush, so that its files have all its batches. Returns `None` if it is gone.
+    pub(crate) fn flushed_segment(
+        &self,
+        write_lock: &MutexGuard<'_, ()>,
+        name: Name,
+    ) -> Result<Option<Segment>, LogError> {
+        self.flush(write_lock)?;
+        let state = self.state();
+        Ok(state.place_of(name).map(|place| state.segments[place].clone()))
     }
 
     /// Writes the write buffer if the disk allows it. Otherwise a later append or checkpoint reports the error.
