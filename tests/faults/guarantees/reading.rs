@@ -43,13 +43,12 @@ fn a_corrupt_batch_is_reported_and_the_other_values_are_served() {
     broker.restart().unwrap();
     let target = Target::of(&mut broker);
     read_around_failure(&mut clients, &target);
-    wait_for_problem(&broker, "can't be read");
+    wait_for_problem(&broker, "are corrupt on this broker");
 
     let consume = |topic| command(&broker, &format!("consume {topic} --from-beginning --timeout 1s")).finish().stderr;
-    // The broker has found the corruption only where it decodes the records itself.
-    let (unnoticed, known) = (consume("kafka"), consume("amqp"));
-    assert!(unnoticed.contains("skip it with `--partition 0 --offset 2`"), "{unnoticed}");
-    assert!(known.contains("the batch at offset 1 is corrupt; see `tidelog cluster status`"), "{known}");
+    for error in ["kafka", "amqp"].map(consume) {
+        assert!(error.contains("the batch at offset 1 is corrupt; see `tidelog cluster status`"), "{error}");
+    }
 
     let error = amqp::Amqp.read(&target, 0, &mut Vec::new()).unwrap_err();
     assert!(error.contains("can't be read") && error.contains(".log"), "{error}");
@@ -80,6 +79,12 @@ fn a_queue_for_kafka_clients_delivers_past_a_corrupt_batch_and_keeps_it() {
     command(&broker, "queue replay jobs --from start").run();
     assert_eq!(command(&broker, "queue receive jobs --count 3").run(), "first\nlast\n");
     assert!(command(&broker, "queue describe jobs").run().contains("offset 1 can't be read"));
+
+    assert_eq!(command(&broker, "topic accept-loss jobs-messages --partition 0").run(), "0\t1\t1\n");
+    command(&broker, "queue replay jobs --from start").run();
+    assert_eq!(command(&broker, "queue receive jobs --count 3").run(), "first\nlast\n");
+    let described = command(&broker, "queue describe jobs").run();
+    assert!(described.contains("ready\t0") && !described.contains("can't be read"), "{described}");
 }
 
 #[test]
