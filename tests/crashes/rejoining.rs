@@ -7,6 +7,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use rdkafka::Offset;
+use rdkafka::consumer::Consumer;
 use rdkafka::producer::BaseRecord;
 use support::librdkafka::{
     acknowledged, create_replicated_topic, create_topic_on, producer, read_messages, reader, text,
@@ -247,8 +248,9 @@ fn corrupt_batches_of_a_segment_are_replaced_by_another_replicas_when_they_are_r
         assert!(Instant::now() < deadline, "{read} were read\n{}", broker_output(&cluster));
         read += usize::from(consumer.poll(Duration::from_millis(100)).is_some_and(|polled| polled.is_ok()));
     }
-    let whole = segments.iter().filter(|segment| fs::read(segment).unwrap() == good).count();
-    assert_eq!(whole, 1, "the leader's\n{}", broker_output(&cluster));
+    // A follower may have repaired its own batch too, if the leader's request has run into it.
+    let leader = consumer.fetch_metadata(Some(&topic), LIMIT).unwrap().topics()[0].partitions()[0].leader();
+    assert!(fs::read(&segments[leader as usize - 1]).unwrap() == good, "{}", broker_output(&cluster));
     wait_until(&cluster, "no repair is logged", || broker_output(&cluster).contains("corrupt batches were replaced"));
 }
 

@@ -18,3 +18,4 @@ mod markers;
 mod permissions;
 mod rejections;
 mod slow_disk;
+mod stale_majority;

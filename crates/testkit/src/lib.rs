@@ -21,8 +21,9 @@
 //! | [`history`] | checks of sends and polls against Tidelog's promises |
 
 pub mod amqp;
-pub mod history;
 pub mod process;
 #[cfg(feature = "simulation")]
 pub mod sim;
 pub mod sqs;
+
+pub use history;

@@ -30,17 +30,23 @@ fn read_around_failure(clients: &mut [Client], at: &Target) {
     });
 }
 
-#[test]
-fn a_corrupt_batch_is_reported_and_the_other_values_are_served() {
+/// Returns a broker and its clients. The second of the three values of each client is corrupt.
+fn with_corrupt_batches() -> (Broker, Vec<Client>) {
     let mut broker = with_all_ports(Broker::launch()).start().unwrap();
     prepare(&broker, "");
-    let mut clients = write_records(&mut broker, &["first", "to be corrupted", "last"].map(str::to_owned));
+    let clients = write_records(&mut broker, &["first", "to be corrupted", "last"].map(str::to_owned));
     broker.stop().unwrap();
     for client in &clients {
         let segment = named(&broker.data_dir().join("topics").join(client.front_end.name()), ".log").remove(0);
         flip(&segment, position_of(&segment, b"to be corrupted").unwrap());
     }
     broker.restart().unwrap();
+    (broker, clients)
+}
+
+#[test]
+fn a_corrupt_batch_is_reported_and_the_other_values_are_served() {
+    let (mut broker, mut clients) = with_corrupt_batches();
     let target = Target::of(&mut broker);
     read_around_failure(&mut clients, &target);
     wait_for_problem(&broker, "are corrupt on this broker");
@@ -56,6 +62,24 @@ fn a_corrupt_batch_is_reported_and_the_other_values_are_served() {
     for line in ["queue replay amqp --from start --yes", "queue purge amqp --yes", "queue delete amqp --yes"] {
         command(&broker, line).run();
     }
+}
+
+#[test]
+fn all_front_ends_read_past_a_corrupt_batch_once_its_loss_is_accepted() {
+    let (mut broker, mut clients) = with_corrupt_batches();
+    let target = Target::of(&mut broker);
+    for client in &clients {
+        let name = client.front_end.name();
+        let _reader = command(&broker, &format!("consume {name} --from-beginning")).spawn();
+        let accept = || command(&broker, &format!("topic accept-loss {name} --partition 0")).finish();
+        wait_until("the accepted loss", || accept().stdout == "0\t1\t1\n");
+    }
+    each(&mut clients, |client| {
+        let mut values = Vec::new();
+        client.front_end.read(&target, 0, &mut values).unwrap();
+        assert_eq!(values, ["first", "last"]);
+    });
+    command(&broker, "cluster status").run();
 }
 
 #[test]

@@ -274,6 +274,8 @@ impl ClusterState {
             what: format!("broker {id} is behind on {}", partitions(count)),
             hint: if self.has_reported(id) {
                 "see its other problem"
+            } else if self.controller.is_none() {
+                "check that it runs: the controller can't mark a broker as offline until it has a leader"
             } else {
                 "it catches up automatically; if the lag of its shards does not shrink, read the broker's log"
             }

@@ -69,6 +69,8 @@ pub struct Node {
     pub(crate) is_removed: AtomicBool,
     /// True if only the reserve of the disk is free. The task that measures the free space sets it.
     pub is_disk_full: AtomicBool,
+    /// Sent when the controller's replica has stopped because it conflicts with its leader.
+    pub(crate) controller_conflict: Stop,
     /// The signal that stops the background work.
     pub stop: Stop,
 }

@@ -139,6 +139,7 @@ impl Node {
             bucket_access: BucketAccess::new(bucket_record),
             is_removed: false.into(),
             is_disk_full: false.into(),
+            controller_conflict: Stop::default(),
             stop: Stop::default(),
             untrusted: UntrustedReplicas::default(),
             repair_requests: RepairRequests::default(),
@@ -242,10 +243,14 @@ impl Node {
             return;
         }
         let sweeping = self.clone();
+        // A replica may stop before the job runs, and must keep its files.
+        let checked = self.shards.load_full();
         let topics = self.config().data_dir().join("topics");
         self.env.executor.blocking(Box::new(move || {
-            let shards = sweeping.shards.load_full();
-            let in_use = || shards.values().flat_map(|here| here.shard.partitions_with_files()).collect();
+            let in_use = || {
+                let running = sweeping.shards.load_full();
+                checked.values().chain(running.values()).flat_map(|here| here.shard.partitions_with_files()).collect()
+            };
             match sweep(&*sweeping.env.disk, &topics, in_use) {
                 Ok(removed) if removed.is_empty() => {}
                 Ok(removed) => {

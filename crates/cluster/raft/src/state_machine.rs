@@ -25,6 +25,12 @@ pub struct Applied {
 /// installed, or when the member has to take a different one.
 pub type Kept = Box<dyn Send>;
 
+/// The error inside the `io::Error` of a [`CatchUp::fetch`] whose offer lacks a part of this member's state. The member then
+/// [stops](crate::Group::is_contradicted).
+#[derive(Debug, thiserror::Error)]
+#[error("{0} has records here that the leader lacks")]
+pub struct Conflict(pub String);
+
 /// Copies the state that another member offers to this broker.
 pub trait CatchUp: Send + Sync + Debug + 'static {
     /// Copies from the leader's broker the parts of an [offer](StateMachine::offer) that this broker lacks. The copy is

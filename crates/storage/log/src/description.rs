@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use crate::Hole;
+use crate::PartitionLog;
 use crate::epochs::Epochs;
 use crate::segments::name::Kind;
 use crate::segments::segment::SegmentInfo;
@@ -42,6 +43,15 @@ impl LogDescription {
     /// Returns the bytes of batches in all segments.
     pub fn size_bytes(&self) -> u64 {
         self.segments.iter().map(|segment| segment.log_bytes).sum()
+    }
+
+    /// Returns true if this log lacks the last record of another replica: it ends before it, or has a record of another
+    /// leader epoch there. A record that this log has deleted is not missing.
+    pub fn lacks_end_of(&self, other: &PartitionLog) -> bool {
+        let last = other.log_end() - 1;
+        let differ = |(ours, theirs)| ours != theirs;
+        last >= self.log_start.max(other.log_start())
+            && (last >= self.next_offset || self.epochs.at(last).zip(other.epoch_at(last)).is_some_and(differ))
     }
 
     /// Returns the files of the segments that are not in the bucket. `dir` is the log's directory.

@@ -156,14 +156,16 @@ impl Scenario {
         scenario
     }
 
-    /// Keeps the replicas where they are, so that the checks know which partitions have a majority. Such a run is long,
-    /// so its producers are slow.
+    /// Keeps the replicas where they are, so that the checks know which partitions have a majority. The producers are
+    /// slow, because such a run is long, and because a replica that lags far behind is no part of a majority.
     fn prepare_bad_disk(&mut self, rng: &mut Rng) {
         (self.joins, self.moves, self.drains, self.recreates_topic) = (false, false, false, false);
         if !rng.one_in(4) {
             self.fault_time = Duration::ZERO;
         }
-        self.producers.iter_mut().for_each(|(style, _)| style.pause_ms = 500);
+        for (style, _) in &mut self.producers {
+            (style.pause_ms, style.padding) = (500, style.padding.min(2_000));
+        }
     }
 
     fn draw_transactors(&mut self, rng: &mut Rng) {

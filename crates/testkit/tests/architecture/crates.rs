@@ -21,6 +21,7 @@ const LAYERS: &[&str] = &[
     "cli",
     "broker",
     "tidelog",
+    "history",
     "testkit",
 ];
 

@@ -144,8 +144,16 @@ impl Serve {
             return finished.unwrap_or(Ok(()));
         }
         tell_systemd(NotifyState::Ready);
-        stop_requested().await;
+        let conflict = tokio::select! {
+            biased;
+            () = stop_requested() => None,
+            problem = running.broker.until_controller_conflicts() => Some(problem),
+        };
         tell_systemd(NotifyState::Stopping);
+        if let Some(problem) = conflict {
+            running.stop().await;
+            return Err(format!("this broker stops: {}; {}", problem.what, problem.hint).into());
+        }
         let watchdog = config.stateful_set().map(|_| Watchdog::start()).transpose()?;
         if let Some(watchdog) = &watchdog {
             tokio::select! {

@@ -155,15 +155,9 @@ fn unavailability_is_reported_first() {
         (partition.leader, partition.in_sync) = (None, Vec::new());
     }
     let problems = state.problems();
-    assert_eq!(
-        problems[0].hint,
-        format!("start the offline brokers (2, 3): the controller needs a majority of its voters; {LOST_DISKS}")
-    );
+    assert_eq!(problems[0].hint, "start the offline brokers (2, 3): the controller needs a majority of its voters");
     assert_eq!(problems[1].what, "2 partitions have no leader, and can't be written or read");
-    assert_eq!(
-        problems[1].hint,
-        format!("start more of the brokers 2, 3: a majority of the replicas is needed; {LOST_DISKS}")
-    );
+    assert_eq!(problems[1].hint, "start more of the brokers 2, 3: a majority of the replicas is needed");
     assert_eq!(problems.len(), 4);
 }
 

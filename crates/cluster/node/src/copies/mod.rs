@@ -10,7 +10,7 @@
 
 pub(crate) mod batch_repair;
 pub(crate) mod catch_up;
-pub(crate) mod progress;
 pub(crate) mod lost_batches;
+pub(crate) mod progress;
 pub(crate) mod repair_requests;
 pub(crate) mod throttle;

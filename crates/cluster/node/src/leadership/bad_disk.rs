@@ -36,18 +36,15 @@ pub(crate) async fn run(node: Arc<Node>) {
 }
 
 impl Node {
-    fn condition(&self) -> Condition {
+    pub(crate) fn condition(&self) -> Condition {
         let untrusted = self.untrusted.all();
         let groups_with = |reasons: &[Reason]| -> BTreeSet<u32> {
             untrusted.iter().filter(|(_, reason)| reasons.contains(reason)).map(|(group, _)| group.0).collect()
         };
-        // Without the controller's replica, this broker would open no new partition, and learn of no revoked permission.
-        let has_old_image = self.controller.group().is_contradicted();
         let mut conflicts = groups_with(&[Reason::Conflict]);
-        conflicts.extend(has_old_image.then_some(RaftGroupId::CONTROLLER.0));
+        conflicts.extend(self.controller.group().is_contradicted().then_some(RaftGroupId::CONTROLLER.0));
         let is_full = self.is_disk_full.load(Ordering::Relaxed);
         let rejects_writes = is_full
-            || has_old_image
             || self.journal.failed()
             || self.journal.live_bytes() > self.sizes.max_journal_bytes()
             || self.shards.load().values().any(|here| !here.shard.health().accepts_writes());
@@ -87,16 +84,18 @@ impl Links {
         self.conditions.impaired(|| self.connected_brokers().into_keys().chain([self.voter().broker()]).collect())
     }
 
-    /// Transfers each group in which the other members form a majority that is better off than this broker.
+    /// Transfers each group that has a member which is better off. A slow broker does so only if such members are a
+    /// majority, since commits would otherwise wait for it anyway.
     async fn hand_over(&self) {
-        let me = self.voter().broker();
         let rejecting = self.conditions.brokers(|condition| condition.rejects_writes);
-        let no_better = if rejecting.contains(&me) { rejecting } else { self.impaired_brokers() };
+        let rejects_writes = rejecting.contains(&self.voter().broker());
+        let no_better = if rejects_writes { rejecting } else { self.impaired_brokers() };
         let transfers = self.led().into_iter().filter_map(|(group, _, member)| {
             let voters = member.members().all_voters();
             let mut better: BTreeSet<MemberId> = self.connected(voters.clone());
             better.retain(|voter| !no_better.contains(&voter.broker()));
-            (better.len() > voters.len() / 2).then(|| {
+            let needed = if rejects_writes { 1 } else { voters.len() / 2 + 1 };
+            (better.len() >= needed).then(|| {
                 tracing::warn!(raft_group = %group, "this broker writes too slowly or not at all, and transfers a leadership");
                 member.transfer_leadership(self.best_successors(better))
             })

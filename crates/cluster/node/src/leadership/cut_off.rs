@@ -38,11 +38,9 @@ impl Node {
     }
 
     /// Returns true if this broker no longer learns of the cluster's changes, so that clients should use another one. It
-    /// [is cut off](Self::is_cut_off), its journal has failed or hangs, or the controller's replica has stopped.
+    /// [is cut off](Self::is_cut_off), or its journal has failed or hangs.
     pub fn is_stale(&self, image: &ClusterImage) -> bool {
-        let is_stuck = self.journal.failed()
-            || self.journal.latency().current() >= STUCK_AFTER
-            || self.controller.group().is_contradicted();
+        let is_stuck = self.journal.failed() || self.journal.latency().current() >= STUCK_AFTER;
         self.is_cut_off(image) || (is_stuck && image.controllers().len() > 1)
     }
 

@@ -56,6 +56,13 @@ impl Node {
         listed.map(|id| (id, problem(&conditions.of(id).conflicts))).collect()
     }
 
+    /// Waits until the controller's replica conflicts with its leader, and returns that problem. The broker must then exit,
+    /// since it would serve clients by topics and permissions that the cluster no longer has.
+    pub async fn until_controller_conflicts(&self) -> Problem {
+        self.controller_conflict.requested().await;
+        problem(&[RaftGroupId::CONTROLLER.0].into())
+    }
+
     /// Returns true if the replica of a shard must be kept, whatever the cluster image says.
     pub(crate) fn has_conflict(&self, group: RaftGroupId) -> bool {
         self.is_distrusted(group) && self.untrusted.reason(group) == Some(Reason::Conflict)
@@ -66,6 +73,8 @@ impl Node {
         let (disk, data_dir) = (&*self.env.disk, self.config().data_dir());
         if self.controller.group().is_contradicted() {
             mark(disk, &data_dir, RaftGroupId::CONTROLLER);
+            self.links.set_condition(self.condition());
+            self.controller_conflict.stop();
         }
         for (group, here) in self.shards.load_full().iter() {
             if here.shard.group().is_contradicted() && mark(disk, &data_dir, *group) {

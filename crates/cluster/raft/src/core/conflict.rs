@@ -25,7 +25,9 @@ pub(super) fn contradicts(log: &GroupLog, followed: Option<LeaderProcess>, reque
             // A leader of an older term may have entries that were never committed.
             let term = || state.vote.as_deref().and_then(decode_vote).map_or(0, |vote| vote.leader_id.term);
             let mut entries = append.previous.into_iter().chain(append.entries.iter().map(|entry| entry.id));
+            let leader = append.term_vote;
             followed.is_some_and(|followed| repeats_term(followed, append))
+                || (leader.term == committed.term && leader.candidate.broker != committed.node)
                 || append.committed.is_some_and(conflicts)
                 || (entries.any(conflicts) && append.term_vote.term >= term())
         }

@@ -13,6 +13,7 @@ use tokio::time::timeout;
 use super::encoding::decode_stored_membership;
 use super::types::{Snapshot, SnapshotMeta, log_id};
 use super::{Failure, Raft, SharedMember, messages};
+use crate::Conflict;
 use crate::transport::{Install, InstallProgress, TermVote};
 
 /// The maximum time until the leader gets a response, even if the work is not done. It must be well below the timeout
@@ -91,7 +92,14 @@ fn start_or_join(raft: &Raft, shared: &Arc<SharedMember>, install: Install) -> w
             fetched = shared.catch_up.fetch(shared.group, leader, install.offer.clone()) => match fetched {
                 // The guard must live until the state is installed.
                 Ok(_kept) => install_fetched(&raft, install).await.map_err(|err| err.to_string()),
-                Err(err) => Err(err.to_string()),
+                Err(err) => {
+                    // With entries from a newer leader, this member rightly has more than the offer.
+                    let is_behind = shared.log.state().committed < Some(install.applied.id);
+                    if is_behind && err.get_ref().is_some_and(|err| err.is::<Conflict>()) {
+                        shared.note_contradicted();
+                    }
+                    Err(err.to_string())
+                }
             },
         };
         shared.log_problem(installed.as_ref().err());

@@ -145,12 +145,17 @@ impl SharedMember {
     /// Returns true if the sender's log [conflicts](super::conflict) with entries that are committed here, and records
     /// that for [`Self::is_contradicted`].
     pub(super) fn contradicts(&self, request: &Request) -> bool {
-        if super::conflict::contradicts(&self.log, self.leader_process(), request)
-            && !self.contradicted.swap(true, Ordering::SeqCst)
-        {
-            tracing::error!(raft_group = %self.group, "the leader has other entries than those that are committed here");
+        if super::conflict::contradicts(&self.log, self.leader_process(), request) {
+            self.note_contradicted();
         }
         self.is_contradicted()
+    }
+
+    /// Makes this member stop at the next request.
+    pub(super) fn note_contradicted(&self) {
+        if !self.contradicted.swap(true, Ordering::SeqCst) {
+            tracing::error!(raft_group = %self.group, "the leader has other entries than those that are committed here");
+        }
     }
 
     /// See [`Group::leader_process`](crate::Group::leader_process).

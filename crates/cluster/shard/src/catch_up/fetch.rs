@@ -238,6 +238,9 @@ impl LocalShard {
         let (mut held, mut needed, mut missing) = (Vec::new(), 0, 0);
         for (replica, theirs) in logs {
             let ours = replica.find(&self.view);
+            if ours.as_ref().is_some_and(|partition| theirs.lacks_end_of(&partition.log)) {
+                return Err(io::Error::other(raft::Conflict(replica.to_string())));
+            }
             held.extend(ours.as_ref().map(|partition| partition.log.hold_compaction()));
             let log = ours.as_ref().map(|partition| &partition.log);
             needed += log::disk_bytes_needed(log, theirs).map_err(io::Error::other)?;

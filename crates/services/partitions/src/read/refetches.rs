@@ -12,12 +12,10 @@ use std::time::Duration;
 
 use log::ReadRange;
 use model::{Mutex, PartitionId};
-use node::Stop;
+use node::{Env, Stop};
 use tokio::time::Instant;
 
-use crate::read::once::Reader;
 use crate::read::part::{PartitionRead, Read};
-use crate::service::Partitions;
 
 /// The maximum number of remembered responses, which take about 10 MB. At this limit all are forgotten, and a consumer
 /// that is stuck needs one more attempt.
@@ -34,6 +32,9 @@ const STUCK_AFTER: Duration = Duration::from_secs(1);
 #[derive(Default)]
 pub(crate) struct Refetches(Mutex<BTreeMap<(PartitionId, u64), Response>>);
 
+/// The id of a connection, and the signal that its client has closed it.
+type Connection<'a> = (u64, &'a Arc<Stop>);
+
 struct Response {
     /// The fetch offset, up to the high watermark. The offset at which the records ended is not known.
     offsets: Range<i64>,
@@ -43,42 +44,40 @@ struct Response {
     disconnected: Arc<Stop>,
 }
 
-/// Verifies those records of `read` that are fetched again. Returns true if there were any: the caller must then repeat
-/// the read, which omits corrupt batches.
-pub(super) async fn verify_refetched(
-    service: &Partitions,
-    requested: &[PartitionRead],
-    read: &[Read],
-    reader: &Reader,
-) -> bool {
-    let mut refetched = Vec::new();
-    for (PartitionRead { offset, .. }, read) in requested.iter().zip(read) {
-        if let Some(partition) = &read.partition
-            && read.records.iter().any(|chunk| chunk.in_memory().is_none())
-            && service.refetches.note(partition.id, *offset..read.high_watermark, reader)
-        {
-            let max_bytes = read.bytes() as u64;
-            let range = ReadRange { from: *offset, to: i64::MAX, max_bytes, min_one_batch: true, may_wait: true };
-            refetched.push((partition.clone(), range));
-        }
-    }
-    if refetched.is_empty() {
-        return false;
-    }
-    service
-        .env
-        .blocking(move || refetched.iter().for_each(|(partition, range)| partition.log.verify_again(range)))
-        .await;
-    true
-}
-
 impl Refetches {
+    /// Verifies those records of `read` that are fetched again. Returns true if there were any: the caller must then
+    /// repeat the read, which omits corrupt batches.
+    pub(super) async fn verify(
+        &self,
+        env: &Env,
+        connection: Connection<'_>,
+        requested: &[PartitionRead],
+        read: &[Read],
+    ) -> bool {
+        let mut refetched = Vec::new();
+        for (PartitionRead { offset, .. }, read) in requested.iter().zip(read) {
+            if let Some(partition) = &read.partition
+                && read.records.iter().any(|chunk| chunk.in_memory().is_none())
+                && self.note(partition.id, *offset..read.high_watermark, connection)
+            {
+                let max_bytes = read.bytes() as u64;
+                let range = ReadRange { from: *offset, to: i64::MAX, max_bytes, min_one_batch: true, may_wait: true };
+                refetched.push((partition.clone(), range));
+            }
+        }
+        if refetched.is_empty() {
+            return false;
+        }
+        env.blocking(move || refetched.iter().for_each(|(partition, range)| partition.log.verify_again(range))).await;
+        true
+    }
+
     /// Remembers a response. Returns true if it repeats an earlier one, at which a consumer may be stuck.
-    fn note(&self, partition: PartitionId, offsets: Range<i64>, reader: &Reader) -> bool {
+    fn note(&self, partition: PartitionId, offsets: Range<i64>, (connection, disconnected): Connection<'_>) -> bool {
         let now = Instant::now();
         let is_old = |response: &Response| now - response.sent_at >= STUCK_AFTER;
         let mut responses = self.0.lock();
-        let own = responses.get(&(partition, reader.connection));
+        let own = responses.get(&(partition, connection));
         let is_first = own.is_none();
         let repeated = own.filter(|own| own.offsets.start == offsets.start);
         if repeated.is_some_and(|own| own.is_repeat && !is_old(own)) {
@@ -88,7 +87,7 @@ impl Refetches {
         let mut is_refetch = is_repeat;
         let mut abandoned = Vec::new();
         for (key, other) in responses.range((partition, 0)..=(partition, u64::MAX)).rev().take(MAX_COMPARED) {
-            if key.1 != reader.connection && other.offsets.contains(&offsets.start) {
+            if key.1 != connection && other.offsets.contains(&offsets.start) {
                 // Consumers that read the same records side by side verify only their first response.
                 let is_abandoned = is_old(other) || other.disconnected.is_requested();
                 is_refetch |= is_first || is_abandoned;
@@ -103,9 +102,8 @@ impl Refetches {
         if responses.len() >= MAX_RESPONSES {
             responses.clear();
         }
-        let disconnected = reader.disconnected.clone();
-        let response = Response { offsets, sent_at: now, is_repeat, disconnected };
-        responses.insert((partition, reader.connection), response);
+        let response = Response { offsets, sent_at: now, is_repeat, disconnected: disconnected.clone() };
+        responses.insert((partition, connection), response);
         is_refetch
     }
 }

@@ -12,7 +12,6 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::read::once::{Reader, is_cold, read_all};
 use crate::read::part::{Fetched, PartitionRead, Read};
-use crate::read::refetches::verify_refetched;
 use crate::service::Partitions;
 
 impl Partitions {
@@ -78,7 +77,7 @@ async fn read_enough(
         }
         service.access.request_times.waited(begun.elapsed());
     }
-    if verify_refetched(service, requested, &read, reader).await {
+    if service.refetches.verify(&service.env, (reader.connection, &reader.disconnected), requested, &read).await {
         read = read_once(service, requested, reader).await;
     }
     send_back_to_leader(read, min_bytes)

@@ -41,7 +41,7 @@ impl Worker {
     /// Makes one disk bad, perhaps takes a second broker away, and repairs both after the checks.
     pub(super) async fn keep_a_disk_bad(&mut self) {
         let context = self.context.clone();
-        status::expect_truth(&context, &Faulty::new(), RECOVERY_TIMEOUT).await;
+        self.expect_healthy().await;
         let nodes = context.fleet.nodes();
         let at = self.rng.index(nodes.len());
         let (node, other) = (&nodes[at], &nodes[(at + 1 + self.rng.index(nodes.len() - 1)) % nodes.len()]);
@@ -61,6 +61,7 @@ impl Worker {
         context.world.count("disks that stay bad");
         let Some(before) = status::fetch(&context).await else { return };
 
+        let flip = if fault == BadDisk::Corrupt { Flip::at_random(&node.disk(), ".log", &mut self.rng) } else { None };
         let mut faulty = self.make_bad(node, fault);
         // The second broker may be lost before anybody has noticed the disk.
         if loss.is_none() || self.rng.one_in(2) {
@@ -96,13 +97,24 @@ impl Worker {
             node.down(Down::Kill).await;
             self.up(node, false).await;
         }
-        status::expect_truth(&context, &Faulty::new(), RECOVERY_TIMEOUT).await;
+        if let Some(flip) = flip {
+            heal::read_all_records(&context, "auditor-0", false).await;
+            flip.restore(&node.disk()); // in a follower's active segment, nobody may have read it yet
+        }
+        self.expect_healthy().await;
         if led_by(&before, node) > 0 && !self.leads_within(node, true, RECOVERY_TIMEOUT).await {
             context.world.report(Rule::NotHealed, format!("broker {} does not lead again after {fault:?}", node.id()));
         }
     }
 
-    /// Causes the fault, and returns what the status must say about it.
+    /// Checks the status of a cluster without faults. Until the brokers are connected again, one may rightly miss its majority.
+    async fn expect_healthy(&self) {
+        heal::expect_all_up(&self.context).await;
+        sleep(FAILOVER_TIMEOUT).await;
+        status::expect_truth(&self.context, &Faulty::new(), RECOVERY_TIMEOUT).await;
+    }
+
+    /// Causes the fault, except for the flipped bit, and returns what the status must say about it.
     fn make_bad(&mut self, node: &Node, fault: BadDisk) -> Faulty {
         let slow = |time| if time >= SURELY_SLOW { &["is slow"][..] } else { &[] };
         let words: &[&str] = match fault {
@@ -128,10 +140,7 @@ impl Worker {
                 node.disk().make_read_only();
                 &["has failed", "can't be written"]
             }
-            BadDisk::Corrupt => {
-                Flip::at_random(&node.disk(), ".log", &mut self.rng);
-                &[] // repaired from another replica
-            }
+            BadDisk::Corrupt => &[], // repaired from another replica
         };
         Faulty::from([(node.id(), words)])
     }

@@ -90,8 +90,8 @@ impl Direction {
             self.links.trace.bytes(self.number, self.outbound, &buffer[..read]);
             self.links.count(self.from.id, read, burst == 0);
             let slowness = self.links.slowness(self.from.id, self.to);
-            if (self.rng.one_in(4) && !self.links.is_fast(self.from.id, self.to)) || !slowness.is_zero() {
-                sleep(self.rng.millis(0..slowest_ms) + slowness).await;
+            if (self.rng.one_in(4) && slowness.is_none()) || slowness.is_some_and(|by| !by.is_zero()) {
+                sleep(self.rng.millis(0..slowest_ms) + slowness.unwrap_or_default()).await;
             }
             self.until_repaired(&mut changes, burst + read).await;
             burst = if read == piece { burst + read } else { 0 };

@@ -43,7 +43,7 @@ async fn connect(links: &Arc<Links>, me: &BrokerProcess, to: i32) -> io::Result<
     let mut rng = links.rng();
     let mut changes = links.changes();
     loop {
-        sleep(rng.millis(0..MAX_CONNECT_MS) + links.slowness(me.id, to)).await;
+        sleep(rng.millis(0..MAX_CONNECT_MS) + links.slowness(me.id, to).unwrap_or_default()).await;
         let attempt = if *me.state.borrow() == ProcessState::Alive && !me.power.crashed() {
             links.attempt(me.id, to)
         } else {

@@ -168,14 +168,9 @@ impl Links {
         self.is_cut(from, to) || (bytes > SMALL_MTU && self.state.lock().small_mtu.contains(&(from, to)))
     }
 
-    /// Returns the additional delay of a link.
-    pub(super) fn slowness(&self, from: i32, to: i32) -> Duration {
-        self.state.lock().slow.get(&(from, to)).copied().unwrap_or_default()
-    }
-
-    /// Returns true if a link was given a delay of zero. It then has no random delays either.
-    pub(super) fn is_fast(&self, from: i32, to: i32) -> bool {
-        self.state.lock().slow.get(&(from, to)).is_some_and(Duration::is_zero)
+    /// Returns the additional delay of a link, if it was given one.
+    pub(super) fn slowness(&self, from: i32, to: i32) -> Option<Duration> {
+        self.state.lock().slow.get(&(from, to)).copied()
     }
 
     /// Returns a receiver that is notified when links were repaired, or when a process has begun to listen. Call it
@@ -194,7 +189,7 @@ impl Links {
         self.state.lock().small_mtu.extend(routes);
     }
 
-    /// Adds a delay to links.
+    /// Adds a delay to links. A delay of zero removes their random delays too.
     pub(crate) fn slow_down(&self, routes: impl IntoIterator<Item = (i32, i32)>, by: Duration) {
         self.state.lock().slow.extend(routes.into_iter().map(|route| (route, by)));
     }

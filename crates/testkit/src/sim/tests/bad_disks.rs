@@ -1,5 +1,6 @@
 //! Brokers that keep running with a bad disk.
 
+use std::path::PathBuf;
 use std::slice;
 use std::sync::Arc;
 use std::time::Duration;
@@ -86,6 +87,17 @@ fn a_broker_with_a_full_disk_gets_no_new_partitions() {
 }
 
 #[test]
+fn a_full_broker_does_not_keep_the_leaderships_of_a_dead_one() {
+    in_simulated_time(1, async {
+        let (context, _) = balanced_cluster(3).await;
+        fill(&context.fleet.nodes()[0]);
+        sleep(Duration::from_secs(2)).await;
+        context.fleet.nodes()[1].down(Down::Kill).await;
+        assert!(heal::is_led(&context, Some(2)).await);
+    });
+}
+
+#[test]
 fn no_leader_uses_up_the_reserve_of_a_full_majority() {
     in_simulated_time(1, async {
         let (context, topic) = balanced_cluster(3).await;
@@ -126,10 +138,11 @@ fn no_partition_is_placed_on_a_shard_with_a_corrupt_majority() {
     in_simulated_time(1, async {
         let (context, _) = balanced_cluster(3).await;
         let nodes = context.fleet.nodes();
+        let dir = PathBuf::from(format!("data/groups/{}", status::fetch(&context).await.unwrap().shards[0].group));
         for node in &nodes[1..] {
             node.down(Down::Stop).await;
-            let (disk, dir) = (node.disk(), std::path::Path::new("data/groups/1"));
-            disk.list(dir).unwrap().iter().for_each(|file| disk.flip_bit(&dir.join(&file.name), 9, 1).unwrap());
+            let disk = node.disk();
+            disk.list(&dir).unwrap().iter().for_each(|file| disk.flip_bit(&dir.join(&file.name), 9, 1).unwrap());
         }
         for node in &nodes[1..] {
             assert!(start_all(&context, slice::from_ref(node), "with a corrupt shard").await);

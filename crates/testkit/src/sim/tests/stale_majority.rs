@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client::OffsetAt;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::takeovers::{BALANCING_TIME, cluster_of, make_topic};
 use crate::sim::client::{Admin, Context};
@@ -47,6 +47,12 @@ async fn split_histories(seed: u64) -> (Context, BTreeMap<i32, i64>) {
 async fn expect_conflict(context: &Context) {
     let node = &context.fleet.nodes()[0];
     for _ in 0..2 {
+        // The binary exits in this case.
+        if let Some(broker) = node.broker()
+            && timeout(BALANCING_TIME, broker.until_controller_conflicts()).await.is_ok()
+        {
+            node.down(Down::Stop).await;
+        }
         sleep(2 * BALANCING_TIME).await;
         status::expect_truth(context, &Faulty::from([(1, &["other brokers have lost"][..])]), BALANCING_TIME).await;
         assert!(heal::is_led(context, Some(1)).await);

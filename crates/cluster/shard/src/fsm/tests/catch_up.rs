@@ -156,6 +156,22 @@ fn a_follower_behind_the_journal_copies_only_what_it_lacks() {
 }
 
 #[test]
+fn a_state_that_lacks_records_of_the_follower_is_not_fetched() {
+    for (records_after_fork, has_new_term) in [(0, false), (40, true)] {
+        let (mut leader, mut follower) = (Bench::new(), Bench::new());
+        grow(&mut leader, 0, 14);
+        grow(&mut follower, 0, 18);
+        if has_new_term {
+            leader.machine.term_started(EntryId { term: 9, ..id(leader.applied) });
+        }
+        grow(&mut leader, 14, 14 + records_after_fork);
+        let offer = leader.machine.offer().unwrap();
+        let error = fetch_from(&Leader::of(&leader), &follower, &offer).err().unwrap();
+        assert!(error.get_ref().unwrap().is::<raft::Conflict>(), "{error}");
+    }
+}
+
+#[test]
 fn a_wiped_disk_gets_everything() {
     let (mut leader, _) = behind();
     let mut follower = empty();

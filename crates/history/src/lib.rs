@@ -5,7 +5,7 @@
 //! check is a pure function in its own file, from a [`History`] to [`Finding`]s.
 //!
 //! ```
-//! use testkit::history::{Check, Partition, Recorder, check};
+//! use history::{Check, Partition, Recorder, check};
 //! let recorder = Recorder::default();
 //! let at = Partition::new("orders", 0);
 //! recorder.send("producer", &at, 1);
