@@ -24,7 +24,8 @@ fn the_only_broker_with_acknowledged_records_keeps_them_and_can_restore_the_clus
     cluster.broker(2).stop().unwrap();
     produce(cluster.broker(1), "only on broker 1\n");
     command(cluster.broker(1), "topic create forgotten --replication-factor 1").run();
-    [1, 3].into_iter().for_each(|id| drop(cluster.broker(id).stop().unwrap()));
+    cluster.broker(1).stop().unwrap();
+    cluster.broker(3).stop().unwrap();
 
     fs::remove_dir_all(&dir).unwrap();
     fs::rename(copy.path().join("data"), &dir).unwrap();

@@ -60,6 +60,7 @@ impl PeerRequest for Describe {
         Box::pin(async move {
             let settings = service.config().shared();
             let mut problems = service.local_problems().await;
+            problems.extend(service.corrupt_replicas());
             problems.extend(service.lost_majority());
             problems.extend(service.catch_up_progress());
             Description {

@@ -149,9 +149,11 @@ impl<'a> Planner<'a> {
             let avoided = members.iter().filter(|id| self.avoided.contains(id)).count();
             (!is_available || self.avoided.contains(&members[0]), avoided)
         };
-        let candidates = self.by_members.iter().filter_map(|((members, pinned), ids)| {
-            (!pinned && members.len() == replication_factor && !ids.is_empty()).then(|| (rank(members), ids))
-        });
+        let candidates = self
+            .by_members
+            .iter()
+            .filter(|((members, pinned), ids)| !pinned && members.len() == replication_factor && !ids.is_empty())
+            .map(|((members, _), ids)| (rank(members), ids));
         let best = candidates.clone().map(|(rank, _)| rank).min();
         let shards: Vec<RaftGroupId> =
             candidates.filter(|(rank, _)| Some(*rank) == best).flat_map(|(_, ids)| ids).copied().collect();

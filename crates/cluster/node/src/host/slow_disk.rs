@@ -8,6 +8,9 @@ use crate::problem::{Effect, Problem};
 /// The wait for one call from which it is reported.
 const SLOW: Duration = Duration::from_secs(10);
 
+/// The same for a write of the journal, which holds up all others.
+const STALLED: Duration = Duration::from_secs(3);
+
 /// The wait from which the broker is not ready. By then, clients' requests time out.
 const HUNG: Duration = Duration::from_secs(30);
 
@@ -18,7 +21,7 @@ impl Node {
         // A journal that waits for free space is reported as full.
         let of_journal = if self.journal.out_of_space() { Duration::ZERO } else { latency.current() };
         let wait = self.env.disk.io_wait().max(of_journal);
-        if wait >= SLOW {
+        if wait >= SLOW || (of_journal >= STALLED && !latency.is_slow()) {
             return Some(Problem::new(
                 if wait < HUNG { Effect::Limited } else { Effect::Down },
                 format!("a disk has not responded for {} s", wait.as_secs()),

@@ -9,7 +9,7 @@ use std::time::Duration;
 use controller::plan::{
     GroupSeen, Known, LeadershipTransfer, Policy, Seen, commands, leadership_transfers, unused_shards,
 };
-use controller::{ClusterImage, Command};
+use controller::{ClusterImage, Command, ShardImage};
 use model::{BrokerId, RaftGroupId};
 use peer::PeerState;
 use tokio::time::Instant;
@@ -32,14 +32,17 @@ pub(crate) async fn run(node: Arc<Node>) {
     while node.tick(CHECK_INTERVAL).await {
         let image = node.image();
         let with_bad_disks = node.links.conditions.brokers(Condition::has_bad_disk);
-        observer.bad_disk_at.extend(with_bad_disks.into_iter().map(|id| (id, Instant::now())));
+        observer.bad_disk_at.extend(with_bad_disks.iter().map(|id| (*id, Instant::now())));
         if !has_to_plan(&node, &image) {
             observer.forget();
             continue;
         }
         let (brokers, empty) = (observer.look(&node, &image), observer.look_for_empty(&image));
         let groups = groups(&node, &image);
-        let leaderless = observer.look_for_leaderless(&image, &groups);
+        let mut leaderless = observer.look_for_leaderless(&image, &groups);
+        // Such a shard elects a leader when the disk recovers, and a new one in its place would have none either.
+        let has_bad_disk = |shard: &ShardImage| shard.members.iter().any(|id| with_bad_disks.contains(id));
+        leaderless.retain(|shard, _| !image.shard(*shard).is_some_and(|shard| has_bad_disk(shard)));
         let mut known = Known { brokers, groups, empty, leaderless };
         let policy = policy(&node);
         act(&node, &image, &mut known, &policy).await;

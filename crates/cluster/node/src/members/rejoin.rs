@@ -81,6 +81,15 @@ impl Node {
         }
     }
 
+    /// Returns a problem if corrupt replicas here wait to be replaced.
+    pub fn corrupt_replicas(&self) -> Option<Problem> {
+        let corrupt = self.untrusted.all().into_iter().filter(|(_, reason)| *reason == Reason::Corrupt);
+        let names: Vec<String> = corrupt.map(|(group, _)| group.to_string()).collect();
+        let hint = "the other replicas replace them if they are a majority; otherwise see \"Corruption in a cluster\" in \
+                    docs/troubleshooting.md";
+        (!names.is_empty()).then(|| Problem::limited(format!("its replicas of {} are corrupt", names.join(", ")), hint))
+    }
+
     /// Advances the recovery of each untrusted replica by one step. Returns true if any replica may start now. Called
     /// about twice a second; each call repeats the removal requests to the leaders.
     pub(crate) async fn rejoin_shards(self: &Arc<Self>, image: &ClusterImage) -> bool {

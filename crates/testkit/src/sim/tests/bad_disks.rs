@@ -149,6 +149,7 @@ fn no_partition_is_placed_on_a_shard_with_a_corrupt_majority() {
         }
         sleep(BALANCING_TIME).await;
         assert!(!heal::is_led(&context, None).await);
+        assert!(super::operator::status(&context).await.contains("broker 3: its replicas of shard"));
         brokers_of_new_topic(&context, 3, 0).await;
     });
 }
