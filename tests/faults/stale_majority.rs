@@ -45,6 +45,7 @@ fn the_only_broker_with_acknowledged_records_keeps_them_and_can_restore_the_clus
     let repair = Program::new(binary()).args(["repair", "--lost-brokers", "2,3", "--accept-loss", "--data-dir"]);
     repair.arg(cluster.broker(1).data_dir()).run();
     restart_together(cluster.brokers_mut());
-    let consume = || command(&cluster.brokers()[2], "consume kept --from-beginning --timeout 1s").finish().stdout;
+    let consume =
+        || command(&cluster.brokers()[2], "consume kept --from-beginning --no-follow --timeout 1s").finish().stdout;
     wait_until("the records of broker 1", || consume() == "on all brokers\nonly on broker 1\n");
 }

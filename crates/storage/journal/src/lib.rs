@@ -48,7 +48,6 @@
 //! | `read`, `live_files` | reading entries from files; copying the files while they are written |
 //! | `recovery` | reading the journal at start |
 //! | `entry` | the entries of a Raft log, and the saved state of a group |
-//! | `latency` | how long the disk takes for a write |
 //! | `options`, `error`, `stats` | the options; the errors and the corruption found at start; counters for the metrics |
 
 mod entry;
@@ -59,7 +58,6 @@ mod group;
 mod group_log;
 mod index;
 mod journal;
-mod latency;
 mod live_files;
 mod options;
 mod queue;
@@ -78,10 +76,10 @@ pub use error::{Corruption, JournalError, Recovery};
 pub use files::is_journal_file;
 pub use group_log::GroupLog;
 pub use journal::Journal;
-pub use latency::Latency;
 pub use live_files::{LiveFile, LiveFiles};
 pub use options::Options;
 pub use stats::Stats;
+pub use writer::latency::Latency;
 
 /// A callback that is called once: when a request is durable (`durability=fsync`) or written (`durability=relaxed`), or
 /// when it has failed. The journal's thread calls it, or the caller's thread if the request is rejected at once. So it

@@ -6,6 +6,7 @@
 
 mod background_sync;
 mod batch;
+pub(crate) mod latency;
 mod placement;
 mod space;
 

@@ -157,14 +157,14 @@ fn a_follower_behind_the_journal_copies_only_what_it_lacks() {
 
 #[test]
 fn a_state_that_lacks_records_of_the_follower_is_not_fetched() {
-    for (records_after_fork, has_new_term) in [(0, false), (40, true)] {
+    for records_of_next_term in [0, 40] {
         let (mut leader, mut follower) = (Bench::new(), Bench::new());
         grow(&mut leader, 0, 14);
         grow(&mut follower, 0, 18);
-        if has_new_term {
-            leader.machine.term_started(EntryId { term: 9, ..id(leader.applied) });
+        for n in 1..=records_of_next_term {
+            let id = EntryId { term: TERM + 1, ..id(leader.applied + n) };
+            leader.machine.apply(id, &append(0, &batch(1, b"v"))).unwrap();
         }
-        grow(&mut leader, 14, 14 + records_after_fork);
         let offer = leader.machine.offer().unwrap();
         let error = fetch_from(&Leader::of(&leader), &follower, &offer).err().unwrap();
         assert!(error.get_ref().unwrap().is::<raft::Conflict>(), "{error}");
