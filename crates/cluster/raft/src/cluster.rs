@@ -18,6 +18,9 @@ impl<S: StateMachine> Group<S> {
     /// replies are awaited does not matter. A request addressed to another member is rejected. The addressee may be
     /// this same broker before it lost its data directory, and this member must not vote or acknowledge entries on its
     /// behalf.
+    ///
+    /// Call this on the [replication thread](crate::Config::replication_thread). On two threads, a heartbeat could renew
+    /// the leader's lease between the check of that lease and a vote.
     pub fn receive(&self, to: MemberId, request: Request) -> BoxFuture<'static, Result<Reply, RaftError>> {
         self.running().receive(to, request)
     }

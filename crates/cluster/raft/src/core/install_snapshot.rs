@@ -55,7 +55,7 @@ pub(super) async fn install(
         // The sender's vote is outdated, so it does not lead any more. Our vote in the reply tells it so.
         return Ok((messages::term_vote(&ours), InstallProgress::Installed));
     }
-    if raft.data_metrics().borrow_watched().last_applied >= Some(log_id(install.applied.id)) {
+    if has(raft, &install) {
         return Ok((term_vote, InstallProgress::Installed));
     }
     let mut outcome = start_or_join(raft, shared, install);
@@ -66,6 +66,11 @@ pub(super) async fn install(
             .map_or((term_vote, InstallProgress::Failed), |ours| (ours, InstallProgress::Installed)),
         Ok(Err(_)) => (term_vote, InstallProgress::Failed), // another state replaced it
     })
+}
+
+/// Returns true if this member has applied all entries of the offered state.
+fn has(raft: &Raft, install: &Install) -> bool {
+    raft.data_metrics().borrow_watched().last_applied >= Some(log_id(install.applied.id))
 }
 
 /// Starts an installation, or joins it if the same one is running or has succeeded. An installation of a different
@@ -93,8 +98,8 @@ fn start_or_join(raft: &Raft, shared: &Arc<SharedMember>, install: Install) -> w
                 // The guard must live until the state is installed.
                 Ok(_kept) => install_fetched(&raft, install).await.map_err(|err| err.to_string()),
                 Err(err) => {
-                    // With entries from a newer leader, this member rightly has more than the offer.
-                    let is_behind = shared.log.state().committed < Some(install.applied.id);
+                    // With entries from a newer leader, or a newer state, this member rightly has more than the offer.
+                    let is_behind = shared.log.state().committed < Some(install.applied.id) && !has(&raft, &install);
                     if is_behind && err.get_ref().is_some_and(|err| err.is::<Conflict>()) {
                         shared.note_contradicted();
                     }
