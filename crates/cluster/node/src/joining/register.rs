@@ -166,7 +166,10 @@ pub(crate) async fn watch_registration(node: Arc<Node>) {
 
 /// Asks the controller's leader if it lists a broker. Returns `None` without an answer.
 async fn is_listed(links: &Arc<Links>, id: BrokerId) -> Option<bool> {
-    let listed = links.ask(controller_leader(links)?, kinds::BROKER_ADDRESSES, Bytes::new()).await.ok()?;
+    let leader = controller_leader(links)?;
+    // Only a leader reports. The last known one may have returned with an empty disk, and list no broker.
+    links.ask_of(leader, kinds::REPORT, &[RaftGroupId::CONTROLLER]).await.pop()?;
+    let listed = links.ask(leader, kinds::BROKER_ADDRESSES, Bytes::new()).await.ok()?;
     Some(broker_addresses::decode(&listed)?.contains_key(&id))
 }
 
