@@ -89,11 +89,17 @@ fn a_copy_that_a_majority_needs_has_no_limit_and_status_advises_no_repair() {
             let Copying { context, topic, leader, other_follower } = copying().await;
             if is_leader_killed { leader } else { other_follower }.down(Down::Kill).await;
             let mut advice = String::new();
-            let offline = until("writable", async || {
-                advice += &status(&context).await;
-                accepts(&context, &topic, 6).await
-            });
-            let offline = offline.await;
+            // The copy without a limit may begin and end during one attempt to write.
+            let collect = async {
+                loop {
+                    advice += &status(&context).await;
+                }
+            };
+            let offline = tokio::select! {
+                biased;
+                offline = until("writable", async || accepts(&context, &topic, 6).await) => offline,
+                never = collect => never,
+            };
             assert!(offline < AT_THE_LIMIT / 3, "{offline:?}");
             assert!(advice.contains("a majority needs") && !advice.contains("--lost-brokers"), "{advice}");
         });

@@ -13,7 +13,7 @@ use crate::sim::fault::Down;
 use crate::sim::fleet::client_of;
 use crate::sim::run::{all_down, in_simulated_time, start_all};
 use crate::sim::status::{self, Faulty};
-use crate::sim::{heal, replicas};
+use crate::sim::{Rule, heal, replicas};
 
 /// Leaves broker 1 with records that brokers 2 and 3 don't have, and starts it beside them. The seed chooses the moment of
 /// the snapshot, and how much each side writes. Also returns the end offsets on broker 1.
@@ -59,7 +59,12 @@ async fn expect_conflict(context: &Context) {
         node.down(Down::Kill).await;
         node.start(BALANCING_TIME).await;
     }
-    assert_eq!(context.world.findings(), []);
+    expect_no_findings(context);
+}
+
+/// The majority has forgotten its votes with the records, so it may elect a second leader for an epoch.
+fn expect_no_findings(context: &Context) {
+    assert_eq!(context.world.findings().into_iter().find(|finding| finding.rule != Rule::TwoLeaders), None);
 }
 
 /// Returns the end offsets of all partitions.
@@ -76,7 +81,7 @@ async fn expect_recovered(context: &Context, expected_ends: BTreeMap<i32, i64>) 
     status::expect_truth(context, &Faulty::new(), heal::RECOVERY_TIMEOUT).await;
     assert_eq!(ends(context).await, expected_ends);
     replicas::expect_equal(context).await;
-    assert_eq!(context.world.findings(), []);
+    expect_no_findings(context);
 }
 
 #[test]
