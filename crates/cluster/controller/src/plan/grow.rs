@@ -41,8 +41,8 @@ pub fn rebalance(image: &ClusterImage, known: &Known, policy: &Policy, now_ms: i
         return None;
     }
     let mut loads = Loads::of(image);
-    let available: Vec<&BrokerImage> =
-        image.brokers().map(AsRef::as_ref).filter(|broker| broker.is_available()).collect();
+    let can_take = |broker: &&BrokerImage| broker.is_available() && !known.impaired.contains(&broker.id);
+    let available: Vec<&BrokerImage> = image.brokers().map(AsRef::as_ref).filter(can_take).collect();
     let mut shards: Vec<MembersChange> = Vec::new();
     while shards.len() < policy.moves {
         let movable = usable().filter(|shard| !shard.pinned);

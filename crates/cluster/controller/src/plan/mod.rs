@@ -63,6 +63,8 @@ pub struct Known {
     pub empty: BTreeMap<RaftGroupId, Duration>,
     /// How long each shard has had no leader, as observed by the planning broker.
     pub leaderless: BTreeMap<RaftGroupId, Duration>,
+    /// The brokers that can't write, or are much slower than the others. Balancing moves no replica to them.
+    pub impaired: BTreeSet<BrokerId>,
 }
 
 /// The state of a broker, as heartbeats show it. It holds durations instead of timestamps, so that a jump of the wall

@@ -43,7 +43,7 @@ pub(crate) async fn run(node: Arc<Node>) {
         // Such a shard elects a leader when the disk recovers, and a new one in its place would have none either.
         let has_bad_disk = |shard: &ShardImage| shard.members.iter().any(|id| with_bad_disks.contains(id));
         leaderless.retain(|shard, _| !image.shard(*shard).is_some_and(|shard| has_bad_disk(shard)));
-        let mut known = Known { brokers, groups, empty, leaderless };
+        let mut known = Known { brokers, groups, empty, leaderless, impaired: node.links.impaired_brokers() };
         let policy = policy(&node);
         act(&node, &image, &mut known, &policy).await;
         if node.config().auto_leader_rebalance_enable() {

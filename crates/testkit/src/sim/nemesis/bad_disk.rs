@@ -148,10 +148,15 @@ impl Worker {
     /// Checks that the partitions accept records, if a majority of their replicas can write.
     async fn expect_served(&self, state: &ClusterState, fault: BadDisk, node: &Node, lost: Option<i32>) {
         let is_writable = |id: &&BrokerId| Some(id.0) != lost && (id.0 != node.id() || fault.can_write());
+        // Balancing may have moved replicas since `state` was fetched.
+        let mut healthy = self.context.fleet.nodes().iter().filter(|it| it.id() != node.id() && Some(it.id()) != lost);
+        let image = healthy.find_map(|it| it.broker()).expect("a third broker runs").image();
+        let is_majority = |replicas: &[BrokerId]| replicas.iter().filter(is_writable).count() > replicas.len() / 2;
         let has_majority = |place: &SimPartition| {
+            let moved = image.topic(&place.topic.name).and_then(|topic| topic.partition(place.index));
             let topic = state.topics.iter().find(|topic| topic.name == place.topic.name);
             let replicas = topic.map_or(&[][..], |topic| &topic.partitions[place.index as usize].replicas);
-            replicas.iter().filter(is_writable).count() > replicas.len() / 2
+            is_majority(replicas) && moved.is_none_or(|it| is_majority(image.replicas(it)))
         };
         let time_limit = FAILOVER_TIMEOUT + fault.sync_time() * SYNCS_PER_FAILOVER;
         if !heal::are_written_within(&self.context, has_majority, lost, time_limit).await {

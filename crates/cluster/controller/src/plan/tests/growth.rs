@@ -25,6 +25,18 @@ fn a_single_broker_that_becomes_three_shares_its_partitions_and_its_vote() {
     assert_eq!(world.image().shards().filter(|shard| shard.members[0] == BrokerId(3)).count(), 2);
 }
 
+#[test]
+fn a_broker_with_a_bad_disk_gives_replicas_away_and_gets_none() {
+    for (impaired, is_balanced) in [(1, true), (4, false)] {
+        let mut world = World::new(3);
+        world.create_topic("orders", 48, 3);
+        world.known.impaired.insert(BrokerId(impaired));
+        join(&mut world, 4);
+        let stored = |id| world.stored().get(&id).copied().unwrap_or(0);
+        assert_eq!((stored(1) < 48, stored(4) > 0), (is_balanced, is_balanced));
+    }
+}
+
 /// Returns the replication factors that the partitions of a topic have.
 fn factors(world: &World, topic: &str) -> Vec<usize> {
     let partitions = &world.image().topic(topic).unwrap().partitions;
