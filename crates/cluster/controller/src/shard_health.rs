@@ -8,7 +8,7 @@ use model::{BrokerId, RaftGroupId};
 use crate::forward::Alone;
 use crate::image::ClusterImage;
 
-/// What a broker knows about the faults of shards and brokers. The cluster image does not record them.
+/// Reports the current faults of shards and brokers. The cluster image does not record them.
 pub trait ShardHealth: Send + Sync + Debug + 'static {
     /// Returns the current faults.
     fn faults(&self, image: &ClusterImage) -> Faults;

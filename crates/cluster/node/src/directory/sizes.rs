@@ -13,8 +13,8 @@ const RESERVE_SHARE: u64 = 8;
 const JOURNAL_FILE_SHARE: u64 = 32;
 
 /// The journal retains entries for lagging members, up to this multiple of `journal.checkpoint.bytes`. This must stay
-/// well below the size at which produce requests are rejected, which is twice as much (`MAX_CHECKPOINTS_BEHIND` in
-/// `broker`).
+/// well below the size at which produce requests are rejected, which is twice as much
+/// ([`Sizes::max_journal_bytes`]).
 const RETAINED_CHECKPOINTS: u64 = 8;
 
 /// The cap on `journal.burst.bytes`, as a multiple of `journal.checkpoint.bytes`. Like [`RETAINED_CHECKPOINTS`], it must

@@ -9,7 +9,7 @@
 //! | `workers` | the threads of the Raft groups and of the journal |
 //! | `descriptors` | divides the open files between segments and clients |
 //! | `cgroup`, `memory` | find the memory limit, and divide it between buffers, caches and threads |
-//! | `slow_disk` | detects a disk that does not respond |
+//! | `slow_disk` | detects a disk that is slow or does not respond |
 //! | `process` | the memory and the CPU time of this process |
 //! | `striped`, `log_limit` | counters for many threads; a limit on the log lines that clients cause |
 //! | `sockets` | binds the sockets of a host name |

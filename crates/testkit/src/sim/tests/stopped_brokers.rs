@@ -1,4 +1,4 @@
-//! What clients are told about a broker that was stopped.
+//! Tests the metadata of a broker that was stopped.
 
 use std::time::Duration;
 
