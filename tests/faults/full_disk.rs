@@ -10,12 +10,12 @@ use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::error::KafkaError;
 use rdkafka::types::RDKafkaErrorCode;
 use rdkafka::{Offset, TopicPartitionList};
-use support::librdkafka::{config, create_topic, flush, producer};
+use support::librdkafka::{config, create_topic, create_topic_on, flush, producer};
 use support::{LIMIT, amqp};
 use testkit::amqp::Event;
-use testkit::process::{Broker, Launch};
+use testkit::process::{Broker, Cluster, Launch};
 
-use crate::bucket::{command, wait_until};
+use crate::bucket::{command, wait_for_problem, wait_until};
 use crate::kit::files::{cut, named};
 use crate::kit::mount::Tmpfs;
 use crate::kit::records::{KeptRecords, bounds};
@@ -113,6 +113,26 @@ fn deleting_records_frees_space_on_a_full_disk() {
     assert_eq!(deleted.elements()[0].offset(), Offset::Offset(end - 10));
     kept.forget_below(0, end - 10);
     assert_recovers(&mut broker, &mut kept);
+}
+
+#[test]
+fn a_follower_with_a_smaller_disk_stops_at_its_reserve_and_recovers_when_a_topic_is_deleted() {
+    let disk = Tmpfs::of_mib(2 * DISK_MIB);
+    let mut cluster = Cluster::start_as(&[Broker::launch(), Broker::launch(), launch_on(&disk)]).unwrap();
+    let addresses = cluster.addresses();
+    let (mut large, mut kept) = (KeptRecords::of("large"), KeptRecords::of("kept"));
+    ["large", "kept"].into_iter().for_each(|topic| create_topic_on(&addresses, topic, &[1, 2, 3]));
+    (0..10).for_each(|_| large.produce(&addresses, 0, 1000, 8000));
+    kept.produce(&addresses, 0, 100, 1000);
+    wait_for_problem(cluster.broker(1), "broker 3: the disk is full");
+    cluster.broker(3).restart().unwrap();
+    assert!(!is_full(disk.path()));
+
+    command(cluster.broker(1), "topic delete large").run();
+    wait_until("a healthy cluster", || command(cluster.broker(1), "cluster status").finish().status.success());
+    cluster.broker(1).kill().unwrap();
+    kept.produce(&addresses, 0, 100, 1000);
+    kept.check(&addresses, 0);
 }
 
 #[test]

@@ -1,15 +1,11 @@
 //! A broker that missed records forms a majority with one that was started from an older copy of its directory.
 
-use std::{fs, thread};
+use std::fs;
 
 use support::{LIMIT, Program};
 use testkit::process::{Broker, Cluster, binary};
 
-use crate::bucket::{command, wait_for_problem, wait_until};
-
-fn restart_together(brokers: &mut [Broker]) {
-    thread::scope(|scope| brokers.iter_mut().for_each(|broker| drop(scope.spawn(|| broker.restart().unwrap()))));
-}
+use crate::bucket::{command, restart_together, wait_for_problem, wait_until};
 
 #[test]
 fn the_only_broker_with_acknowledged_records_keeps_them_and_can_restore_the_cluster() {

@@ -86,6 +86,12 @@ fn outcome(program: Program) -> (bool, String) {
     (finished.status.success(), finished.stdout + &finished.stderr)
 }
 
+/// Kills brokers and starts them at the same time, since none of them becomes ready without a majority.
+pub(crate) fn restart_together(brokers: &mut [Broker]) {
+    brokers.iter_mut().for_each(|broker| broker.kill().unwrap());
+    std::thread::scope(|scope| brokers.iter_mut().for_each(|broker| drop(scope.spawn(|| broker.restart().unwrap()))));
+}
+
 /// Returns a command of `tidelog` for a broker. Its arguments are separated by spaces.
 pub(crate) fn command(broker: &Broker, line: &str) -> Program {
     Program::new(binary()).args(line.split(' ')).env("TIDELOG_BOOTSTRAP", &broker.address())

@@ -15,6 +15,7 @@ use support::{LIMIT, Program};
 use testkit::process::{Broker, Cluster, Launch};
 
 use super::tidelog;
+use crate::bucket::restart_together;
 use crate::kit::files::{flip, holding, overwrite, position_of};
 use crate::kit::records::read_from;
 
@@ -100,15 +101,6 @@ impl Setup {
     fn assert_reads(&self, topic: &str, offsets: impl Iterator<Item = i64>) {
         let read = read_from(&self.cluster.addresses(), topic, 0, Offset::Beginning);
         assert_eq!(read, offsets.map(|offset| (offset, value(offset))).collect());
-    }
-
-    fn restart_all(&mut self) {
-        self.cluster.brokers_mut().iter_mut().for_each(|broker| broker.kill().unwrap());
-        std::thread::scope(|scope| {
-            for broker in self.cluster.brokers_mut() {
-                scope.spawn(|| broker.restart().unwrap());
-            }
-        });
     }
 
     #[track_caller]
@@ -225,7 +217,7 @@ fn an_empty_broker_catches_up_around_a_lost_batch_and_one_command_gives_up_only_
     assert_eq!(setup.tidelog("consume kept --share workers --count 10").run(), lines(others(12)));
 
     setup.produce("kept", 12..14);
-    setup.restart_all();
+    restart_together(setup.cluster.brokers_mut());
     setup.assert_reads("kept", others(14));
     setup.wait_until_healthy();
     let segments = [1, 2, 3].map(|id| fs::read(setup.place(id, "kept", 13).0).unwrap());
@@ -244,7 +236,7 @@ fn the_cluster_is_healthy_after_the_deletion_of_a_lost_batch_also_after_restarts
 
     setup.tidelog("topic delete-records kept --before 6").run();
     setup.wait_until_healthy();
-    setup.restart_all();
+    restart_together(setup.cluster.brokers_mut());
     setup.assert_reads("kept", 6..12);
     setup.wait_until_healthy();
 }

@@ -8,7 +8,7 @@ use support::librdkafka::{create_topic_on, producer};
 use testkit::process::Cluster;
 
 use super::*;
-use crate::bucket::{wait_for_problem, wait_until};
+use crate::bucket::{restart_together, wait_for_problem, wait_until};
 use crate::kit::files::{flip, named, position_of};
 use crate::kit::mount::Tmpfs;
 use crate::kit::strace::Fault;
@@ -70,10 +70,7 @@ fn the_process_dies_and_then_all_do() {
     let mut it = Scenario::begin();
     it.cluster.broker(3).kill().unwrap();
     it.write("meanwhile");
-    [1, 2].into_iter().for_each(|id| it.cluster.broker(id).kill().unwrap());
-    std::thread::scope(|scope| {
-        it.cluster.brokers_mut().iter_mut().for_each(|broker| drop(scope.spawn(|| broker.restart().unwrap())));
-    });
+    restart_together(it.cluster.brokers_mut());
     it.check_recovery();
 }
 

@@ -232,7 +232,7 @@ impl ClusterState {
         let ids: Vec<String> = leaderless.map(|shard| shard.group.to_string()).collect();
         let is_reported = self.under_replicated().any(|partition| partition.leader.is_none());
         (!ids.is_empty() && self.cluster.away.is_empty() && !is_reported).then(|| Problem {
-            what: format!("the shards {} have no leader: their partitions can't be written or read", list(ids)),
+            what: format!("the shards {} have no leader: any partitions in them can't be written or read", list(ids)),
             hint: NO_MAJORITY.to_owned(),
         })
     }

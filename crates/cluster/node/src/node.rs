@@ -11,6 +11,7 @@ use journal::Journal;
 use log::FileCache;
 use model::BrokerId;
 use raft::MemberId;
+use shard::DiskSpace;
 use tokio::sync::watch;
 use tokio::time::timeout_at;
 
@@ -67,8 +68,8 @@ pub struct Node {
     pub(crate) clients: OnceLock<AnswerCall>,
     /// True if the cluster has removed this broker while it runs.
     pub(crate) is_removed: AtomicBool,
-    /// True if only the reserve of the disk is free. The task that measures the free space sets it.
-    pub is_disk_full: AtomicBool,
+    /// The free space that records may use.
+    pub disk_space: Arc<DiskSpace>,
     /// Sent when the controller's replica has stopped because it conflicts with its leader.
     pub(crate) controller_conflict: Stop,
     /// The signal that stops the background work.

@@ -13,7 +13,7 @@ use journal::Journal;
 use log::FileCache;
 use model::{BrokerId, HostPort, RaftGroupId};
 use raft::MemberId;
-use shard::sweep;
+use shard::{DiskSpace, sweep};
 use tokio::time::timeout;
 
 use crate::bucket_access::BucketAccess;
@@ -130,6 +130,8 @@ impl Node {
         if let Some(bucket) = &bucket {
             files.set_bucket(bucket.clone(), memory.bucket_cache_bytes);
         }
+        let disk_space = DiskSpace::new(env.disk.clone(), dir.clone(), sizes.reserve_bytes, sizes.max_journal_bytes());
+        disk_space.measure(&journal);
         let node = Arc::new(Node {
             topics: Topics::new(settings.clone()),
             shards: links.shards().clone(),
@@ -138,7 +140,7 @@ impl Node {
             bucket,
             bucket_access: BucketAccess::new(bucket_record),
             is_removed: false.into(),
-            is_disk_full: false.into(),
+            disk_space: Arc::new(disk_space),
             controller_conflict: Stop::default(),
             stop: Stop::default(),
             untrusted: UntrustedReplicas::default(),

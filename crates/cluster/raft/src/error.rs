@@ -18,6 +18,14 @@ pub enum RaftError {
         /// The error of the storage.
         reason: Arc<str>,
     },
+    /// This member can't answer another member's request.
+    #[error("raft group {group}: {reason}")]
+    Unanswered {
+        /// The id of the group.
+        group: RaftGroupId,
+        /// The cause, such as a state machine that hangs.
+        reason: Arc<str>,
+    },
     /// This version can't read the group's records in the journal or the manifest.
     #[error("raft group {group} holds a {what} that this version can't read; use the version that wrote it")]
     Unreadable {

@@ -25,6 +25,9 @@ pub struct Applied {
 /// installed, or when the member has to take a different one.
 pub type Kept = Box<dyn Send>;
 
+/// The future of a [`CatchUp::fetch`].
+pub type Fetching = BoxFuture<'static, io::Result<Kept>>;
+
 /// The error inside the `io::Error` of a [`CatchUp::fetch`] whose offer lacks a part of this member's state. The member then
 /// [stops](crate::Group::is_contradicted).
 #[derive(Debug, thiserror::Error)]
@@ -36,9 +39,17 @@ pub trait CatchUp: Send + Sync + Debug + 'static {
     /// Copies from the leader's broker the parts of an [offer](StateMachine::offer) that this broker lacks. The copy is
     /// stored beside the current state, which stays in use and may change meanwhile. [`StateMachine::install`] follows.
     ///
+    /// `index` is that of the last entry in the offered state.
+    ///
     /// The call may take long. It is repeated after an error, a restart or a change of leader, and need not fetch again
     /// what it has already. The future is dropped when the member has to take a different state.
-    fn fetch(&self, group: RaftGroupId, from: MemberId, offer: Bytes) -> BoxFuture<'static, io::Result<Kept>>;
+    fn fetch(&self, group: RaftGroupId, from: MemberId, index: u64, offer: Bytes) -> Fetching;
+
+    /// Returns true if this follower may store `bytes` of new proposals. If it may not, and the other members commit them,
+    /// the leader offers its state instead. Must not block.
+    fn has_room(&self, _group: RaftGroupId, _bytes: usize, _are_committed: bool) -> bool {
+        true
+    }
 }
 
 /// A deterministic state machine: replicas that applied the same entries have the same state.

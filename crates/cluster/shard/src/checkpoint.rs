@@ -93,6 +93,7 @@ impl PartitionRecord {
 impl Machine {
     /// Captures the state at `applied`. The returned job makes the state durable while more entries are applied.
     pub(crate) fn begin_checkpoint(&mut self, applied: Applied) -> Box<dyn FnOnce() -> io::Result<()> + Send> {
+        self.delete_obsolete(&applied);
         if self.waits.is_none() && self.health.is_stalled() {
             self.health.recover(); // all entries that waited for the disk are applied by now
         }

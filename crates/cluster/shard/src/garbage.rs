@@ -13,7 +13,7 @@ use log::LogDescription;
 use model::PartitionId;
 use serde::{Deserialize, Serialize};
 
-use crate::limits::{MAX_PIN_MS, MAX_PINS, MAX_STATE_BYTES, PIN_IDLE_MS};
+use crate::limits::{MAX_PIN_MS, MAX_PINS, MAX_STATE_BYTES, PIN_IDLE_MS, URGENT_PIN_IDLE_MS};
 use crate::partition::Partition;
 
 /// The files that wait to be removed.
@@ -148,9 +148,13 @@ impl Garbage {
         Some(pin.state.clone())
     }
 
-    /// Makes all items due.
-    pub(crate) fn end_delays(&mut self) {
+    /// Makes all items due, and lets the pins that nobody uses expire soon.
+    pub(crate) fn hurry(&mut self, now_ms: i64) {
         self.items.iter_mut().for_each(|item| item.due_ms = Some(i64::MIN));
+        let soon_ms = now_ms.saturating_add(URGENT_PIN_IDLE_MS);
+        for pin in self.pins.values_mut() {
+            pin.idle_until_ms = Some(pin.idle_until_ms.map_or(soon_ms, |until_ms| until_ms.min(soon_ms)));
+        }
     }
 
     /// Takes the items whose files may be removed at `now_ms`. Also ends the pins that have expired, so it must be

@@ -14,7 +14,7 @@
 //! | `producers` | idempotent producers: duplicates, gaps, fencing |
 //! | `transactions`, `transaction_steps`, `committed` | open and aborted transactions; their begin and end; `read_committed` reads |
 //! | `producer_queries` | requests about idempotent producers, which the state machine answers |
-//! | `health` | rejecting writes while the disk fails |
+//! | `health`, `disk_space` | rejecting writes while the disk fails; while it is full |
 //! | `checkpoint`, `pending_checkpoint`, `manifest_keys` | writing the manifest; the changes not yet written; its keys |
 //! | `objects` | segments in the bucket (object storage), and the objects to delete from it |
 //! | `garbage`, `restore` | the removal of old files, and the start from a manifest |
@@ -29,6 +29,7 @@ mod catch_up;
 mod checkpoint;
 mod committed;
 mod described;
+mod disk_space;
 pub mod entry;
 mod error;
 mod feed;
@@ -59,6 +60,7 @@ mod waiters;
 pub use catch_up::{CorruptAtSource, Reading, Source};
 pub use committed::Committed;
 pub use described::{Described, describe};
+pub use disk_space::DiskSpace;
 pub use error::ShardError;
 pub use fsm::Machine;
 pub use health::Health;

@@ -14,6 +14,9 @@ pub(crate) const MAX_STATE_BYTES: u64 = 1024 * 1024 * 1024;
 /// retry interval.
 pub(crate) const PIN_IDLE_MS: i64 = 60_000;
 
+/// The same while the disk is nearly full. A member that was only slow gets a new offer, and keeps what it has fetched.
+pub(crate) const URGENT_PIN_IDLE_MS: i64 = 10_000;
+
 /// Milliseconds for which files are kept for a member that is still fetching. The bound keeps the leader's disk from
 /// filling up.
 pub(crate) const MAX_PIN_MS: i64 = 60 * 60 * 1000;

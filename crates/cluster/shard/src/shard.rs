@@ -176,7 +176,7 @@ impl Shard {
         let due = {
             let garbage = &mut self.0.unsaved.lock().garbage;
             if is_urgent {
-                garbage.end_delays();
+                garbage.hurry(now_ms);
             }
             garbage.take_due(now_ms)
         };
@@ -213,14 +213,21 @@ impl Shard {
     /// # Errors
     /// Errors of the disk and of the source, and corrupt data from the leader ([`CorruptAtSource`](crate::CorruptAtSource)).
     /// Data that was fetched before the error stays for the next try.
-    pub async fn fetch_offered(&self, offer: Bytes, source: &dyn Source, reserve_bytes: u64) -> io::Result<raft::Kept> {
+    pub async fn fetch_offered(
+        &self,
+        index: u64,
+        offer: Bytes,
+        source: &dyn Source,
+        reserve_bytes: u64,
+    ) -> io::Result<raft::Kept> {
         let here = LocalShard {
             disk: self.0.disk.clone(),
             view: self.0.view.clone(),
             stage: self.0.stage.clone(),
+            unsaved: self.0.unsaved.clone(),
             reserve_bytes,
         };
-        Ok(Box::new(fetch(here, offer, source, &*self.0.executor).await?))
+        Ok(Box::new(fetch(here, index, offer, source, &*self.0.executor).await?))
     }
 
     /// Makes the running checkpoint and all later ones fail before their next sync. This is for a shutdown.

@@ -54,6 +54,11 @@ impl CatchUp {
         }
         let what =
             format!("{behind} of {} Raft groups on this broker are still catching up after its start", groups.len());
-        Some(Problem::down(what, "it catches up automatically: don't stop another broker until then"))
+        let hint = if reports.len() < groups.len() {
+            "some have no leader; if that lasts, `tidelog cluster status` names the cause: don't stop another broker"
+        } else {
+            "it catches up automatically: don't stop another broker until then"
+        };
+        Some(Problem::down(what, hint))
     }
 }

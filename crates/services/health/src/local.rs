@@ -144,11 +144,11 @@ impl Health {
             let what = "the disk has failed and accepts no writes";
             return Some(Problem::down(what, "repair it and restart the broker"));
         }
-        if self.partitions.disk_space.is_full() {
+        if self.disk_space.is_full() {
             let what = "the disk is full; produce requests are rejected until there is free space";
             return Some(Problem::limited(what, "delete topics or records, or enlarge the disk"));
         }
-        self.partitions.disk_space.is_behind(self.journal.live_bytes()).then(|| {
+        self.disk_space.is_behind(self.journal.live_bytes()).then(|| {
             let what = "the journal is full; produce requests are rejected until a checkpoint frees it";
             Problem::limited(what, "read the broker's log: the disk is too slow, or a shard is corrupt")
         })

@@ -51,7 +51,7 @@ async fn take_checkpoints(service: &Maintenance) {
         }
         let live_bytes = service.journal.live_bytes();
         let mut held_bytes = service.partitions.backpressure.held_bytes(live_bytes);
-        let is_stuck = taken.elapsed() >= RETRY_BACKOFF && service.partitions.disk_space.is_behind(live_bytes);
+        let is_stuck = taken.elapsed() >= RETRY_BACKOFF && service.disk_space.is_behind(live_bytes);
         if is_stuck || is_due(service, held_bytes, taken) {
             let written_before = service.journal.stats().bytes;
             checkpoint_all(service, &mut troubles).await;
@@ -89,8 +89,8 @@ impl Renewal {
 /// byte is enough.
 fn is_due(service: &Maintenance, held_bytes: u64, last: Instant) -> bool {
     let live_bytes = service.journal.live_bytes();
-    let is_burst = last.elapsed() < Sizes::BURST_DURATION
-        && !service.partitions.disk_space.awaits_checkpoint(live_bytes, held_bytes);
+    let is_burst =
+        last.elapsed() < Sizes::BURST_DURATION && !service.disk_space.awaits_checkpoint(live_bytes, held_bytes);
     let limit = if is_burst { service.sizes.burst_bytes } else { service.sizes.checkpoint_bytes };
     let freed_bytes = live_bytes.saturating_sub(held_bytes);
     freed_bytes > limit || (freed_bytes > 0 && service.journal.out_of_space())
@@ -122,7 +122,7 @@ async fn collect_garbage(service: &Maintenance, uptime: Duration, troubles: &mut
         if here.shard.has_garbage() && health.accepts_writes() {
             troubles.note(here.shard.id(), here.shard.checkpoint().await);
         }
-        here.shard.collect_garbage(uptime, service.partitions.disk_space.is_low());
+        here.shard.collect_garbage(uptime, service.disk_space.is_low());
         if health.is_stalled() {
             // A checkpoint first retries the writes that the disk rejected. Followers need it too, because they may get
             // no new entry for a long time.

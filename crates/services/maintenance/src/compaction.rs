@@ -116,7 +116,7 @@ async fn stops_within(service: &Maintenance, time: Duration) -> bool {
 /// Picks the log that needs compaction most, among those that are open here and not being compacted. The log is
 /// reserved until the candidate is dropped.
 fn pick(service: &Arc<Maintenance>) -> Option<Candidate> {
-    if service.partitions.disk_space.is_full() {
+    if service.disk_space.is_full() {
         return None; // the remaining space is for deletes and retention
     }
     let now_ms = service.env.stable_clock.now_ms();
@@ -257,7 +257,7 @@ async fn pass(
         let bytes_per_second = bytes_per_second(service);
         // A tenth of the bytes allowed per second, so that a low limit spreads the work evenly.
         let step_bytes = ((bytes_per_second / 10.0) as u64).clamp(MIN_STEP_BYTES, STEP_BYTES);
-        if service.partitions.disk_space.is_full() {
+        if service.disk_space.is_full() {
             return Err(GivenUp::DiskFull);
         }
         if service.image().move_of(partition.id).is_some() {

@@ -1,8 +1,7 @@
-//! Measures the free space on the disk. Records are rejected while there is too little (`partitions::DiskSpace`).
+//! Measures the free space on the disk. Records are rejected while there is too little (`shard::DiskSpace`).
 //! This is a separate task, because a checkpoint may take long, especially on a full disk. It also logs a disk that is slow.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use crate::forecast::DiskUsage;
@@ -22,10 +21,9 @@ pub(crate) async fn run(service: Arc<Maintenance>) {
             (true, None) => tracing::info!("the disk responds again"),
             _ => {}
         }
-        if let Some(available_bytes) = service.partitions.disk_space.measure(&service.journal) {
+        if let Some(available_bytes) = service.disk_space.measure(&service.journal) {
             service.counters.disk.note(available_bytes);
         }
-        service.is_disk_full.store(service.partitions.disk_space.is_full(), Ordering::Relaxed);
     }
 }
 

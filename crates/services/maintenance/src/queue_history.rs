@@ -46,7 +46,7 @@ impl PeerRequest for DeleteHistory {
 /// Watches the free space until the broker stops.
 pub(crate) async fn run(service: Arc<Maintenance>) {
     while service.tick(CHECK_INTERVAL).await {
-        if !service.partitions.disk_space.is_low() {
+        if !service.disk_space.is_low() {
             continue;
         }
         let mut by_leader: BTreeMap<BrokerId, Vec<RaftGroupId>> = BTreeMap::new();

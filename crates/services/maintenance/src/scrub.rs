@@ -28,8 +28,11 @@ const BACKOFF_FACTOR: u32 = 9;
 /// The time without appends after which the active segment is checked.
 const IDLE_MS: i64 = 60_000;
 
-/// The interval at which the settings are read again, to see if a scrub is due, and the progress is saved.
+/// The longest interval at which the broker checks if a scrub is due, and saves the progress.
 const CHECK_INTERVAL: Duration = Duration::from_secs(60);
+
+/// The interval at which `log.scrub.interval.ms` is read again.
+const SETTING_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Scrubs every `log.scrub.interval.ms`, until the broker stops.
 pub(crate) async fn run(service: Arc<Maintenance>) {
@@ -40,7 +43,7 @@ pub(crate) async fn run(service: Arc<Maintenance>) {
     if scrub.reject_known_corruption().await.is_err() {
         return;
     }
-    while let Ok(()) = scrub.pause(scrub.until_next_look()).await {
+    while let Ok(()) = scrub.wait_for_next_look().await {
         if scrub.is_due() && scrub.search().await.is_err() {
             break;
         }
@@ -69,11 +72,16 @@ struct Scrub<'a> {
 }
 
 impl Scrub<'_> {
-    /// Returns the time until the next check whether a scrub is due. The first check after startup waits just as long.
-    fn until_next_look(&self) -> Duration {
-        match self.service.config().log_scrub_interval_ms() {
-            interval_ms @ 0.. => CHECK_INTERVAL.min(Duration::from_millis(interval_ms.unsigned_abs().max(100))),
-            _ => CHECK_INTERVAL,
+    /// Waits for the next check whether a scrub is due. The first check after startup waits just as long.
+    async fn wait_for_next_look(&self) -> Result<(), Stopped> {
+        let begun = Instant::now();
+        loop {
+            let interval_ms = u64::try_from(self.service.config().log_scrub_interval_ms()).unwrap_or(u64::MAX);
+            let left = CHECK_INTERVAL.min(Duration::from_millis(interval_ms.max(100))).saturating_sub(begun.elapsed());
+            self.pause(left.min(SETTING_INTERVAL)).await?;
+            if left <= SETTING_INTERVAL {
+                return Ok(());
+            }
         }
     }
 

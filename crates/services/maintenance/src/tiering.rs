@@ -268,7 +268,7 @@ async fn forget_remote_part(service: &Maintenance, here: &ShardReplica) -> Resul
 /// disk is full, the local retention is treated as zero.
 async fn release(service: &Maintenance, here: &ShardReplica, bucket: &Bucket) -> Result<(), UploadError> {
     let now_ms = service.env.stable_clock.now_ms();
-    let is_full = service.partitions.disk_space.is_full();
+    let is_full = service.disk_space.is_full();
     let retained = |config: &TopicConfig| {
         let (ms, bytes) = if is_full { (0, 0) } else { config.local_retention() };
         LocalRetention { ms, bytes }

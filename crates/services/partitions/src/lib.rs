@@ -27,7 +27,6 @@ mod traffic;
 pub use append::admission::{Admitted, TopicRef, Writable, Write, WriteTurn};
 pub use append::backpressure::{Backpressure, wait_for_disk, write_back};
 pub use append::deadline::Deadline;
-pub use append::disk_space::DiskSpace;
 pub use append::own_records::AppendRequest;
 pub use append::pipeline::TransactionOptions;
 pub use append::rejected::Rejected;

@@ -9,7 +9,6 @@ use node::{LogLimit, Node};
 use transactions::Transactions;
 
 use crate::append::backpressure::Backpressure;
-use crate::append::disk_space::DiskSpace;
 use crate::append::known_schemas::KnownSchemas;
 use crate::append::recompression::Recompressions;
 use crate::read::beyond_copy::BeyondCopy;
@@ -27,8 +26,6 @@ pub struct Partitions {
     pub(crate) recompressions: Recompressions,
     pub(crate) schemas: KnownSchemas,
     pub(crate) refetches: Refetches,
-    /// The free space that appends may use.
-    pub disk_space: DiskSpace,
     /// Delays appends while the disk is behind.
     pub backpressure: Backpressure,
     /// The partitions that can't be read.
@@ -44,15 +41,13 @@ pub struct Partitions {
 }
 
 impl Partitions {
-    /// Creates the service, and measures the free space on the disk.
+    /// Creates the service.
     pub fn new(
         node: Arc<Node>,
         access: Arc<AccessControl>,
         backups: Arc<BackupSync>,
         transactions: Arc<Transactions>,
     ) -> Arc<Self> {
-        let disk_space = DiskSpace::new(node.env.disk.clone(), node.config().data_dir(), node.sizes);
-        disk_space.measure(&node.journal);
         Arc::new(Partitions {
             access,
             backups,
@@ -60,7 +55,6 @@ impl Partitions {
             recompressions: Recompressions::new(node.memory.recompressions),
             schemas: KnownSchemas::default(),
             refetches: Refetches::default(),
-            disk_space,
             backpressure: Backpressure::default(),
             failed_reads: FailedReads::default(),
             beyond_copy: BeyondCopy::default(),

@@ -45,6 +45,11 @@ impl LogDescription {
         self.segments.iter().map(|segment| segment.log_bytes).sum()
     }
 
+    /// Returns the offset below which this log has no batch on the disk or in the bucket.
+    pub fn deleted_below(&self) -> i64 {
+        self.segments.first().map_or(self.log_start, |first| first.base_offset.min(self.log_start))
+    }
+
     /// Returns true if this log lacks the last record of another replica: it ends before it, or has a record of another
     /// leader epoch there. A record that this log has deleted is not missing.
     pub fn lacks_end_of(&self, other: &PartitionLog) -> bool {

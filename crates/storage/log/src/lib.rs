@@ -77,7 +77,7 @@ pub use read::range::ReadRange;
 pub use record::TimestampOffset;
 pub use settings::LogSettings;
 pub use tiering::{LocalRetention, NextObject, ObjectLabels, SegmentObject, StoredRange, Tiers, Trailer, Upload};
-pub use transfer::{PIECE_BYTES, Piece, Transfer, disk_bytes_needed, missing_bytes};
+pub use transfer::{CopySize, PIECE_BYTES, Piece, Transfer};
 pub use write::checkpoint::{SyncJob, delete_dir};
 pub use write::write_back::WriteBack;
 pub use write::write_behind::WriteBehind;

@@ -302,25 +302,27 @@ impl IncomingFile {
     }
 }
 
-/// Returns the bytes that copying the log `theirs` needs on the disk, before a transfer has begun. `ours` is this
-/// replica's log. The missing end of a segment counts twice, as in [`Transfer::room_bytes`].
-pub fn disk_bytes_needed(ours: Option<&PartitionLog>, theirs: &LogDescription) -> Result<u64, LogError> {
-    let room = |plan: SegmentPlan| match plan.missing {
-        MissingPart::Nothing(_) | MissingPart::InBucket => 0,
-        MissingPart::End(segment, _) => 2 * (plan.theirs.log_bytes - segment.info.log_bytes),
-        MissingPart::All => plan.theirs.log_bytes,
-    };
-    Ok(plans_from(ours, theirs)?.into_iter().map(room).sum())
+/// The size of a copy of a log, before its transfer has begun.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct CopySize {
+    /// The bytes of the batches to fetch.
+    pub missing_bytes: u64,
+    /// The bytes that the copy needs on the disk. The missing end of a segment counts twice, as in
+    /// [`Transfer::room_bytes`].
+    pub disk_bytes: u64,
 }
 
-/// Returns the bytes of the batches that copying the log `theirs` fetches. `ours` is this replica's log.
-pub fn missing_bytes(ours: Option<&PartitionLog>, theirs: &LogDescription) -> Result<u64, LogError> {
-    let missing = |plan: SegmentPlan| match plan.missing {
-        MissingPart::Nothing(_) | MissingPart::InBucket => 0,
-        MissingPart::End(segment, _) => plan.theirs.log_bytes - segment.info.log_bytes,
-        MissingPart::All => plan.theirs.log_bytes,
-    };
-    Ok(plans_from(ours, theirs)?.into_iter().map(missing).sum())
+impl CopySize {
+    /// Adds a copy of the log `theirs`. `ours` is this replica's log.
+    pub fn add(&mut self, ours: Option<&PartitionLog>, theirs: &LogDescription) -> Result<(), LogError> {
+        for plan in plans_from(ours, theirs)? {
+            let Some((position, _)) = plan.missing.start_in(&plan.theirs) else { continue };
+            let bytes = plan.theirs.log_bytes - position;
+            self.missing_bytes += bytes;
+            self.disk_bytes += if matches!(plan.missing, MissingPart::End(..)) { 2 * bytes } else { bytes };
+        }
+        Ok(())
+    }
 }
 
 /// Compares the log `theirs` with `ours`. Returns a plan for each non-empty segment of `theirs`.

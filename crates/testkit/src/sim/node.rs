@@ -142,6 +142,16 @@ impl Node {
         self.disk_delay.send_replace(time);
     }
 
+    /// Limits the disk, so that this many bytes are free. The broker keeps 4 MiB in reserve (`disk.reserve.bytes`).
+    pub(crate) fn leave_free(&self, bytes: u64) {
+        const LARGE_CAPACITY: u64 = 1 << 40;
+        let disk = self.disk();
+        // The used bytes are the difference between a capacity and the free space.
+        disk.set_capacity(Some(LARGE_CAPACITY));
+        let free = disk::Disk::available_bytes(&disk, "".as_ref()).unwrap_or_default();
+        disk.set_capacity(Some(LARGE_CAPACITY - free + bytes));
+    }
+
     /// Runs `tidelog repair --accept-loss`. The broker must be down.
     #[cfg(test)]
     pub(crate) async fn repair(&self, lost_brokers: &[i32]) -> Vec<broker::Finding> {

@@ -108,6 +108,9 @@ impl Repair {
             }
         }
         self.output.print_table(&lost)?;
+        if config.cluster_config().is_some() && findings.iter().any(|finding| matches!(finding, Finding::Loss(_))) {
+            eprintln!("this is the loss of this replica only: it copies the records back if another one has them");
+        }
         if !lost_brokers.is_empty() && repairable > 0 {
             eprintln!(
                 "partitions that were only on the lost brokers are not listed: `tidelog cluster status` names them later"

@@ -96,7 +96,7 @@ fn a_leaderless_shard_is_reported_once_though_clients_know_of_an_old_leader() {
     state.shards[0].leader = None;
     assert_eq!(whats(&state), ["2 partitions have no leader, and can't be written or read"]);
     state.shards.push(group(2, &[1, 2, 3])); // the partitions may be in either shard
-    assert_eq!(whats(&state), ["the shards 1 have no leader: their partitions can't be written or read"]);
+    assert_eq!(whats(&state), ["the shards 1 have no leader: any partitions in them can't be written or read"]);
     state.topics[0].partitions.iter_mut().for_each(|partition| partition.leader = None);
     assert_eq!(whats(&state), ["2 partitions have no leader, and can't be written or read"]);
     assert_eq!(state.problems()[0].hint, NO_MAJORITY);

@@ -14,7 +14,6 @@ use std::fmt;
 use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,7 +21,7 @@ use bytes::Bytes;
 use disk::Disk;
 use journal::Journal;
 use model::{BrokerId, ErrorCode, Executor, RaftGroupId, Random};
-use raft::{CatchUp, Group, Kept, MemberId, Status};
+use raft::{CatchUp, Fetching, Group, Kept, MemberId, Status};
 use security::{Acl, DelegationToken};
 use tokio::sync::{Mutex, watch};
 use uuid::Uuid;
@@ -120,12 +119,7 @@ impl ImageCatchUp {
 }
 
 impl CatchUp for ImageCatchUp {
-    fn fetch(
-        &self,
-        _: RaftGroupId,
-        _: MemberId,
-        offer: Bytes,
-    ) -> Pin<Box<dyn Future<Output = io::Result<Kept>> + Send>> {
+    fn fetch(&self, _: RaftGroupId, _: MemberId, _: u64, offer: Bytes) -> Fetching {
         // The result would guard fetched files, and there are none.
         Box::pin(std::future::ready(self.check_space(&offer).map(|()| Box::new(()) as Kept)))
     }

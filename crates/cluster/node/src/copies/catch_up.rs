@@ -11,11 +11,10 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
-use futures::future::BoxFuture;
 use model::{BrokerId, Mutex, RaftGroupId};
 use peer::Message;
-use raft::{CatchUp, Kept, MemberId};
-use shard::{CorruptAtSource, PIECE_BYTES, Reading, Source};
+use raft::{CatchUp, Fetching, MemberId};
+use shard::{CorruptAtSource, DiskSpace, PIECE_BYTES, Reading, Source};
 use tokio::time::sleep;
 
 use crate::calls::kinds;
@@ -23,6 +22,7 @@ use crate::calls::links::Links;
 use crate::copies::batch_repair;
 use crate::copies::progress::Progress;
 use crate::leadership::report::Report;
+use crate::node::Node;
 
 /// The length of the group's id, which comes first in a request.
 const GROUP_BYTES: usize = 4;
@@ -48,18 +48,27 @@ fn is_urgent(report: Option<&Report>) -> bool {
 /// Fetches the snapshot that a shard's leader has offered to this broker.
 pub(crate) struct PeerCatchUp {
     links: Weak<Links>,
+    disk_space: Arc<DiskSpace>,
     reserve_bytes: u64,
 }
 
 impl PeerCatchUp {
-    /// Creates the copier. It leaves `reserve_bytes` free on the disk.
-    pub(crate) fn over(links: &Arc<Links>, reserve_bytes: u64) -> Arc<dyn CatchUp> {
-        Arc::new(PeerCatchUp { links: Arc::downgrade(links), reserve_bytes })
+    pub(crate) fn of(node: &Node) -> Arc<dyn CatchUp> {
+        let (links, disk_space) = (Arc::downgrade(&node.links), node.disk_space.clone());
+        Arc::new(PeerCatchUp { links, disk_space, reserve_bytes: node.sizes.reserve_bytes })
     }
 }
 
 impl CatchUp for PeerCatchUp {
-    fn fetch(&self, group: RaftGroupId, from: MemberId, offer: Bytes) -> BoxFuture<'static, io::Result<Kept>> {
+    /// A follower uses all of its reserve for entries that can't be committed without it. These are few, since the leader
+    /// then rejects records, and deletions must get through.
+    fn has_room(&self, group: RaftGroupId, bytes: usize, are_committed: bool) -> bool {
+        let is_needed =
+            |links: Arc<Links>| links.shard(group).is_ok_and(|shard| !links.has_writable_majority(&shard, false));
+        self.disk_space.admit_replicated(bytes) || (!are_committed && self.links.upgrade().is_some_and(is_needed))
+    }
+
+    fn fetch(&self, group: RaftGroupId, from: MemberId, index: u64, offer: Bytes) -> Fetching {
         let (links, reserve_bytes) = (self.links.clone(), self.reserve_bytes);
         Box::pin(async move {
             let links = links.upgrade().ok_or_else(|| io::Error::other(STOPPING))?;
@@ -67,7 +76,7 @@ impl CatchUp for PeerCatchUp {
             let leader = Leader { progress: links.copies.begin(), links, group, broker: from.broker() };
             let fetched = tokio::select! {
                 biased;
-                fetched = shard.fetch_offered(offer, &leader, reserve_bytes) => fetched,
+                fetched = shard.fetch_offered(index, offer, &leader, reserve_bytes) => fetched,
                 never = leader.watch_urgency() => match never {},
             };
             let corrupt = fetched.as_ref().err().and_then(|reason| reason.get_ref()?.downcast_ref::<CorruptAtSource>());

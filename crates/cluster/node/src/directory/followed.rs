@@ -54,12 +54,13 @@ pub(crate) async fn run(node: Arc<Node>) {
         let shards = node.shards.load_full();
         let of_shards = shards.iter().map(|(group, here)| (*group, here.shard.group().leader_process()));
         let running = of_shards.chain([(RaftGroupId::CONTROLLER, node.controller.group().leader_process())]);
-        let saved = node.links.followed.0.lock().clone();
-        let mut leaders = saved.clone();
-        leaders.extend(running.filter_map(|(group, it)| Some((group.0, (it?.term, it?.incarnation)))));
-        if leaders == saved {
+        let is_new = |(group, leader): &(_, LeaderProcess)| node.links.followed.of(*group) != Some(*leader);
+        let new: Vec<_> = running.filter_map(|(group, leader)| Some((group, leader?))).filter(is_new).collect();
+        if new.is_empty() {
             continue;
         }
+        let mut leaders = node.links.followed.0.lock().clone();
+        leaders.extend(new.iter().map(|(group, leader)| (group.0, (leader.term, leader.incarnation))));
         let image = node.image();
         leaders.retain(|group, _| !image.is_removed(RaftGroupId(*group)));
         let mut bytes = rmp_serde::to_vec(&leaders).expect("writing numbers to memory cannot fail");

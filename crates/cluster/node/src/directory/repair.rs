@@ -93,9 +93,6 @@ pub async fn repair(
         if accept_loss {
             accept(&env, &dir, me, &findings, &journal).await?;
         }
-        findings.extend(
-            find_conflicts(&env, &dir).map_err(|reason| StartError::DataDirectory { path: dir.clone(), reason })?,
-        );
         // This must follow the repair above, because it can't read a corrupt log.
         let without_majority = find_lost_majorities(&env, &dir, me, &journal, lost_brokers)?;
         if accept_loss {
@@ -121,7 +118,7 @@ pub async fn repair(
     done
 }
 
-/// Examines all shards that have a manifest or `corrupt` entries, and returns their problems.
+/// Examines all groups that have a manifest or `corrupt` entries, and returns their problems.
 fn find(
     env: &Env,
     dir: &Path,
@@ -138,31 +135,23 @@ fn find(
         );
         findings.push(Finding::BeyondRepair(reason));
     }
-    let mut shards = corrupt;
-    shards.extend(groups_with_dirs(&*env.disk, dir).map_err(failed)?);
-    for group in shards.into_iter().filter(|group| *group != RaftGroupId::CONTROLLER) {
+    let mut found = corrupt;
+    found.extend(groups_with_dirs(&*env.disk, dir).map_err(failed)?);
+    for group in found {
         let options = shard_options(env, dir, me, group);
-        if let Some(reason) = shard::distrusted(&*env.disk, &options.dir).map_err(failed)?
-            && ![CONFLICT, DISCARDED].contains(&&*reason)
-        {
-            findings.push(Finding::Distrusted { group, reason });
+        let is_shard = group != RaftGroupId::CONTROLLER;
+        match shard::distrusted(&*env.disk, &options.dir).map_err(failed)? {
+            Some(reason) if reason == CONFLICT || reason == DISCARDED => findings.push(Finding::Conflict { group }),
+            Some(reason) if is_shard => findings.push(Finding::Distrusted { group, reason }),
+            _ => {}
+        }
+        if !is_shard {
+            continue;
         }
         match shard::examine(options, journal) {
             Ok(None) => {}
             Ok(Some(loss)) => findings.push(Finding::Loss(loss)),
             Err(reason) => findings.push(Finding::BeyondRepair(reason.to_string())),
-        }
-    }
-    Ok(findings)
-}
-
-fn find_conflicts(env: &Env, dir: &Path) -> io::Result<Vec<Finding>> {
-    let mut findings = Vec::new();
-    for group in groups_with_dirs(&*env.disk, dir)? {
-        if shard::distrusted(&*env.disk, &group_dir(dir, group))?
-            .is_some_and(|reason| [CONFLICT, DISCARDED].contains(&&*reason))
-        {
-            findings.push(Finding::Conflict { group });
         }
     }
     Ok(findings)

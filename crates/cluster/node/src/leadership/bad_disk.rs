@@ -3,7 +3,6 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -29,8 +28,10 @@ pub(crate) async fn run(node: Arc<Node>) {
         if std::mem::replace(&mut was_impaired, is_impaired) && is_impaired {
             node.links.hand_over().await;
         }
-        if !node.tick(CHECK_INTERVAL).await {
-            return;
+        tokio::select! {
+            biased;
+            runs = node.tick(CHECK_INTERVAL) => if !runs { return },
+            () = node.disk_space.became_full.notified() => {}
         }
     }
 }
@@ -43,10 +44,10 @@ impl Node {
         };
         let mut conflicts = groups_with(&[Reason::Conflict]);
         conflicts.extend(self.controller.group().is_contradicted().then_some(RaftGroupId::CONTROLLER.0));
-        let is_full = self.is_disk_full.load(Ordering::Relaxed);
+        let is_full = self.disk_space.is_full();
         let rejects_writes = is_full
             || self.journal.failed()
-            || self.journal.live_bytes() > self.sizes.max_journal_bytes()
+            || self.disk_space.is_behind(self.journal.live_bytes())
             || self.shards.load().values().any(|here| !here.shard.health().accepts_writes());
         Condition {
             rejects_writes,
@@ -57,19 +58,35 @@ impl Node {
         }
     }
 
-    /// Returns the brokers with a full disk, if a shard has no majority without them. New records would use up their
-    /// reserve, which they need to delete old ones.
-    pub fn full_majority(&self, shard: &Shard) -> Option<BTreeSet<BrokerId>> {
-        let full = self.links.conditions.brokers(|condition| condition.is_full);
-        if full.is_empty() {
-            return None;
+    /// Reserves disk space for a write to a shard that this broker leads.
+    ///
+    /// # Errors
+    /// The reason, if this broker can't write, or the shard has no majority without brokers whose disks are full. Records
+    /// would use up their reserve, which they need to delete old ones.
+    pub fn reserve_space(&self, shard: &Shard, bytes: usize) -> Result<(), String> {
+        if !shard.health().accepts_writes() {
+            return Err(shard.health().reason());
         }
-        let voters: BTreeSet<BrokerId> = shard.group().members().all_voters().iter().map(|it| it.broker()).collect();
-        ((&voters - &full).len() <= voters.len() / 2).then(|| &voters & &full)
+        self.disk_space.admit(self.journal.live_bytes(), bytes)?;
+        let mut full = self.links.conditions.brokers(|condition| condition.is_full);
+        full.retain(|id| *id != self.id() && shard.group().members().all_voters().iter().any(|it| it.broker() == *id));
+        if full.is_empty() || self.links.has_writable_majority(shard, true) {
+            return Ok(());
+        }
+        let full: Vec<String> = full.iter().map(BrokerId::to_string).collect();
+        Err(format!("too many replicas are offline or have a full disk (full: brokers {})", full.join(", ")))
     }
 }
 
 impl Links {
+    /// Returns true if a majority of a shard's voters is connected and can write. This broker counts if `can_write`.
+    pub(crate) fn has_writable_majority(&self, shard: &Shard, can_write: bool) -> bool {
+        let voters = shard.group().members().all_voters();
+        let mut others = self.connected(voters.clone());
+        others.retain(|voter| *voter != self.voter() && !self.conditions.of(voter.broker()).rejects_writes);
+        others.len() + usize::from(can_write) > voters.len() / 2
+    }
+
     /// Changes this broker's condition, and tells the others.
     pub(crate) fn set_condition(&self, condition: Condition) {
         let me = self.voter().broker();

@@ -9,7 +9,7 @@ use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
 /// The write latency from which a broker may be too slow to lead.
-const MIN_SLOW_MS: u64 = 256;
+const MIN_SLOW_MS: u64 = journal::Latency::SLOW.as_millis() as u64;
 
 /// How many times slower than the majority a broker must be to be too slow. If all disks are slow, a transfer gains nothing.
 const SLOW_FACTOR: u64 = 4;
@@ -39,10 +39,11 @@ impl Condition {
     }
 }
 
-/// Rounds a latency down to a power of two, and that of a fast disk to zero, so that the gossip rarely changes.
+/// Rounds a latency down to steps that double, and that of a fast disk to zero, so that the gossip rarely changes.
 pub(crate) fn rounded_ms(latency: Duration) -> u64 {
     let ms = u64::try_from(latency.as_millis()).unwrap_or(u64::MAX);
-    if ms < MIN_SLOW_MS / SLOW_FACTOR { 0 } else { 1 << ms.ilog2() }
+    let first_step_ms = MIN_SLOW_MS / SLOW_FACTOR;
+    (ms / first_step_ms).checked_ilog2().map_or(0, |steps| first_step_ms << steps)
 }
 
 /// The last reported conditions of the brokers that have faults, which may include this one.
@@ -113,7 +114,7 @@ mod tests {
             let live = || (1..).map(BrokerId).take(latencies_ms.len()).collect();
             conditions.impaired(live).into_iter().map(|id| id.0).collect()
         };
-        assert_eq!(impaired(&[2, 800, 5]), [2]);
+        assert_eq!(impaired(&[2, 210, 5]), [2]);
         assert_eq!(impaired(&[300, 300, 5_000]), [3]);
         assert_eq!(impaired(&[800, 1, 1, 800, 1]), [1, 4]);
         for similar_or_needed in [&[1, 1, 150][..], &[250, 260, 300], &[1, 800], &[1, 800, 800]] {

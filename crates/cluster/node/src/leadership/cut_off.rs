@@ -38,9 +38,14 @@ impl Node {
     }
 
     /// Returns true if this broker no longer learns of the cluster's changes, so that clients should use another one. It
-    /// [is cut off](Self::is_cut_off), or its journal has failed or hangs.
+    /// [is cut off](Self::is_cut_off), or its journal has failed, hangs, or keeps it from applying changes that faster
+    /// brokers have committed.
     pub fn is_stale(&self, image: &ClusterImage) -> bool {
-        let is_stuck = self.journal.failed() || self.journal.latency().current() >= STUCK_AFTER;
+        let wait = self.journal.latency().current();
+        let lags = wait >= LOST_AFTER
+            && self.controller.group().kept_up_ago().is_none_or(|ago| ago >= LOST_AFTER)
+            && self.links.impaired_brokers().contains(&self.id());
+        let is_stuck = self.journal.failed() || wait >= STUCK_AFTER || lags;
         self.is_cut_off(image) || (is_stuck && image.controllers().len() > 1)
     }
 

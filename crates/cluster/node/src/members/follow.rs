@@ -146,7 +146,7 @@ impl Node {
         let options = shard::Options {
             raft: raft::Config {
                 clock: self.env.clock.clone(),
-                catch_up: PeerCatchUp::over(&self.links, self.sizes.reserve_bytes),
+                catch_up: PeerCatchUp::of(self),
                 first_leader: shard.preferred_leader().filter(|id| self.is_live(image, *id)),
                 proposal_budget_bytes: self.memory.proposal_bytes,
                 ..raft_config(&self.links, self.sizes, shard.id, me, image.bootstrap_of(shard, me))

@@ -12,11 +12,8 @@ use crate::problem::Problem;
 impl Node {
     /// Returns a problem if this broker votes in groups that have no majority of connected voters.
     pub fn lost_majority(&self) -> Option<Problem> {
-        let states = self.links.peers()?.states().borrow().clone();
-        let is_missing = |voter: &&MemberId| {
-            let connected = states.get(&voter.broker()).and_then(|state| state.identity());
-            self.has_lost(voter.broker()) || connected.is_some_and(|broker| broker.directory != voter.directory)
-        };
+        self.links.peers()?;
+        let is_missing = |voter: &&MemberId| self.has_lost(voter.broker()) || self.links.is_replaced(**voter);
         let image = self.image();
         let groups = image.shards().map(|shard| shard.id).chain([RaftGroupId::CONTROLLER]);
         let (mut count, mut brokers) = (0, BTreeSet::new());

@@ -9,10 +9,11 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
-use controller::{BrokerImage, ClusterImage, Faults, ShardHealth, ShardImage};
+use controller::{ClusterImage, Faults, ShardHealth, ShardImage};
 use futures::future::join_all;
 use model::{BrokerId, RaftGroupId};
-use peer::PeerState;
+use peer::Peers;
+use raft::MemberId;
 use tokio::time::timeout;
 
 use crate::calls::kinds;
@@ -24,6 +25,12 @@ use crate::node::Node;
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Links {
+    /// Returns true if a member's broker is connected with another data directory.
+    pub(crate) fn is_replaced(&self, member: MemberId) -> bool {
+        let directory = |peers: &Peers| Some(peers.states().borrow().get(&member.broker())?.identity()?.directory);
+        self.peers().and_then(directory).is_some_and(|directory| directory != member.directory)
+    }
+
     /// Returns the shards that have no leader and can't be bootstrapped as new Raft groups. During an election, any
     /// shard may be among them.
     ///
@@ -48,14 +55,12 @@ impl ShardHealth for ReportedHealth {
     fn faults(&self, image: &ClusterImage) -> Faults {
         let Some(links) = self.0.upgrade() else { return Faults::default() };
         // A broker with a new data directory can register only when its old session has expired.
-        let states = links.peers().map(|peers| peers.states().borrow().clone()).unwrap_or_default();
-        let is_replaced = |broker: &&Arc<BrokerImage>| {
-            states.get(&broker.id).and_then(PeerState::identity).is_some_and(|it| it.directory != broker.directory)
-        };
-        let replaced: BTreeSet<BrokerId> = image.brokers().filter(is_replaced).map(|broker| broker.id).collect();
+        let replaced = image.brokers().filter(|broker| links.is_replaced(MemberId::new(broker.id, broker.directory)));
+        let replaced: BTreeSet<BrokerId> = replaced.map(|broker| broker.id).collect();
         let lacks_majority = |shard: &&Arc<ShardImage>| {
-            let stopped = &links.conditions.brokers(|condition| condition.stopped.contains(&shard.id.0)) | &replaced;
-            shard.members.iter().filter(|id| !stopped.contains(id)).count() <= shard.members.len() / 2
+            let runs =
+                |id: &&BrokerId| !replaced.contains(id) && !links.conditions.of(**id).stopped.contains(&shard.id.0);
+            shard.members.iter().filter(runs).count() <= shard.members.len() / 2
         };
         let mut leaderless = &links.leaderless_shards(image) | &links.corrupt_shards.lock();
         leaderless.extend(image.shards().filter(lacks_majority).map(|shard| shard.id));

@@ -19,8 +19,8 @@ use tokio::time::timeout;
 
 use super::fsm::CheckpointResult;
 use super::{
-    Failure, Raft, Running, SharedMember, catch_up, change, election, install_snapshot, leadership_transfer, lease,
-    messages,
+    Failure, Raft, Running, SharedMember, catch_up, change, election, full_disk, install_snapshot, leadership_transfer,
+    lease, messages,
 };
 use crate::transport::{Reply, Request};
 use crate::{ChangeError, MemberId, RaftError};
@@ -41,7 +41,7 @@ impl Running {
             if shared.is_contradicted() {
                 stop.send_replace(true); // see `Group::is_contradicted`
             }
-            answer.map_err(|error| RaftError::Storage { group, reason: error.to_string().into() })
+            answer.map_err(|error| RaftError::Unanswered { group, reason: error.to_string().into() })
         });
         let answer = async move { answer.await.unwrap_or(Err(RaftError::Stopped { group })) };
         // The first poll queues the request. Polling here keeps requests in order, whereas separate tasks could reorder
@@ -143,7 +143,7 @@ async fn answer(raft: &Raft, shared: &Arc<SharedMember>, request: Request) -> Re
     Ok(match request {
         Request::PreVote(candidacy) => lease::pre_vote(raft, shared, candidacy).await,
         Request::Vote(candidacy) => lease::vote(raft, shared, candidacy).await?,
-        Request::Append(append) => lease::append(raft, shared, append).await?,
+        Request::Append(append) => full_disk::append(raft, shared, append).await?,
         Request::TransferLeadership(transfer) => {
             shared.lease.end(transfer.term_vote); // so that this member may vote for the next leader at once
             let answer = raft.handle_transfer_leader(messages::transfer_leader_request(transfer)).await?;

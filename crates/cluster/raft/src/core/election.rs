@@ -2,7 +2,8 @@
 //!
 //! An election takes as long as the members need to save their votes, and no timeout ends it. Instead, a member that is
 //! saving a vote neither stands nor grants a [pre-vote](super::lease::pre_vote), and nobody stands without a majority
-//! of pre-votes. So a second election begins only if a majority has finished its part in the first one.
+//! of pre-votes. So a second election begins only if a majority has finished its part in the first one. For that, the
+//! voters must hear of a candidate [at once](request_votes_early), and not when it has saved its own vote.
 
 use std::collections::BTreeSet;
 use std::future::pending;
@@ -38,6 +39,23 @@ const HEAD_START_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Stands for election whenever no leader has been heard for too long. Runs until it is dropped.
 pub(super) async fn run(raft: &Raft, shared: &Arc<SharedMember>, first_leader: Option<BrokerId>) {
+    futures::join!(stand_when_due(raft, shared, first_leader), request_votes_early(raft, shared));
+}
+
+/// Requests the votes while this candidate saves its own. openraft repeats the requests afterwards, and counts only the
+/// replies to those. So it does no harm if this member crashes before its vote is saved.
+async fn request_votes_early(raft: &Raft, shared: &Arc<SharedMember>) {
+    let mut candidacies = shared.lease.candidacy.subscribe();
+    while candidacies.changed().await.is_ok() {
+        let term_vote = TermVote { term: *candidacies.borrow_and_update(), candidate: shared.me, elected: false };
+        let transferred = shared.lease.has_ended_in(term_vote.term - 1);
+        let request = Request::Vote(ElectionRequest { term_vote, last: shared.last_entry(), transferred });
+        let time_limit = Duration::from_millis(shared.timings.election_min_ms);
+        call_voters(shared, members(raft).all_voters(), &request, time_limit).count().await;
+    }
+}
+
+async fn stand_when_due(raft: &Raft, shared: &Arc<SharedMember>, first_leader: Option<BrokerId>) {
     let mut server = raft.server_metrics();
     let mut random = fastrand::Rng::with_seed(shared.seed());
     let mut attempted = Instant::now();
@@ -92,7 +110,7 @@ async fn wins_pre_vote(raft: &Raft, shared: &Arc<SharedMember>, asked: BTreeSet<
     let members = members(raft);
     let mut granted = BTreeSet::from([shared.me]);
     let time_limit = Duration::from_millis(shared.timings.election_min_ms);
-    let mut replies = request_pre_votes(shared, asked, transferred, time_limit);
+    let mut replies = call_voters(shared, asked, &pre_vote(shared, transferred), time_limit);
     while !members.voters.iter().all(|voters| (voters & &granted).len() > voters.len() / 2) {
         let Some(reply) = replies.next().await else { return false };
         granted.extend(reply.filter(|reply| reply.is_granted).map(|reply| reply.voter));
@@ -100,32 +118,35 @@ async fn wins_pre_vote(raft: &Raft, shared: &Arc<SharedMember>, asked: BTreeSet<
     true
 }
 
-/// A voter's response to a request for a pre-vote.
-struct PreVote {
+/// A voter's response to a request for a vote or a pre-vote.
+struct Ballot {
     voter: MemberId,
     last: Option<EntryId>,
     is_granted: bool,
 }
 
-/// Sends a request for a pre-vote to each other voter. A voter that does not respond in time yields `None`.
-fn request_pre_votes(
-    shared: &Arc<SharedMember>,
-    voters: BTreeSet<MemberId>,
-    transferred: bool,
-    time_limit: Duration,
-) -> FuturesUnordered<impl Future<Output = Option<PreVote>> + use<>> {
+fn pre_vote(shared: &SharedMember, transferred: bool) -> Request {
     // Earlier versions reject a pre-vote for an old term. A candidate learns the current term only from the real vote.
     let term_vote = TermVote { term: u64::MAX, candidate: shared.me, elected: false };
-    let candidacy = ElectionRequest { term_vote, last: shared.last_entry(), transferred };
-    let request = |voter| {
-        let peer = Peer::new(voter, shared.clone());
+    Request::PreVote(ElectionRequest { term_vote, last: shared.last_entry(), transferred })
+}
+
+/// Sends a request for a vote or a pre-vote to each other voter. A voter that does not respond in time yields `None`.
+fn call_voters(
+    shared: &Arc<SharedMember>,
+    voters: BTreeSet<MemberId>,
+    request: &Request,
+    time_limit: Duration,
+) -> FuturesUnordered<impl Future<Output = Option<Ballot>> + use<>> {
+    let call = |voter| {
+        let (peer, request) = (Peer::new(voter, shared.clone()), request.clone());
         let read = move |reply| match reply {
-            Reply::Vote { last, granted, .. } => Some(PreVote { voter, last, is_granted: granted }),
+            Reply::Vote { last, granted, .. } => Some(Ballot { voter, last, is_granted: granted }),
             _ => None,
         };
-        async move { timeout(time_limit, peer.call(Request::PreVote(candidacy), read)).await.ok()?.ok() }
+        async move { timeout(time_limit, peer.call(request, read)).await.ok()?.ok() }
     };
-    voters.into_iter().filter(|voter| *voter != shared.me).map(request).collect()
+    voters.into_iter().filter(|voter| *voter != shared.me).map(call).collect()
 }
 
 /// Starts an election immediately if this member's leader was the process `incarnation` of `broker`, which is known to
@@ -164,7 +185,7 @@ pub(super) async fn leader_died(raft: &Raft, shared: &Arc<SharedMember>, broker:
 /// Counts the other voters that have more entries than this member, or as many and a lower id.
 async fn count_better_candidates(shared: &Arc<SharedMember>, voters: BTreeSet<MemberId>) -> u32 {
     let last = shared.last_entry();
-    let replies: Vec<_> = request_pre_votes(shared, voters, false, LAST_ENTRY_TIMEOUT).collect().await;
-    let is_better = |other: &PreVote| other.last > last || (other.last == last && other.voter < shared.me);
+    let replies: Vec<_> = call_voters(shared, voters, &pre_vote(shared, false), LAST_ENTRY_TIMEOUT).collect().await;
+    let is_better = |other: &Ballot| other.last > last || (other.last == last && other.voter < shared.me);
     replies.into_iter().flatten().filter(is_better).count() as u32
 }

@@ -94,7 +94,7 @@ fn start_or_join(raft: &Raft, shared: &Arc<SharedMember>, install: Install) -> w
         let installed = tokio::select! {
             biased;
             _ = superseded => return,
-            fetched = shared.catch_up.fetch(shared.group, leader, install.offer.clone()) => match fetched {
+            fetched = shared.catch_up.fetch(shared.group, leader, install.applied.id.index, install.offer.clone()) => match fetched {
                 // The guard must live until the state is installed.
                 Ok(_kept) => install_fetched(&raft, install).await.map_err(|err| err.to_string()),
                 Err(err) => {

@@ -6,11 +6,13 @@ use std::time::Duration;
 use journal::EntryId;
 use openraft::LogIdOptionExt;
 use openraft::async_runtime::watch::WatchReceiver;
+use openraft::raft::VoteRequest;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::progress::Moment;
 use super::types::entry_id;
-use super::{Raft, SharedMember};
+use super::{Raft, SharedMember, messages};
+use crate::transport::TermVote;
 use crate::{ChangeError, Follower, LogProgress, MemberId, Members};
 
 /// Entries that a voter may lack when leadership is transferred to it. The group writes nothing until it has them.
@@ -32,6 +34,8 @@ pub(super) async fn transfer_leadership(
     shared.end_own_lease(term);
     let stopped = |_| ChangeError::Stopped { group };
     raft.trigger().transfer_leader(to).await.map_err(stopped)?;
+    let time_limit = Duration::from_millis(shared.timings.election_max_ms * 3);
+    model::spawn(step_down_after(time_limit, raft.clone(), term, to)); // the caller may stop waiting
     let mut server = raft.server_metrics();
     let elected = async {
         loop {
@@ -49,9 +53,17 @@ pub(super) async fn transfer_leadership(
             server.changed().await.map_err(|_| ChangeError::Stopped { group })?;
         }
     };
-    // If that voter does not stand for election, another will, since this member no longer acts as the leader.
-    let time_limit = Duration::from_millis(shared.timings.election_max_ms * 3);
     timeout(time_limit, elected).await.unwrap_or(Err(ChangeError::TimedOut { group }))
+}
+
+/// Ends a leader's `term` by a vote for its successor, unless it has ended within the time limit. openraft never cancels a
+/// transfer. So the leader would neither lead nor stand again, although it may have the only log that can win.
+async fn step_down_after(time_limit: Duration, raft: Raft, term: u64, successor: MemberId) {
+    sleep(time_limit).await;
+    let last_log_id = raft.data_metrics().borrow_watched().last_log;
+    let vote = messages::vote(TermVote { term: term + 1, candidate: successor, elected: false });
+    // openraft rejects this after any other vote, and checks the successor's log when that asks for the vote.
+    raft.vote(VoteRequest { vote, last_log_id, leadership_transfer: true }).await.ok();
 }
 
 /// Finds a voter that responds and has nearly all entries. Returns that voter and the current term.

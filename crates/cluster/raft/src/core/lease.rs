@@ -36,6 +36,8 @@ pub(super) struct Lease {
     /// The last leader that is known to need no lease any more.
     ended: watch::Sender<Option<TermVote>>,
     vote_saved_at: Mutex<Option<Instant>>,
+    /// The term of this member's last candidacy. It is sent before the vote is saved.
+    pub(super) candidacy: watch::Sender<u64>,
 }
 
 impl Lease {
@@ -48,12 +50,18 @@ impl Lease {
             before_start: vote.filter(|vote| vote.candidate != me),
             ended: watch::Sender::new(None),
             vote_saved_at: Mutex::new(Some(started)),
+            candidacy: watch::Sender::new(0),
         }
     }
 
     /// Notes that a leader needs no lease any more: it transfers its leadership, or its process is dead.
     pub(super) fn end(&self, leader: TermVote) {
         self.ended.send_replace(Some(leader));
+    }
+
+    /// Returns true if the leader of `term` is known to need no lease any more.
+    pub(super) fn has_ended_in(&self, term: u64) -> bool {
+        self.ended.borrow().is_some_and(|leader| leader.term == term)
     }
 
     /// Returns the time at which the last vote was saved, or `None` while one is being saved.

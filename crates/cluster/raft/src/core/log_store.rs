@@ -195,6 +195,9 @@ impl RaftLogStorage<Types> for LogStore {
             self.log.save_vote(bytes, Box::new(|_| ()));
             return Ok(());
         }
+        if !vote.committed && vote.leader_id.voter == self.shared.me && vote.leader_id.term > 1 {
+            self.shared.lease.candidacy.send_replace(vote.leader_id.term); // in term 1, each founder votes for itself
+        }
         self.shared.lease.while_saving_vote(durable(|done| self.log.save_vote(bytes, done))).await
     }
 

@@ -53,7 +53,13 @@ impl Peer {
     pub(super) async fn append(&self, append: Append) -> Result<Appended, RPCError<Types>> {
         let (term, sent) = (append.term_vote.term, Moment::now(&*self.shared.clock));
         let last = append.entries.last().map(|entry| entry.id).or(append.previous);
+        let committed = append.committed;
         let appended = self.call(Request::Append(append), messages::appended).await?;
+        if let Appended::UpTo(stored) = appended
+            && EntryId::index_after(stored) < EntryId::index_after(committed)
+        {
+            self.shared.give_up_refused(EntryId::index_after(stored), self.target);
+        }
         if !matches!(appended, Appended::Superseded(_)) {
             let confirmed = EntryId::index_after(last.filter(|_| appended == Appended::All));
             self.shared.progress.lock().answered(term, self.target, sent, confirmed);

@@ -100,9 +100,8 @@ where
         }
     }
 
-    /// Returns true if the append has entries that the leader must no longer send, because its journal can't read them
-    /// or has retained them too long for a slow member. An unreadable entry is replaced by a blank placeholder
-    /// (`LogStore::limited_get_log_entries`), which no member may store.
+    /// Returns true if the append has entries that the leader must no longer send. An unreadable entry is replaced by a
+    /// blank placeholder (`LogStore::limited_get_log_entries`), which no member may store.
     fn is_given_up(&self, request: &Appending) -> bool {
         let first = request.prev_log_id.next_index();
         !request.entries.is_empty() && first < self.peer.shared.given_up()

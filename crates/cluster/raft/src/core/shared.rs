@@ -39,7 +39,7 @@ pub(crate) struct SharedMember {
     /// The index below which no member needs entries any more. The leader computes it and sends it to the followers.
     needed_from: AtomicU64,
     /// The index below which this leader no longer sends entries, because the journal has retained them for too long or
-    /// can't read them. A member that lacks them must install the leader's state.
+    /// can't read them, or a member has no room for them. A member that lacks them must install the leader's state.
     given_up: AtomicU64,
     /// The index up to which the last checkpoint asked openraft to purge.
     purging: AtomicU64,
@@ -237,6 +237,15 @@ impl SharedMember {
                 %error,
                 "an entry can't be read from the journal; members that lack it must install a snapshot"
             );
+        }
+    }
+
+    /// Stops sending the committed entry at `index` and all earlier entries, because `member` has
+    /// [no room](super::full_disk) for it.
+    pub(super) fn give_up_refused(&self, index: u64, member: MemberId) {
+        if self.given_up.fetch_max(index + 1, Ordering::Relaxed) <= index {
+            let broker = member.broker;
+            tracing::info!(raft_group = %self.group, broker, "a member's disk is full, and it must install a snapshot");
         }
     }
 

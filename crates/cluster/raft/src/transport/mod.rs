@@ -12,11 +12,10 @@ use std::io;
 use std::pin::Pin;
 
 use bytes::Bytes;
-use futures::future::BoxFuture;
 use journal::{Entry, EntryId};
 use model::RaftGroupId;
 
-use crate::{Applied, CatchUp, Kept, MemberId};
+use crate::{Applied, CatchUp, Fetching, MemberId};
 pub use encoding::{decode_reply, decode_request, encode_reply, encode_request};
 
 /// Carries a request to another member of a group, and brings back the reply. The receiving broker passes the request
@@ -55,7 +54,7 @@ impl Transport for Alone {
 }
 
 impl CatchUp for Alone {
-    fn fetch(&self, _group: RaftGroupId, from: MemberId, _offer: Bytes) -> BoxFuture<'static, io::Result<Kept>> {
+    fn fetch(&self, _group: RaftGroupId, from: MemberId, _index: u64, _offer: Bytes) -> Fetching {
         let what = format!("this broker has no way to copy state from voter {from}");
         Box::pin(std::future::ready(Err(io::Error::new(io::ErrorKind::Unsupported, what))))
     }
@@ -185,7 +184,7 @@ pub enum InstallProgress {
 pub enum Appended {
     /// All entries are durable.
     All,
-    /// The entries up to this one are durable.
+    /// The entries up to this one are durable. The member has no room for the others.
     UpTo(Option<EntryId>),
     /// The member does not have the entry before the first one. Send earlier entries.
     Conflict,

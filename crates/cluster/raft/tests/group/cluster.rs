@@ -9,12 +9,11 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use disk::{Disk, Open, SimDisk};
-use futures::future::BoxFuture;
 use model::{Clock, Mutex, RaftGroupId, TimerDelay};
 use raft::transport::{
     Call, Request, Transport, Unreachable, decode_reply, decode_request, encode_reply, encode_request,
 };
-use raft::{CatchUp, ChangeError, Config, Group, Kept, MAX_RETAINED_BYTES, MemberId, RaftError, Status};
+use raft::{CatchUp, ChangeError, Config, Fetching, Group, Kept, MAX_RETAINED_BYTES, MemberId, RaftError, Status};
 
 use crate::support::{Broker, GROUP, History, Recorder, staged, voter};
 
@@ -102,7 +101,7 @@ impl std::fmt::Debug for MemberTransport {
 
 /// Copies the offered state of another member, in two steps.
 impl CatchUp for MemberTransport {
-    fn fetch(&self, _: RaftGroupId, from: MemberId, offer: Bytes) -> BoxFuture<'static, io::Result<Kept>> {
+    fn fetch(&self, _: RaftGroupId, from: MemberId, _: u64, offer: Bytes) -> Fetching {
         let MemberTransport(board, me, disk) = self;
         let (board, me, disk) = (board.clone(), me.broker, disk.clone());
         Box::pin(async move {

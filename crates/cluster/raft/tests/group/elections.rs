@@ -475,3 +475,22 @@ async fn a_leader_that_restarts_fast_does_not_resume_its_term() {
         cluster.stop().await;
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_stands_again_if_its_successor_has_lost_entries_during_the_transfer() {
+    for seed in 0..FEW_SEEDS {
+        let mut cluster = Cluster::start_with(seed).await;
+        let (leader, _) = cluster.leader().await;
+        let (successor, away) = (leader % 3 + 1, (leader + 1) % 3 + 1);
+        cluster.cut_power(away, seed).await;
+        let before = cluster.brokers[&successor].disk.copy(seed);
+        cluster.brokers[&leader].write(0..5).await;
+        cluster.cut_power(successor, seed).await;
+        let failed = cluster.group(leader).transfer_leadership(&cluster.voters(&[successor])).await;
+        assert_eq!(failed, Err(ChangeError::TimedOut { group: GROUP }));
+        cluster.start_broker(successor, &before).await;
+        let (new, _) = tokio::time::timeout(Duration::from_secs(5), cluster.leader()).await.unwrap();
+        assert_eq!((new, cluster.brokers[&new].entries()), (leader, entries(0..5)));
+        cluster.stop().await;
+    }
+}

@@ -10,12 +10,13 @@ use std::sync::Arc;
 
 use bytes::{Buf, Bytes, BytesMut};
 use disk::Disk;
-use log::{CompactionHold, LogDescription, LogError, PIECE_BYTES, Piece, Transfer};
+use log::{CompactionHold, CopySize, LogDescription, LogError, PIECE_BYTES, Piece, Transfer};
 use model::{Executor, Mutex, PartitionId};
 use serde::{Deserialize, Serialize};
 use tokio::sync::OwnedMutexGuard;
 
 use super::StagingDir;
+use super::obsolete::Obsolete;
 use super::offer::{Offer, OfferedState, Replica};
 use crate::garbage::PinId;
 use crate::pending_checkpoint::PendingCheckpoint;
@@ -83,6 +84,7 @@ pub(crate) struct LocalShard {
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) view: Arc<View>,
     pub(crate) stage: StagingDir,
+    pub(crate) unsaved: Arc<Mutex<PendingCheckpoint>>,
     /// Bytes that must stay free on the disk.
     pub(crate) reserve_bytes: u64,
 }
@@ -103,9 +105,10 @@ impl Drop for Fetched {
     }
 }
 
-/// Fetches the offered state into the stage. Skips data that this member already has.
+/// Fetches the offered state, whose last entry is at `index`, into the stage. Skips data that this member already has.
 pub(crate) async fn fetch(
     here: LocalShard,
+    index: u64,
     offer: Bytes,
     source: &dyn Source,
     executor: &dyn Executor,
@@ -114,7 +117,7 @@ pub(crate) async fn fetch(
     let alone = Arc::new(here.stage.lock().await);
     let fetch = Fetch { here: Arc::new(here), pin, alone, source, executor };
     let state = fetch.state(state_bytes).await?;
-    let _uncompacted = fetch.partitions(&state).await?;
+    let _uncompacted = fetch.partitions(index, &state).await?;
     let Fetch { here, alone: _alone, .. } = fetch;
     here.stage.put_fetched(pin, state);
     Ok(Fetched { here, pin, _uncompacted, _alone })
@@ -173,10 +176,10 @@ impl Fetch<'_> {
         self.blocking(move |_| OfferedState::decode(&bytes)).await
     }
 
-    async fn partitions(&self, state: &OfferedState) -> io::Result<Vec<CompactionHold>> {
+    async fn partitions(&self, index: u64, state: &OfferedState) -> io::Result<Vec<CompactionHold>> {
         let logs: Vec<(Replica, LogDescription)> =
             state.partitions.iter().map(|offered| (offered.replica(), offered.record.log.clone())).collect();
-        let (held, staged_bytes, missing_bytes) = self.blocking(move |here| here.prepare(&logs)).await?;
+        let (held, staged_bytes, missing_bytes) = self.blocking(move |here| here.prepare(index, &logs)).await?;
         self.source.begin(staged_bytes, missing_bytes);
         for offered in &state.partitions {
             let replica = offered.replica();
@@ -233,32 +236,46 @@ impl Fetch<'_> {
 impl LocalShard {
     /// Prepares the stage: removes files that are not needed, checks that the missing data fits on the disk, and stops
     /// compaction of the partitions. Also returns the staged and the missing bytes.
-    fn prepare(&self, logs: &[(Replica, LogDescription)]) -> io::Result<(Vec<CompactionHold>, u64, u64)> {
+    fn prepare(&self, index: u64, logs: &[(Replica, LogDescription)]) -> io::Result<(Vec<CompactionHold>, u64, u64)> {
         self.stage.remove_others(&*self.disk, logs.iter().map(|(replica, _)| replica))?;
-        let (mut held, mut needed, mut missing) = (Vec::new(), 0, 0);
+        let mut held = Vec::new();
         for (replica, theirs) in logs {
-            let ours = replica.find(&self.view);
-            if ours.as_ref().is_some_and(|partition| theirs.lacks_end_of(&partition.log)) {
+            let Some(ours) = replica.find(&self.view) else { continue };
+            if theirs.lacks_end_of(&ours.log) {
                 return Err(io::Error::other(raft::Conflict(replica.to_string())));
             }
-            held.extend(ours.as_ref().map(|partition| partition.log.hold_compaction()));
-            let log = ours.as_ref().map(|partition| &partition.log);
-            needed += log::disk_bytes_needed(log, theirs).map_err(io::Error::other)?;
-            missing += log::missing_bytes(log, theirs).map_err(io::Error::other)?;
+            held.push(ours.log.hold_compaction());
+        }
+        // On a disk without a free byte, even the comparison of the logs fails.
+        let (staged, missing) = self.check_fit(logs).inspect_err(|_| {
+            if let Some(obsolete) = Obsolete::find(&self.view, index, logs) {
+                self.stage.put_obsolete(obsolete);
+                self.unsaved.lock().garbage.request_checkpoint();
+            }
+        })?;
+        Ok((held, staged, missing))
+    }
+
+    /// Returns the staged and the missing bytes, or an error if the rest does not fit on the disk.
+    fn check_fit(&self, logs: &[(Replica, LogDescription)]) -> io::Result<(u64, u64)> {
+        let mut size = CopySize::default();
+        for (replica, theirs) in logs {
+            let ours = replica.find(&self.view);
+            size.add(ours.as_ref().map(|partition| &partition.log), theirs).map_err(io::Error::other)?;
         }
         let staged = self.stage.size_bytes(&*self.disk)?;
-        self.check_space(needed.saturating_sub(staged))?;
-        Ok((held, staged, missing))
+        self.check_space(size.disk_bytes.saturating_sub(staged))?;
+        Ok((staged, size.missing_bytes))
     }
 
     /// Returns an error unless `needed` bytes are free on the disk, in addition to the reserve.
     fn check_space(&self, needed: u64) -> io::Result<()> {
-        let free = self.stage.available_bytes(&*self.disk)?.saturating_sub(self.reserve_bytes);
+        let (needed, free) = (needed + self.reserve_bytes, self.stage.available_bytes(&*self.disk)?);
         if needed > free {
             let (needed, free) = (needed.div_ceil(1 << 20), free >> 20);
             let reason = format!(
-                "it needs {needed} MiB on the disk, but only {free} MiB are free beyond disk.reserve.bytes: free \
-                 some space"
+                "it needs {needed} MiB on the disk, including disk.reserve.bytes, but only {free} MiB are free: delete \
+                 topics or records, or enlarge the disk"
             );
             return Err(io::Error::new(io::ErrorKind::StorageFull, reason));
         }

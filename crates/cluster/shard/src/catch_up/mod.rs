@@ -4,9 +4,11 @@
 //! The leader [offers](offer) its state: it writes a description of the state, and keeps the files that the description
 //! references. The member [fetches](fetch) the description and the missing data into its [stage], a staging directory
 //! separate from its live state. Then the member [installs](install) the fetched state with one commit of its manifest.
+//! If the missing data does not fit, the member first deletes the data that is [obsolete].
 
 mod fetch;
 mod install;
+mod obsolete;
 mod offer;
 mod stage;
 

@@ -16,6 +16,7 @@ use disk::{Disk, Entry};
 use model::Mutex;
 use tokio::sync::OwnedMutexGuard;
 
+use super::obsolete::Obsolete;
 use super::offer::{OfferedState, Replica};
 use crate::garbage::PinId;
 
@@ -29,6 +30,8 @@ pub(crate) struct StagingDir {
     in_use: Arc<tokio::sync::Mutex<()>>,
     /// The description of the fetched state. Set once all data of the state is staged.
     fetched: Arc<Mutex<Option<(PinId, OfferedState)>>>,
+    /// What the next checkpoint may delete to make room for a fetch.
+    obsolete: Arc<Mutex<Option<Obsolete>>>,
 }
 
 impl StagingDir {
@@ -40,6 +43,7 @@ impl StagingDir {
             installing: dir.join("catch-up.install"),
             in_use: Arc::default(),
             fetched: Arc::default(),
+            obsolete: Arc::default(),
         }
     }
 
@@ -78,6 +82,16 @@ impl StagingDir {
     pub(super) fn take_fetched(&self, pin: PinId) -> Option<OfferedState> {
         let fetched = self.fetched.lock().take();
         fetched.filter(|(of, _)| *of == pin).map(|(_, state)| state)
+    }
+
+    pub(super) fn put_obsolete(&self, obsolete: Obsolete) {
+        *self.obsolete.lock() = Some(obsolete);
+    }
+
+    /// Takes the obsolete data, with the lock of the stage. Returns `None` during a fetch, which may rely on that data.
+    pub(super) fn take_obsolete(&self) -> Option<(Obsolete, OwnedMutexGuard<()>)> {
+        let obsolete = self.obsolete.lock().take()?;
+        Some((obsolete, self.in_use.clone().try_lock_owned().ok()?))
     }
 
     /// Returns the size of the fetched files.

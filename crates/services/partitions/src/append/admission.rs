@@ -165,12 +165,7 @@ impl Partitions {
 
     /// Reserves disk space for a write to a shard.
     pub fn reserve_space(&self, shard: &Shard, bytes: usize) -> Result<(), Rejected> {
-        self.disk_space.admit(shard.health(), self.journal.live_bytes(), bytes)?;
-        // This broker's own report may be a moment older than the check above.
-        let Some(full) = self.full_majority(shard).filter(|full| !full.contains(&self.id())) else { return Ok(()) };
-        let full: Vec<String> = full.iter().map(|id| id.to_string()).collect();
-        let reason = format!("too many replicas have a full disk (brokers: {})", full.join(", "));
-        Err(Rejected::because(ErrorCode::KafkaStorageError, reason))
+        self.node.reserve_space(shard, bytes).map_err(|reason| Rejected::because(ErrorCode::KafkaStorageError, reason))
     }
 }
 

@@ -6,7 +6,6 @@
 //! | `pipeline` | prepares a request's batches, proposes them, and waits for them |
 //! | `own_records` | appends the batches that services write, such as dead letters and the messages of queues |
 //! | `backpressure` | delays requests while the disk is slower than the producers |
-//! | `disk_space` | rejects batches while there is too little free space |
 //! | `recompression` | compresses a batch again, if its topic asks for another codec |
 //! | `schemas`, `known_schemas` | rejects records without a known schema, if their topic asks for it |
 //! | `deadline` | limits the wait for a majority |
@@ -15,7 +14,6 @@
 pub(crate) mod admission;
 pub(crate) mod backpressure;
 pub(crate) mod deadline;
-pub(crate) mod disk_space;
 pub(crate) mod known_schemas;
 pub(crate) mod own_records;
 pub(crate) mod pipeline;

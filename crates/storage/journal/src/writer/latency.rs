@@ -4,9 +4,6 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// The mean time of a write from which a disk counts as slow.
-const SLOW: Duration = Duration::from_millis(200);
-
 /// The time of a single write from which it counts as a stall.
 const STALL: Duration = Duration::from_secs(1);
 
@@ -30,6 +27,9 @@ pub struct Latency {
 }
 
 impl Latency {
+    /// The mean time of a write from which a disk counts as slow.
+    pub const SLOW: Duration = Duration::from_millis(200);
+
     /// Returns the mean time of recent writes. Each counts by its duration, as it does for a request that arrives at a
     /// random moment.
     pub fn mean(&self) -> Duration {
@@ -38,7 +38,7 @@ impl Latency {
 
     /// Returns true if writes keep taking long. One slow write is not enough, since the process may have been frozen.
     pub fn is_slow(&self) -> bool {
-        self.mean >= SLOW
+        self.mean >= Self::SLOW
     }
 
     /// Returns the time that the next write is likely to take: the mean, unless the current or the last write has
@@ -68,13 +68,13 @@ impl Latency {
         let covered = if self.last > self.mean { self.last } else { since_previous };
         let weight = covered.div_duration_f64(MEAN_PERIOD).min(0.5);
         let mean = self.mean.mul_f64(1.0 - weight) + self.last.mul_f64(weight);
-        self.mean = if self.mean < SLOW / 4 { mean.min(SLOW * 3 / 4) } else { mean };
+        self.mean = if self.mean < Self::SLOW / 4 { mean.min(Self::SLOW * 3 / 4) } else { mean };
     }
 
     /// Returns true if the disk may be slow, and has had nothing to write for a while.
     pub(crate) fn needs_probe(&self) -> bool {
         let is_idle = self.busy_since.is_none() && self.last_ended.is_some_and(|at| at.elapsed() >= PROBE_INTERVAL);
-        is_idle && self.mean.max(self.last) >= SLOW
+        is_idle && self.mean.max(self.last) >= Self::SLOW
     }
 }
 
@@ -100,7 +100,7 @@ mod tests {
             write(&mut latency, 1, 0).await;
             tokio::time::advance(PROBE_INTERVAL).await;
         }
-        assert!(!latency.is_slow() && latency.expected() < SLOW);
+        assert!(!latency.is_slow() && latency.expected() < Latency::SLOW);
     }
 
     #[tokio::test(start_paused = true)]
@@ -109,7 +109,7 @@ mod tests {
         for round in 0..10_000 {
             let (ms, bytes) = [(2_000, 100 << 20), (400, 0)].get(round % 1_000).copied().unwrap_or((3, 4096));
             write(&mut latency, ms, bytes).await;
-            assert!(latency.expected() < SLOW, "round {round}");
+            assert!(latency.expected() < Latency::SLOW, "round {round}");
         }
     }
 }

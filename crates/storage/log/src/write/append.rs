@@ -1,8 +1,8 @@
 //! Appends batches to the active segment, and rolls segments.
 //!
 //! All replicas must roll segments at the same batches. So a roll may depend only on replicated data: the settings, the
-//! batches, and the time in the Raft entry. The one exception is a segment that has lost bytes on this replica
-//! (`prepare.rs`).
+//! batches, and the time in the Raft entry. The exceptions are a segment that has lost bytes on this replica
+//! (`prepare.rs`), and one that a follower on a full disk has dropped because its leader had deleted all of it.
 
 use std::io::{self, ErrorKind};
 use std::sync::atomic::Ordering;

@@ -133,7 +133,7 @@ impl Worker {
                 &["has not responded"]
             }
             BadDisk::Full => {
-                self.leave_free(node, 0..4 << 20);
+                node.leave_free(self.rng.within(0..4 << 20));
                 &["is full"]
             }
             BadDisk::ReadOnly => {

@@ -1,10 +1,7 @@
 //! Faults of disks: they fill up, fail, cannot be read, or have wrong bits.
 
-use std::ops::Range;
-use std::path::Path;
 use std::sync::Arc;
 
-use disk::Disk;
 use tokio::time::sleep;
 
 use super::flip::Flip;
@@ -18,7 +15,7 @@ impl Worker {
     /// Lets the disk fill up, and later gives it space again.
     pub(super) async fn fill_disk(&mut self, node: &Arc<Node>) {
         self.context.world.count("full disks");
-        self.leave_free(node, 0..6 << 20);
+        node.leave_free(self.rng.within(0..6 << 20));
         sleep(self.rng.millis(500..6_000)).await;
         if self.rng.one_in(4) {
             // A restart must not need free space.
@@ -29,16 +26,6 @@ impl Worker {
         if self.context.fleet.is_alone() && node.is_up() {
             heal::expect_writable(&self.context, "a full disk").await;
         }
-    }
-
-    /// Limits a disk, so that some bytes are free. The broker keeps 4 MiB in reserve (`disk.reserve.bytes`).
-    pub(super) fn leave_free(&mut self, node: &Node, bytes: Range<u64>) {
-        const LARGE_CAPACITY: u64 = 1 << 40;
-        let disk = node.disk();
-        // The used bytes are the difference between a capacity and the free space.
-        disk.set_capacity(Some(LARGE_CAPACITY));
-        let free = disk.available_bytes(Path::new("")).unwrap_or_default();
-        disk.set_capacity(Some(LARGE_CAPACITY - free + self.rng.within(bytes)));
     }
 
     /// Lets a sync fail, and then restarts the broker.

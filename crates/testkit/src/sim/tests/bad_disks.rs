@@ -11,7 +11,6 @@ use tokio::time::{Instant, sleep};
 use super::takeovers::{BALANCING_TIME, cluster_of, make_topic, write_to_all};
 use crate::sim::client::{Admin, Context, NewTopic};
 use crate::sim::fault::Down;
-use crate::sim::node::Node;
 use crate::sim::run::{in_simulated_time, start_all};
 use crate::sim::topics::Topic;
 use crate::sim::{Summary, heal, run_with_bad_disk, status};
@@ -33,20 +32,22 @@ async fn balanced_cluster(brokers: i32) -> (Context, Arc<Topic>) {
 
 #[test]
 fn elections_take_a_few_syncs_however_slow_these_are() {
-    for (sync_ms, slow) in [(300, 0..3), (800, 1..2), (5_000, 1..2), (5_000, 0..3)] {
-        for is_frozen in [false, true] {
+    let disks = [(3, 300, 0..3), (3, 800, 1..2), (3, 5_000, 1..2), (3, 5_000, 0..3), (5, 5_000, 0..5)];
+    for (brokers, sync_ms, slow) in disks {
+        for how in [None, Some(Down::Kill), Some(Down::Stop)] {
             in_simulated_time(1, async {
-                let (context, _) = balanced_cluster(3).await;
+                let (context, _) = balanced_cluster(brokers).await;
                 let (nodes, sync_time) = (context.fleet.nodes(), Duration::from_millis(sync_ms));
                 nodes[slow.clone()].iter().for_each(|node| node.set_sync_time(sync_time));
                 let before = status::fetch(&context).await.unwrap();
-                if is_frozen {
-                    nodes[2].pause()
-                } else {
-                    nodes[2].down(Down::Kill).await
-                }
-                let is_led = heal::is_led_within(&context, Some(3), Duration::from_secs(2) + 6 * sync_time).await;
-                assert!(is_led, "{sync_ms} ms on {slow:?}, frozen: {is_frozen}");
+                let lose = async {
+                    match how {
+                        Some(how) => nodes[2].down(how).await,
+                        None => nodes[2].pause(),
+                    }
+                };
+                let is_led = heal::is_led_within(&context, Some(3), Duration::from_secs(2) + 5 * sync_time);
+                assert!(tokio::join!(lose, is_led).1, "{sync_ms} ms on {slow:?}, {how:?}");
                 nodes[2].down(Down::Kill).await;
                 let after = status::fetch(&context).await.unwrap();
                 let mut shards = before.shards.iter().zip(&after.shards);
@@ -56,10 +57,22 @@ fn elections_take_a_few_syncs_however_slow_these_are() {
     }
 }
 
-fn fill(node: &Node) {
-    node.disk().set_capacity(Some(1 << 40));
-    let free = node.disk().available_bytes("".as_ref()).unwrap();
-    node.disk().set_capacity(Some((1 << 40) - free + (3 << 20)));
+#[test]
+fn a_broker_whose_disk_hangs_says_that_its_metadata_is_old() {
+    in_simulated_time(1, async {
+        let (context, _) = balanced_cluster(3).await;
+        // The other brokers elect a new leader, and this one can't save its vote.
+        let hung = context.fleet.nodes()[0].broker().unwrap().controller.leader().unwrap().0;
+        context.fleet.nodes()[hung as usize - 1].set_sync_time(Duration::from_hours(1));
+        make_topic(&context, Admin::new(&context, "admin"), "first").await;
+        sleep(Duration::from_secs(2)).await;
+        make_topic(&context, Admin::new(&context, "admin").without(hung), "missed").await;
+        sleep(Duration::from_secs(2)).await;
+        for (id, address) in (1..).zip(context.fleet.addresses()) {
+            let response = super::operator::metadata(&context, address).await;
+            assert_eq!(response.unknown_tagged_fields.contains_key(&wire::messages::CUT_OFF_TAG), id == hung, "{id}");
+        }
+    });
 }
 
 /// Creates a topic, checks that it accepts records at once, and returns the brokers with a replica.
@@ -78,7 +91,7 @@ async fn brokers_of_new_topic(context: &Context, replicas: i16, without: i32) ->
 fn a_broker_with_a_full_disk_gets_no_new_partitions() {
     in_simulated_time(1, async {
         let (context, _) = balanced_cluster(5).await;
-        fill(&context.fleet.nodes()[1]);
+        context.fleet.nodes()[1].leave_free(3 << 20);
         sleep(Duration::from_secs(1)).await;
         for replicas in [1, 3] {
             assert!(!brokers_of_new_topic(&context, replicas, 2).await.contains(&2), "{replicas} replicas");
@@ -87,32 +100,30 @@ fn a_broker_with_a_full_disk_gets_no_new_partitions() {
 }
 
 #[test]
-fn a_full_broker_does_not_keep_the_leaderships_of_a_dead_one() {
-    in_simulated_time(1, async {
-        let (context, _) = balanced_cluster(3).await;
-        fill(&context.fleet.nodes()[0]);
-        sleep(Duration::from_secs(2)).await;
-        context.fleet.nodes()[1].down(Down::Kill).await;
-        assert!(heal::is_led(&context, Some(2)).await);
-    });
-}
-
-#[test]
-fn no_leader_uses_up_the_reserve_of_a_full_majority() {
-    in_simulated_time(1, async {
-        let (context, topic) = balanced_cluster(3).await;
-        for node in &context.fleet.nodes()[..2] {
-            fill(node);
+fn records_do_not_use_up_the_reserve_that_a_majority_needs() {
+    for is_killed in [false, true] {
+        in_simulated_time(1, async {
+            let (context, topic) = balanced_cluster(3).await;
+            let nodes = context.fleet.nodes();
+            nodes[0].leave_free(3 << 20);
             sleep(Duration::from_secs(2)).await;
-        }
-        for place in topic.places() {
-            assert!(!heal::are_written_within(&context, |it| *it == place, None, Duration::from_secs(1)).await);
-        }
-        let codes = write_to_all(&context, &topic, 6).await;
-        assert!(codes.iter().any(|(_, code)| *code == model::ErrorCode::KafkaStorageError), "{codes:?}");
-        context.fleet.nodes()[0].disk().set_capacity(None);
-        assert!(heal::is_led(&context, None).await);
-    });
+            if is_killed {
+                nodes[1].down(Down::Kill).await
+            } else {
+                nodes[1].leave_free(3 << 20)
+            }
+            sleep(Duration::from_secs(3)).await;
+            for place in topic.places() {
+                assert!(!heal::are_written_within(&context, |it| *it == place, None, Duration::from_secs(1)).await);
+            }
+            let codes = write_to_all(&context, &topic, 6).await;
+            assert_eq!(codes.last().unwrap().1, model::ErrorCode::KafkaStorageError, "{codes:?}");
+            let shards = status::fetch(&context).await.unwrap().shards;
+            assert!(shards.iter().all(|shard| shard.leader == Some(model::BrokerId(3))), "{shards:?}");
+            nodes[0].disk().set_capacity(None);
+            assert!(heal::is_led(&context, Some(2)).await);
+        });
+    }
 }
 
 #[test]

@@ -9,6 +9,7 @@ mod clusters;
 mod departures;
 mod faulty_disks;
 mod first_leaders;
+mod full_disks;
 mod groups;
 mod intercepted;
 mod links;

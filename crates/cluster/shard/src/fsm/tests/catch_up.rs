@@ -56,10 +56,11 @@ fn fetch_from(leader: &Leader, follower: &Bench, offer: &Bytes) -> std::io::Resu
         disk: Arc::new(follower.disk.clone()),
         view: follower.machine.view.clone(),
         stage: follower.machine.stage.clone(),
+        unsaved: follower.machine.unsaved.clone(),
         reserve_bytes: 100,
     };
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
-    runtime.block_on(fetch(here, offer.clone(), leader, &model::Inline))
+    runtime.block_on(fetch(here, leader.bench.applied as u64, offer.clone(), leader, &model::Inline))
 }
 
 fn fetch_until(leader: &Bench, follower: &Bench, offer: &Bytes, dies_after: u64) -> std::io::Result<Fetched> {
@@ -249,7 +250,7 @@ fn a_state_larger_than_the_free_disk_space_is_not_fetched() {
     let before = follower.disk.mutations();
     let reason = fetch_until(&leader, &follower, &offer, u64::MAX).err().unwrap();
     assert_eq!(reason.kind(), std::io::ErrorKind::StorageFull);
-    assert!(reason.to_string().contains("1 MiB on the disk, but only 0 MiB are free"), "{reason}");
+    assert!(reason.to_string().contains("1 MiB on the disk, including disk.reserve.bytes, but only 0 MiB"), "{reason}");
     assert_eq!(follower.disk.mutations(), before);
     follower.disk.set_capacity(None);
     take_state(&mut leader, &mut follower);
@@ -420,4 +421,44 @@ fn a_checkpoint_that_began_before_does_not_bring_the_old_state_back() {
     assert!(late().is_err());
     follower.restart(1);
     assert_alike(&leader, &follower);
+}
+
+/// Fails to fetch an offer for lack of space, and then takes a checkpoint.
+fn fetch_on_full_disk(leader: &Bench, follower: &mut Bench, offer: &Bytes) {
+    follower.disk.set_capacity(Some(1));
+    assert!(fetch_until(leader, follower, offer, u64::MAX).is_err());
+    follower.disk.set_capacity(None);
+    follower.checkpoint().unwrap();
+}
+
+#[test]
+fn a_full_follower_first_deletes_what_its_leader_has_deleted_and_then_catches_up_either_way() {
+    for (start, replays) in [6, 9, 15, 20].into_iter().flat_map(|start| [(start, false), (start, true)]) {
+        let (mut leader, mut follower) = behind();
+        let starts = AdvanceStart { partitions: vec![LogStart { id: partition(0), offset: start }] };
+        leader.apply(entry::advance_start(0, &starts));
+        leader.apply(close_of(1));
+        let (offer, before) = (leader.machine.offer().unwrap(), follower.partition(0).log.size_bytes());
+        fetch_on_full_disk(&leader, &mut follower, &offer);
+        follower.restart(1);
+        assert!(follower.machine.view.get(partition(1)).is_none() && follower.partition(0).log.size_bytes() < before);
+        if replays {
+            follower.entries = leader.entries.clone();
+            follower.checkpoint().unwrap();
+        } else {
+            take_state(&mut leader, &mut follower);
+        }
+        assert_alike(&leader, &follower);
+    }
+}
+
+#[test]
+fn a_follower_that_has_passed_an_offer_deletes_nothing_because_of_it() {
+    let (mut leader, mut follower) = behind();
+    let offer = leader.machine.offer().unwrap();
+    follower.entries = leader.entries.clone();
+    follower.checkpoint().unwrap();
+    follower.apply(open(0, 0, &[2]));
+    fetch_on_full_disk(&leader, &mut follower, &offer);
+    assert!(follower.machine.view.get(partition(2)).is_some());
 }

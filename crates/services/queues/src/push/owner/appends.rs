@@ -23,7 +23,7 @@ impl Owner {
         let Some(bytes) = self.queue.next_append_bytes() else { return false };
         let free = temporary.free_memory();
         let fits = bytes <= free;
-        self.queue.set_blocked(!fits && (!temporary.may_spill() || self.service.partitions.disk_space.is_low()));
+        self.queue.set_blocked(!fits && (!temporary.may_spill() || self.service.disk_space.is_low()));
         if self.queue.is_blocked() {
             self.retry_ms.get_or_insert(now_ms + FAILURE_BACKOFF_MS);
             let problem = "a temporary queue is full, and blocks its publishers";

@@ -1,7 +1,8 @@
-//! Rejects produce requests while the disk has too little free space, or the journal is too large.
+//! Rejects records while the disk has too little free space, or the journal is too large.
 //!
-//! A committed entry must be applied on every replica, so the broker admits only batches that will fit. Clients get an
-//! error that they retry. Reads, deletes and retention continue.
+//! A committed entry must be applied, so a broker takes only batches that will fit. A leader leaves the whole reserve free,
+//! and its clients get an error that they retry. A follower leaves half of it, since it fills up a moment before or after a
+//! leader with the same disk. Reads, deletes and retention continue.
 
 #[cfg(test)]
 mod tests;
@@ -12,11 +13,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use disk::Disk;
 use journal::Journal;
-use model::ErrorCode;
-use node::Sizes;
-use shard::Health;
-
-use crate::append::rejected::Rejected;
+use tokio::sync::Notify;
 
 /// The disk space and journal size that decide if produce is admitted. The free space is measured now and then.
 pub struct DiskSpace {
@@ -31,36 +28,37 @@ pub struct DiskSpace {
     full: AtomicBool,
     /// True while the journal is too large.
     behind: AtomicBool,
-    /// The bytes that may still be admitted before the free space is measured again. Without this count, the writes to
-    /// a fast disk between two measurements could exceed the reserve.
-    left_bytes: AtomicU64,
+    /// The free bytes at the last measurement, less those that were admitted since. Without this count, the writes to a
+    /// fast disk between two measurements could exceed the reserve.
+    free_bytes: AtomicU64,
+    /// Notifies one listener that the disk has become full.
+    pub became_full: Notify,
 }
 
 impl DiskSpace {
-    pub(crate) fn new(disk: Arc<dyn Disk>, dir: PathBuf, sizes: Sizes) -> Self {
-        DiskSpace {
-            disk,
-            dir,
-            reserve_bytes: sizes.reserve_bytes,
-            max_live_bytes: sizes.max_journal_bytes(),
-            full: AtomicBool::new(false),
-            behind: AtomicBool::new(false),
-            left_bytes: AtomicU64::new(0),
+    /// Creates the state for the disk of `dir`. Nothing is admitted before the first [measurement](Self::measure).
+    pub fn new(disk: Arc<dyn Disk>, dir: PathBuf, reserve_bytes: u64, max_live_bytes: u64) -> Self {
+        let (full, behind, free_bytes, became_full) = Default::default();
+        DiskSpace { disk, dir, reserve_bytes, max_live_bytes, full, behind, free_bytes, became_full }
+    }
+
+    /// Reserves room for `bytes` that a leader proposes. `live_bytes` is the size of the journal's live entries.
+    ///
+    /// # Errors
+    /// The reason, if there is no room.
+    pub fn admit(&self, live_bytes: u64, bytes: usize) -> Result<(), String> {
+        if self.is_behind(live_bytes) {
+            Err(format!("no checkpoint has freed the {} MiB in the broker's journal", self.max_live_bytes >> 20))
+        } else if self.is_full() || !self.take(bytes, self.reserve_bytes) {
+            Err(format!("less than {} MiB are free on the broker's disk", self.reserve_bytes >> 20))
+        } else {
+            Ok(())
         }
     }
 
-    /// Rejects a write of `bytes` if there is no room for it. `live_bytes` is the size of the journal's live entries.
-    pub(crate) fn admit(&self, health: &Health, live_bytes: u64, bytes: usize) -> Result<(), Rejected> {
-        let reason = if !health.accepts_writes() {
-            health.reason()
-        } else if self.is_behind(live_bytes) {
-            format!("no checkpoint has freed the {} MiB in the broker's journal", self.max_live_bytes >> 20)
-        } else if self.full.load(Ordering::Relaxed) || !self.reserve(bytes as u64) {
-            format!("less than {} MiB are free on the broker's disk", self.reserve_bytes >> 20)
-        } else {
-            return Ok(());
-        };
-        Err(Rejected::because(ErrorCode::KafkaStorageError, reason))
+    /// Reserves room for `bytes` that a follower receives. Returns false if there is none.
+    pub fn admit_replicated(&self, bytes: usize) -> bool {
+        self.take(bytes, self.reserve_bytes / 2)
     }
 
     /// Returns true if the journal is so large that no write is admitted.
@@ -86,15 +84,15 @@ impl DiskSpace {
         live_bytes > 7 * eighth && held_bytes < 6 * eighth
     }
 
-    /// Counts bytes that will be written twice: to the journal, and to a segment. If they do not fit, the disk is treated
-    /// as full until the next measurement.
-    fn reserve(&self, bytes: u64) -> bool {
-        let less = |remaining: u64| remaining.checked_sub(2 * bytes);
-        let taken = self.left_bytes.fetch_update(Ordering::Relaxed, Ordering::Relaxed, less).is_ok();
-        if !taken {
+    /// Counts bytes that will be written twice: to the journal, and to a segment. Returns false if less than `kept_bytes`
+    /// would stay free. If less than the reserve would, the disk is treated as full until the next measurement.
+    fn take(&self, bytes: usize, kept_bytes: u64) -> bool {
+        let less = |free: u64| free.checked_sub(2 * bytes as u64).filter(|left| *left >= kept_bytes);
+        let left = self.free_bytes.fetch_update(Ordering::Relaxed, Ordering::Relaxed, less).ok().and_then(less);
+        if left < Some(self.reserve_bytes) {
             self.set_full(true);
         }
-        taken
+        left.is_some()
     }
 
     /// Returns true if the disk was full when it was last measured.
@@ -104,7 +102,7 @@ impl DiskSpace {
 
     /// Returns true if the disk is full, or new records may use less space than the reserve has.
     pub fn is_low(&self) -> bool {
-        self.is_full() || self.left_bytes.load(Ordering::Relaxed) < self.reserve_bytes
+        self.is_full() || self.free_bytes.load(Ordering::Relaxed) / 2 < self.reserve_bytes
     }
 
     /// Measures the free space on the disk, and returns it.
@@ -123,7 +121,7 @@ impl DiskSpace {
 
     fn set_available(&self, available_bytes: u64, out_of_space: bool) {
         let margin_bytes = if self.full.load(Ordering::Relaxed) { self.margin_bytes() } else { 0 };
-        self.left_bytes.store(available_bytes.saturating_sub(self.reserve_bytes), Ordering::Relaxed);
+        self.free_bytes.store(available_bytes, Ordering::Relaxed);
         self.set_full(available_bytes < self.reserve_bytes.saturating_add(margin_bytes) || out_of_space);
     }
 
@@ -136,6 +134,7 @@ impl DiskSpace {
     fn set_full(&self, full: bool) {
         if full != self.full.swap(full, Ordering::Relaxed) {
             if full {
+                self.became_full.notify_one();
                 tracing::error!(
                     reserve_bytes = self.reserve_bytes,
                     "the disk is full; produce requests are rejected until there is free space"

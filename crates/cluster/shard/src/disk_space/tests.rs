@@ -7,19 +7,20 @@ use super::*;
 const MIB: u64 = 1 << 20;
 
 fn room() -> DiskSpace {
-    let sizes = Sizes {
-        reserve_bytes: 32 * MIB,
-        journal_file_bytes: MIB,
-        checkpoint_bytes: MIB,
-        retained_bytes: MIB,
-        burst_bytes: MIB,
-    };
-    DiskSpace::new(Arc::new(SimDisk::new(1)), PathBuf::new(), sizes)
+    DiskSpace::new(Arc::new(SimDisk::new(1)), PathBuf::new(), 32 * MIB, 16 * MIB)
 }
 
 fn admits(room: &DiskSpace, live_bytes: u64, bytes: u64) -> bool {
-    let admitted = room.admit(&Health::default(), live_bytes, bytes as usize);
-    admitted.inspect_err(|rejected| assert_eq!(rejected.code, ErrorCode::KafkaStorageError)).is_ok()
+    room.admit(live_bytes, bytes as usize).is_ok()
+}
+
+#[test]
+fn a_follower_uses_half_of_the_reserve_and_reports_that_at_once() {
+    let room = room();
+    room.set_available(36 * MIB, false);
+    assert!(room.admit_replicated(2 << 20) && !room.is_full());
+    assert!(room.admit_replicated(8 << 20) && room.is_full());
+    assert!(!room.admit_replicated(1));
 }
 
 #[test]

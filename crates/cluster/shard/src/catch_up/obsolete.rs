@@ -1,0 +1,51 @@
+//! Makes room for a snapshot on a full disk: deletes what the leader has already deleted, before anything is fetched.
+//!
+//! This is the only change of a shard's state that no entry causes. It has the effect of committed entries that this member
+//! has not applied yet, so these change nothing if they are applied later.
+
+use std::collections::BTreeSet;
+
+use log::LogDescription;
+use model::PartitionId;
+use raft::Applied;
+
+use super::offer::Replica;
+use crate::entry::{AdvanceStart, LogStart};
+use crate::fsm::Machine;
+use crate::view::View;
+
+/// The partitions and records that this member has, and that an offered state has not.
+pub(crate) struct Obsolete {
+    /// The index of the last entry in the offered state.
+    index: u64,
+    closed: Vec<PartitionId>,
+    starts: Vec<LogStart>,
+}
+
+impl Obsolete {
+    /// Compares this member's partitions with the `offered` ones. Returns `None` if there is nothing to delete.
+    pub(super) fn find(view: &View, index: u64, offered: &[(Replica, LogDescription)]) -> Option<Obsolete> {
+        let mut closed: BTreeSet<PartitionId> = view.all().iter().map(|partition| partition.id).collect();
+        let mut starts = Vec::new();
+        for (replica, theirs) in offered {
+            closed.remove(&replica.id);
+            let Some(ours) = replica.find(view).filter(|ours| ours.is_open()) else { continue };
+            let offset = theirs.deleted_below().min(ours.log.log_end());
+            starts.extend((offset > ours.log.log_start()).then_some(LogStart { id: replica.id, offset }));
+        }
+        (!closed.is_empty() || !starts.is_empty()).then(|| Obsolete { index, closed: Vec::from_iter(closed), starts })
+    }
+}
+
+impl Machine {
+    /// Deletes what the last fetch has found to be obsolete. The state is at `applied`.
+    pub(crate) fn delete_obsolete(&mut self, applied: &Applied) {
+        let Some((Obsolete { index, closed, starts }, _no_fetch_runs)) = self.stage.take_obsolete() else { return };
+        // A member that has passed the offered state has partitions that are newer than it.
+        if applied.id.index < index {
+            tracing::info!(raft_group = %self.group, "the disk is full, so records that the leader has deleted go first");
+            self.close_partitions(closed);
+            self.advance_start(AdvanceStart { partitions: starts });
+        }
+    }
+}

@@ -1,0 +1,72 @@
+//! Disks of different sizes that the brokers fill themselves. Deleting a topic or its records must free all of them.
+
+use std::path::Path;
+use std::slice;
+use std::time::Duration;
+
+use disk::Disk;
+use model::ErrorCode;
+use tokio::time::sleep;
+
+use super::operator::{cluster, create, status, until};
+use super::takeovers::write_to_all;
+use crate::sim::client::{Admin, Context};
+use crate::sim::fault::Down;
+use crate::sim::run::{in_simulated_time, start_all};
+use crate::sim::{heal, replicas};
+
+/// Writes of 200 KB, enough to fill all but the largest disks.
+const WRITES: usize = 100;
+
+#[test]
+fn a_deletion_frees_every_disk_that_records_have_filled() {
+    for seed in 0..12 {
+        in_simulated_time(seed, async {
+            let segments = ["log.segment.bytes=1048576", "log.segment.bytes=1073741824"][seed as usize % 2];
+            let context = cluster(seed, 3, &["journal.checkpoint.bytes=1048576", segments]).await;
+            let mut rng = context.world.rng();
+            let (large, _) = (create(&context, "large", 1, 3).await, create(&context, "kept", 3, 3).await);
+            let mut free_mib = [14, *rng.pick(&[14, 20, 64]), *rng.pick(&[20, 64, 64])];
+            free_mib.rotate_left(rng.index(3));
+            context.fleet.nodes().iter().zip(free_mib).for_each(|(node, mib)| node.leave_free(mib << 20));
+
+            let (mut written, restart_at) = (0, rng.index(2 * WRITES));
+            for write in 0..WRITES {
+                let codes = write_to_all(&context, &large, 200_000).await;
+                written += codes.iter().filter(|(_, code)| *code == ErrorCode::None).count();
+                sleep(rng.millis(0..100)).await;
+                if write == restart_at {
+                    restart_one(&context).await;
+                }
+                for node in context.fleet.nodes() {
+                    assert!(node.disk().available_bytes(Path::new("")).unwrap() > 1 << 19, "seed {seed}");
+                }
+            }
+            assert!(status(&context).await.contains("the disk is full"), "seed {seed}");
+            if rng.one_in(2) {
+                restart_one(&context).await;
+                sleep(heal::FAILOVER_TIMEOUT).await;
+            }
+
+            let mut admin = Admin::new(&context, "admin");
+            if seed % 4 < 2 {
+                context.topics.remove(&large.name);
+                admin.delete(&large).await;
+            } else {
+                admin.delete_records(&large.place(0), written as i64).await;
+            }
+            let is_healthy = async || heal::is_whole(&context).await && status(&context).await.is_empty();
+            let took = until(&format!("healthy with seed {seed}"), is_healthy).await;
+            assert!(took < Duration::from_secs(20) && heal::is_led(&context, None).await, "seed {seed}: {took:?}");
+            replicas::expect_equal(&context).await;
+            assert!(context.world.findings().is_empty(), "seed {seed}: {:?}", context.world.findings());
+        });
+    }
+}
+
+async fn restart_one(context: &Context) {
+    let mut rng = context.world.rng();
+    let node = rng.pick(context.fleet.nodes());
+    node.down(*rng.pick(&[Down::Stop, Down::Kill, Down::PowerCut])).await;
+    assert!(start_all(context, slice::from_ref(node), "on a full disk").await);
+}
