@@ -226,12 +226,15 @@ impl ClusterState {
         })
     }
 
-    /// Reports leaderless shards while the metadata of their partitions still names a leader.
+    /// Reports leaderless shards that have a majority of online brokers, while the metadata of their partitions still names a leader.
     fn leaderless_shards(&self) -> Option<Problem> {
+        let is_away = |id: BrokerId| self.cluster.away.iter().any(|broker| broker.id == id);
+        let has_majority =
+            |it: &&Quorum| 2 * it.members().filter(|it| is_away(it.id)).count() < it.members().count().max(1);
         let leaderless = self.shards.iter().filter(|it| it.leader.is_none() && it.lost_partitions.is_none());
-        let ids: Vec<String> = leaderless.map(|shard| shard.group.to_string()).collect();
+        let ids: Vec<String> = leaderless.filter(has_majority).map(|shard| shard.group.to_string()).collect();
         let is_reported = self.under_replicated().any(|partition| partition.leader.is_none());
-        (!ids.is_empty() && self.cluster.away.is_empty() && !is_reported).then(|| Problem {
+        (!ids.is_empty() && !is_reported).then(|| Problem {
             what: format!("the shards {} have no leader: any partitions in them can't be written or read", list(ids)),
             hint: NO_MAJORITY.to_owned(),
         })

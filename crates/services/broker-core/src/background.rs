@@ -22,6 +22,7 @@ impl Broker {
         spawn("group coordinator", groups::follow_leadership(self.groups.clone()).boxed());
         spawn("message queues", queues::supervise_queues(self.queues.clone()).boxed());
         spawn("mirrors", mirror::run(self.mirrors.clone()).boxed());
+        spawn("readiness", health::watch_catch_up(self.health.clone()).boxed());
         self.node().start_background();
     }
 }

@@ -1,11 +1,22 @@
 //! Reports a restarted broker as not ready until its replicas have caught up.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use model::RaftGroupId;
 use node::{Node, Problem};
 use tokio::time::Instant;
+
+use crate::Health;
+
+/// The interval at which a broker that has just started checks if it has caught up.
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Notes when this broker has caught up. If nobody asked until a later failure, that would look like the start.
+pub async fn watch_catch_up(health: Arc<Health>) {
+    while health.tick(CHECK_INTERVAL).await && health.catch_up.problem(&health).await.is_some() {}
+}
 
 /// Remembers if this broker has caught up since its start.
 pub(crate) struct CatchUp {

@@ -19,6 +19,7 @@ mod local;
 mod open_access;
 mod service;
 
+pub use catch_up::watch_catch_up;
 pub use cluster::{Describe, Description};
 pub use crashes::Crashes;
 pub use service::Health;

@@ -97,6 +97,9 @@ fn a_leaderless_shard_is_reported_once_though_clients_know_of_an_old_leader() {
     assert_eq!(whats(&state), ["2 partitions have no leader, and can't be written or read"]);
     state.shards.push(group(2, &[1, 2, 3])); // the partitions may be in either shard
     assert_eq!(whats(&state), ["the shards 1 have no leader: any partitions in them can't be written or read"]);
+    state.cluster.away.extend(state.cluster.brokers.pop());
+    assert!(whats(&state)[0].starts_with("the shards 1 have no leader"), "a majority is still online");
+    state.cluster.brokers.append(&mut state.cluster.away);
     state.topics[0].partitions.iter_mut().for_each(|partition| partition.leader = None);
     assert_eq!(whats(&state), ["2 partitions have no leader, and can't be written or read"]);
     assert_eq!(state.problems()[0].hint, NO_MAJORITY);

@@ -23,7 +23,7 @@ use crate::copies::progress::RunningCopies;
 use crate::copies::throttle::Throttle;
 use crate::directory::followed::FollowedLeaders;
 use crate::joining::broker_addresses;
-use crate::leadership::conditions::Conditions;
+use crate::leadership::conditions::{Condition, Conditions};
 use crate::leadership::leaders::Leaders;
 use crate::leadership::report::{self, Report};
 use crate::members::removal_requests::RemovalRequests;
@@ -178,6 +178,11 @@ impl Links {
         here.ok_or_else(|| format!("{group} does not run on broker {}", self.me))
     }
 
+    /// Returns the cluster image, once the controller runs.
+    pub(crate) fn image(&self) -> Option<Arc<controller::ClusterImage>> {
+        self.controller.get().map(Controller::image)
+    }
+
     /// Removes this broker's member of a group.
     pub(crate) fn unregister_member(&self, group: RaftGroupId) {
         self.groups.write().remove(&group);
@@ -216,9 +221,10 @@ impl Links {
         Duration::from_millis(self.lag_ms.load(Ordering::Relaxed))
     }
 
-    /// Transfers leadership of all groups that this broker leads. Resolves when other members lead. Only connected
+    /// Transfers leadership of all groups before this broker stops. Resolves when other members lead. Only connected
     /// members are chosen: a broker that has just stopped may look up to date by its last responses.
     pub async fn transfer_leadership(&self) {
+        self.set_condition(Condition { is_stopping: true, ..self.conditions.of(self.me) });
         let candidates = |member: &dyn Member| self.best_successors(self.connected(member.members().all_voters()));
         let led = self.led().into_iter().map(|(_, _, member)| (candidates(&*member), member));
         let led = led.filter(|(candidates, _)| !candidates.is_empty());
@@ -254,7 +260,7 @@ impl Links {
     /// returns those of the connected brokers instead, because restored brokers must find each other before they start
     /// it.
     pub(crate) fn broker_addresses(&self) -> BTreeMap<BrokerId, HostPort> {
-        self.controller.get().map_or_else(|| self.connected_brokers(), |it| broker_addresses::of(&it.image()))
+        self.image().map_or_else(|| self.connected_brokers(), |image| broker_addresses::of(&image))
     }
 
     /// Sends a request to a broker, which may be this one.

@@ -11,11 +11,11 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
-use model::{BrokerId, Mutex, RaftGroupId};
+use model::{BrokerId, Mutex, RaftGroupId, TopicId};
 use peer::Message;
 use raft::{CatchUp, Fetching, MemberId};
 use shard::{CorruptAtSource, DiskSpace, PIECE_BYTES, Reading, Source};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use crate::calls::kinds;
 use crate::calls::links::Links;
@@ -68,17 +68,22 @@ impl CatchUp for PeerCatchUp {
         self.disk_space.admit_replicated(bytes) || (!are_committed && self.links.upgrade().is_some_and(is_needed))
     }
 
+    /// A copy that a majority needs may use most of the reserve.
     fn fetch(&self, group: RaftGroupId, from: MemberId, index: u64, offer: Bytes) -> Fetching {
         let (links, reserve_bytes) = (self.links.clone(), self.reserve_bytes);
         Box::pin(async move {
             let links = links.upgrade().ok_or_else(|| io::Error::other(STOPPING))?;
             let shard = links.shard(group).map_err(io::Error::other)?;
+            let reserve_bytes = reserve_bytes / if links.has_writable_majority(&shard, false) { 1 } else { 4 };
             let leader = Leader { progress: links.copies.begin(), links, group, broker: from.broker() };
             let fetched = tokio::select! {
                 biased;
                 fetched = shard.fetch_offered(index, offer, &leader, reserve_bytes) => fetched,
                 never = leader.watch_urgency() => match never {},
             };
+            if let Some(err) = fetched.as_ref().err().filter(|err| err.kind() == io::ErrorKind::StorageFull) {
+                *leader.links.copies.without_room.lock() = Some((Instant::now(), group, err.to_string()));
+            }
             let corrupt = fetched.as_ref().err().and_then(|reason| reason.get_ref()?.downcast_ref::<CorruptAtSource>());
             if let Some(place) = corrupt.map(|corrupt| (corrupt.partition, corrupt.offset)) {
                 // Notify the leader, so that it may repair the corruption before the next fetch.
@@ -118,6 +123,10 @@ impl Source for Leader {
     fn begin(&self, staged_bytes: u64, missing_bytes: u64) {
         let mut progress = self.progress.lock();
         (progress.copied_bytes, progress.total_bytes) = (staged_bytes, missing_bytes);
+    }
+
+    fn is_deleted(&self, topic: TopicId, image_version: u64) -> bool {
+        self.links.image().is_some_and(|image| image.version() >= image_version && image.topic_by_id(topic).is_none())
     }
 
     fn read(&self, request: Bytes) -> Reading {

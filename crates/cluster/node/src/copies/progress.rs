@@ -1,11 +1,16 @@
 //! The progress of the shard snapshots that this broker is copying. `tidelog cluster status` shows it.
 
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
-use model::Mutex;
+use model::{Mutex, RaftGroupId};
+use tokio::time::Instant;
 
 use crate::node::Node;
 use crate::problem::Problem;
+
+/// How long a copy that did not fit is reported. The leader offers its state again sooner.
+const REPORT_NO_ROOM_FOR: Duration = Duration::from_secs(5);
 
 /// The progress of one copy.
 #[derive(Clone, Copy, Default)]
@@ -18,15 +23,20 @@ pub(crate) struct Progress {
     pub(crate) is_urgent: bool,
 }
 
-/// The running copies, at most one for each shard.
+/// The copies of this broker.
 #[derive(Default)]
-pub(crate) struct RunningCopies(Mutex<Vec<Weak<Mutex<Progress>>>>);
+pub(crate) struct RunningCopies {
+    /// At most one for each shard.
+    running: Mutex<Vec<Weak<Mutex<Progress>>>>,
+    /// The last copy that did not fit on the disk, with its error.
+    pub(crate) without_room: Mutex<Option<(Instant, RaftGroupId, String)>>,
+}
 
 impl RunningCopies {
     /// Adds a copy. It counts as running until the result is dropped.
     pub(crate) fn begin(&self) -> Arc<Mutex<Progress>> {
         let progress = Arc::default();
-        let mut copies = self.0.lock();
+        let mut copies = self.running.lock();
         copies.retain(|copy| copy.strong_count() > 0);
         copies.push(Arc::downgrade(&progress));
         progress
@@ -34,9 +44,17 @@ impl RunningCopies {
 }
 
 impl Node {
-    /// Returns a problem with the progress of this broker's copies, if any are running.
+    /// Returns a problem with the progress of this broker's copies, if any are running or don't fit.
     pub fn catch_up_progress(&self) -> Option<Problem> {
-        let running = self.links.copies.0.lock().clone();
+        if let Some((at, group, error)) = &*self.links.copies.without_room.lock()
+            && at.elapsed() < REPORT_NO_ROOM_FOR
+        {
+            return Some(Problem::limited(
+                format!("the disk is full, so its replica of {group} can't catch up"),
+                error,
+            ));
+        }
+        let running = self.links.copies.running.lock().clone();
         let copies: Vec<Progress> = running.iter().filter_map(Weak::upgrade).map(|copy| *copy.lock()).collect();
         let total_bytes: u64 = copies.iter().map(|copy| copy.total_bytes).sum();
         if total_bytes == 0 {

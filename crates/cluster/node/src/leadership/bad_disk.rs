@@ -52,6 +52,7 @@ impl Node {
         Condition {
             rejects_writes,
             is_full,
+            is_stopping: self.links.conditions.of(self.id()).is_stopping,
             write_ms: rounded_ms(self.journal.latency().expected()),
             stopped: groups_with(&[Reason::Corrupt, Reason::Conflict]),
             conflicts,

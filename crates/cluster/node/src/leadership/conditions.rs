@@ -24,6 +24,8 @@ pub(crate) struct Condition {
     pub(crate) rejects_writes: bool,
     /// True if only the reserve of its disk is free.
     pub(crate) is_full: bool,
+    /// True if it is transferring its leaderships in order to exit.
+    pub(crate) is_stopping: bool,
     /// The latency of its journal, see [`rounded_ms`].
     pub(crate) write_ms: u64,
     /// The shards whose replicas there are stopped until they are replaced.

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use bytes::{Buf, Bytes, BytesMut};
 use disk::Disk;
 use log::{CompactionHold, CopySize, LogDescription, LogError, PIECE_BYTES, Piece, Transfer};
-use model::{Executor, Mutex, PartitionId};
+use model::{Executor, Mutex, PartitionId, TopicId};
 use serde::{Deserialize, Serialize};
 use tokio::sync::OwnedMutexGuard;
 
@@ -29,6 +29,11 @@ pub type Reading = Pin<Box<dyn Future<Output = io::Result<Bytes>> + Send>>;
 pub trait Source: Send + Sync {
     /// Announces the bytes of the batches that the member lacks, and how many of them earlier tries have staged.
     fn begin(&self, _staged_bytes: u64, _missing_bytes: u64) {}
+
+    /// Returns true if a cluster image of at least this version lacks the topic.
+    fn is_deleted(&self, _topic: TopicId, _image_version: u64) -> bool {
+        false
+    }
 
     /// Sends a request and returns the reply. There is one request at a time, so a source can slow down the whole
     /// fetch.
@@ -116,7 +121,10 @@ pub(crate) async fn fetch(
     let Offer { pin, state_bytes } = Offer::decode(&offer)?;
     let alone = Arc::new(here.stage.lock().await);
     let fetch = Fetch { here: Arc::new(here), pin, alone, source, executor };
-    let state = fetch.state(state_bytes).await?;
+    let mut state = fetch.state(state_bytes).await?;
+    // The leader may need this member to close these partitions, and they may be what keeps the state from fitting.
+    let image_version = state.image_version;
+    state.close_partitions(|id| source.is_deleted(id.topic, image_version));
     let _uncompacted = fetch.partitions(index, &state).await?;
     let Fetch { here, alone: _alone, .. } = fetch;
     here.stage.put_fetched(pin, state);
@@ -264,17 +272,21 @@ impl LocalShard {
             size.add(ours.as_ref().map(|partition| &partition.log), theirs).map_err(io::Error::other)?;
         }
         let staged = self.stage.size_bytes(&*self.disk)?;
-        self.check_space(size.disk_bytes.saturating_sub(staged))?;
+        let ours: u64 = self.view.all().iter().map(|partition| partition.log.size_bytes()).sum();
+        // A smaller state, as after a compaction, frees more than it takes.
+        let is_smaller = logs.iter().map(|(_, theirs)| theirs.size_bytes()).sum::<u64>() < ours;
+        self.check_space(size.disk_bytes.saturating_sub(staged), is_smaller)?;
         Ok((staged, size.missing_bytes))
     }
 
-    /// Returns an error unless `needed` bytes are free on the disk, in addition to the reserve.
-    fn check_space(&self, needed: u64) -> io::Result<()> {
-        let (needed, free) = (needed + self.reserve_bytes, self.stage.available_bytes(&*self.disk)?);
+    /// Returns an error unless `needed` bytes are free on the disk, in addition to the reserve, or to a quarter of it.
+    fn check_space(&self, needed: u64, may_use_reserve: bool) -> io::Result<()> {
+        let kept = self.reserve_bytes / if may_use_reserve { 4 } else { 1 };
+        let (needed, free) = (needed + kept, self.stage.available_bytes(&*self.disk)?);
         if needed > free {
             let (needed, free) = (needed.div_ceil(1 << 20), free >> 20);
             let reason = format!(
-                "it needs {needed} MiB on the disk, including disk.reserve.bytes, but only {free} MiB are free: delete \
+                "it needs {needed} MiB on the disk, with a reserve, but only {free} MiB are free: delete \
                  topics or records, or enlarge the disk"
             );
             return Err(io::Error::new(io::ErrorKind::StorageFull, reason));
@@ -288,7 +300,7 @@ impl LocalShard {
         let log = ours.as_ref().map(|partition| &partition.log);
         let transfer = Transfer::begin(self.disk.clone(), log, theirs, &self.stage.fetching(replica), &pin.tag());
         let transfer = transfer.map_err(io::Error::other)?;
-        self.check_space(transfer.room_bytes())?;
+        self.check_space(transfer.room_bytes(), true)?;
         Ok(transfer)
     }
 }

@@ -1,4 +1,4 @@
-//! Makes room for a snapshot on a full disk: deletes what the leader has already deleted, before anything is fetched.
+//! Makes room for a snapshot on a full disk: deletes what the cluster has already deleted, before anything is fetched.
 //!
 //! This is the only change of a shard's state that no entry causes. It has the effect of committed entries that this member
 //! has not applied yet, so these change nothing if they are applied later.

@@ -76,6 +76,15 @@ impl OfferedState {
     pub(super) fn decode(bytes: &[u8]) -> io::Result<OfferedState> {
         decode(bytes)
     }
+
+    /// Removes partitions, as the entry that closes them will.
+    pub(super) fn close_partitions(&mut self, is_closed: impl Fn(PartitionId) -> bool) {
+        for closed in self.partitions.extract_if(.., |offered| is_closed(offered.id)) {
+            let due_ms = self.clock_ms.saturating_add(closed.record.settings.file_delete_delay_ms);
+            let objects = closed.record.log.objects(&closed.replica().dir(Path::new("")));
+            self.spare_objects.extend(objects.into_iter().map(|object| (object.name, due_ms)));
+        }
+    }
 }
 
 fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {

@@ -18,16 +18,20 @@ use crate::sim::{heal, replicas};
 /// Writes of 200 KB, enough to fill all but the largest disks.
 const WRITES: usize = 100;
 
+/// The time from a deletion until all replicas are in sync. A leader keeps the files that it has offered for 10 s.
+const RECOVERY_TIME: Duration = Duration::from_secs(20);
+
 #[test]
 fn a_deletion_frees_every_disk_that_records_have_filled() {
-    for seed in 0..12 {
+    for seed in 0..20 {
         in_simulated_time(seed, async {
             let segments = ["log.segment.bytes=1048576", "log.segment.bytes=1073741824"][seed as usize % 2];
             let context = cluster(seed, 3, &["journal.checkpoint.bytes=1048576", segments]).await;
             let mut rng = context.world.rng();
             let (large, _) = (create(&context, "large", 1, 3).await, create(&context, "kept", 3, 3).await);
             let mut free_mib = [14, *rng.pick(&[14, 20, 64]), *rng.pick(&[20, 64, 64])];
-            free_mib.rotate_left(rng.index(3));
+            let smallest = rng.index(3);
+            free_mib.rotate_right(smallest);
             context.fleet.nodes().iter().zip(free_mib).for_each(|(node, mib)| node.leave_free(mib << 20));
 
             let (mut written, restart_at) = (0, rng.index(2 * WRITES));
@@ -50,14 +54,24 @@ fn a_deletion_frees_every_disk_that_records_have_filled() {
 
             let mut admin = Admin::new(&context, "admin");
             if seed % 4 < 2 {
+                // Without one of the larger disks, the shard has no majority until the smallest is freed.
+                let lost = (seed % 8 < 4).then(|| &context.fleet.nodes()[(smallest + 1 + rng.index(2)) % 3]);
+                if let Some(lost) = lost {
+                    lost.down(Down::Kill).await;
+                    sleep(heal::FAILOVER_TIMEOUT).await;
+                }
                 context.topics.remove(&large.name);
                 admin.delete(&large).await;
+                if let Some(lost) = lost {
+                    assert!(heal::is_led_within(&context, Some(lost.id()), RECOVERY_TIME).await, "seed {seed}");
+                    assert!(start_all(&context, slice::from_ref(lost), "on a full disk").await);
+                }
             } else {
                 admin.delete_records(&large.place(0), written as i64).await;
             }
             let is_healthy = async || heal::is_whole(&context).await && status(&context).await.is_empty();
             let took = until(&format!("healthy with seed {seed}"), is_healthy).await;
-            assert!(took < Duration::from_secs(20) && heal::is_led(&context, None).await, "seed {seed}: {took:?}");
+            assert!(took < RECOVERY_TIME && heal::is_led(&context, None).await, "seed {seed}: {took:?}");
             replicas::expect_equal(&context).await;
             assert!(context.world.findings().is_empty(), "seed {seed}: {:?}", context.world.findings());
         });

@@ -250,7 +250,7 @@ fn a_state_larger_than_the_free_disk_space_is_not_fetched() {
     let before = follower.disk.mutations();
     let reason = fetch_until(&leader, &follower, &offer, u64::MAX).err().unwrap();
     assert_eq!(reason.kind(), std::io::ErrorKind::StorageFull);
-    assert!(reason.to_string().contains("1 MiB on the disk, including disk.reserve.bytes, but only 0 MiB"), "{reason}");
+    assert!(reason.to_string().contains("1 MiB on the disk, with a reserve, but only 0 MiB"), "{reason}");
     assert_eq!(follower.disk.mutations(), before);
     follower.disk.set_capacity(None);
     take_state(&mut leader, &mut follower);
