@@ -2,7 +2,7 @@
 //!
 //! A committed entry must be applied, so a broker takes only batches that will fit. A leader leaves the whole reserve free,
 //! and its clients get an error that they retry. A follower leaves half of it, since it fills up a moment before or after a
-//! leader with the same disk. Reads, deletes and retention continue.
+//! leader with the same disk. So do offset commits. Reads, deletes and retention continue.
 
 #[cfg(test)]
 mod tests;
@@ -56,9 +56,14 @@ impl DiskSpace {
         }
     }
 
-    /// Reserves room for `bytes` that a follower receives. Returns false if there is none.
-    pub fn admit_replicated(&self, bytes: usize) -> bool {
+    /// Reserves room for `bytes` that may use half of the reserve. Returns false if there is none.
+    pub fn admit_from_reserve(&self, bytes: usize) -> bool {
         self.take(bytes, self.reserve_bytes / 2)
+    }
+
+    /// Returns true if less than half of the reserve is free. The rest is for deletions.
+    pub fn is_exhausted(&self) -> bool {
+        self.free_bytes.load(Ordering::Relaxed) < self.reserve_bytes / 2
     }
 
     /// Returns true if the journal is so large that no write is admitted.

@@ -16,6 +16,9 @@ use crate::actor;
 use crate::service::{Command, Coordinator, Groups};
 use crate::state_machine::StateMachine;
 
+/// The usual size of the record of one committed offset, without its metadata.
+const COMMIT_BYTES: usize = 100;
+
 /// The capacity of a coordinator's request queue. Even on a busy broker, all connections together have fewer requests
 /// pending. When the queue is full, senders wait, which bounds memory.
 const INBOX: usize = 1024;
@@ -48,6 +51,13 @@ impl Groups {
     /// Sends a request that writes. After `offsets.commit.timeout.ms` the client is told to look for the coordinator
     /// again. The write may still succeed, as in Kafka.
     pub async fn ask_group_to_write(self: &Arc<Self>, request: Request) -> Result<Reply, ErrorCode> {
+        if let Request::Commit(commit) = &request {
+            let partitions = commit.topics.iter().flat_map(|topic| &topic.partitions);
+            let bytes = partitions.map(|it| COMMIT_BYTES + it.metadata.as_ref().map_or(0, String::len)).sum();
+            if !self.reserve_space_for_commit(&self.coordinator_of(&commit.group)?.state.partition.here.shard, bytes) {
+                return Err(ErrorCode::CoordinatorNotAvailable);
+            }
+        }
         let max_ms = u64::try_from(self.config().offsets_commit_timeout_ms()).unwrap_or(0);
         let asked = timeout(Duration::from_millis(max_ms), self.ask_group(request)).await;
         asked.unwrap_or(Err(ErrorCode::CoordinatorNotAvailable))

@@ -176,6 +176,7 @@ impl Scrub<'_> {
             Ok(Some(check)) => check,
             // The records may have been deleted meanwhile.
             Ok(None) | Err(LogError::OffsetOutOfRange { .. }) => return Ok(Searched::default()),
+            Err(err) if err.is_disk_full() => return Ok(Searched::default()), // the active segment is not flushed
             Err(err) => {
                 // The whole segment is missing.
                 let next = if let LogError::Corrupt { to, .. } = err { Some(to) } else { None };

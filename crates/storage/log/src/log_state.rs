@@ -126,6 +126,8 @@ impl LogState {
     /// Returns the active segment with the actual lengths of its files, which exclude the write buffer.
     pub(crate) fn active_in_files(&self) -> Option<Segment> {
         let mut active = self.segments.last()?.clone();
+        // The sum includes the headers in the buffer, so the file would look corrupt.
+        active.info.header_sum = active.info.header_sum.filter(|_| self.files_end().is_none());
         active.info.log_bytes -= self.buffer.bytes_of(Kind::Log).len() as u64;
         active.info.index_bytes -= self.buffer.bytes_of(Kind::OffsetIndex).len() as u64;
         active.info.time_index_bytes -= self.buffer.bytes_of(Kind::TimeIndex).len() as u64;

@@ -108,8 +108,8 @@ impl Repair {
             }
         }
         self.output.print_table(&lost)?;
-        if config.cluster_config().is_some() && findings.iter().any(|finding| matches!(finding, Finding::Loss(_))) {
-            eprintln!("this is the loss of this replica only: it copies the records back if another one has them");
+        if findings.iter().any(|finding| matches!(finding, Finding::Loss(_))) {
+            eprintln!("in a cluster, these records are lost only if no other replica has them");
         }
         if !lost_brokers.is_empty() && repairable > 0 {
             eprintln!(

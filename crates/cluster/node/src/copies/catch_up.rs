@@ -65,7 +65,7 @@ impl CatchUp for PeerCatchUp {
     fn has_room(&self, group: RaftGroupId, bytes: usize, are_committed: bool) -> bool {
         let is_needed =
             |links: Arc<Links>| links.shard(group).is_ok_and(|shard| !links.has_writable_majority(&shard, false));
-        self.disk_space.admit_replicated(bytes) || (!are_committed && self.links.upgrade().is_some_and(is_needed))
+        self.disk_space.admit_from_reserve(bytes) || (!are_committed && self.links.upgrade().is_some_and(is_needed))
     }
 
     /// A copy that a majority needs may use most of the reserve.

@@ -52,6 +52,7 @@ impl Node {
         Condition {
             rejects_writes,
             is_full,
+            is_exhausted: self.disk_space.is_exhausted(),
             is_stopping: self.links.conditions.of(self.id()).is_stopping,
             write_ms: rounded_ms(self.journal.latency().expected()),
             stopped: groups_with(&[Reason::Corrupt, Reason::Conflict]),
@@ -69,13 +70,26 @@ impl Node {
             return Err(shard.health().reason());
         }
         self.disk_space.admit(self.journal.live_bytes(), bytes)?;
-        let mut full = self.links.conditions.brokers(|condition| condition.is_full);
-        full.retain(|id| *id != self.id() && shard.group().members().all_voters().iter().any(|it| it.broker() == *id));
-        if full.is_empty() || self.links.has_writable_majority(shard, true) {
+        let full = self.needed_voters(shard, |condition| condition.is_full);
+        if full.is_empty() {
             return Ok(());
         }
         let full: Vec<String> = full.iter().map(BrokerId::to_string).collect();
         Err(format!("too many replicas are offline or have a full disk (full: brokers {})", full.join(", ")))
+    }
+
+    /// Like [`Self::reserve_space`], for offset commits, which may use half of the reserve. Returns false without room.
+    pub fn reserve_space_for_commit(&self, shard: &Shard, bytes: usize) -> bool {
+        self.needed_voters(shard, |condition| condition.is_exhausted).is_empty()
+            && self.disk_space.admit_from_reserve(bytes)
+    }
+
+    /// Returns a shard's other voters whose condition `matches`, unless a majority can write.
+    fn needed_voters(&self, shard: &Shard, matches: fn(&Condition) -> bool) -> BTreeSet<BrokerId> {
+        let mut brokers = self.links.conditions.brokers(matches);
+        brokers
+            .retain(|id| *id != self.id() && shard.group().members().all_voters().iter().any(|it| it.broker() == *id));
+        if brokers.is_empty() || self.links.has_writable_majority(shard, true) { BTreeSet::new() } else { brokers }
     }
 }
 

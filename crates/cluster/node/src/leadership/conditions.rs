@@ -24,6 +24,8 @@ pub(crate) struct Condition {
     pub(crate) rejects_writes: bool,
     /// True if only the reserve of its disk is free.
     pub(crate) is_full: bool,
+    /// True if less than half of that reserve is free.
+    pub(crate) is_exhausted: bool,
     /// True if it is transferring its leaderships in order to exit.
     pub(crate) is_stopping: bool,
     /// The latency of its journal, see [`rounded_ms`].

@@ -18,9 +18,9 @@ fn admits(room: &DiskSpace, live_bytes: u64, bytes: u64) -> bool {
 fn a_follower_uses_half_of_the_reserve_and_reports_that_at_once() {
     let room = room();
     room.set_available(36 * MIB, false);
-    assert!(room.admit_replicated(2 << 20) && !room.is_full());
-    assert!(room.admit_replicated(8 << 20) && room.is_full());
-    assert!(!room.admit_replicated(1));
+    assert!(room.admit_from_reserve(2 << 20) && !room.is_full());
+    assert!(room.admit_from_reserve(8 << 20) && room.is_full());
+    assert!(!room.admit_from_reserve(1));
 }
 
 #[test]

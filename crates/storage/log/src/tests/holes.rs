@@ -87,3 +87,12 @@ fn substitutes_replace_the_holes_of_the_active_segment_and_keep_the_markers_of_a
     let intact = [&batches[..3], &batches[7..9], &buffered, &later].concat();
     assert_eq!(others.iter().map(BatchView::bytes).collect::<Vec<_>>(), intact);
 }
+
+#[test]
+fn batches_that_are_still_in_memory_make_no_hole() {
+    let disk = new_disk(1);
+    let (log, _) = with_holes(&disk, &[]);
+    fill(&log, 2, 100);
+    log.fence_corruption(0).unwrap();
+    assert_eq!((log.first_hole(0).unwrap(), log.corrupt_ranges()), (None, Vec::new()));
+}

@@ -121,7 +121,9 @@ impl Consumer {
                 // This is often longer than the session timeout. A commit may follow before the next heartbeat.
                 sleep(self.rng.millis(5_000..15_000)).await;
             }
-            if polled.records > 0 && self.rng.one_in(2) || self.rng.one_in(16) {
+            if polled.records > 0 && (self.rng.one_in(2) || self.context.world.phase() != Phase::Faults)
+                || self.rng.one_in(16)
+            {
                 self.commit(&mut connection).await?;
             }
             if polled.records == 0 {

@@ -221,7 +221,9 @@ impl Member {
             }
             let polled = self.fetcher.poll(300).await;
             self.fetcher.skip_deleted_records(&polled).await;
-            if (polled.records > 0 || !polled.out_of_range.is_empty()) && self.rng.one_in(2) || self.rng.one_in(16) {
+            // After the faults, the last commit must not be left to chance.
+            let has_moved = polled.records > 0 || !polled.out_of_range.is_empty();
+            if has_moved && (self.rng.one_in(2) || world.phase() != Phase::Faults) || self.rng.one_in(16) {
                 let positions = self.fetcher.positions();
                 let (group, member) = (&self.group, &self.id);
                 let (context, generation_or_epoch) = (&self.context, assignment.generation);

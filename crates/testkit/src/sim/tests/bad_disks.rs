@@ -58,6 +58,19 @@ fn elections_take_a_few_syncs_however_slow_these_are() {
 }
 
 #[test]
+fn status_names_a_dead_broker_although_the_controller_cannot_fence_it() {
+    in_simulated_time(1, async {
+        let (context, _) = balanced_cluster(3).await;
+        context.fleet.nodes()[1].disk().make_read_only();
+        make_topic(&context, Admin::new(&context, "admin"), "fails").await;
+        context.fleet.nodes()[2].down(Down::Kill).await;
+        sleep(heal::FAILOVER_TIMEOUT).await;
+        let status = super::operator::status(&context).await;
+        assert!(status.contains("start the offline brokers (3)"), "{status}");
+    });
+}
+
+#[test]
 fn a_broker_whose_disk_hangs_says_that_its_metadata_is_old() {
     in_simulated_time(1, async {
         let (context, _) = balanced_cluster(3).await;

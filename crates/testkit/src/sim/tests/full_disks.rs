@@ -9,8 +9,8 @@ use model::ErrorCode;
 use tokio::time::sleep;
 
 use super::operator::{cluster, create, status, until};
-use super::takeovers::write_to_all;
-use crate::sim::client::{Admin, Context};
+use super::takeovers::{commit, coordinator, write_to_all};
+use crate::sim::client::{Admin, Connection, Context};
 use crate::sim::fault::Down;
 use crate::sim::run::{in_simulated_time, start_all};
 use crate::sim::{heal, replicas};
@@ -74,6 +74,29 @@ fn a_deletion_frees_every_disk_that_records_have_filled() {
             assert!(took < RECOVERY_TIME && heal::is_led(&context, None).await, "seed {seed}: {took:?}");
             replicas::expect_equal(&context).await;
             assert!(context.world.findings().is_empty(), "seed {seed}: {:?}", context.world.findings());
+        });
+    }
+}
+
+#[test]
+fn offset_commits_leave_room_for_a_deletion() {
+    for full in [0..3, 0..2, 1..3] {
+        in_simulated_time(1, async {
+            let context = cluster(1, 3, &[]).await;
+            let topic = create(&context, "read", 3, 3).await;
+            coordinator(&context).await;
+            context.fleet.nodes()[full.clone()].iter().for_each(|node| node.leave_free(4_000_000));
+            sleep(heal::FAILOVER_TIMEOUT).await;
+            let address = coordinator(&context).await;
+            let (mut connection, mut accepted) = (Connection::open(&context, &address, "client").unwrap(), 0);
+            let request = commit(&topic.name, &"m".repeat(4000));
+            while connection.call(9, &request).await.unwrap().topics[0].partitions[0].error_code == 0 {
+                accepted += 1;
+                sleep(Duration::from_millis(10)).await;
+            }
+            sleep(heal::FAILOVER_TIMEOUT).await;
+            let free = context.fleet.nodes().iter().map(|node| node.disk().available_bytes(Path::new("")).unwrap());
+            assert!(accepted > 20 && free.min() > Some(1 << 19), "{full:?}: {accepted}");
         });
     }
 }

@@ -56,13 +56,8 @@ fn every_broker_tells_what_a_group_has_committed() {
         let context = three_brokers().await;
         let place = make_topic(&context, Admin::new(&context, "admin"), "read").await.place(0);
         let coordinator = coordinator(&context).await;
-        let partition = OffsetCommitRequestPartition::default().with_committed_offset(7);
-        let name = TopicName(StrBytes::from_static_str("read"));
-        let topic = OffsetCommitRequestTopic::default().with_name(name).with_partitions(vec![partition]);
-        let group = GroupId(StrBytes::from_static_str("group"));
-        let commit = OffsetCommitRequest::default().with_group_id(group).with_topics(vec![topic]);
         let mut connection = Connection::open(&context, &coordinator, "client").unwrap();
-        let done = connection.call(9, &commit).await.unwrap();
+        let done = connection.call(9, &commit("read", "")).await.unwrap();
         assert_eq!(done.topics[0].partitions[0].error_code, 0);
         sleep(BALANCING_TIME).await; // a broker learns of a new topic a moment after the one that creates it
         for address in context.fleet.addresses() {
@@ -133,6 +128,15 @@ fn a_replica_that_cannot_store_the_leaders_state_is_started_again() {
             sleep(Duration::from_millis(100)).await;
         }
     });
+}
+
+/// Returns the request with which the group commits offset 7 of a topic's first partition.
+pub(super) fn commit(topic: &str, metadata: &str) -> OffsetCommitRequest {
+    let partition = OffsetCommitRequestPartition::default().with_committed_offset(7);
+    let partition = partition.with_committed_metadata(Some(StrBytes::from_string(metadata.to_owned())));
+    let name = TopicName(StrBytes::from_string(topic.to_owned()));
+    let topic = OffsetCommitRequestTopic::default().with_name(name).with_partitions(vec![partition]);
+    OffsetCommitRequest::default().with_group_id(GroupId(StrBytes::from_static_str("group"))).with_topics(vec![topic])
 }
 
 /// Returns the group's coordinator, once it has opened its partition of the new `__consumer_offsets`. For some round trips before
