@@ -56,6 +56,12 @@ impl Node {
         }
     }
 
+    /// Returns true if a broker is not live, or is unreachable while this broker would not learn that it was fenced.
+    pub fn is_offline(&self, image: &ClusterImage, id: BrokerId) -> bool {
+        let is_unled = || self.is_cut_off(image) || !self.controller.status().borrow().ready;
+        !self.is_live(image, id) || (self.has_lost(id) && is_unled())
+    }
+
     /// Returns true if this broker has had no connection to broker `id` for a while.
     pub fn has_lost(&self, id: BrokerId) -> bool {
         !self.reached_within(LOST_AFTER, id)

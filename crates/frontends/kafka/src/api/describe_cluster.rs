@@ -29,9 +29,7 @@ pub(crate) fn guard(_: &mut DescribeClusterRequest, access: &Access) -> Guard<De
     })
 }
 
-/// Returns the brokers with their addresses on the client's listener. A broker that has stopped counts as fenced.
-/// If this broker is cut off, or the controller has no leader to fence anybody, the brokers that it can't reach are
-/// reported as fenced too.
+/// Returns the brokers with their addresses on the client's listener. A broker that is offline counts as fenced.
 pub(crate) async fn handle(context: Context, request: DescribeClusterRequest) -> DescribeClusterResponse {
     match request.endpoint_type {
         BROKERS => {}
@@ -43,7 +41,6 @@ pub(crate) async fn handle(context: Context, request: DescribeClusterRequest) ->
         other => return rejected(ErrorCode::UnsupportedEndpointType, format!("Unsupported endpoint type {other}")),
     }
     let image = context.broker.image();
-    let is_unled = context.broker.is_cut_off(&image) || !context.broker.controller.status().borrow().ready;
     let is_live = |id| context.broker.is_live(&image, id);
     let brokers = image.brokers().filter(|broker| is_live(broker.id) || request.include_fenced_brokers);
     let brokers = brokers.filter_map(|broker| {
@@ -53,7 +50,7 @@ pub(crate) async fn handle(context: Context, request: DescribeClusterRequest) ->
             .with_host(StrBytes::from_string(place.host.clone()))
             .with_port(i32::from(place.port))
             .with_rack(broker.rack.clone().map(StrBytes::from_string));
-        let is_away = !is_live(broker.id) || (is_unled && context.broker.has_lost(broker.id));
+        let is_away = context.broker.is_offline(&image, broker.id);
         // `is_fenced` exists only in version 2, the only one that can ask for fenced brokers.
         Some(described.with_is_fenced(is_away && request.include_fenced_brokers))
     });
