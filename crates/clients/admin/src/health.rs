@@ -226,7 +226,7 @@ impl ClusterState {
         })
     }
 
-    /// Reports leaderless shards that have a majority of online brokers, while the metadata of their partitions still names a leader.
+    /// Reports leaderless shards whose brokers are mostly online, while the metadata of their partitions names a leader.
     fn leaderless_shards(&self) -> Option<Problem> {
         let is_away = |id: BrokerId| self.cluster.away.iter().any(|broker| broker.id == id);
         let has_majority =

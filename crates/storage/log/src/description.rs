@@ -45,6 +45,13 @@ impl LogDescription {
         self.segments.iter().map(|segment| segment.log_bytes).sum()
     }
 
+    /// Moves the log start to the log end.
+    pub fn delete_records(&mut self) {
+        self.log_start = self.next_offset;
+        self.epochs.truncate_before(self.next_offset);
+        (self.segments, self.holes) = Default::default();
+    }
+
     /// Returns the offset below which this log has no batch on the disk or in the bucket.
     pub fn deleted_below(&self) -> i64 {
         self.segments.first().map_or(self.log_start, |first| first.base_offset.min(self.log_start))

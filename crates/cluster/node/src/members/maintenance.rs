@@ -48,12 +48,13 @@ pub(crate) async fn run(node: Arc<Node>) {
         act(&node, &image, &mut known, &policy).await;
         if node.config().auto_leader_rebalance_enable() {
             let mut transfers = leadership_transfers(&image, &known, &policy);
-            transfers.retain(|it| !node.links.conditions.of(it.to).is_stopping);
+            let must_go = !image.broker(node.id()).is_some_and(|me| me.is_available());
             // An election that needs a slow disk stops writes for several syncs, which balance is not worth.
             let is_quick = |seen: &GroupSeen| seen.in_sync.difference(&with_bad_disks).count() > seen.voters.len() / 2;
-            let must_go = !image.broker(node.id()).is_some_and(|me| me.is_available());
-            transfers
-                .retain(|it| with_bad_disks.is_empty() || must_go || known.groups.get(&it.shard).is_some_and(is_quick));
+            transfers.retain(|it| {
+                let is_worth_it = with_bad_disks.is_empty() || must_go || is_quick(&known.groups[&it.shard]);
+                is_worth_it && !node.links.conditions.of(it.to).is_stopping
+            });
             transfer_leadership(&node, transfers).await;
         }
     }

@@ -90,11 +90,11 @@ fn start_or_join(raft: &Raft, shared: &Arc<SharedMember>, install: Install) -> w
     model::spawn(async move {
         // The previous installation releases its files before this lock is free.
         let _one_by_one = shared.installing.lock().await;
-        let leader = install.term_vote.candidate;
+        let (leader, index) = (install.term_vote.candidate, install.applied.id.index);
         let installed = tokio::select! {
             biased;
             _ = superseded => return,
-            fetched = shared.catch_up.fetch(shared.group, leader, install.applied.id.index, install.offer.clone()) => match fetched {
+            fetched = shared.catch_up.fetch(shared.group, leader, index, install.offer.clone()) => match fetched {
                 // The guard must live until the state is installed.
                 Ok(_kept) => install_fetched(&raft, install).await.map_err(|err| err.to_string()),
                 Err(err) => {

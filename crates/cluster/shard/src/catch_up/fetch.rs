@@ -122,9 +122,9 @@ pub(crate) async fn fetch(
     let alone = Arc::new(here.stage.lock().await);
     let fetch = Fetch { here: Arc::new(here), pin, alone, source, executor };
     let mut state = fetch.state(state_bytes).await?;
-    // The leader may need this member to close these partitions, and they may be what keeps the state from fitting.
+    // The leader may need this member to close these partitions, and their records may be what keeps the state from fitting.
     let image_version = state.image_version;
-    state.close_partitions(|id| source.is_deleted(id.topic, image_version));
+    state.delete_records_of(|topic| source.is_deleted(topic, image_version));
     let _uncompacted = fetch.partitions(index, &state).await?;
     let Fetch { here, alone: _alone, .. } = fetch;
     here.stage.put_fetched(pin, state);

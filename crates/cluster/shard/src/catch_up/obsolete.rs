@@ -1,7 +1,7 @@
 //! Makes room for a snapshot on a full disk: deletes what the cluster has already deleted, before anything is fetched.
 //!
-//! This is the only change of a shard's state that no entry causes. It has the effect of committed entries that this member
-//! has not applied yet, so these change nothing if they are applied later.
+//! This is the only change of a shard's state that no entry causes. It anticipates entries that are committed, or that
+//! will close the partitions of a deleted topic. So the replicas are the same again once these are applied.
 
 use std::collections::BTreeSet;
 

@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use log::LogError;
-use model::{PartitionId, TopicName};
+use model::{PartitionId, TopicId, TopicName};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
@@ -77,12 +77,13 @@ impl OfferedState {
         decode(bytes)
     }
 
-    /// Removes partitions, as the entry that closes them will.
-    pub(super) fn close_partitions(&mut self, is_closed: impl Fn(PartitionId) -> bool) {
-        for closed in self.partitions.extract_if(.., |offered| is_closed(offered.id)) {
-            let due_ms = self.clock_ms.saturating_add(closed.record.settings.file_delete_delay_ms);
-            let objects = closed.record.log.objects(&closed.replica().dir(Path::new("")));
+    /// Empties the partitions of deleted topics. They stay open, so that this member proposes to close them if it leads.
+    pub(super) fn delete_records_of(&mut self, is_deleted: impl Fn(TopicId) -> bool) {
+        for offered in self.partitions.iter_mut().filter(|offered| is_deleted(offered.id.topic)) {
+            let due_ms = self.clock_ms.saturating_add(offered.record.settings.file_delete_delay_ms);
+            let objects = offered.record.log.objects(&offered.replica().dir(Path::new("")));
             self.spare_objects.extend(objects.into_iter().map(|object| (object.name, due_ms)));
+            offered.record.log.delete_records();
         }
     }
 }
