@@ -45,6 +45,11 @@ impl LogDescription {
         self.segments.iter().map(|segment| segment.log_bytes).sum()
     }
 
+    /// Returns the bytes of batches in the segments that are not in the bucket.
+    pub fn local_bytes(&self) -> u64 {
+        self.segments.iter().filter(|segment| segment.object.is_none()).map(|segment| segment.log_bytes).sum()
+    }
+
     /// Moves the log start to the log end.
     pub fn delete_records(&mut self) {
         self.log_start = self.next_offset;

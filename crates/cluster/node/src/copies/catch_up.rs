@@ -82,7 +82,7 @@ impl CatchUp for PeerCatchUp {
                 never = leader.watch_urgency() => match never {},
             };
             if let Some(err) = fetched.as_ref().err().filter(|err| err.kind() == io::ErrorKind::StorageFull) {
-                *leader.links.copies.without_room.lock() = Some((Instant::now(), group, err.to_string()));
+                leader.links.copies.without_room.lock().insert(group, (Instant::now(), err.to_string()));
             }
             let corrupt = fetched.as_ref().err().and_then(|reason| reason.get_ref()?.downcast_ref::<CorruptAtSource>());
             if let Some(place) = corrupt.map(|corrupt| (corrupt.partition, corrupt.offset)) {

@@ -1,5 +1,6 @@
 //! The progress of the shard snapshots that this broker is copying. `tidelog cluster status` shows it.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -28,8 +29,8 @@ pub(crate) struct Progress {
 pub(crate) struct RunningCopies {
     /// At most one for each shard.
     running: Mutex<Vec<Weak<Mutex<Progress>>>>,
-    /// The last copy that did not fit on the disk, with its error.
-    pub(crate) without_room: Mutex<Option<(Instant, RaftGroupId, String)>>,
+    /// The time and the error of each shard's last copy, if it did not fit on the disk.
+    pub(crate) without_room: Mutex<BTreeMap<RaftGroupId, (Instant, String)>>,
 }
 
 impl RunningCopies {
@@ -46,13 +47,13 @@ impl RunningCopies {
 impl Node {
     /// Returns a problem with the progress of this broker's copies, if any are running or don't fit.
     pub fn catch_up_progress(&self) -> Option<Problem> {
-        if let Some((at, group, error)) = &*self.links.copies.without_room.lock()
-            && at.elapsed() < REPORT_NO_ROOM_FOR
-        {
-            return Some(Problem::limited(
-                format!("the disk is full, so its replica of {group} can't catch up"),
-                error,
-            ));
+        let mut without_room = self.links.copies.without_room.lock();
+        without_room.retain(|_, (at, _)| at.elapsed() < REPORT_NO_ROOM_FOR);
+        if !without_room.is_empty() {
+            let needs: Vec<String> =
+                without_room.iter().map(|(group, (_, error))| format!("{group}: {error}")).collect();
+            let what = format!("the disk is full, so replicas can't catch up ({})", needs.join("; "));
+            return Some(Problem::limited(what, "delete topics or records, or enlarge the disk"));
         }
         let running = self.links.copies.running.lock().clone();
         let copies: Vec<Progress> = running.iter().filter_map(Weak::upgrade).map(|copy| *copy.lock()).collect();

@@ -272,9 +272,9 @@ impl LocalShard {
             size.add(ours.as_ref().map(|partition| &partition.log), theirs).map_err(io::Error::other)?;
         }
         let staged = self.stage.size_bytes(&*self.disk)?;
-        let ours: u64 = self.view.all().iter().map(|partition| partition.log.size_bytes()).sum();
-        // A smaller state, as after a compaction, frees more than it takes.
-        let is_smaller = logs.iter().map(|(_, theirs)| theirs.size_bytes()).sum::<u64>() < ours;
+        let ours: u64 = self.view.all().iter().map(|partition| partition.log.local_bytes()).sum();
+        // A smaller state, as after a compaction or an upload, frees more than it takes.
+        let is_smaller = logs.iter().map(|(_, theirs)| theirs.local_bytes()).sum::<u64>() < ours;
         self.check_space(size.disk_bytes.saturating_sub(staged), is_smaller)?;
         Ok((staged, size.missing_bytes))
     }
@@ -285,10 +285,7 @@ impl LocalShard {
         let (needed, free) = (needed + kept, self.stage.available_bytes(&*self.disk)?);
         if needed > free {
             let (needed, free) = (needed.div_ceil(1 << 20), free >> 20);
-            let reason = format!(
-                "it needs {needed} MiB on the disk, with a reserve, but only {free} MiB are free: delete \
-                 topics or records, or enlarge the disk"
-            );
+            let reason = format!("it needs {needed} MiB on the disk, with a reserve, but only {free} MiB are free");
             return Err(io::Error::new(io::ErrorKind::StorageFull, reason));
         }
         Ok(())

@@ -7,10 +7,10 @@ use std::sync::atomic::Ordering;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::PartitionLog;
 use crate::log_state::LogState;
 use crate::segments::name::{Kind, Name};
 use crate::segments::segment::{Segment, SegmentInfo};
+use crate::{LogDescription, PartitionLog};
 
 /// A range of offsets with the segments that the bucket has for it. An entry of the Raft log carries it to all replicas, so no
 /// field may be renamed or change its meaning.
@@ -85,9 +85,37 @@ impl PartitionLog {
         state.changed = true;
         true
     }
+
+    /// Returns true if [`take_uploads_of`](Self::take_uploads_of) would change this log.
+    pub fn lacks_uploads_of(&self, theirs: &LogDescription) -> bool {
+        !self.shared.state().uploads_in(theirs).is_empty()
+    }
+
+    /// Records that the bucket has those closed segments that another replica has uploaded with the same content.
+    pub fn take_uploads_of(&self, theirs: &LogDescription) {
+        let _write_lock = self.shared.write_lock();
+        let mut state = self.shared.state();
+        for (place, object) in state.uploads_in(theirs) {
+            state.segments[place].info.object = Some(object);
+            state.changed = true;
+        }
+    }
 }
 
 impl LogState {
+    /// Returns the indexes and the objects of the next segments that only `theirs` has in the bucket.
+    fn uploads_in(&self, theirs: &LogDescription) -> Vec<(usize, Uuid)> {
+        if self.cleaned_to > 0 || theirs.cleaned_to > 0 {
+            return Vec::new(); // the aborted transactions may differ
+        }
+        let upload = |place: usize| {
+            let own = &self.segments[place].info;
+            let found = theirs.segments.binary_search_by_key(&own.base_offset, |info| info.base_offset).ok()?;
+            Some((place, theirs.segments[found].object.filter(|_| has_same_content(own, &theirs.segments[found]))?))
+        };
+        (self.stored()..self.segments.len().saturating_sub(1)).map_while(upload).collect()
+    }
+
     /// Returns the indexes of the segments that `range` replaces, or `None` if the range does not fit.
     fn places_of(&self, range: &StoredRange) -> Option<Range<usize>> {
         let place = |offset| self.segments.binary_search_by_key(&offset, |segment| segment.info.base_offset);
@@ -104,13 +132,16 @@ impl LogState {
     }
 }
 
+fn has_same_content(own: &SegmentInfo, uploaded: &SegmentInfo) -> bool {
+    own.has_same_batches(uploaded) && Kind::ALL.iter().all(|kind| own.bytes_of(*kind) == uploaded.bytes_of(*kind))
+}
+
 /// Returns the segment for an uploaded object. If one of the local segments in `own` has the same content, the result
 /// keeps that segment's files.
 fn in_bucket(info: &SegmentInfo, own: &[Segment]) -> Segment {
     let own = own.iter().find(|own| own.info.base_offset == info.base_offset);
-    let has_same_lengths = |own: &SegmentInfo| Kind::ALL.iter().all(|kind| own.bytes_of(*kind) == info.bytes_of(*kind));
     match own {
-        Some(own) if own.info.has_same_batches(info) && has_same_lengths(&own.info) => Segment {
+        Some(own) if has_same_content(&own.info, info) => Segment {
             info: SegmentInfo { object: info.object, ..own.info },
             open: if own.is_here { own.open.clone() } else { Weak::new() }, // it would read the object before
             ..own.clone()

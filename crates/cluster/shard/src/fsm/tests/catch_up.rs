@@ -424,7 +424,7 @@ fn a_checkpoint_that_began_before_does_not_bring_the_old_state_back() {
 }
 
 /// Fails to fetch an offer for lack of space, and then takes a checkpoint.
-fn fetch_on_full_disk(leader: &Bench, follower: &mut Bench, offer: &Bytes) {
+pub(super) fn fetch_on_full_disk(leader: &Bench, follower: &mut Bench, offer: &Bytes) {
     follower.disk.set_capacity(Some(1));
     assert!(fetch_until(leader, follower, offer, u64::MAX).is_err());
     follower.disk.set_capacity(None);

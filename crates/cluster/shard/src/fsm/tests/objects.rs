@@ -294,3 +294,23 @@ fn no_order_of_uploads_compactions_crashes_and_new_leaders_loses_the_last_record
         }
     }
 }
+
+#[test]
+fn a_full_follower_learns_of_uploads_from_an_offer_and_may_still_apply_their_entries() {
+    let mut replicas = Replicas::new();
+    replicas.write("abcdefg");
+    let mut follower = Bench::with_bucket(replicas.bucket.clone());
+    follower.entries = replicas.all[0].entries.clone();
+    follower.checkpoint().unwrap();
+    replicas.write("hijk");
+    replicas.upload_all(false);
+    let offer = replicas.all[0].machine.offer().unwrap();
+    super::catch_up::fetch_on_full_disk(&replicas.all[0], &mut follower, &offer);
+    follower.restart(1);
+    let (log, leader) = (&follower.partition(0).log, &replicas.all[0]);
+    assert!(log.release_files(&log.releasable(10, AT_ONCE).unwrap().into_iter().collect()));
+    follower.entries = leader.entries.clone();
+    follower.checkpoint().unwrap();
+    assert_eq!((log.objects(), follower.bytes(0)), (leader.partition(0).log.objects(), leader.bytes(0)));
+    assert!(follower.machine.spare_objects.lock().is_empty());
+}
