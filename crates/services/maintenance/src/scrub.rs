@@ -78,10 +78,10 @@ impl Scrub<'_> {
         loop {
             let interval_ms = u64::try_from(self.service.config().log_scrub_interval_ms()).unwrap_or(u64::MAX);
             let left = CHECK_INTERVAL.min(Duration::from_millis(interval_ms.max(100))).saturating_sub(begun.elapsed());
-            self.pause(left.min(SETTING_INTERVAL)).await?;
             if left <= SETTING_INTERVAL {
-                return Ok(());
+                return self.pause(left).await;
             }
+            self.service.tick(SETTING_INTERVAL).await.then_some(()).ok_or(Stopped)?;
         }
     }
 

@@ -1,6 +1,6 @@
 //! Computes the planned load of each broker from the cluster image.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use model::BrokerId;
 
@@ -45,15 +45,18 @@ impl Loads {
     }
 
     /// Returns the best available broker to add to a shard that has these `members`, of which those in `staying` remain.
-    /// It shares a rack with the fewest of them, with ties broken by lowest load.
+    /// It shares a rack with the fewest of them, with ties broken by lowest load. Brokers with a bad disk come last.
     pub(super) fn best_new_member(
         &self,
         image: &ClusterImage,
+        impaired: &BTreeSet<BrokerId>,
         members: &[BrokerId],
         staying: &[BrokerId],
     ) -> Option<BrokerId> {
         let free = image.brokers().filter(|broker| broker.is_available() && !members.contains(&broker.id));
-        let best = free.min_by_key(|broker| (in_rack_of(image, broker, staying), self.stored(broker.id), broker.id));
+        let best = free.min_by_key(|broker| {
+            (impaired.contains(&broker.id), in_rack_of(image, broker, staying), self.stored(broker.id), broker.id)
+        });
         best.map(|broker| broker.id)
     }
 

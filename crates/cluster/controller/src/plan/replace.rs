@@ -27,7 +27,7 @@ pub fn replacements(image: &ClusterImage, known: &Known, policy: &Policy, now_ms
         if !is_moving && free_changes == 0 {
             continue;
         }
-        if let Some(to) = with_successors(image, shard, &loads, &needs_replacement) {
+        if let Some(to) = with_successors(image, known, shard, &loads, &needs_replacement) {
             loads.change(&shard.members, &to, weight(shard));
             free_changes = if is_moving { free_changes } else { free_changes - 1 };
             shards.push(MembersChange { shard: shard.id, from: shard.members.clone(), to });
@@ -39,6 +39,7 @@ pub fn replacements(image: &ClusterImage, known: &Known, policy: &Policy, now_ms
 /// Returns a shard's members with the lost and drained ones replaced, or `None` if nothing changes.
 fn with_successors(
     image: &ClusterImage,
+    known: &Known,
     shard: &ShardImage,
     loads: &Loads,
     needs_replacement: &impl Fn(&BrokerId) -> bool,
@@ -49,7 +50,7 @@ fn with_successors(
             continue;
         }
         let staying: Vec<BrokerId> = members.iter().copied().filter(|id| *id != members[place]).collect();
-        if let Some(best) = loads.best_new_member(image, &members, &staying) {
+        if let Some(best) = loads.best_new_member(image, &known.impaired, &members, &staying) {
             members[place] = best;
         }
     }

@@ -53,7 +53,7 @@ pub fn add_members<'a>(
     for shard in shards {
         let mut to: Vec<BrokerId> = shard.members.clone();
         while to.len() < factor
-            && let Some(best) = loads.best_new_member(image, &to, &to)
+            && let Some(best) = loads.best_new_member(image, &Default::default(), &to, &to)
         {
             to.push(best);
         }

@@ -36,7 +36,9 @@ pub struct Leadership {
     pub leader: Option<BrokerId>,
     /// The leader epoch.
     pub epoch: i32,
-    /// The in-sync replicas, in the order of the partition's replicas.
+    /// The brokers with a replica.
+    pub replicas: Vec<BrokerId>,
+    /// The in-sync replicas, in the same order.
     pub in_sync: Vec<BrokerId>,
 }
 
@@ -146,16 +148,28 @@ impl Node {
     /// Returns the leadership of a partition as far as this broker knows, or `None` if there is no such partition.
     pub fn leadership(&self, image: &ClusterImage, topic: &TopicImage, index: i32) -> Option<Leadership> {
         let place = topic.partition(index)?;
-        let replicas = image.replicas(place);
+        let mut replicas = image.replicas(place).to_vec();
         let Some(lead) = self.lead_of(place.shard) else {
             // All replicas of a new partition are in sync, as in Kafka.
-            return Some(Leadership { leader: None, epoch: place.leader_epoch(0), in_sync: replicas.to_vec() });
+            return Some(Leadership {
+                leader: None,
+                epoch: place.leader_epoch(0),
+                in_sync: replicas.clone(),
+                replicas,
+            });
         };
+        // The image of a stale broker stays as it is, but leaders still report to it.
+        if let Some(voters) = lead.members.as_ref().and_then(|members| members.voters.last())
+            && voters.iter().any(|voter| !replicas.contains(&voter.broker()))
+            && self.is_stale(image)
+        {
+            replicas = voters.iter().map(|voter| voter.broker()).collect();
+        }
         let Lead { term, leader, .. } = lead;
         let in_sync = replicas.iter().copied().filter(|id| self.is_in_sync(image, &lead, *id)).collect();
         let id = PartitionId { topic: topic.id, index };
         let leads = self.is_live(image, leader) && (leader != self.id() || self.leads_here(place.shard, id));
-        Some(Leadership { leader: leads.then_some(leader), epoch: place.leader_epoch(term), in_sync })
+        Some(Leadership { leader: leads.then_some(leader), epoch: place.leader_epoch(term), replicas, in_sync })
     }
 
     /// Returns true if a replica is in sync, for clients and for `min.insync.replicas`. As in Kafka, a broker that is

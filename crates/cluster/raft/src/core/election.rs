@@ -74,7 +74,9 @@ async fn stand_when_due(raft: &Raft, shared: &Arc<SharedMember>, first_leader: O
         };
         while !may_stand(raft, shared) || due() > Instant::now() {
             if may_stand(raft, shared) {
-                sleep_until(due()).await;
+                // While a leader is heard, all groups look at the same moments, so that an idle broker wakes up rarely.
+                let next_look = shared.cadence.next(Duration::from_millis(shared.timings.election_max_ms));
+                sleep_until(due().min(next_look)).await;
             } else if server.changed().await.is_err() {
                 pending::<()>().await;
             }

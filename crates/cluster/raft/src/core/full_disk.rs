@@ -17,7 +17,7 @@ const REFUSAL_DELAY: Duration = Duration::from_millis(100);
 
 /// Answers an append. If there is no room for its entries, it counts as a heartbeat.
 pub(super) async fn append(raft: &Raft, shared: &SharedMember, append: Append) -> Result<Reply, Failure> {
-    if has_room(shared, &append) {
+    if append.entries.is_empty() || has_room(shared, &append) {
         return lease::append(raft, shared, append).await;
     }
     let previous = append.previous;

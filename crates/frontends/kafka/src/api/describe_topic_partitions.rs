@@ -148,12 +148,12 @@ fn described(
     let is_cut_off = broker.is_cut_off(image);
     let is_known = |leader: &model::BrokerId| !is_cut_off || *leader == broker.id();
     let partitions = topic.numbered().skip(range.start).take(range.len()).filter_map(|(index, place)| {
-        let Leadership { leader, epoch, in_sync } = broker.leadership(image, topic, index)?;
+        let Leadership { leader, epoch, replicas, in_sync } = broker.leadership(image, topic, index)?;
         let partition = DescribeTopicPartitionsResponsePartition::default()
             .with_partition_index(index)
             .with_leader_id(BrokerId(leader.filter(is_known).map_or(-1, |leader| leader.0)))
             .with_leader_epoch(epoch)
-            .with_replica_nodes(wire_ids(image.replicas(place)))
+            .with_replica_nodes(wire_ids(&replicas))
             .with_isr_nodes(wire_ids(&in_sync))
             .with_eligible_leader_replicas(Some(Vec::new()))
             .with_last_known_elr(Some(Vec::new()))

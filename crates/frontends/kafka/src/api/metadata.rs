@@ -194,16 +194,16 @@ fn described(
     // broker names another replica, which redirects the client if need be. Clients that know epochs need no such guess.
     let guesses = context.version < EPOCHS_SINCE && is_stale;
     let partitions = topic.numbered().filter_map(|(index, place)| {
-        let Leadership { leader, epoch, in_sync } = broker.leadership(image, topic, index)?;
+        let Leadership { leader, epoch, replicas, in_sync } = broker.leadership(image, topic, index)?;
         let is_guess = |id: &model::BrokerId| guesses && *id != broker.id() && broker.is_live(image, *id);
-        let leader = leader.or_else(|| image.replicas(place).iter().copied().find(is_guess));
+        let leader = leader.or_else(|| replicas.iter().copied().find(is_guess));
         let error = if leader.is_some() { ErrorCode::None } else { ErrorCode::LeaderNotAvailable };
         let partition = MetadataResponsePartition::default()
             .with_error_code(error.code())
             .with_partition_index(index)
             .with_leader_id(BrokerId(leader.map_or(-1, |leader| leader.0)))
             .with_leader_epoch(epoch)
-            .with_replica_nodes(wire_ids(image.replicas(place)))
+            .with_replica_nodes(wire_ids(&replicas))
             .with_isr_nodes(wire_ids(&in_sync))
             .with_offline_replicas(wire_ids(&offline_replicas(context, image, place)));
         Some(partition)

@@ -186,7 +186,7 @@ impl Worker {
     async fn leads_within(&self, node: &Node, leads: bool, time_limit: Duration) -> bool {
         let is_so = async {
             while status::fetch(&self.context).await.is_none_or(|state| (led_by(&state, node) > 0) != leads) {
-                sleep(Duration::from_millis(250)).await;
+                sleep(time_limit.min(FAILOVER_TIMEOUT) / 40).await;
             }
         };
         timeout(time_limit, is_so).await.is_ok()

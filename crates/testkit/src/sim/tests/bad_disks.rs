@@ -1,5 +1,6 @@
 //! Brokers that keep running with a bad disk.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::slice;
 use std::sync::Arc;
@@ -8,6 +9,7 @@ use std::time::Duration;
 use disk::Disk;
 use tokio::time::{Instant, sleep};
 
+use super::operator::{metadata, set};
 use super::takeovers::{BALANCING_TIME, cluster_of, make_topic, write_to_all};
 use crate::sim::client::{Admin, Context, NewTopic};
 use crate::sim::fault::Down;
@@ -71,6 +73,26 @@ fn status_names_a_dead_broker_although_the_controller_cannot_fence_it() {
 }
 
 #[test]
+fn a_broker_whose_disk_has_failed_names_the_current_replicas() {
+    in_simulated_time(1, async {
+        let (context, _) = balanced_cluster(5).await;
+        context.fleet.nodes()[4].disk().make_read_only();
+        make_topic(&context, Admin::new(&context, "admin"), "fails").await;
+        sleep(heal::FAILOVER_TIMEOUT).await;
+        let replicas_at = async |broker: usize| -> Vec<BTreeSet<i32>> {
+            let response = metadata(&context, &context.fleet.addresses()[broker]).await;
+            let topic = response.topics.iter().find(|it| it.name.as_ref().is_some_and(|name| *name.0 == *"orders"));
+            topic.unwrap().partitions.iter().map(|it| it.replica_nodes.iter().map(|id| id.0).collect()).collect()
+        };
+        let before = replicas_at(0).await;
+        set(&context, "drained.brokers", "3").await;
+        sleep(3 * BALANCING_TIME).await;
+        assert_ne!(replicas_at(0).await, before);
+        assert_eq!(replicas_at(4).await, replicas_at(0).await);
+    });
+}
+
+#[test]
 fn a_broker_whose_disk_hangs_says_that_its_metadata_is_old() {
     in_simulated_time(1, async {
         let (context, _) = balanced_cluster(3).await;
@@ -82,7 +104,7 @@ fn a_broker_whose_disk_hangs_says_that_its_metadata_is_old() {
         make_topic(&context, Admin::new(&context, "admin").without(hung), "missed").await;
         sleep(Duration::from_secs(2)).await;
         for (id, address) in (1..).zip(context.fleet.addresses()) {
-            let response = super::operator::metadata(&context, address).await;
+            let response = metadata(&context, address).await;
             assert_eq!(response.unknown_tagged_fields.contains_key(&wire::messages::CUT_OFF_TAG), id == hung, "{id}");
         }
     });
