@@ -15,7 +15,7 @@ const MAX_NAMES: usize = 10;
 
 /// The fix if a shard has no leader although most of its brokers are online. If disks are lost, the brokers report that.
 const NO_MAJORITY: &str = "the replicas normally elect a leader within seconds, or when one of them has caught up; \
-                           otherwise too few of them are intact and have disk space, or round trips between \
+                           otherwise too few of them can be trusted or have disk space, or round trips between \
                            brokers take over 200 ms: see the brokers' logs and docs/troubleshooting.md";
 
 /// The state of the cluster, as its brokers describe it.

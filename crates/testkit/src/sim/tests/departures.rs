@@ -64,6 +64,7 @@ async fn assert_stays_removed(time_limit: Duration) {
     while !is_registered(&context) {
         sleep(Duration::from_millis(1)).await;
     }
+    sleep(Duration::from_millis(15)).await; // the answer arrives meanwhile, but the image needs the slow links
     new.pause();
     context.fleet.links().cut(outbound); // so its last requests are lost
     let client = client_of(&context.fleet);
