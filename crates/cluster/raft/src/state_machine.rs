@@ -47,7 +47,7 @@ pub trait CatchUp: Send + Sync + Debug + 'static {
 
     /// Returns true if this follower may store `bytes` of new proposals. If it may not, and the other members commit them,
     /// the leader offers its state instead. Must not block.
-    fn has_room(&self, _group: RaftGroupId, _bytes: usize, _are_committed: bool) -> bool {
+    fn has_space(&self, _group: RaftGroupId, _bytes: usize, _are_committed: bool) -> bool {
         true
     }
 }

@@ -42,10 +42,10 @@ impl DiskSpace {
         DiskSpace { disk, dir, reserve_bytes, max_live_bytes, full, behind, free_bytes, became_full }
     }
 
-    /// Reserves room for `bytes` that a leader proposes. `live_bytes` is the size of the journal's live entries.
+    /// Reserves space for `bytes` that a leader proposes. `live_bytes` is the size of the journal's live entries.
     ///
     /// # Errors
-    /// The reason, if there is no room.
+    /// The reason, if there is no space.
     pub fn admit(&self, live_bytes: u64, bytes: usize) -> Result<(), String> {
         if self.is_behind(live_bytes) {
             Err(format!("no checkpoint has freed the {} MiB in the broker's journal", self.max_live_bytes >> 20))
@@ -56,7 +56,7 @@ impl DiskSpace {
         }
     }
 
-    /// Reserves room for `bytes` that may use half of the reserve. Returns false if there is none.
+    /// Reserves space for `bytes` that may use half of the reserve. Returns false if there is none.
     pub fn admit_from_reserve(&self, bytes: usize) -> bool {
         self.take(bytes, self.reserve_bytes / 2)
     }

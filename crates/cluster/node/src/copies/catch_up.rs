@@ -62,7 +62,7 @@ impl PeerCatchUp {
 impl CatchUp for PeerCatchUp {
     /// A follower uses all of its reserve for entries that can't be committed without it. These are few, since the leader
     /// then rejects records, and deletions must get through.
-    fn has_room(&self, group: RaftGroupId, bytes: usize, are_committed: bool) -> bool {
+    fn has_space(&self, group: RaftGroupId, bytes: usize, are_committed: bool) -> bool {
         let is_needed =
             |links: Arc<Links>| links.shard(group).is_ok_and(|shard| !links.has_writable_majority(&shard, false));
         self.disk_space.admit_from_reserve(bytes) || (!are_committed && self.links.upgrade().is_some_and(is_needed))
@@ -82,7 +82,7 @@ impl CatchUp for PeerCatchUp {
                 never = leader.watch_urgency() => match never {},
             };
             if let Some(err) = fetched.as_ref().err().filter(|err| err.kind() == io::ErrorKind::StorageFull) {
-                leader.links.copies.without_room.lock().insert(group, (Instant::now(), err.to_string()));
+                leader.links.copies.without_space.lock().insert(group, (Instant::now(), err.to_string()));
             }
             let corrupt = fetched.as_ref().err().and_then(|reason| reason.get_ref()?.downcast_ref::<CorruptAtSource>());
             if let Some(place) = corrupt.map(|corrupt| (corrupt.partition, corrupt.offset)) {

@@ -11,7 +11,7 @@ use crate::node::Node;
 use crate::problem::Problem;
 
 /// How long a copy that did not fit is reported. The leader offers its state again sooner.
-const REPORT_NO_ROOM_FOR: Duration = Duration::from_secs(5);
+const REPORT_NO_SPACE_FOR: Duration = Duration::from_secs(5);
 
 /// The progress of one copy.
 #[derive(Clone, Copy, Default)]
@@ -30,7 +30,7 @@ pub(crate) struct RunningCopies {
     /// At most one for each shard.
     running: Mutex<Vec<Weak<Mutex<Progress>>>>,
     /// The time and the error of each shard's last copy, if it did not fit on the disk.
-    pub(crate) without_room: Mutex<BTreeMap<RaftGroupId, (Instant, String)>>,
+    pub(crate) without_space: Mutex<BTreeMap<RaftGroupId, (Instant, String)>>,
 }
 
 impl RunningCopies {
@@ -47,11 +47,11 @@ impl RunningCopies {
 impl Node {
     /// Returns a problem with the progress of this broker's copies, if any are running or don't fit.
     pub fn catch_up_progress(&self) -> Option<Problem> {
-        let mut without_room = self.links.copies.without_room.lock();
-        without_room.retain(|_, (at, _)| at.elapsed() < REPORT_NO_ROOM_FOR);
-        if !without_room.is_empty() {
+        let mut without_space = self.links.copies.without_space.lock();
+        without_space.retain(|_, (at, _)| at.elapsed() < REPORT_NO_SPACE_FOR);
+        if !without_space.is_empty() {
             let needs: Vec<String> =
-                without_room.iter().map(|(group, (_, error))| format!("{group}: {error}")).collect();
+                without_space.iter().map(|(group, (_, error))| format!("{group}: {error}")).collect();
             let what = format!("the disk is full, so replicas can't catch up ({})", needs.join("; "));
             return Some(Problem::limited(what, "delete topics or records, or enlarge the disk"));
         }

@@ -78,7 +78,7 @@ impl Node {
         Err(format!("too many replicas are offline or have a full disk (full: brokers {})", full.join(", ")))
     }
 
-    /// Like [`Self::reserve_space`], for offset commits, which may use half of the reserve. Returns false without room.
+    /// Like [`Self::reserve_space`], for offset commits, which may use half of the reserve. Returns false without space.
     pub fn reserve_space_for_commit(&self, shard: &Shard, bytes: usize) -> bool {
         self.needed_voters(shard, |condition| condition.is_exhausted).is_empty()
             && self.disk_space.admit_from_reserve(bytes)

@@ -15,9 +15,9 @@ use crate::transport::{Append, Appended, Reply};
 /// The delay of a refusal. The leader sends the entries again as soon as it has the reply.
 const REFUSAL_DELAY: Duration = Duration::from_millis(100);
 
-/// Answers an append. If there is no room for its entries, it counts as a heartbeat.
+/// Answers an append. If there is no space for its entries, it counts as a heartbeat.
 pub(super) async fn append(raft: &Raft, shared: &SharedMember, append: Append) -> Result<Reply, Failure> {
-    if append.entries.is_empty() || has_room(shared, &append) {
+    if append.entries.is_empty() || has_space(shared, &append) {
         return lease::append(raft, shared, append).await;
     }
     let previous = append.previous;
@@ -29,10 +29,10 @@ pub(super) async fn append(raft: &Raft, shared: &SharedMember, append: Append) -
     Ok(Reply::Append(Appended::UpTo(previous)))
 }
 
-fn has_room(shared: &SharedMember, append: &Append) -> bool {
+fn has_space(shared: &SharedMember, append: &Append) -> bool {
     let end = EntryId::index_after(shared.last_entry());
     let new = append.entries.iter().filter(|entry| entry.id.index >= end && entry.kind == Entry::NORMAL);
     let Some(first) = new.clone().next() else { return true };
     let bytes = new.map(|entry| entry.payload.len()).sum();
-    shared.catch_up.has_room(shared.group, bytes, first.id.index < EntryId::index_after(append.committed))
+    shared.catch_up.has_space(shared.group, bytes, first.id.index < EntryId::index_after(append.committed))
 }

@@ -19,7 +19,7 @@
 //! | `conflict` | detects a leader that lacks committed entries |
 //! | `leadership_transfer` | leadership transfer, the leader's lease, and the state of the members |
 //! | `lease` | the follower's side of a lease: heartbeats that renew it, and votes that must wait for it |
-//! | `full_disk` | a follower that has no room for entries |
+//! | `full_disk` | a follower that has no space for entries |
 //! | `change`, `stopped` | membership changes; the membership of a member that is not started |
 //! | `progress`, `follower_lag` | followers' progress as the leader sees it; a follower's own lag |
 //! | `catch_up`, `install_snapshot` | purging the journal, and installing a snapshot: the leader's side; the follower's side |

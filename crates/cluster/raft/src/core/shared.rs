@@ -39,7 +39,7 @@ pub(crate) struct SharedMember {
     /// The index below which no member needs entries any more. The leader computes it and sends it to the followers.
     needed_from: AtomicU64,
     /// The index below which this leader no longer sends entries, because the journal has retained them for too long or
-    /// can't read them, or a member has no room for them. A member that lacks them must install the leader's state.
+    /// can't read them, or a member has no space for them. A member that lacks them must install the leader's state.
     given_up: AtomicU64,
     /// The index up to which the last checkpoint asked openraft to purge.
     purging: AtomicU64,
@@ -241,7 +241,7 @@ impl SharedMember {
     }
 
     /// Stops sending the committed entry at `index` and all earlier entries, because `member` has
-    /// [no room](super::full_disk) for it.
+    /// [no space](super::full_disk) for it.
     pub(super) fn give_up_refused(&self, index: u64, member: MemberId) {
         if self.given_up.fetch_max(index + 1, Ordering::Relaxed) <= index {
             let broker = member.broker;

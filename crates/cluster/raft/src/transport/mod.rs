@@ -184,7 +184,7 @@ pub enum InstallProgress {
 pub enum Appended {
     /// All entries are durable.
     All,
-    /// The entries up to this one are durable. The member has no room for the others.
+    /// The entries up to this one are durable. The member has no space for the others.
     UpTo(Option<EntryId>),
     /// The member does not have the entry before the first one. Send earlier entries.
     Conflict,

@@ -1,4 +1,4 @@
-//! Makes room for a snapshot on a full disk: deletes what the cluster has already deleted, before anything is fetched.
+//! Frees space for a snapshot on a full disk: deletes what the cluster has already deleted, before anything is fetched.
 //! It also notes the segments that are in the bucket by now, so that their files can be released.
 //!
 //! This is the only change of a shard's state that no entry causes. It anticipates entries that are committed, or that

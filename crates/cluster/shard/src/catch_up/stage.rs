@@ -30,7 +30,7 @@ pub(crate) struct StagingDir {
     in_use: Arc<tokio::sync::Mutex<()>>,
     /// The description of the fetched state. Set once all data of the state is staged.
     fetched: Arc<Mutex<Option<(PinId, OfferedState)>>>,
-    /// What the next checkpoint may delete to make room for a fetch.
+    /// What the next checkpoint may delete to free space for a fetch.
     obsolete: Arc<Mutex<Option<Obsolete>>>,
 }
 

@@ -79,7 +79,7 @@ fn a_deletion_frees_every_disk_that_records_have_filled() {
 }
 
 #[test]
-fn offset_commits_leave_room_for_a_deletion() {
+fn offset_commits_leave_space_for_a_deletion() {
     for full in [0..3, 0..2, 1..3] {
         in_simulated_time(1, async {
             let context = cluster(1, 3, &[]).await;
