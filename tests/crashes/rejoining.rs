@@ -111,10 +111,8 @@ fn a_majority_of_corrupt_members_waits_and_says_so_until_one_is_whole_again() {
     for id in [2, 3] {
         wait_for_log_line(&mut cluster, id, "it is waiting for a leader that can remove it");
     }
-    // If broker 1 was the leader, it no longer names itself. Otherwise Metadata still names the last leader.
-    let problems = ["1 partition has no leader", "have no leader: "];
     status_until(&addresses, |status| {
-        problems.iter().any(|it| status.contains(it)) && status.contains("can be trusted")
+        status.contains("1 partition has no leader") && status.contains("can be trusted")
     });
 
     cluster.broker(2).kill().unwrap();

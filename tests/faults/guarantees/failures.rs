@@ -4,6 +4,7 @@
 use std::fs;
 
 use rdkafka::producer::Producer;
+use rustix::process::Signal;
 use support::librdkafka::{create_topic_on, producer};
 use testkit::process::Cluster;
 
@@ -137,5 +138,23 @@ fn the_disk_is_slow_and_then_a_second_broker_dies() {
     it.write("with-the-slow-disk");
     drop(strace);
     it.cluster.broker(2).restart().unwrap();
+    it.check_recovery();
+}
+
+#[test]
+fn a_broker_that_min_insync_replicas_needs_is_frozen() {
+    let mut it = Scenario::begin();
+    it.clients.retain(|client| client.front_end.has_records());
+    command(it.cluster.broker(1), "config set broker all min.insync.replicas=3").run();
+    it.cluster.broker(3).process().signal(Signal::STOP).unwrap();
+    for id in [1, 2] {
+        wait_for_problem(it.cluster.broker(id), "is offline");
+    }
+    let target = Target::of(it.cluster.broker(1));
+    each(&mut it.clients, |client| {
+        client.fail_to_write("rejected");
+        assert_eq!(client.read(&target).unwrap(), ["before"]);
+    });
+    it.cluster.broker(3).process().signal(Signal::CONT).unwrap();
     it.check_recovery();
 }

@@ -62,7 +62,7 @@ impl Client {
                 .with_operation(acl.operation.code())
                 .with_permission_type(acl.permission.code())
         });
-        let answer = self.call_any(&CreateAclsRequest::default().with_creations(creations.collect())).await?;
+        let answer = self.call_controller(&CreateAclsRequest::default().with_creations(creations.collect())).await?;
         answer.results.iter().try_for_each(|result| {
             let what = || "adding ACLs".to_owned();
             ClientError::check(result.error_code, what, result.error_message.as_ref())
@@ -72,7 +72,7 @@ impl Client {
     /// Removes the ACLs that match a filter, and returns how many were removed.
     pub async fn remove_acls(&self, filter: &AclFilter) -> Result<usize, ClientError> {
         let filters = vec![filtered!(DeleteAclsFilter, filter)];
-        let answer = self.call_any(&DeleteAclsRequest::default().with_filters(filters)).await?;
+        let answer = self.call_controller(&DeleteAclsRequest::default().with_filters(filters)).await?;
         let what = || "removing ACLs".to_owned();
         for result in &answer.filter_results {
             ClientError::check(result.error_code, what, result.error_message.as_ref())?;

@@ -1,10 +1,11 @@
-//! Requests that a Kafka cluster with ZooKeeper accepts only at its controller. Tidelog, and Kafka with KRaft, accept
-//! them at any broker.
+//! Requests that change the cluster's metadata. Tidelog, and Kafka with KRaft, accept them at any broker that reaches the
+//! controller and can write. A Kafka cluster with ZooKeeper accepts most of them only at its controller.
 
 use model::{BrokerId, ErrorCode};
 use wire::messages::{
-    AlterPartitionReassignmentsRequest, AlterUserScramCredentialsRequest, CUT_OFF_TAG, CreatePartitionsRequest,
-    CreateTopicsRequest, DeleteTopicsRequest, ElectLeadersRequest, Request, UpdateFeaturesRequest,
+    AlterPartitionReassignmentsRequest, AlterUserScramCredentialsRequest, CUT_OFF_TAG, CreateAclsRequest,
+    CreatePartitionsRequest, CreateTopicsRequest, DeleteAclsRequest, DeleteTopicsRequest, ElectLeadersRequest,
+    IncrementalAlterConfigsRequest, Request, UpdateFeaturesRequest,
 };
 
 use crate::{Client, ClientError};
@@ -92,5 +93,23 @@ impl ControllerRequest for AlterPartitionReassignmentsRequest {
 impl ControllerRequest for UpdateFeaturesRequest {
     fn is_misdirected(response: &Self::Response) -> bool {
         is_not_controller(response.error_code)
+    }
+}
+
+impl ControllerRequest for IncrementalAlterConfigsRequest {
+    fn is_misdirected(response: &Self::Response) -> bool {
+        response.responses.iter().any(|resource| is_not_controller(resource.error_code))
+    }
+}
+
+impl ControllerRequest for CreateAclsRequest {
+    fn is_misdirected(response: &Self::Response) -> bool {
+        response.results.iter().any(|acl| is_not_controller(acl.error_code))
+    }
+}
+
+impl ControllerRequest for DeleteAclsRequest {
+    fn is_misdirected(response: &Self::Response) -> bool {
+        response.filter_results.iter().any(|filter| is_not_controller(filter.error_code))
     }
 }

@@ -283,7 +283,11 @@ impl Client {
             .with_configs(configs.collect());
         let request =
             IncrementalAlterConfigsRequest::default().with_resources(vec![altered]).with_validate_only(only_check);
-        let result = self.call_owner(resource, &request).await?.responses.into_iter().next();
+        let response = match resource.broker() {
+            None if !only_check => self.call_controller(&request).await?,
+            _ => self.call_owner(resource, &request).await?,
+        };
+        let result = response.responses.into_iter().next();
         let result = result.ok_or_else(|| ClientError::Invalid("an empty response to AlterConfigs".to_owned()))?;
         let what = || format!("changing the settings of {resource}");
         self.check_setting(resource, result.error_code, what, result.error_message.as_ref()).await

@@ -61,6 +61,11 @@ impl DiskSpace {
         self.take(bytes, self.reserve_bytes / 2)
     }
 
+    /// Returns the bytes that the copy of a snapshot must leave free.
+    pub(crate) fn kept_by_copy(&self, may_use_reserve: bool) -> u64 {
+        self.reserve_bytes / if may_use_reserve { 4 } else { 1 }
+    }
+
     /// Returns true if less than half of the reserve is free. The rest is for deletions.
     pub fn is_exhausted(&self) -> bool {
         self.free_bytes.load(Ordering::Relaxed) < self.reserve_bytes / 2

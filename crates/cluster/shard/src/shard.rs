@@ -15,6 +15,7 @@ use tokio::sync::watch;
 
 use crate::ShardError;
 use crate::catch_up::{LocalShard, Source, StagingDir, blocking, fetch, serve};
+use crate::disk_space::DiskSpace;
 use crate::fsm::Machine;
 use crate::health::Health;
 use crate::objects::SpareObjects;
@@ -207,8 +208,8 @@ impl Shard {
     }
 
     /// Fetches the leader's snapshot for a member that is missing entries. Only data that the member does not have is
-    /// copied, and it is staged separately from the current state. At least `reserve_bytes` stay free on the disk. Keep
-    /// the returned guard until the snapshot is installed: dropping it discards the snapshot.
+    /// copied, and it is staged separately from the current state. If the member `is_needed` for a majority, it may use most of the
+    /// disk's reserve. Keep the returned guard until the snapshot is installed: dropping it discards the snapshot.
     ///
     /// # Errors
     /// Errors of the disk and of the source, and corrupt data from the leader ([`CorruptAtSource`](crate::CorruptAtSource)).
@@ -218,14 +219,16 @@ impl Shard {
         index: u64,
         offer: Bytes,
         source: &dyn Source,
-        reserve_bytes: u64,
+        disk_space: Arc<DiskSpace>,
+        is_needed: bool,
     ) -> io::Result<raft::Kept> {
         let here = LocalShard {
             disk: self.0.disk.clone(),
             view: self.0.view.clone(),
             stage: self.0.stage.clone(),
             unsaved: self.0.unsaved.clone(),
-            reserve_bytes,
+            disk_space,
+            is_needed,
         };
         Ok(Box::new(fetch(here, index, offer, source, &*self.0.executor).await?))
     }

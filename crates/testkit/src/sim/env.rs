@@ -70,19 +70,21 @@ impl Random for SimRandom {
 pub(crate) struct SimThreads {
     pub(crate) rng: Arc<Mutex<Rng>>,
     pub(crate) process: Process,
-    /// The time that each job and each step of the journal waits for a slow disk.
-    pub(crate) disk_delay: watch::Receiver<Duration>,
+    /// The time that each job waits for a slow disk.
+    pub(crate) job_delay: watch::Receiver<Duration>,
+    /// The same for each step of the journal's writer.
+    pub(crate) journal_delay: watch::Receiver<Duration>,
 }
 
 impl Executor for SimThreads {
     fn worker(&self, name: &str, work: BoxFuture) {
-        let disk_delay = (name == "journal").then(|| self.disk_delay.clone());
+        let disk_delay = (name == "journal").then(|| self.journal_delay.clone());
         tokio::spawn(self.process.run(Slowed { work, rng: self.rng.clone(), disk_delay, asleep: None }));
     }
 
     fn blocking(&self, job: Box<dyn FnOnce() + Send + 'static>) {
         let pause = pause(&self.rng);
-        let slow_disk = wait_for_disk(&self.disk_delay);
+        let slow_disk = wait_for_disk(&self.job_delay);
         tokio::spawn(self.process.run(async move {
             sleep(pause.unwrap_or_default()).await;
             if let Some(slow_disk) = slow_disk {

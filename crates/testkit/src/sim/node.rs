@@ -47,7 +47,8 @@ pub(crate) struct Node {
     tampering: Tampering,
     links: Arc<Links>,
     clock: Arc<SimClock>,
-    disk_delay: watch::Sender<Duration>,
+    job_delay: watch::Sender<Duration>,
+    journal_delay: watch::Sender<Duration>,
     state: Mutex<State>,
 }
 
@@ -118,7 +119,8 @@ impl Node {
             tampering: tampering.clone(),
             links: links.clone(),
             clock: Arc::new(world.clock.another()),
-            disk_delay: watch::Sender::default(),
+            job_delay: watch::Sender::default(),
+            journal_delay: watch::Sender::default(),
             state: Mutex::new(state),
         })
     }
@@ -137,9 +139,21 @@ impl Node {
         self.state.lock().disk.clone()
     }
 
+    /// Returns true if the journal's writer syncs each write itself. With `durability=relaxed`, jobs sync a few of them.
+    pub(crate) fn syncs_each_write(&self) -> bool {
+        self.config.durability() == Durability::Fsync
+    }
+
     /// Makes each sync take this long, also after a restart.
     pub(crate) fn set_sync_time(&self, time: Duration) {
-        self.disk_delay.send_replace(time);
+        self.job_delay.send_replace(time);
+        self.journal_delay.send_replace(if self.syncs_each_write() { time } else { Duration::ZERO });
+    }
+
+    /// Makes writes and syncs hang, until the sync time is set.
+    pub(crate) fn stall_disk(&self) {
+        self.job_delay.send_replace(Duration::from_hours(1));
+        self.journal_delay.send_replace(Duration::from_hours(1));
     }
 
     /// Limits the disk, so that this many bytes are free. The broker keeps 4 MiB in reserve (`disk.reserve.bytes`).
@@ -292,7 +306,8 @@ impl Node {
             executor: Arc::new(SimThreads {
                 rng: self.world.threads.clone(),
                 process: process.clone(),
-                disk_delay: self.disk_delay.subscribe(),
+                job_delay: self.job_delay.subscribe(),
+                journal_delay: self.journal_delay.subscribe(),
             }),
             disk: self.tampering.disk(self.id, state.disk.clone()),
             dialer: Arc::new(SimDialer { links: self.links.clone(), me }),
@@ -406,7 +421,7 @@ impl Node {
                 let was_up = running.is_some();
                 self.stop(&process, running).await;
                 // A broker that was still starting may not have synced records that it acknowledged before.
-                let may_lose_power = was_up || self.config.durability() == Durability::Fsync;
+                let may_lose_power = was_up || self.syncs_each_write();
                 if rng.one_in(2) || !may_lose_power {
                     disk.copy(rng.next())
                 } else {

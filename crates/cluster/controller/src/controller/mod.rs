@@ -10,6 +10,7 @@ mod submit;
 mod topics;
 mod topology;
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::io;
 use std::ops::Range;
@@ -145,6 +146,8 @@ struct Inner {
     replica: Replica,
     /// The unused ids of this broker's block.
     producer_ids: Mutex<Range<i64>>,
+    /// The incarnation of each broker that has registered while this one led.
+    registered: model::Mutex<BTreeMap<BrokerId, u64>>,
 }
 
 impl Controller {
@@ -154,7 +157,8 @@ impl Controller {
         let random = environment.random.clone();
         let (replica, published) = Replica::start(config.raft.clone(), dir, environment).await?;
         let producer_ids = Mutex::new(0..0);
-        Ok(Controller { inner: Arc::new(Inner { config, random, published, replica, producer_ids }) })
+        let inner = Inner { config, random, published, replica, producer_ids, registered: model::Mutex::default() };
+        Ok(Controller { inner: Arc::new(inner) })
     }
 
     /// Waits until the group has a leader. If this broker leads, also waits until its log is replayed.

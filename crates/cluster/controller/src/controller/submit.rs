@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use model::{BrokerId, RaftGroupId};
+use model::{BrokerId, ErrorCode, RaftGroupId};
 use raft::{ProposeError, Status};
 use tokio::time::timeout;
 
@@ -77,26 +77,52 @@ impl Controller {
     /// the command is applied. Otherwise the response names the leader, if known.
     ///
     /// A command that this version can't decode is rejected without being written, because in the log it would halt the
-    /// controller on every broker that can't decode it.
-    pub async fn receive(&self, entry: Bytes) -> Bytes {
-        self.answer(entry).await.encode()
+    /// controller on every broker that can't decode it. `incarnation` identifies the sender's process.
+    pub async fn receive(&self, entry: Bytes, incarnation: u64) -> Bytes {
+        self.answer(entry, incarnation).await.encode()
     }
 
-    async fn answer(&self, entry: Bytes) -> CommandResponse {
+    async fn answer(&self, entry: Bytes, incarnation: u64) -> CommandResponse {
         if let Err(rejection) = check_size(&entry) {
             return CommandResponse::rejected(rejection);
         }
-        if let Err(error) = Command::decode(&entry) {
-            return CommandResponse::rejected(unreadable(&error));
-        }
+        let command = match Command::decode(&entry) {
+            Ok(command) => command,
+            Err(error) => return CommandResponse::rejected(unreadable(&error)),
+        };
         // Copied, because the log keeps the entry and must not keep the whole message in memory.
         let entry = Bytes::copy_from_slice(&entry);
-        match timeout(self.inner.config.submit_timeout, self.propose(entry)).await {
+        let attempt = async {
+            match command {
+                Command::RegisterBroker(broker) => self.propose_registration(entry, broker.id, incarnation).await,
+                _ => self.propose(entry).await,
+            }
+        };
+        match timeout(self.inner.config.submit_timeout, attempt).await {
             Ok(Attempt::Applied(applied)) => CommandResponse::Applied(applied),
             Ok(Attempt::NotWritten { leader }) => CommandResponse::NotLeader(NotLeader { leader }),
             Ok(Attempt::Unknown(error)) => CommandResponse::Unknown(Unknown { reason: error.to_string() }),
             Err(_) => CommandResponse::Unknown(Unknown { reason: SubmitError::TimedOut.to_string() }),
         }
+    }
+
+    /// Proposes the registration of a process, unless it has been removed since it registered here. A process whose
+    /// response was lost sends its registration again, and can't know of its removal.
+    async fn propose_registration(&self, entry: Bytes, id: BrokerId, incarnation: u64) -> Attempt {
+        if self.image().broker(id).is_none() && self.inner.registered.lock().get(&id) == Some(&incarnation) {
+            let rejection = Rejection::new(ErrorCode::BrokerIdNotRegistered, format!("Broker {id} was removed."));
+            return Attempt::Applied(Applied { index: 0, outcome: Err(rejection) });
+        }
+        let controller = self.clone();
+        // A task, because the caller is dropped when its connection breaks.
+        let attempt = model::spawn(async move {
+            let attempt = controller.propose(entry).await;
+            if matches!(attempt, Attempt::Applied(Applied { outcome: Ok(_), .. })) {
+                controller.inner.registered.lock().insert(id, incarnation);
+            }
+            attempt
+        });
+        attempt.await.unwrap_or(Attempt::Unknown(SubmitError::TimedOut))
     }
 
     /// Sends an entry to the leader until it was applied, or until it may have been written without a response. Sets
@@ -113,6 +139,7 @@ impl Controller {
             let now = *status.borrow_and_update();
             *may_be_written = true;
             let attempt = match self.remote_leader(now, redirect) {
+                None if now.failed && self.image().controllers().len() > 1 => return Err(SubmitError::DiskFailed),
                 Some(leader) => self.forward(leader, entry.clone()).await,
                 // A group that has stopped or failed returns its own error.
                 None if is_settled(&now) => self.propose(entry.clone()).await,

@@ -27,5 +27,6 @@ pub fn internal_growth(image: &ClusterImage, known: &Known, policy: &Policy) -> 
         |id: &RaftGroupId| known.matches_image(image, *id) == Some(true) && known.can_change_members(image, *id);
     let shards = internal.into_iter().filter(is_ready).filter_map(|id| image.shard(id));
     let small = shards.filter(|shard| !shard.pinned && shard.members.len() < policy.internal_replicas);
-    add_members(image, small.map(AsRef::as_ref).take(known.free_changes(image, policy)), policy.internal_replicas)
+    let small = small.map(AsRef::as_ref).take(known.free_changes(image, policy));
+    add_members(image, &known.impaired, small, policy.internal_replicas)
 }

@@ -28,9 +28,18 @@ pub struct LeadershipTransfer {
 pub fn leadership_transfers(image: &ClusterImage, known: &Known, policy: &Policy) -> Vec<LeadershipTransfer> {
     let shards: Vec<(&ShardImage, &GroupSeen)> =
         image.shards().filter_map(|shard| Some((shard.as_ref(), known.groups.get(&shard.id)?))).collect();
+    // An election that needs a slow disk stops writes for several syncs, which balance is not worth.
+    let may_change = |seen: &GroupSeen| {
+        known.bad_disks.is_empty()
+            || !is_available(image, seen.leader)
+            || seen.in_sync.difference(&known.bad_disks).count() > seen.voters.len() / 2
+    };
     // True for a member to which leadership may be transferred.
     let may_lead = |shard: &ShardImage, seen: &GroupSeen, id: BrokerId| {
-        shard.members.contains(&id) && seen.in_sync.contains(&id) && is_steady(image, known, policy, id)
+        may_change(seen)
+            && shard.members.contains(&id)
+            && seen.in_sync.contains(&id)
+            && is_steady(image, known, policy, id)
     };
     // The preferred leader, or `None` while it should not lead. If it leads already, it only has to be available.
     let preferred = |shard: &ShardImage, seen: &GroupSeen| {

@@ -65,6 +65,8 @@ pub struct Known {
     pub leaderless: BTreeMap<RaftGroupId, Duration>,
     /// The brokers that can't write, or are much slower than the others. Balancing moves no replica to them.
     pub impaired: BTreeSet<BrokerId>,
+    /// The brokers that can't write or are slow, even if all others are as slow.
+    pub bad_disks: BTreeSet<BrokerId>,
 }
 
 /// The state of a broker, as heartbeats show it. It holds durations instead of timestamps, so that a jump of the wall
@@ -75,7 +77,7 @@ pub struct Seen {
     /// the time since the planning broker began to listen, so that a new controller leader does not fence all other
     /// brokers.
     pub silent: Duration,
-    /// How long heartbeats have been arriving without interruption, and without a report of a bad disk.
+    /// How long heartbeats have been arriving without interruption, and without a report of a bad disk or of a stop.
     pub steady: Duration,
     /// True if the broker's process is known to be dead.
     pub gone: bool,

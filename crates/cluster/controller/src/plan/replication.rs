@@ -1,6 +1,7 @@
 //! Plans more members for shards, which raises the replication factor of all their partitions without moving them.
 //! Only the proposer plans this, so the rules here may differ between versions.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use model::{BrokerId, RaftGroupId};
@@ -18,7 +19,7 @@ use crate::image::{ClusterImage, ShardImage};
 /// are created later keep their replication factor. All shards change at once, so that the voters wait for no copy.
 pub fn first_replication(image: &ClusterImage, known: &Known, policy: &Policy) -> Option<ChangeShardMembers> {
     let shards = awaiting_replication(image, known, policy).into_iter();
-    add_members(image, shards.filter(|shard| known.can_change_members(image, shard.id)), VOTERS)
+    add_members(image, &known.impaired, shards.filter(|shard| known.can_change_members(image, shard.id)), VOTERS)
 }
 
 /// Returns the shards that [`first_replication`] must still change. A shard that has been without a leader for
@@ -39,12 +40,13 @@ pub fn shards_below(image: &ClusterImage, factor: usize) -> Vec<&ShardImage> {
     image.shards().map(Arc::as_ref).filter(|shard| shard.members.len() < factor && !empty.contains(&shard.id)).collect()
 }
 
-/// Gives each of these shards `factor` members, unless too few brokers are available. New members are chosen from other
-/// racks than the current members where possible, and then by lowest load.
+/// Gives each of these shards `factor` members, unless too few brokers are available. Where possible, new members are
+/// not `impaired`, and in other racks than the current members. Then the lowest load decides.
 ///
 /// Each shard must have a leader: a shard whose members have changed can't be bootstrapped any more.
 pub fn add_members<'a>(
     image: &ClusterImage,
+    impaired: &BTreeSet<BrokerId>,
     shards: impl Iterator<Item = &'a ShardImage>,
     factor: usize,
 ) -> Option<ChangeShardMembers> {
@@ -53,7 +55,7 @@ pub fn add_members<'a>(
     for shard in shards {
         let mut to: Vec<BrokerId> = shard.members.clone();
         while to.len() < factor
-            && let Some(best) = loads.best_new_member(image, &Default::default(), &to, &to)
+            && let Some(best) = loads.best_new_member(image, impaired, &to, &to)
         {
             to.push(best);
         }

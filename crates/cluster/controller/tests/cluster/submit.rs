@@ -80,7 +80,7 @@ async fn a_command_of_a_newer_build_is_rejected_before_it_stops_anybody() {
     let cluster = Cluster::start().await;
     let leader = cluster.at(cluster.leader().await);
     let before = leader.image().version();
-    let answer = leader.receive(Bytes::from_static(&[1, 200, 0x80])).await;
+    let answer = leader.receive(Bytes::from_static(&[1, 200, 0x80]), 0).await;
     assert!(String::from_utf8_lossy(&answer).contains("a command is of the unknown kind 200"), "{answer:?}");
     assert_eq!(leader.image().version(), before);
     leader.create_topics(vec![spec("orders")], crate::allow_all).await.unwrap();
@@ -93,7 +93,7 @@ async fn a_follower_writes_nothing_that_it_is_sent() {
     let follower = cluster.at(cluster.follower().await);
     let leader = follower.leader().unwrap();
     let command = Command::DeleteTopics(DeleteTopics { topics: vec![] });
-    let answer = follower.receive(command.encode()).await;
+    let answer = follower.receive(command.encode(), 0).await;
     assert_eq!(&answer[..], [b"\x01\x02\x81\xa6leader".as_slice(), &[leader.0 as u8]].concat());
     cluster.stop().await;
 }

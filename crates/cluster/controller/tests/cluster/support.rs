@@ -103,7 +103,7 @@ impl Forward for MemberTransport {
             tokio::time::sleep(LATENCY).await;
             let there = board.reach(from, to).ok_or_else(|| ForwardError::NotSent("cut off".to_owned()))?;
             board.forwarded.fetch_add(1, Ordering::Relaxed);
-            let answer = there.receive(entry).await;
+            let answer = there.receive(entry, 0).await;
             tokio::time::sleep(LATENCY).await;
             if board.reach(to, from).is_none() || board.loses_an_answer() {
                 Err(ForwardError::Unanswered("cut off".to_owned()))

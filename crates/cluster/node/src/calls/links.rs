@@ -266,7 +266,7 @@ impl Links {
     /// Sends a request to a broker, which may be this one.
     pub async fn ask(self: &Arc<Self>, to: BrokerId, kind: u8, body: Bytes) -> Result<Bytes, String> {
         if to == self.me {
-            return self.clone().serve(self.voter, kind, body).await.map(Bytes::from);
+            return self.clone().serve(self.voter, self.incarnation, kind, body).await.map(Bytes::from);
         }
         let peers = self.peers().ok_or("this broker is not in a cluster")?;
         // Behind the records of a full connection, a healthy broker would seem to give no report.
@@ -274,12 +274,18 @@ impl Links {
         peers.call(to, kind, urgency, Message::from(body)).await.map_err(|err| err.to_string())
     }
 
-    pub(super) fn serve(self: Arc<Self>, from: MemberId, kind: u8, body: Bytes) -> BoxFuture<Result<Message, String>> {
+    pub(super) fn serve(
+        self: Arc<Self>,
+        from: MemberId,
+        incarnation: u64,
+        kind: u8,
+        body: Bytes,
+    ) -> BoxFuture<Result<Message, String>> {
         let links = self;
         match kind {
             kinds::COMMAND => Box::pin(async move {
                 let controller = links.controller.get().ok_or(NOT_STARTED)?;
-                Ok(Message::from(controller.receive(body).await))
+                Ok(Message::from(controller.receive(body, incarnation).await))
             }),
             kinds::IDENTITY => Box::pin(async { Ok(Message::default()) }),
             kinds::BROKER_ADDRESSES => {

@@ -92,10 +92,10 @@ async fn run_calls(mut calls: mpsc::UnboundedReceiver<BoxFuture>) {
 
 impl peer::Service for PeerService {
     fn serve(&self, from: &Identity, kind: u8, body: Bytes) -> Answer {
-        let caller = MemberId::new(from.broker, from.directory);
+        let (caller, incarnation) = (MemberId::new(from.broker, from.directory), from.incarnation);
         let answer = self.links.upgrade().ok_or_else(|| STOPPED.to_owned()).and_then(|links| match kind {
             kinds::RAFT => self.serve_raft(&links, from.broker, body),
-            _ => Ok(self.on_runtime(from.broker, move || links.serve(caller, kind, body))),
+            _ => Ok(self.on_runtime(from.broker, move || links.serve(caller, incarnation, kind, body))),
         });
         answer.unwrap_or_else(|reason| Box::pin(async { Err(reason) }))
     }

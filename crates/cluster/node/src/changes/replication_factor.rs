@@ -25,7 +25,7 @@ impl Node {
                 self.lead_of(shard.id).and_then(|lead| image.broker(lead.leader)).is_some_and(|leader| !leader.fenced)
             };
             let shards = shards_below(&image, factor).into_iter().filter(has_leader);
-            let Some(change) = add_members(&image, shards, factor) else { break };
+            let Some(change) = add_members(&image, &self.links.impaired_brokers(), shards, factor) else { break };
             // A change is stale if a shard's members have changed meanwhile. The next round plans it again.
             if let Outcome::MembersChanged(results) =
                 self.controller.submit(Command::ChangeShardMembers(change)).await?

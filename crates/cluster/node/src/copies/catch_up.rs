@@ -49,13 +49,11 @@ fn is_urgent(report: Option<&Report>) -> bool {
 pub(crate) struct PeerCatchUp {
     links: Weak<Links>,
     disk_space: Arc<DiskSpace>,
-    reserve_bytes: u64,
 }
 
 impl PeerCatchUp {
     pub(crate) fn of(node: &Node) -> Arc<dyn CatchUp> {
-        let (links, disk_space) = (Arc::downgrade(&node.links), node.disk_space.clone());
-        Arc::new(PeerCatchUp { links, disk_space, reserve_bytes: node.sizes.reserve_bytes })
+        Arc::new(PeerCatchUp { links: Arc::downgrade(&node.links), disk_space: node.disk_space.clone() })
     }
 }
 
@@ -68,17 +66,16 @@ impl CatchUp for PeerCatchUp {
         self.disk_space.admit_from_reserve(bytes) || (!are_committed && self.links.upgrade().is_some_and(is_needed))
     }
 
-    /// A copy that a majority needs may use most of the reserve.
     fn fetch(&self, group: RaftGroupId, from: MemberId, index: u64, offer: Bytes) -> Fetching {
-        let (links, reserve_bytes) = (self.links.clone(), self.reserve_bytes);
+        let (links, disk_space) = (self.links.clone(), self.disk_space.clone());
         Box::pin(async move {
             let links = links.upgrade().ok_or_else(|| io::Error::other(STOPPING))?;
             let shard = links.shard(group).map_err(io::Error::other)?;
-            let reserve_bytes = reserve_bytes / if links.has_writable_majority(&shard, false) { 1 } else { 4 };
+            let is_needed = !links.has_writable_majority(&shard, false);
             let leader = Leader { progress: links.copies.begin(), links, group, broker: from.broker() };
             let fetched = tokio::select! {
                 biased;
-                fetched = shard.fetch_offered(index, offer, &leader, reserve_bytes) => fetched,
+                fetched = shard.fetch_offered(index, offer, &leader, disk_space, is_needed) => fetched,
                 never = leader.watch_urgency() => match never {},
             };
             if let Some(err) = fetched.as_ref().err().filter(|err| err.kind() == io::ErrorKind::StorageFull) {

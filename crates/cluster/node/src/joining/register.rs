@@ -14,7 +14,7 @@ use bytes::Bytes;
 use config::BrokerConfig;
 use controller::{Bootstrap, ClusterImage, Command, Controller, ControllerError, Registration, SubmitError};
 use futures::future::join;
-use model::{BrokerId, HostPort, RaftGroupId};
+use model::{BrokerId, ErrorCode, HostPort, RaftGroupId};
 use peer::{CallError, Message, Peers};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
@@ -62,7 +62,7 @@ pub(crate) async fn register(
         tokio::select! {
             biased;
             known = until_known(controller, &registration, version) => known,
-            never = report_removal(links, registration.id) => match never {},
+            never = watch_for_removal(links, registration.id) => match never {},
         }
     };
     tokio::select! {
@@ -98,16 +98,25 @@ async fn until_known(controller: &Controller, registration: &Registration, versi
     Ok(())
 }
 
-/// Logs it if this broker is removed before its image has its registration. The start then waits for the operator,
-/// because a supervisor would restart a broker that exits, and it would join again.
-async fn report_removal(links: &Arc<Links>, id: BrokerId) -> Infallible {
+/// Notices it if this broker is removed before its image has its registration.
+async fn watch_for_removal(links: &Arc<Links>, id: BrokerId) -> Infallible {
     loop {
         sleep(REMOVAL_CHECK_INTERVAL).await;
         if is_listed(links, id).await == Some(false) {
-            tracing::warn!("{}; {}", REMOVAL.0, REMOVAL.1);
-            return std::future::pending().await;
+            return stay_removed().await;
         }
     }
+}
+
+/// Waits for the operator, because a supervisor would restart a broker that exits, and it would join again.
+async fn stay_removed() -> Infallible {
+    tracing::warn!("{}; {}", REMOVAL.0, REMOVAL.1);
+    std::future::pending().await
+}
+
+/// Returns true if a registration was rejected because this process had registered before, and was removed.
+fn is_removal(error: &SubmitError) -> bool {
+    error.code() == ErrorCode::BrokerIdNotRegistered
 }
 
 /// Tries to register until it succeeds, and returns the version of the image that has the registration. `failures` are
@@ -126,6 +135,7 @@ async fn register_among_others(
         let (err, pause) = match leader {
             Some(_) => match try_register(controller, bootstrap, registration).await {
                 Ok(version) => return Ok(version),
+                Err(err) if is_removal(&err) => match stay_removed().await {},
                 Err(err) => (err.to_string(), REFUSED_BACKOFF),
             },
             None => (format!("the controller has no leader yet{}{LOST_DISKS}", *failures.borrow()), LEADER_BACKOFF),
@@ -178,8 +188,10 @@ async fn is_listed(links: &Arc<Links>, id: BrokerId) -> Option<bool> {
 async fn confirm(links: &Arc<Links>, controller: &Controller, registration: &Registration) {
     let attempt = async || {
         if !is_listed(links, registration.id).await? && controller.group().kept_up_ago().is_none() {
-            controller.submit(Command::RegisterBroker(registration.clone())).await.ok()?;
-            tracing::info!("this broker was removed from the cluster, and has joined it again");
+            match controller.submit(Command::RegisterBroker(registration.clone())).await {
+                Ok(_) => tracing::info!("this broker was removed from the cluster, and has joined it again"),
+                Err(err) => return is_removal(&err).then_some(()),
+            }
         }
         Some(())
     };

@@ -26,6 +26,8 @@ pub struct Lead {
     /// The members, as reported by the leader. `None` if only another broker reported this leader, or if the leader no
     /// longer reports that it leads.
     pub members: Option<Arc<Members>>,
+    /// The time since which the leader no longer reports that it leads.
+    pub(crate) resigned_at: Option<Instant>,
 }
 
 /// The latest report about each group.
@@ -70,7 +72,7 @@ impl Leaders {
             let mut latest = self.latest.write();
             if latest.get(&group).is_none_or(|known| known.term < term) {
                 let in_sync = latest.get(&group).map_or_else(|| [].into(), |before| before.in_sync.clone());
-                latest.insert(group, Lead { term, leader, in_sync, members: None });
+                latest.insert(group, Lead { term, leader, in_sync, members: None, resigned_at: None });
             }
         }
     }
@@ -116,7 +118,7 @@ impl Leaders {
         let led_before = self.reports.write().insert(from, report).map(|before| before.led).unwrap_or_default();
         for group in led_before.difference(&led) {
             if let Some(lead) = latest.get_mut(group).filter(|lead| lead.leader == from) {
-                lead.members = None;
+                (lead.members, lead.resigned_at) = (None, Some(Instant::now()));
             }
         }
         for (group, lead) in gossip.leads(from) {
@@ -215,7 +217,10 @@ impl Gossip {
                 committed: row.committed,
             };
             let in_sync = row.in_sync.into_iter().map(BrokerId).collect();
-            (RaftGroupId(row.group), Lead { term: row.term, leader, in_sync, members: Some(Arc::new(members)) })
+            (
+                RaftGroupId(row.group),
+                Lead { term: row.term, leader, in_sync, members: Some(Arc::new(members)), resigned_at: None },
+            )
         })
     }
 }

@@ -19,6 +19,7 @@ pub(crate) mod transfer;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use controller::{ClusterImage, PartitionImage, ShardImage, TopicImage};
 use model::{BrokerId, ErrorCode, PartitionId, RaftGroupId};
@@ -28,6 +29,9 @@ use shard::{Partition, Shard};
 use crate::leadership::leaders::Lead;
 use crate::node::Node;
 use crate::shard_replica::ShardReplica;
+
+/// How long a leader that has resigned is still named. It is the first to learn of a successor, and tells its clients.
+const SUCCESSOR_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The leadership of a partition that may have no leader. Without a leader, the epoch and the in-sync replicas are
 /// those of the last one.
@@ -165,11 +169,26 @@ impl Node {
         {
             replicas = voters.iter().map(|voter| voter.broker()).collect();
         }
-        let Lead { term, leader, .. } = lead;
         let in_sync = replicas.iter().copied().filter(|id| self.is_in_sync(image, &lead, *id)).collect();
-        let id = PartitionId { topic: topic.id, index };
-        let leads = self.is_live(image, leader) && (leader != self.id() || self.leads_here(place.shard, id));
-        Some(Leadership { leader: leads.then_some(leader), epoch: place.leader_epoch(term), replicas, in_sync })
+        let leader = self.named_leader(image, PartitionId { topic: topic.id, index }, place, &lead);
+        Some(Leadership { leader, epoch: place.leader_epoch(lead.term), replicas, in_sync })
+    }
+
+    /// Returns the last known leader of a partition, if clients may be sent to it. A broker with the only replica serves
+    /// reads even after its disk has failed.
+    fn named_leader(
+        &self,
+        image: &ClusterImage,
+        id: PartitionId,
+        place: &PartitionImage,
+        lead: &Lead,
+    ) -> Option<BrokerId> {
+        let leads = if lead.leader == self.id() {
+            self.leads_here(place.shard, id)
+        } else {
+            lead.resigned_at.is_none_or(|at| at.elapsed() < SUCCESSOR_TIMEOUT || image.replicas(place).len() == 1)
+        };
+        (leads && self.is_live(image, lead.leader)).then_some(lead.leader)
     }
 
     /// Returns true if a replica is in sync, for clients and for `min.insync.replicas`. As in Kafka, a broker that is
@@ -195,7 +214,8 @@ impl Node {
 
     /// Returns the id of the broker that leads a partition, or `None` if no leader is known.
     pub fn leader_of(&self, image: &ClusterImage, topic: &TopicImage, index: i32) -> Option<BrokerId> {
-        self.leadership(image, topic, index)?.leader
+        let place = topic.partition(index)?;
+        self.named_leader(image, PartitionId { topic: topic.id, index }, place, &self.lead_of(place.shard)?)
     }
 
     /// Returns the broker that leads a partition.
@@ -237,7 +257,7 @@ impl Node {
             let leader = status.leader.filter(|_| status.ready || here.has_failed_alone())?;
             // Record the leader, because the local replica may lose track of it a moment later.
             self.links.leaders.note_leader(shard, status.term, leader);
-            Some(Lead { term: status.term, leader, in_sync: [].into(), members: None })
+            Some(Lead { term: status.term, leader, in_sync: [].into(), members: None, resigned_at: None })
         });
         // A leader's own report is more complete than what its follower knows.
         own.into_iter().chain(self.links.leaders.of(shard)).max_by_key(|lead| (lead.term, lead.in_sync.len()))

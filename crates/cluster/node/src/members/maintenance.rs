@@ -31,8 +31,8 @@ pub(crate) async fn run(node: Arc<Node>) {
     let mut observer = Observer::new();
     while node.tick(CHECK_INTERVAL).await {
         let image = node.image();
-        let with_bad_disks = node.links.conditions.brokers(Condition::has_bad_disk);
-        observer.bad_disk_at.extend(with_bad_disks.iter().map(|id| (*id, Instant::now())));
+        let unsteady = node.links.conditions.brokers(|condition| condition.has_bad_disk() || condition.is_stopping);
+        observer.unsteady_at.extend(unsteady.into_iter().map(|id| (id, Instant::now())));
         if !has_to_plan(&node, &image) {
             observer.forget();
             continue;
@@ -40,22 +40,16 @@ pub(crate) async fn run(node: Arc<Node>) {
         let (brokers, empty) = (observer.look(&node, &image), observer.look_for_empty(&image));
         let groups = groups(&node, &image);
         let mut leaderless = observer.look_for_leaderless(&image, &groups);
+        let bad_disks = node.links.conditions.brokers(Condition::has_bad_disk);
         // Such a shard elects a leader when the disk recovers, and a new one in its place would have none either.
-        let has_bad_disk = |shard: &ShardImage| shard.members.iter().any(|id| with_bad_disks.contains(id));
+        let has_bad_disk = |shard: &ShardImage| shard.members.iter().any(|id| bad_disks.contains(id));
         leaderless.retain(|shard, _| !image.shard(*shard).is_some_and(|shard| has_bad_disk(shard)));
-        let mut known = Known { brokers, groups, empty, leaderless, impaired: node.links.impaired_brokers() };
+        let mut known =
+            Known { brokers, groups, empty, leaderless, impaired: node.links.impaired_brokers(), bad_disks };
         let policy = policy(&node);
         act(&node, &image, &mut known, &policy).await;
         if node.config().auto_leader_rebalance_enable() {
-            let mut transfers = leadership_transfers(&image, &known, &policy);
-            let must_go = !image.broker(node.id()).is_some_and(|me| me.is_available());
-            // An election that needs a slow disk stops writes for several syncs, which balance is not worth.
-            let is_quick = |seen: &GroupSeen| seen.in_sync.difference(&with_bad_disks).count() > seen.voters.len() / 2;
-            transfers.retain(|it| {
-                let is_worth_it = with_bad_disks.is_empty() || must_go || is_quick(&known.groups[&it.shard]);
-                is_worth_it && !node.links.conditions.of(it.to).is_stopping
-            });
-            transfer_leadership(&node, transfers).await;
+            transfer_leadership(&node, leadership_transfers(&image, &known, &policy)).await;
         }
     }
 }
@@ -155,8 +149,8 @@ struct Observer {
     begun: Instant,
     empty: BTreeMap<RaftGroupId, Instant>,
     leaderless: BTreeMap<RaftGroupId, Instant>,
-    /// The last time at which each broker had a bad disk.
-    bad_disk_at: BTreeMap<BrokerId, Instant>,
+    /// The last time at which each broker had a bad disk, or was stopping.
+    unsteady_at: BTreeMap<BrokerId, Instant>,
 }
 
 impl Observer {
@@ -165,7 +159,7 @@ impl Observer {
             begun: Instant::now(),
             empty: BTreeMap::new(),
             leaderless: BTreeMap::new(),
-            bad_disk_at: BTreeMap::new(),
+            unsteady_at: BTreeMap::new(),
         }
     }
 
@@ -198,7 +192,7 @@ impl Observer {
         let time = |since: Instant| since.max(self.begun).elapsed();
         let up = |id, since: Instant, directory| Seen {
             silent: Duration::ZERO,
-            steady: time(self.bad_disk_at.get(&id).map_or(since, |at| since.max(*at))),
+            steady: time(self.unsteady_at.get(&id).map_or(since, |at| since.max(*at))),
             gone: false,
             directory: Some(directory),
         };

@@ -18,6 +18,7 @@ use tokio::sync::OwnedMutexGuard;
 use super::StagingDir;
 use super::obsolete::Obsolete;
 use super::offer::{Offer, OfferedState, Replica};
+use crate::DiskSpace;
 use crate::garbage::PinId;
 use crate::pending_checkpoint::PendingCheckpoint;
 use crate::view::View;
@@ -90,8 +91,9 @@ pub(crate) struct LocalShard {
     pub(crate) view: Arc<View>,
     pub(crate) stage: StagingDir,
     pub(crate) unsaved: Arc<Mutex<PendingCheckpoint>>,
-    /// Bytes that must stay free on the disk.
-    pub(crate) reserve_bytes: u64,
+    pub(crate) disk_space: Arc<DiskSpace>,
+    /// True if the shard has no majority that can write without this member.
+    pub(crate) is_needed: bool,
 }
 
 /// A guard for a fetched state, which can be installed only while the guard exists. No other fetch uses the stage
@@ -275,13 +277,13 @@ impl LocalShard {
         let ours: u64 = self.view.all().iter().map(|partition| partition.log.local_bytes()).sum();
         // A smaller state, as after a compaction or an upload, frees more than it takes.
         let is_smaller = logs.iter().map(|(_, theirs)| theirs.local_bytes()).sum::<u64>() < ours;
-        self.check_space(size.disk_bytes.saturating_sub(staged), is_smaller)?;
+        self.check_space(size.disk_bytes.saturating_sub(staged), is_smaller || self.is_needed)?;
         Ok((staged, size.missing_bytes))
     }
 
-    /// Returns an error unless `needed` bytes are free on the disk, in addition to the reserve, or to a quarter of it.
+    /// Returns an error unless `needed` bytes are free on the disk, in addition to the reserve or a part of it.
     fn check_space(&self, needed: u64, may_use_reserve: bool) -> io::Result<()> {
-        let kept = self.reserve_bytes / if may_use_reserve { 4 } else { 1 };
+        let kept = self.disk_space.kept_by_copy(may_use_reserve);
         let (needed, free) = (needed + kept, self.stage.available_bytes(&*self.disk)?);
         if needed > free {
             let (needed, free) = (needed.div_ceil(1 << 20), free >> 20);

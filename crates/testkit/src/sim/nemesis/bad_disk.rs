@@ -116,11 +116,10 @@ impl Worker {
 
     /// Causes the fault, except for the flipped bit, and returns what the status must say about it.
     fn make_bad(&mut self, node: &Node, fault: BadDisk) -> Faulty {
-        let slow = |time| if time >= SURELY_SLOW { &["is slow"][..] } else { &[] };
         let words: &[&str] = match fault {
             BadDisk::Slow(time) => {
                 node.set_sync_time(time);
-                slow(time)
+                if has_slow_writes(node, time) { &["is slow"] } else { &[] }
             }
             BadDisk::AllSlow(time) => {
                 let nodes = self.context.fleet.nodes();
@@ -129,7 +128,7 @@ impl Worker {
                 return nodes.iter().map(|node| (node.id(), &[][..])).collect();
             }
             BadDisk::Stalled => {
-                node.set_sync_time(Duration::from_hours(1));
+                node.stall_disk();
                 &["has not responded"]
             }
             BadDisk::Full => {
@@ -173,7 +172,7 @@ impl Worker {
         self.context.topics.add(Admin::new(&self.context, "admin").create(&topic).await);
         let time_limit = match fault {
             BadDisk::Stalled | BadDisk::Full | BadDisk::ReadOnly => HAND_OVER_TIMEOUT,
-            BadDisk::Slow(time) if time >= SURELY_SLOW => FAILOVER_TIMEOUT + time * SYNCS_PER_FAILOVER,
+            BadDisk::Slow(time) if has_slow_writes(node, time) => FAILOVER_TIMEOUT + time * SYNCS_PER_FAILOVER,
             _ => return,
         };
         if !self.leads_within(node, false, time_limit).await {
@@ -191,6 +190,11 @@ impl Worker {
         };
         timeout(time_limit, is_so).await.is_ok()
     }
+}
+
+/// Returns true if a broker with this sync time must report its disk, and hand over.
+fn has_slow_writes(node: &Node, sync_time: Duration) -> bool {
+    node.syncs_each_write() && sync_time >= SURELY_SLOW
 }
 
 /// Returns the number of replicated shards that a broker leads.

@@ -7,13 +7,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use disk::Disk;
+use model::{BrokerId, ErrorCode};
 use tokio::time::{Instant, sleep};
 
 use super::operator::{metadata, set};
 use super::takeovers::{BALANCING_TIME, cluster_of, make_topic, write_to_all};
 use crate::sim::client::{Admin, Context, NewTopic};
 use crate::sim::fault::Down;
-use crate::sim::run::{in_simulated_time, start_all};
+use crate::sim::fleet::client_of;
+use crate::sim::run::{all_down, in_simulated_time, start_all};
 use crate::sim::topics::Topic;
 use crate::sim::{Summary, heal, run_with_bad_disk, status};
 
@@ -93,12 +95,63 @@ fn a_broker_whose_disk_has_failed_names_the_current_replicas() {
 }
 
 #[test]
+fn settings_change_although_the_first_broker_has_a_bad_disk() {
+    for is_stalled in [false, true] {
+        in_simulated_time(1, async {
+            let (context, _) = balanced_cluster(5).await;
+            let first = &context.fleet.nodes()[0];
+            if is_stalled {
+                first.stall_disk()
+            } else {
+                first.disk().make_read_only()
+            }
+            make_topic(&context, Admin::new(&context, "admin").without(1), "fails").await;
+            sleep(heal::FAILOVER_TIMEOUT).await;
+            client_of(&context.fleet).drain_broker(BrokerId(1), true).await.unwrap();
+            assert!(context.fleet.nodes()[1].broker().unwrap().image().broker(BrokerId(1)).unwrap().drained);
+        });
+    }
+}
+
+/// Java's admin client asks another broker only after this error.
+#[test]
+fn a_broker_whose_disk_has_failed_rejects_a_setting_with_not_controller() {
+    in_simulated_time(1, async {
+        let (context, _) = balanced_cluster(3).await;
+        let failed = &context.fleet.nodes()[0];
+        failed.disk().make_read_only();
+        make_topic(&context, Admin::new(&context, "admin").without(1), "fails").await;
+        sleep(heal::FAILOVER_TIMEOUT).await;
+        let error = failed.broker().unwrap().try_set_drained(true).await.unwrap_err();
+        assert_eq!(error.code(), ErrorCode::NotController, "{error}");
+    });
+}
+
+#[test]
+fn no_broker_names_a_leader_that_has_lost_its_majority() {
+    in_simulated_time(1, async {
+        let (context, _) = balanced_cluster(5).await;
+        all_down(&context.fleet.nodes()[3..], Down::Kill).await;
+        sleep(BALANCING_TIME).await;
+        let mut offline = 0;
+        for address in &context.fleet.addresses()[..3] {
+            for partition in metadata(&context, address).await.topics.iter().flat_map(|topic| &topic.partitions) {
+                let has_majority = partition.replica_nodes.iter().filter(|id| id.0 <= 3).count() >= 2;
+                assert_eq!(partition.leader_id.0 > 0, has_majority, "{address}: {partition:?}");
+                offline += usize::from(!has_majority && partition.replica_nodes[0].0 <= 3);
+            }
+        }
+        assert!(offline > 0);
+    });
+}
+
+#[test]
 fn a_broker_whose_disk_hangs_says_that_its_metadata_is_old() {
     in_simulated_time(1, async {
         let (context, _) = balanced_cluster(3).await;
         // The other brokers elect a new leader, and this one can't save its vote.
         let hung = context.fleet.nodes()[0].broker().unwrap().controller.leader().unwrap().0;
-        context.fleet.nodes()[hung as usize - 1].set_sync_time(Duration::from_hours(1));
+        context.fleet.nodes()[hung as usize - 1].stall_disk();
         make_topic(&context, Admin::new(&context, "admin"), "first").await;
         sleep(Duration::from_secs(2)).await;
         make_topic(&context, Admin::new(&context, "admin").without(hung), "missed").await;

@@ -49,28 +49,27 @@ impl io::Write for Log {
 }
 
 fn is_registered(context: &Context) -> bool {
-    context.fleet.nodes()[0].broker().unwrap().image().broker(BrokerId(4)).is_some()
+    context.fleet.founders().iter().any(|node| node.broker().unwrap().image().broker(BrokerId(4)).is_some())
 }
 
-/// Freezes the fourth broker as soon as it is registered, and removes it. Waits up to `time_limit` for the end of its
+/// Freezes the fourth broker `delay` after it is registered, and removes it. Waits up to `time_limit` for the end of its
 /// start before that.
-async fn assert_stays_removed(time_limit: Duration) {
+async fn assert_stays_removed(time_limit: Duration, delay: Duration) {
     let (log, _guard) = Log::capture();
     let context = cluster(1, 4, &[]).await;
     let new = &context.fleet.nodes()[3];
-    let outbound = [(4, 1), (4, 2), (4, 3)];
-    context.fleet.links().slow_down(outbound, Duration::from_millis(20));
+    let routes = (1..=3).flat_map(|founder| [(4, founder), (founder, 4)]);
+    context.fleet.links().slow_down(routes, Duration::from_millis(10));
     new.start(time_limit).await;
     while !is_registered(&context) {
         sleep(Duration::from_millis(1)).await;
     }
-    sleep(Duration::from_millis(15)).await; // the answer arrives meanwhile, but the image needs the slow links
+    sleep(delay).await;
     new.pause();
-    context.fleet.links().cut(outbound); // so its last requests are lost
+    context.fleet.links().break_connections(4, &mut context.world.rng(), 1); // the bytes in flight are lost
     let client = client_of(&context.fleet);
     until("drained", async || client.drain_broker(BrokerId(4), true).await.is_ok()).await;
     until("removed", async || client.unregister_broker(BrokerId(4)).await.is_ok()).await;
-    context.fleet.links().repair(outbound);
     new.resume();
     sleep(Duration::from_secs(40)).await; // longer than the timeout of a registration
     assert!(!is_registered(&context));
@@ -81,14 +80,17 @@ async fn assert_stays_removed(time_limit: Duration) {
     until("registered", async || is_registered(&context)).await;
 }
 
+/// The delays cover a lost response to the registration, a lost image, and all steps after that.
 #[test]
-fn a_broker_that_is_removed_before_it_has_the_image_joins_again_only_at_its_next_start() {
-    in_simulated_time(1, assert_stays_removed(Duration::ZERO));
+fn a_broker_that_is_removed_while_it_starts_joins_again_only_at_its_next_start() {
+    for delay_ms in [0, 5, 15, 30, 60, 120] {
+        in_simulated_time(1, assert_stays_removed(Duration::ZERO, Duration::from_millis(delay_ms)));
+    }
 }
 
 #[test]
 fn a_broker_that_is_removed_at_the_end_of_its_start_joins_again_only_at_its_next_start() {
-    in_simulated_time(1, assert_stays_removed(START_TIMEOUT));
+    in_simulated_time(1, assert_stays_removed(START_TIMEOUT, Duration::ZERO));
 }
 
 /// The shards wait for the full disk. So the stop closes the journal before they have ended.

@@ -37,6 +37,18 @@ fn a_broker_with_a_bad_disk_gives_replicas_away_and_gets_none() {
     }
 }
 
+#[test]
+fn a_shard_gets_more_replicas_on_good_disks_if_there_are_enough() {
+    let mut world = World::new(4);
+    world.create_topic("orders", 4, 1);
+    for (impaired, factor) in [(1, 3), (4, 3), (4, 4)] {
+        let (image, impaired) = (world.image(), BrokerId(impaired));
+        let shards = shards_below(image, factor).into_iter().filter(|shard| shard.members != [impaired]);
+        let changes = add_members(image, &[impaired].into(), shards, factor).unwrap().shards;
+        assert!(changes.iter().all(|change| change.to.contains(&impaired) == (factor == 4)), "{changes:?}");
+    }
+}
+
 /// Returns the replication factors that the partitions of a topic have.
 fn factors(world: &World, topic: &str) -> Vec<usize> {
     let partitions = &world.image().topic(topic).unwrap().partitions;

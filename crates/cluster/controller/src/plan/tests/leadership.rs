@@ -133,3 +133,14 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn balance_waits_while_an_election_would_need_a_slow_disk_but_a_drain_does_not() {
+    let mut world = triples(Policy::default());
+    world.known.groups.values_mut().for_each(|seen| seen.leader = BrokerId(1));
+    world.known.bad_disks = [BrokerId(1), BrokerId(3)].into();
+    assert_eq!(hand_over_all(&mut world), 0);
+    world.drain(1, true);
+    hand_over_all(&mut world);
+    assert_eq!(led(&world)[&1], 2, "the shards that it has alone");
+}

@@ -57,7 +57,8 @@ fn fetch_from(leader: &Leader, follower: &Bench, offer: &Bytes) -> std::io::Resu
         view: follower.machine.view.clone(),
         stage: follower.machine.stage.clone(),
         unsaved: follower.machine.unsaved.clone(),
-        reserve_bytes: 100,
+        disk_space: Arc::new(crate::DiskSpace::new(Arc::new(follower.disk.clone()), "".into(), 100, u64::MAX)),
+        is_needed: false,
     };
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
     runtime.block_on(fetch(here, leader.bench.applied as u64, offer.clone(), leader, &model::Inline))
