@@ -118,6 +118,7 @@ impl Machine {
             return Err(unreadable(error));
         }
         let command = Command::decode(payload).map_err(|error| self.halt(id, error))?;
+        self.draft.push_command(id);
         let outcome = apply(&mut self.draft, command, id.index);
         self.publish();
         outcome

@@ -68,6 +68,8 @@ struct StoredCluster {
     controllers: Vec<BrokerId>,
     #[serde(default, skip_serializing_if = "is_zero")]
     next_broker: i32,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    history: Vec<(u64, i32, u64)>,
 }
 
 /// A shard without its partitions, which are stored with their topics. For the fields see [`ShardImage`].
@@ -177,6 +179,7 @@ fn load_cluster(draft: &mut Draft, stored: StoredCluster) {
     draft.set_next_producer_id(stored.next_producer_id);
     draft.set_controllers(stored.controllers);
     draft.set_next_broker(stored.next_broker);
+    stored.history.into_iter().for_each(|(term, node, index)| draft.push_command(EntryId { term, node, index }));
 }
 
 /// Returns the changes of a checkpoint. `changed` are the parts that differ from the last checkpoint.
@@ -272,6 +275,7 @@ fn value(image: &ClusterImage, key: &Key) -> Option<Bytes> {
             next_producer_id: image.next_producer_id(),
             controllers: image.controllers().to_vec(),
             next_broker: image.next_broker(),
+            history: image.history.last_commands().map(|id| (id.term, id.node, id.index)).collect(),
         })),
         Key::Features => Some(write(image.features())),
         Key::Broker(id) => image.broker(*id).map(|broker| write(broker.as_ref())),

@@ -1,6 +1,7 @@
 //! [`Controller`]: a broker's handle on the controller's Raft group. It provides the newest cluster image (the
 //! cluster's metadata), and submits commands to the group's leader, which may be another broker.
 
+mod catch_up;
 mod losses;
 mod mirrors;
 mod moves;
@@ -11,18 +12,15 @@ mod topics;
 mod topology;
 
 use std::collections::BTreeMap;
-use std::fmt;
-use std::io;
 use std::ops::Range;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use disk::Disk;
 use journal::Journal;
 use model::{BrokerId, ErrorCode, Executor, RaftGroupId, Random};
-use raft::{CatchUp, Fetching, Group, Kept, MemberId, Status};
+use raft::{Group, MemberId, Status};
 use security::{Acl, DelegationToken};
 use tokio::sync::{Mutex, watch};
 use uuid::Uuid;
@@ -47,9 +45,6 @@ pub use topics::TopicResult;
 
 /// The number of producer ids that a broker allocates at a time, as in Kafka.
 const PRODUCER_ID_BLOCK: u32 = 1000;
-
-/// The disk space that a manifest with its directory takes, however small the image is.
-const MANIFEST_BYTES: u64 = 64 << 10;
 
 /// The configuration of a controller.
 #[derive(Clone, Debug)]
@@ -96,40 +91,6 @@ pub struct Environment {
     pub executor: Arc<dyn Executor>,
     /// The random numbers, for topic ids.
     pub random: Arc<dyn Random>,
-}
-
-/// Catch-up for a member that needs log entries that the leader has purged. The leader's message (the offer) contains
-/// the whole image, so there is nothing to fetch. But a member that fails to write the image must restart its Raft
-/// group, so free disk space is checked first.
-struct ImageCatchUp {
-    disk: Arc<dyn Disk>,
-    dir: PathBuf,
-}
-
-impl ImageCatchUp {
-    /// Checks the free disk space. Four times the size of the image is a safe estimate: the manifest may write the old
-    /// image again beside the new one, with some bytes more for each part.
-    fn check_space(&self, offer: &Bytes) -> io::Result<()> {
-        let needed = MANIFEST_BYTES + 4 * offer.len() as u64;
-        if self.disk.available_bytes(&self.dir)? < needed {
-            let reason = format!("the cluster's image needs {} KiB on the disk: free some space", needed >> 10);
-            return Err(io::Error::new(io::ErrorKind::StorageFull, reason));
-        }
-        Ok(())
-    }
-}
-
-impl CatchUp for ImageCatchUp {
-    fn fetch(&self, _: RaftGroupId, _: MemberId, _: u64, offer: Bytes) -> Fetching {
-        // The result would guard fetched files, and there are none.
-        Box::pin(std::future::ready(self.check_space(&offer).map(|()| Box::new(()) as Kept)))
-    }
-}
-
-impl fmt::Debug for ImageCatchUp {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("ImageCatchUp")
-    }
 }
 
 /// The controller, as one broker uses it. Cheap to clone.

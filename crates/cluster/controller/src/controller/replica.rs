@@ -15,7 +15,8 @@ use raft::{Group, Status};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
-use super::{Environment, ImageCatchUp};
+use super::Environment;
+use super::catch_up::ImageCatchUp;
 use crate::error::ControllerError;
 use crate::fsm::{Machine, Published};
 
@@ -83,7 +84,7 @@ impl Opener {
 
     async fn start(&self, machine: Machine) -> Result<Group<Machine>, ControllerError> {
         let Environment { disk, journal, executor, .. } = self.environment.clone();
-        let catch_up = Arc::new(ImageCatchUp { disk, dir: self.dir.clone() });
+        let catch_up = Arc::new(ImageCatchUp { disk, dir: self.dir.clone(), published: machine.published() });
         let config = raft::Config { group: RaftGroupId::CONTROLLER, catch_up, ..self.config.clone() };
         Ok(Group::start(config, journal, machine, executor).await?)
     }

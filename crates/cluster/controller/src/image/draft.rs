@@ -76,6 +76,12 @@ impl Draft {
         self.changed.insert(Key::Cluster);
     }
 
+    /// Adds a command to the history.
+    pub(crate) fn push_command(&mut self, command: raft::EntryId) {
+        self.image.history.push(command);
+        self.changed.insert(Key::Cluster);
+    }
+
     pub(crate) fn set_cluster_id(&mut self, id: &str) {
         self.image.cluster_id = id.into();
         self.changed.insert(Key::Cluster);

@@ -5,6 +5,7 @@
 
 mod changes;
 mod draft;
+mod history;
 mod parts;
 mod resource;
 mod voters;
@@ -19,6 +20,7 @@ use model::{BrokerId, PartitionId, RaftGroupId, TopicId, TopicName};
 use security::{Credential, DelegationToken, QuotaEntity, Rules, Scram};
 
 use crate::features::FinalizedFeatures;
+use history::History;
 
 pub use changes::TopicChanges;
 pub use draft::{Draft, Key};
@@ -43,6 +45,7 @@ pub type Quotas = OrdMap<QuotaEntity, Arc<QuotaRates>>;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ClusterImage {
     version: u64,
+    pub(crate) history: History,
     cluster_id: Arc<str>,
     /// The voters of the controller's Raft group.
     controllers: Vec<BrokerId>,

@@ -11,7 +11,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
-use model::{BrokerId, Mutex, RaftGroupId, TopicId};
+use model::{BrokerId, Mutex, PartitionId, RaftGroupId, TopicId};
 use peer::Message;
 use raft::{CatchUp, Fetching, MemberId};
 use shard::{CorruptAtSource, DiskSpace, PIECE_BYTES, Reading, Source};
@@ -120,6 +120,10 @@ impl Source for Leader {
     fn begin(&self, staged_bytes: u64, missing_bytes: u64) {
         let mut progress = self.progress.lock();
         (progress.copied_bytes, progress.total_bytes) = (staged_bytes, missing_bytes);
+    }
+
+    fn is_assigned(&self, partition: PartitionId) -> bool {
+        self.links.image().is_some_and(|image| image.partition(partition).is_some_and(|it| it.shard == self.group))
     }
 
     fn is_deleted(&self, topic: TopicId, image_version: u64) -> bool {

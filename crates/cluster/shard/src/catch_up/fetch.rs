@@ -3,6 +3,7 @@
 //!
 //! The requests go between brokers, also of different versions: no field or variant of [`Request`] may be renamed.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 use std::pin::Pin;
@@ -30,6 +31,11 @@ pub type Reading = Pin<Box<dyn Future<Output = io::Result<Bytes>> + Send>>;
 pub trait Source: Send + Sync {
     /// Announces the bytes of the batches that the member lacks, and how many of them earlier tries have staged.
     fn begin(&self, _staged_bytes: u64, _missing_bytes: u64) {}
+
+    /// Returns true if the member's cluster image places the partition in this shard.
+    fn is_assigned(&self, _partition: PartitionId) -> bool {
+        false
+    }
 
     /// Returns true if a cluster image of at least this version lacks the topic.
     fn is_deleted(&self, _topic: TopicId, _image_version: u64) -> bool {
@@ -124,6 +130,7 @@ pub(crate) async fn fetch(
     let alone = Arc::new(here.stage.lock().await);
     let fetch = Fetch { here: Arc::new(here), pin, alone, source, executor };
     let mut state = fetch.state(state_bytes).await?;
+    fetch.check_removals(&state)?;
     // The leader may need this member to close these partitions, and their records may be what keeps the state from fitting.
     let image_version = state.image_version;
     state.delete_records_of(|topic| source.is_deleted(topic, image_version));
@@ -184,6 +191,20 @@ impl Fetch<'_> {
             bytes.extend_from_slice(&piece);
         }
         self.blocking(move |_| OfferedState::decode(&bytes)).await
+    }
+
+    /// Returns an error while the state would remove a partition that this broker does not know to be deleted or moved. The
+    /// leader may never have had it, which the controller's replica then reports as a conflict.
+    fn check_removals(&self, state: &OfferedState) -> io::Result<()> {
+        let offered: BTreeSet<PartitionId> = state.partitions.iter().map(|offered| offered.id).collect();
+        let ours = self.here.view.all();
+        match ours.iter().find(|it| !offered.contains(&it.id) && self.source.is_assigned(it.id)) {
+            Some(it) => Err(io::Error::other(format!(
+                "the leader lacks partition {}-{}, and this broker has not learned of its removal",
+                it.topic, it.id.index
+            ))),
+            None => Ok(()),
+        }
     }
 
     async fn partitions(&self, index: u64, state: &OfferedState) -> io::Result<Vec<CompactionHold>> {

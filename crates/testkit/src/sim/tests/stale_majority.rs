@@ -2,12 +2,14 @@
 //! older snapshot of its volume.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use client::OffsetAt;
 use tokio::time::{sleep, timeout};
 
-use super::takeovers::{BALANCING_TIME, cluster_of, make_topic};
+use super::operator::{cluster, set};
+use super::takeovers::{BALANCING_TIME, cluster_of, make_topic, write_to_all};
 use crate::sim::client::{Admin, Context};
 use crate::sim::fault::Down;
 use crate::sim::fleet::client_of;
@@ -84,17 +86,54 @@ async fn expect_recovered(context: &Context, expected_ends: BTreeMap<i32, i64>) 
     expect_no_findings(context);
 }
 
+/// Replaces the replicas of brokers 2 and 3 by those of broker 1.
+async fn keep_first_broker(context: &Context, expected_ends: BTreeMap<i32, i64>) {
+    let nodes = context.fleet.nodes();
+    all_down(nodes, Down::Stop).await;
+    nodes[0].repair(&[2, 3]).await;
+    nodes[1..].iter().for_each(|node| node.wipe());
+    expect_recovered(context, expected_ends).await;
+}
+
 #[test]
 fn the_last_good_replica_is_kept_and_can_replace_the_others() {
     for seed in 0..8 {
         in_simulated_time(seed, async {
             let (context, acknowledged) = split_histories(seed).await;
             expect_conflict(&context).await;
+            keep_first_broker(&context, acknowledged).await;
+        });
+    }
+}
+
+/// The majority has purged its logs, so broker 1 gets snapshots. These lack the topic, as if it had been deleted.
+#[test]
+fn a_topic_that_only_the_last_good_replica_has_is_kept_after_a_long_split() {
+    for seed in 0..4 {
+        in_simulated_time(seed, async {
+            let context = cluster(seed, 3, &["journal.checkpoint.bytes=1048576"]).await;
             let nodes = context.fleet.nodes();
-            all_down(nodes, Down::Stop).await;
-            nodes[0].repair(&[2, 3]).await;
-            nodes[1..].iter().for_each(|node| node.wipe());
-            expect_recovered(&context, acknowledged).await;
+            let others = make_topic(&context, Admin::new(&context, "admin"), "others").await;
+            sleep(BALANCING_TIME).await;
+            assert!(heal::is_led(&context, None).await);
+            nodes[1].down(Down::Stop).await;
+            sleep(Duration::from_secs(2)).await;
+            let snapshot = nodes[2].disk().copy(seed);
+            let orders = Context { topics: Arc::default(), ..context.clone() };
+            make_topic(&orders, Admin::new(&context, "admin"), "orders").await;
+            assert!(heal::is_led(&orders, None).await);
+            let acknowledged = ends(&context).await;
+            all_down(&[nodes[0].clone(), nodes[2].clone()], Down::Stop).await;
+            nodes[2].put_disk_back(snapshot);
+            assert!(start_all(&context, &nodes[1..], "as a stale majority").await);
+            for round in 1..60 {
+                assert!(heal::is_led(&context, None).await);
+                write_to_all(&context, &others, 500_000).await;
+                set(&context, "log.retention.ms", &(round * 3_600_000).to_string()).await;
+            }
+            nodes[0].start(BALANCING_TIME).await;
+            expect_conflict(&context).await;
+            keep_first_broker(&context, acknowledged).await;
         });
     }
 }
