@@ -105,6 +105,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AmqpClient<S> {
         Ok((&reply[reply.len() - 8..]).get_u32())
     }
 
+    /// Discards the ready messages of a queue.
+    pub async fn purge(&mut self, queue: &str) -> io::Result<()> {
+        self.call(1, (50, 30), &[&[0, 0], &short(queue), &[0]]).await.map(drop)
+    }
+
     /// Binds a queue to `amq.fanout`.
     pub async fn bind_to_fanout(&mut self, queue: &str) -> io::Result<()> {
         self.bind(queue, "amq.fanout", "").await
@@ -134,8 +139,28 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AmqpClient<S> {
 
     /// Publishes a message.
     pub async fn publish(&mut self, exchange: &str, key: &str, priority: u8, body: &[u8]) -> io::Result<()> {
+        self.publish_with((exchange, key), false, priority, body).await
+    }
+
+    /// Publishes the only message of this connection, and succeeds if the queue has stored it.
+    pub async fn publish_confirmed(&mut self, queue: &str, body: &[u8]) -> io::Result<()> {
+        self.enable_confirms().await?;
+        self.publish_with(("", queue), true, 0, body).await?;
+        match self.next().await? {
+            Event::Confirm { is_stored: true, .. } => Ok(()),
+            other => Err(io::Error::other(format!("{other:?}"))),
+        }
+    }
+
+    async fn publish_with(
+        &mut self,
+        route: (&str, &str),
+        is_mandatory: bool,
+        priority: u8,
+        body: &[u8],
+    ) -> io::Result<()> {
         let header = [&[0, 60, 0, 0][..], &(body.len() as u64).to_be_bytes(), &[0x18, 0, 2, priority]].concat();
-        let publish = method(1, (60, 40), &[&[0, 0], &short(exchange), &short(key), &[0]]);
+        let publish = method(1, (60, 40), &[&[0, 0], &short(route.0), &short(route.1), &[is_mandatory.into()]]);
         let parts = body.chunks(FRAME_BYTES as usize - 8).map(|part| frame(3, 1, part));
         self.stream
             .write_all(&[publish, frame(2, 1, &header)].into_iter().chain(parts).collect::<Vec<_>>().concat())
@@ -241,7 +266,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AmqpClient<S> {
 
     fn take_method(&mut self, id: (u16, u16), mut fields: Bytes) -> io::Result<Option<Bytes>> {
         match id {
-            (10, 50) | (20, 40) => {
+            (10, 50) | (20, 40) | (60, 50) => {
                 return Err(io::Error::other(String::from_utf8_lossy(&fields[3..fields.len() - 4]).into_owned()));
             }
             (10, 60 | 61) => self.events.push_back(Event::Blocked(id.1 == 60)),

@@ -69,6 +69,11 @@ pub async fn move_group(
 ) -> Result<(), ClientError> {
     let Err(err) = client.commit(group, offsets).await else { return Ok(()) };
     let members = match err.code() {
+        Some(ErrorCode::InvalidGroupId) if group.starts_with(config::AMQP_GROUP_PREFIX) => {
+            return Err(ClientError::Invalid(format!(
+                "{group} stores the progress of a queue; use `tidelog queue replay`"
+            )));
+        }
         Some(ErrorCode::UnknownMemberId) => client.group(group).await.map(|group| group.members).unwrap_or_default(),
         _ => Vec::new(),
     };

@@ -202,6 +202,9 @@ pub struct Consumer {
     pub priority: i32,
     /// True if the queue may have no other consumer.
     pub is_exclusive: bool,
+    /// True if the client only waits for a message, and has no subscription whose end deletes an auto-delete queue.
+    #[serde(default)]
+    pub is_waiter: bool,
     /// The position in the order of subscriptions. The owner assigns it.
     pub seniority: u64,
     /// The totals that the consumer has received.
@@ -213,7 +216,13 @@ pub struct Consumer {
 impl Consumer {
     /// Returns a consumer without credit.
     pub fn new(id: ConsumerId, priority: i32, is_exclusive: bool) -> Self {
-        Consumer { id, priority, is_exclusive, seniority: 0, delivered: Credit::default(), limit: Credit::default() }
+        let (delivered, limit) = Default::default();
+        Consumer { id, priority, is_exclusive, is_waiter: false, seniority: 0, delivered, limit }
+    }
+
+    /// Returns a [waiter](Self::is_waiter) without credit.
+    pub fn waiter(id: ConsumerId) -> Self {
+        Consumer { is_waiter: true, ..Consumer::new(id, 0, false) }
     }
 
     /// Returns the number of messages that the consumer may still get, unless their size stops them earlier.

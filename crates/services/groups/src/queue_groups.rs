@@ -32,8 +32,10 @@ impl Groups {
         let check = || self.check_not_part_of_queue(request.group());
         match request {
             Request::DeleteGroup { .. } | Request::DeleteOffsets(_) => check().map_err(|rejection| rejection.code),
-            // A consumer in a queue's own group would mark dead letters as redriven.
-            Request::Commit(commit) if commit.generation >= 0 => check().map_err(|_| ErrorCode::InvalidGroupId),
+            // A consumer in a queue's own group would mark dead letters as redriven, and an AMQP queue reads no offsets.
+            Request::Commit(commit) if commit.generation >= 0 || commit.group.starts_with(AMQP_GROUP_PREFIX) => {
+                check().map_err(|_| ErrorCode::InvalidGroupId)
+            }
             // The coordinator rejects this, but its response has no room for the reason.
             Request::Join(_) if self.image().topic(request.group()).is_some_and(|topic| is_queue(topic)) => {
                 self.warn_of_queue_name(request.group());

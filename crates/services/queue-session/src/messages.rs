@@ -126,7 +126,7 @@ impl Open {
             let address = client.client().peer.address;
             let listed = SessionConsumer { queue: queue.clone(), address, member: service.relay_member(consumer) };
             service.session_consumers.lock().insert(consumer, listed);
-            client.subscribe(&source.readable, Consumer::new(consumer, 0, false)).await?;
+            client.subscribe(&source.readable, Consumer::waiter(consumer)).await?;
         }
         source.granted = source.delivered + 1;
         client.grant(source.readable.queue().id(), consumer, Credit { messages: source.granted, bytes: u64::MAX });

@@ -1,6 +1,6 @@
-//! Rejects the changes of settings that would make a queue lose its identity.
+//! Rejects the changes of settings that would make a queue lose its identity or its messages.
 
-use config::QUEUE_SOURCE;
+use config::{QUEUE_OWNER, QUEUE_SOURCE};
 use controller::{Rejection, Settings};
 use model::{ErrorCode, TopicName};
 
@@ -19,6 +19,9 @@ pub(crate) fn check_queue_settings(topic: &TopicName, before: &Settings, after: 
         ),
         (Some(old), _) if is_compacted(after) && !is_compacted(before) => {
             format!("{topic} is a queue, which can't be compacted; its records are in {old}")
+        }
+        (None, _) if after.contains_key(QUEUE_OWNER) && is_compacted(after) && !is_compacted(before) => {
+            format!("{topic} stores the messages of the queue {}, so it can't be compacted", after[QUEUE_OWNER])
         }
         _ => return Ok(()),
     };

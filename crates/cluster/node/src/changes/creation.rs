@@ -91,6 +91,7 @@ impl Node {
         let mut configs = self.new_topic_settings();
         configs.extend(requested);
         if configs.contains_key(QUEUE_OWNER) {
+            configs.entry("cleanup.policy".to_owned()).or_insert_with(|| "delete".to_owned());
             self.use_queue_segments(&mut configs);
         }
         configs

@@ -2,7 +2,7 @@
 
 use super::dispatch::Pause;
 use super::{Origin, Queue, Stats};
-use crate::protocol::{QueueError, Reply, Request};
+use crate::protocol::{Consumer, QueueError, Reply, Request};
 
 impl Queue {
     /// Answers requests. Call it after [`Queue::serve`], so that counts omit expired messages.
@@ -30,8 +30,11 @@ impl Queue {
         let mut reply =
             Reply { ready, held, delayed, consumers, push_end: self.direction.push_end(), ..Reply::default() };
         match request {
-            Request::Subscribe(consumer) => match self.consumers.subscribe(origin.gateway, consumer) {
-                Ok(seniority) => (reply.seniority, self.had_consumer) = (seniority, true),
+            Request::Subscribe(consumer @ Consumer { is_waiter, .. }) => match self
+                .consumers
+                .subscribe(origin.gateway, consumer)
+            {
+                Ok(seniority) => (reply.seniority, self.had_consumer) = (seniority, self.had_consumer || !is_waiter),
                 Err(error) => return Ok(Err(error)),
             },
             // Its subscription may have waited before it.

@@ -75,7 +75,7 @@ impl Queue {
             }
         }
         self.forget(gateway, &held.into_iter().collect());
-        self.had_consumer |= !consumers.is_empty();
+        self.had_consumer |= consumers.iter().any(|consumer| !consumer.is_waiter);
         consumers.into_iter().for_each(|consumer| self.consumers.insert(gateway, consumer));
         self.sessions.insert(gateway, Session { number: session, unsaved: None });
         self.send(origin, Event::Attached { lost });

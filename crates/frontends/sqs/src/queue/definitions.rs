@@ -22,7 +22,9 @@ const COUNTS: [&str; 3] =
 pub(crate) async fn create(context: &Context, params: Params<'_>) -> Result<Value> {
     let name = Name::in_default_vhost(params.text("QueueName")?.unwrap_or_default());
     let attributes = params.attributes()?;
-    let mut wanted = match Queue::find(context, &name) {
+    let found = Queue::find(context, &name);
+    let is_new = found.is_err();
+    let mut wanted = match found {
         Err(error) if error.kind == Kind::QueueDoesNotExist => {
             let is_fifo =
                 attributes.iter().any(|(name, value)| *name == "FifoQueue" && value.eq_ignore_ascii_case("true"));
@@ -34,6 +36,9 @@ pub(crate) async fn create(context: &Context, params: Params<'_>) -> Result<Valu
     attributes.iter().try_for_each(|(name, value)| settings::set(context, &mut wanted, name, value))?;
     add_tags(&mut wanted.attributes, &[params.text_map("tags")?, params.text_map("Tags")?].concat())?;
     context.queues.declare(&QueueSpec::from(&wanted)).await?;
+    if is_new {
+        context.queues.length(&name).await.ok(); // waits until the queue is open, so that all protocols can describe it
+    }
     let queue = Queue::find(context, &name)?;
     for (name, _) in attributes {
         let [current, wanted] = [&*queue, &wanted].map(|queue| settings::get(queue, name).unwrap_or_default());

@@ -21,11 +21,14 @@ pub(crate) fn check_batch(
 ) -> Result<(Bytes, Option<Recompression>), Rejected> {
     let topic = &settings.config;
     let stamped = topic.message_timestamp_type == config::TimestampType::LogAppendTime;
-    let now_ms = service.env.clock.now_ms();
+    // During a jump of the clock, either time may be right. Queues give their messages the stable one.
+    let (set_ms, stable_ms) = (service.env.clock.now_ms(), service.env.stable_clock.now_ms());
+    let now_ms = set_ms.min(stable_ms);
     let timestamps = if stamped {
         Timestamps::LogAppendTime
     } else {
-        Timestamps::around(now_ms, topic.message_timestamp_before_max_ms, topic.message_timestamp_after_max_ms)
+        let after_max_ms = topic.message_timestamp_after_max_ms.saturating_add_unsigned(set_ms.abs_diff(stable_ms));
+        Timestamps::around(now_ms, topic.message_timestamp_before_max_ms, after_max_ms)
     };
     let limits = Limits {
         max_batch_bytes: usize::try_from(topic.max_message_bytes).unwrap_or(0),
@@ -45,7 +48,7 @@ pub(crate) fn check_batch(
         warn_of_expired_records(service, partition, info.max_timestamp, topic.retention_ms);
     }
     let batch = match stamped {
-        true => restamped(&batch, TimestampType::LogAppendTime, service.env.stable_clock.now_ms()),
+        true => restamped(&batch, TimestampType::LogAppendTime, stable_ms),
         false if !info.max_timestamp_is_stated => restamped(&batch, TimestampType::CreateTime, info.max_timestamp),
         false => batch,
     };

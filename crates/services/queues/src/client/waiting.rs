@@ -74,7 +74,7 @@ impl QueueClient {
                 Some((name, _waiter)) = appearing.next() => {
                     let Some(list) = self.readable_list(name)? else { return Ok(Outcome::Deleted) };
                     let limit = Credit { messages: 1, bytes: u64::MAX };
-                    let consumer = Consumer { limit, ..Consumer::new(self.new_consumer_id(), 0, false) };
+                    let consumer = Consumer { limit, ..Consumer::waiter(self.new_consumer_id()) };
                     let queue = list.queue().id;
                     consumers.insert(consumer.id, list);
                     subscribing.push(self.request(queue, Request::Subscribe(consumer)).map(move |reply| (name, reply)));

@@ -69,9 +69,9 @@ use crate::shares::workers::Worker;
 /// an [`Instant`] may not be able to hold.
 const MAX_WAIT: Duration = Duration::from_secs(3600);
 
-/// The largest forward jump of the wall clock that takes effect on record delays immediately. A larger jump takes
+/// The largest jump of the wall clock that takes effect on delays and expiry immediately. A larger jump takes
 /// effect only when the stable clock, which ignores short-lived jumps, has followed it.
-const MAX_CORRECTION_MS: i64 = 3_600_000;
+const MAX_CORRECTION_MS: u64 = 3_600_000;
 
 /// The share groups of the partitions that this broker leads.
 pub struct Shares {
@@ -117,7 +117,7 @@ impl Shares {
     pub fn now(&self) -> Now {
         let set_ms = self.clock.now_ms();
         let stable_ms = self.stable_clock.now_ms();
-        let wall_ms = if set_ms.saturating_sub(stable_ms) <= MAX_CORRECTION_MS { set_ms } else { stable_ms };
+        let wall_ms = if set_ms.abs_diff(stable_ms) <= MAX_CORRECTION_MS { set_ms } else { stable_ms };
         Now { wall_ms, steady_ms: i64::try_from(self.started.elapsed().as_millis()).unwrap_or(i64::MAX) }
     }
 

@@ -16,6 +16,7 @@ mod links;
 mod min_in_sync;
 mod operator;
 mod permissions;
+mod queue_model;
 mod shares;
 mod stale_majority;
 mod stopped_brokers;
