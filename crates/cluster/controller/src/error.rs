@@ -58,9 +58,6 @@ pub enum SubmitError {
     /// No majority answered in time. The command may or may not be applied.
     #[error("the controller's group did not respond in time; check if the change was made")]
     TimedOut,
-    /// This broker's replica has failed, while others may work. The command may or may not be applied.
-    #[error("this broker's disk has failed, so it can't change the cluster's metadata; use another broker")]
-    DiskFailed,
     /// The group stopped, or its storage failed. The command may or may not be applied.
     #[error("the controller's group is not available: {0}")]
     Unavailable(ProposeError),
@@ -74,7 +71,7 @@ impl SubmitError {
             SubmitError::NotController { .. } | SubmitError::Unknown { .. } => ErrorCode::NotController,
             SubmitError::TimedOut => ErrorCode::RequestTimedOut,
             SubmitError::Unavailable(ProposeError::Storage { .. }) => ErrorCode::KafkaStorageError,
-            SubmitError::DiskFailed | SubmitError::Unavailable(_) => ErrorCode::NotController,
+            SubmitError::Unavailable(_) => ErrorCode::NotController,
         }
     }
 }

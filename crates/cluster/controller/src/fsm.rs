@@ -58,10 +58,17 @@ impl Published {
         self.changes.send_modify(|_| {});
     }
 
-    fn publish(&self, image: ClusterImage) {
-        let image = Arc::new(image);
-        self.newest.store(Arc::clone(&image));
-        self.changes.send_replace(image);
+    /// Publishes an image, unless readers have seen a newer one: from another broker, or before the state machine was
+    /// reopened.
+    pub(crate) fn publish(&self, image: &ClusterImage) {
+        self.changes.send_if_modified(|current| {
+            let is_new = image.version() >= current.version();
+            if is_new {
+                *current = Arc::new(image.clone());
+                self.newest.store(Arc::clone(current));
+            }
+            is_new
+        });
     }
 }
 
@@ -70,9 +77,6 @@ pub struct Machine {
     draft: Draft,
     applied: Option<Applied>,
     published: Arc<Published>,
-    /// The lowest image version to publish. A reopened state machine first replays entries whose images readers have
-    /// already seen, and readers must never see an older image after a newer one.
-    publish_from: u64,
     saver: Arc<Saver>,
 }
 
@@ -99,12 +103,12 @@ impl Machine {
         let (draft, applied) = store::load(content)?;
         let published = Published::new(draft.image().clone());
         let saver = Arc::new(Saver { manifest, pending: Mutex::default() });
-        Ok(Machine { draft, applied, published, publish_from: 0, saver })
+        Ok(Machine { draft, applied, published, saver })
     }
 
     /// Makes this state machine publish to the readers of an earlier instance, whose Raft group has ended.
     pub(crate) fn publishing_to(self, published: &Arc<Published>) -> Self {
-        Machine { published: Arc::clone(published), publish_from: published.image().version(), ..self }
+        Machine { published: Arc::clone(published), ..self }
     }
 
     pub(crate) fn published(&self) -> Arc<Published> {
@@ -120,15 +124,8 @@ impl Machine {
         let command = Command::decode(payload).map_err(|error| self.halt(id, error))?;
         self.draft.push_command(id);
         let outcome = apply(&mut self.draft, command, id.index);
-        self.publish();
+        self.published.publish(self.draft.image());
         outcome
-    }
-
-    fn publish(&self) {
-        let image = self.draft.image();
-        if image.version() >= self.publish_from {
-            self.published.publish(image.clone());
-        }
     }
 
     /// Stops applying at an entry that this version can't read. If the entry were skipped, this replica would differ
@@ -199,7 +196,7 @@ impl StateMachine for Machine {
         let changed = self.draft.take_changed();
         self.saver.replace(self.draft.image(), draft.image(), changed, &applied)?;
         self.draft = draft;
-        self.publish();
+        self.published.publish(self.draft.image());
         Ok(())
     }
 }

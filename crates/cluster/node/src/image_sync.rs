@@ -1,11 +1,13 @@
-//! Waits until the other brokers have the newest cluster image. Some changes should be known everywhere before a client is told
-//! that they are done.
+//! Brings the newest cluster image to all brokers. Some changes should be known everywhere before a client is told that they
+//! are done.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use controller::Controller;
 use futures::future::join_all;
+use model::RaftGroupId;
 use tokio::time::timeout;
 
 use crate::calls::kinds;
@@ -13,6 +15,27 @@ use crate::node::Node;
 
 /// The maximum wait for other brokers. A broker that answers at all learns of a change within milliseconds.
 const SYNC_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// The interval at which a broker whose journal is stuck asks for the image.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Fetches the image from the controller's leader while this broker can't write the controller's log. It would otherwise
+/// keep serving clients whose permissions were revoked.
+pub(crate) async fn poll_while_stuck(node: Arc<Node>) {
+    while node.tick(POLL_INTERVAL).await {
+        if (node.journal.failed() || node.journal.latency().current() >= POLL_INTERVAL)
+            && let Some(lead) = node.links.leaders.of(RaftGroupId::CONTROLLER)
+            && let known = Bytes::copy_from_slice(&node.image().version().to_le_bytes())
+            && let Ok(image) = node.links.ask(lead.leader, kinds::NEWER_IMAGE, known).await
+        {
+            node.controller.adopt_image(&image);
+        }
+    }
+}
+
+pub(crate) fn version(request: &[u8]) -> Result<u64, String> {
+    Ok(u64::from_le_bytes(request.try_into().map_err(|_| "a request of the wrong length")?))
+}
 
 impl Node {
     /// Waits until all reachable brokers have a cluster image at least as new as this broker's, since the client may
@@ -29,8 +52,8 @@ impl Node {
 }
 
 /// Handles [`kinds::IMAGE`]: returns once this broker's image has reached the requested version.
-pub(crate) async fn serve(controller: &Controller, version: &[u8]) -> Result<(), String> {
-    let version = u64::from_le_bytes(version.try_into().map_err(|_| "a request of the wrong length")?);
+pub(crate) async fn serve(controller: &Controller, request: &[u8]) -> Result<(), String> {
+    let version = version(request)?;
     let mut images = controller.watch();
     images
         .wait_for(|image| image.version() >= version)

@@ -198,6 +198,7 @@ impl Node {
             model::spawn(moves::run(self.clone()));
             model::spawn(maintenance::run(self.clone()));
             model::spawn(bad_disk::run(self.clone()));
+            model::spawn(crate::image_sync::poll_while_stuck(self.clone()));
             model::spawn(followed::run(self.clone()));
         } else {
             model::spawn(restarts::run(self.clone()));
@@ -231,6 +232,7 @@ impl Node {
         if self.lost_directory().is_some() {
             return;
         }
+        followed::save(self).await; // the transfers of this stop have begun new terms
         if self.journal.failed() {
             self.record_failed_journal();
         } else if let Err(err) = boot::end(&*self.env.disk, &self.config().data_dir()) {

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use controller::{ClusterImage, MIRROR_VERSION, TopicChanges, TopicImage};
+use futures::future::join_all;
 use model::{PartitionId, RaftGroupId};
 use node::ShardReplica;
 use shard::entry::{ClosePartitions, Configure, OpenPartition, OpenPartitions, Role, SetRoles, Stay};
@@ -26,6 +27,9 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// The maximum number of partitions in one entry, so that an entry stays well below the Raft group's limit for
 /// proposals.
 const PARTITIONS_PER_ENTRY: usize = 1000;
+
+/// The maximum number of entries that are written at a time to advance the version of the image.
+const VERSIONS_PER_ROUND: u64 = 1000;
 
 /// The cluster image with which each shard that this broker leads is in line. Only later changes need work.
 type Reconciled = BTreeMap<RaftGroupId, Arc<ClusterImage>>;
@@ -50,6 +54,7 @@ pub(crate) async fn run(service: Arc<Maintenance>) {
             service.topics.retain(|id| current.topic_by_id(id).is_some());
             service.partitions.traffic.retain(&current);
         }
+        timeout(CHECK_INTERVAL, overtake_shards(&service)).await.ok();
         before = current;
         tokio::select! {
             biased;
@@ -62,6 +67,20 @@ pub(crate) async fn run(service: Arc<Maintenance>) {
             // This broker has become the leader of a shard. The image may have changed while the shard had no leader.
             () = service.links.became_leader.notified() => {}
         }
+    }
+}
+
+/// Advances the version of the image if a shard that this broker leads knows a newer one than the controller does. Such an
+/// image was lost with a majority of the brokers, and the shard would accept no change until then.
+async fn overtake_shards(service: &Maintenance) {
+    let missing = || {
+        let shards = service.shards.load();
+        let led = shards.values().filter(|here| here.leading_term(service.id()).is_some());
+        let newest = led.map(|here| here.shard.view().image_version()).max();
+        newest.unwrap_or(0).saturating_sub(service.image().version())
+    };
+    if missing() > 0 && service.controller.refresh().await.is_ok() {
+        join_all((0..missing().min(VERSIONS_PER_ROUND)).map(|_| service.controller.advance_version())).await;
     }
 }
 

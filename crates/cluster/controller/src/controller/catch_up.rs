@@ -1,5 +1,5 @@
-//! Catch-up for a member that needs log entries that the leader has purged. The leader's message (the offer) contains the
-//! whole image, so there is nothing to fetch, only to check.
+//! Brings a broker up to date with a whole image in place of log entries: because the leader has purged them, or because
+//! the broker can't write them.
 
 use std::fmt;
 use std::io;
@@ -11,12 +11,32 @@ use disk::Disk;
 use model::RaftGroupId;
 use raft::{CatchUp, Conflict, Fetching, Kept, MemberId};
 
+use super::Controller;
 use crate::fsm::Published;
+use crate::image::ClusterImage;
 use crate::store;
 
 /// The disk space that a manifest with its directory takes, however small the image is.
 const MANIFEST_BYTES: u64 = 64 << 10;
 
+impl Controller {
+    /// Returns the encoded image for [`adopt_image`](Self::adopt_image), or no bytes unless it is newer than `version`.
+    pub fn image_after(&self, version: u64) -> Bytes {
+        let image = self.image();
+        if image.version() > version { store::pack(&image) } else { Bytes::new() }
+    }
+
+    /// Gives this broker's readers the newer image of another broker, without storing it.
+    pub fn adopt_image(&self, encoded: &[u8]) {
+        if let Ok(theirs) = store::unpack(encoded)
+            && !theirs.image().history.lacks_end_of(&self.image().history)
+        {
+            self.inner.published.publish(theirs.image());
+        }
+    }
+}
+
+/// The leader's message (the offer) contains the whole image, so there is nothing to fetch, only to check.
 pub(super) struct ImageCatchUp {
     pub(super) disk: Arc<dyn Disk>,
     pub(super) dir: PathBuf,
@@ -24,10 +44,13 @@ pub(super) struct ImageCatchUp {
 }
 
 impl ImageCatchUp {
-    /// Checks that the offer has all commands of this member. An offer that can't be read halts the installation.
+    /// Checks that the offer has all commands of this member. An adopted image may rightly be newer. An offer that can't be
+    /// read halts the installation.
     fn check_history(&self, offer: &Bytes) -> io::Result<()> {
         let ours = self.published.image();
-        if store::unpack(offer).is_ok_and(|theirs| theirs.image().history.lacks_end_of(&ours.history)) {
+        let conflicts =
+            |theirs: &ClusterImage| theirs.version() >= ours.version() && theirs.history.lacks_end_of(&ours.history);
+        if store::unpack(offer).is_ok_and(|theirs| conflicts(theirs.image())) {
             return Err(io::Error::other(Conflict("the controller".to_owned())));
         }
         Ok(())

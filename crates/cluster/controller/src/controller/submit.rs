@@ -49,7 +49,9 @@ impl Controller {
         let mut may_be_written = false;
         let done = async {
             let Applied { outcome, index } = self.deliver(entry, command.is_repeatable(), &mut may_be_written).await?;
-            if !matches!(command, Command::RegisterBroker(_)) {
+            if self.has_failed_among_others(*self.status().borrow()) {
+                self.watch().wait_for(|image| image.version() >= index).await.ok();
+            } else if !matches!(command, Command::RegisterBroker(_)) {
                 self.wait_for_image(index).await?;
             }
             Ok(outcome?)
@@ -70,6 +72,11 @@ impl Controller {
         if self.group().holds_lease() {
             return Ok(());
         }
+        self.advance_version().await
+    }
+
+    /// Writes an entry that changes only the version of the image.
+    pub async fn advance_version(&self) -> Result<(), SubmitError> {
         self.submit(Command::CreateShards(CreateShards { wishes: Vec::new() })).await.map(drop)
     }
 
@@ -139,10 +146,9 @@ impl Controller {
             let now = *status.borrow_and_update();
             *may_be_written = true;
             let attempt = match self.remote_leader(now, redirect) {
-                None if now.failed && self.image().controllers().len() > 1 => return Err(SubmitError::DiskFailed),
                 Some(leader) => self.forward(leader, entry.clone()).await,
                 // A group that has stopped or failed returns its own error.
-                None if is_settled(&now) => self.propose(entry.clone()).await,
+                None if is_settled(&now) && !self.has_failed_among_others(now) => self.propose(entry.clone()).await,
                 None => Attempt::NotWritten { leader: None },
             };
             match attempt {
@@ -155,15 +161,28 @@ impl Controller {
         }
     }
 
-    /// Returns the broker to send a command to. `None` if this broker leads, knows no leader, or has a group that has
-    /// ended.
+    /// Returns the broker to send a command to. `None` if this broker leads, knows no leader, or has stopped.
     ///
     /// In order of preference: the leader named in the last response (`redirect`), the leader that the local Raft group
     /// knows, and the leader that other brokers report.
     fn remote_leader(&self, status: Status, redirect: Option<BrokerId>) -> Option<BrokerId> {
-        let reported = || self.inner.config.forward.leader().filter(|_| !is_settled(&status));
-        let leader = redirect.or(status.leader).or_else(reported);
-        leader.filter(|leader| *leader != self.inner.config.raft.me.broker() && !status.stopped && !status.failed)
+        let reported = || self.inner.config.forward.leader();
+        let is_other = |leader: &BrokerId| *leader != self.inner.config.raft.me.broker();
+        let leader = if self.has_failed_among_others(status) {
+            redirect.or_else(reported)
+        } else if is_settled(&status) {
+            redirect.or(status.leader).filter(|_| !status.stopped && !status.failed)
+        } else {
+            // A former leader whose disk hangs can't store that it has a successor.
+            redirect.or(status.leader.filter(is_other)).or_else(reported)
+        };
+        leader.filter(is_other)
+    }
+
+    /// Returns true if the local replica has failed, and the group may go on without it. The image is then
+    /// [adopted](Self::adopt_image).
+    fn has_failed_among_others(&self, status: Status) -> bool {
+        status.failed && self.image().controllers().len() > 1
     }
 
     async fn propose(&self, entry: Bytes) -> Attempt {

@@ -80,6 +80,7 @@ proptest! {
         for (index, command) in (1..).zip(&ours) {
             leader.apply_command(entry_id(index), &command.encode()).ok();
         }
+        leader.apply_command(entry_id(100), &level("newest")).ok(); // readers never get an older image
         let disk = SimDisk::new(2);
         let mut machine = open(&disk);
         let [at, late] = [at, late].map(|index| index.index(theirs.len()) as u64 + 1);

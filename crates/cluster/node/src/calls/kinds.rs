@@ -86,3 +86,5 @@ pub const LOG_BOUNDS: u8 = 38;
 pub const LOCK_QUEUE: u8 = 39;
 /// Asks which offsets of a partition are corrupt in the receiver's replica.
 pub const CORRUPT_RANGES: u8 = 40;
+/// Asks for the receiver's cluster image, if it is newer than this version.
+pub const NEWER_IMAGE: u8 = 41;

@@ -37,7 +37,7 @@ impl Node {
         self.links.peers().is_some() && !controllers.is_empty() && reached * 2 <= controllers.len()
     }
 
-    /// Returns true if this broker no longer learns of the cluster's changes, so that clients should use another one. It
+    /// Returns true if this broker learns of the cluster's changes late or never, so that clients should use another one. It
     /// [is cut off](Self::is_cut_off), or its journal has failed, hangs, or keeps it from applying changes that faster
     /// brokers have committed.
     pub fn is_stale(&self, image: &ClusterImage) -> bool {
@@ -56,10 +56,11 @@ impl Node {
         }
     }
 
-    /// Returns true if a broker is not live, or is unreachable while this broker would not learn that it was fenced.
+    /// Returns true if a broker is not live, or is unreachable while the controller can't fence it, or can't tell so.
     pub fn is_offline(&self, image: &ClusterImage, id: BrokerId) -> bool {
         let is_unled = || self.is_cut_off(image) || !self.controller.status().borrow().ready;
-        !self.is_live(image, id) || (self.has_lost(id) && is_unled())
+        let session = || Duration::from_millis(self.config().broker_session_timeout_ms().unsigned_abs().into());
+        !self.is_live(image, id) || (self.has_lost(id) && (is_unled() || !self.reached_within(session(), id)))
     }
 
     /// Returns true if this broker has had no connection to broker `id` for a while.

@@ -152,7 +152,7 @@ impl Node {
     /// Returns the leadership of a partition as far as this broker knows, or `None` if there is no such partition.
     pub fn leadership(&self, image: &ClusterImage, topic: &TopicImage, index: i32) -> Option<Leadership> {
         let place = topic.partition(index)?;
-        let mut replicas = image.replicas(place).to_vec();
+        let replicas = image.replicas(place).to_vec();
         let Some(lead) = self.lead_of(place.shard) else {
             // All replicas of a new partition are in sync, as in Kafka.
             return Some(Leadership {
@@ -162,13 +162,6 @@ impl Node {
                 replicas,
             });
         };
-        // The image of a stale broker stays as it is, but leaders still report to it.
-        if let Some(voters) = lead.members.as_ref().and_then(|members| members.voters.last())
-            && voters.iter().any(|voter| !replicas.contains(&voter.broker()))
-            && self.is_stale(image)
-        {
-            replicas = voters.iter().map(|voter| voter.broker()).collect();
-        }
         let in_sync = replicas.iter().copied().filter(|id| self.is_in_sync(image, &lead, *id)).collect();
         let leader = self.named_leader(image, PartitionId { topic: topic.id, index }, place, &lead);
         Some(Leadership { leader, epoch: place.leader_epoch(lead.term), replicas, in_sync })

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use disk::Disk;
-use model::{BrokerId, ErrorCode};
+use model::BrokerId;
 use tokio::time::{Instant, sleep};
 
 use super::operator::{metadata, set};
@@ -94,8 +94,9 @@ fn a_broker_whose_disk_has_failed_names_the_current_replicas() {
     });
 }
 
+/// The image has the permissions too, so a revocation takes effect on such a broker.
 #[test]
-fn settings_change_although_the_first_broker_has_a_bad_disk() {
+fn a_broker_with_a_bad_disk_still_learns_of_changes_and_makes_them() {
     for is_stalled in [false, true] {
         in_simulated_time(1, async {
             let (context, _) = balanced_cluster(5).await;
@@ -107,24 +108,41 @@ fn settings_change_although_the_first_broker_has_a_bad_disk() {
             }
             make_topic(&context, Admin::new(&context, "admin").without(1), "fails").await;
             sleep(heal::FAILOVER_TIMEOUT).await;
+            let broker = first.broker().unwrap();
+            assert!(broker.image().topic("fails").is_some());
+            let is_drained = || broker.image().broker(BrokerId(1)).unwrap().drained;
             client_of(&context.fleet).drain_broker(BrokerId(1), true).await.unwrap();
-            assert!(context.fleet.nodes()[1].broker().unwrap().image().broker(BrokerId(1)).unwrap().drained);
+            assert!(is_drained());
+            broker.try_set_drained(false).await.unwrap();
+            assert!(!is_drained());
+
+            first.set_sync_time(Duration::ZERO);
+            if !is_stalled {
+                first.down(Down::Kill).await;
+                assert!(start_all(&context, slice::from_ref(first), "with a good disk").await);
+            }
+            status::expect_truth(&context, &status::Faulty::new(), heal::RECOVERY_TIMEOUT).await;
+            assert_eq!(context.world.findings(), []);
         });
     }
 }
 
-/// Java's admin client asks another broker only after this error.
 #[test]
-fn a_broker_whose_disk_has_failed_rejects_a_setting_with_not_controller() {
-    in_simulated_time(1, async {
-        let (context, _) = balanced_cluster(3).await;
-        let failed = &context.fleet.nodes()[0];
-        failed.disk().make_read_only();
-        make_topic(&context, Admin::new(&context, "admin").without(1), "fails").await;
-        sleep(heal::FAILOVER_TIMEOUT).await;
-        let error = failed.broker().unwrap().try_set_drained(true).await.unwrap_err();
-        assert_eq!(error.code(), ErrorCode::NotController, "{error}");
-    });
+fn status_names_a_frozen_broker_although_a_hung_one_keeps_the_controller_from_fencing_it() {
+    for (hung, frozen) in [(0, 1), (0, 2), (1, 2), (2, 1)] {
+        in_simulated_time(1, async {
+            let (context, _) = balanced_cluster(3).await;
+            let nodes = context.fleet.nodes();
+            nodes[hung].stall_disk();
+            make_topic(&context, Admin::new(&context, "admin").without(hung as i32 + 1), "fails").await;
+            sleep(heal::FAILOVER_TIMEOUT).await;
+            nodes[frozen].pause();
+            sleep(Duration::from_secs(20)).await;
+            let healthy = nodes[3 - hung - frozen].broker().unwrap();
+            let is_offline = |at: usize| healthy.is_offline(&healthy.image(), BrokerId(at as i32 + 1));
+            assert_eq!([frozen, hung].map(is_offline), [true, false], "{hung} hangs, {frozen} is frozen");
+        });
+    }
 }
 
 #[test]

@@ -6,9 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use client::OffsetAt;
+use disk::Disk;
 use tokio::time::{sleep, timeout};
 
-use super::operator::{cluster, set};
+use super::operator::{cluster, create, set};
 use super::takeovers::{BALANCING_TIME, cluster_of, make_topic, write_to_all};
 use crate::sim::client::{Admin, Context};
 use crate::sim::fault::Down;
@@ -72,8 +73,8 @@ fn expect_no_findings(context: &Context) {
 /// Returns the end offsets of all partitions.
 async fn ends(context: &Context) -> BTreeMap<i32, i64> {
     let client = client_of(&context.fleet);
-    let indexes: Vec<i32> = (0..12).collect();
-    client.list_offsets(&client.topic("orders").await.unwrap(), &indexes, OffsetAt::End).await.unwrap()
+    let topic = client.topic("orders").await.unwrap();
+    client.list_offsets(&topic, &topic.choose(&[]).unwrap(), OffsetAt::End).await.unwrap()
 }
 
 /// Checks that the cluster is healthy again, with these records on all replicas.
@@ -82,6 +83,8 @@ async fn expect_recovered(context: &Context, expected_ends: BTreeMap<i32, i64>) 
     sleep(2 * BALANCING_TIME).await;
     status::expect_truth(context, &Faulty::new(), heal::RECOVERY_TIMEOUT).await;
     assert_eq!(ends(context).await, expected_ends);
+    make_topic(context, Admin::new(context, "admin"), "fresh").await;
+    assert!(heal::is_led(context, None).await);
     replicas::expect_equal(context).await;
     expect_no_findings(context);
 }
@@ -120,7 +123,8 @@ fn a_topic_that_only_the_last_good_replica_has_is_kept_after_a_long_split() {
             sleep(Duration::from_secs(2)).await;
             let snapshot = nodes[2].disk().copy(seed);
             let orders = Context { topics: Arc::default(), ..context.clone() };
-            make_topic(&orders, Admin::new(&context, "admin"), "orders").await;
+            // With one partition, the other shards have no conflict, and follow the majority.
+            create(&orders, "orders", if seed < 2 { 12 } else { 1 }, 3).await;
             assert!(heal::is_led(&orders, None).await);
             let acknowledged = ends(&context).await;
             all_down(&[nodes[0].clone(), nodes[2].clone()], Down::Stop).await;
@@ -131,9 +135,35 @@ fn a_topic_that_only_the_last_good_replica_has_is_kept_after_a_long_split() {
                 write_to_all(&context, &others, 500_000).await;
                 set(&context, "log.retention.ms", &(round * 3_600_000).to_string()).await;
             }
+            create(&orders, "late", 12, 3).await; // the shards remember the version of its image
             nodes[0].start(BALANCING_TIME).await;
             expect_conflict(&context).await;
             keep_first_broker(&context, acknowledged).await;
+        });
+    }
+}
+
+/// Just before broker 1 stops, broker 3 begins to lead a term, which it then wins again from its snapshot.
+#[test]
+fn a_term_that_began_just_before_a_stop_is_not_led_twice_unnoticed() {
+    for seed in 0..6 {
+        in_simulated_time(seed, async {
+            let context = cluster(seed, 3, &[]).await;
+            let nodes = context.fleet.nodes();
+            sleep(BALANCING_TIME).await;
+            nodes[1].down(Down::Stop).await;
+            sleep(Duration::from_secs(2)).await;
+            let snapshot = nodes[2].disk().copy(seed);
+            nodes[0].broker().unwrap().links.transfer_leadership().await;
+            set(&context, "log.retention.ms", "3600000").await;
+            nodes[0].down(Down::Stop).await;
+            nodes[2].down(Down::Kill).await;
+            nodes[2].put_disk_back(snapshot);
+            assert!(start_all(&context, &nodes[1..], "as a stale majority").await);
+            set(&context, "log.retention.ms", "-1").await;
+            nodes[0].start(BALANCING_TIME).await;
+            sleep(BALANCING_TIME).await;
+            assert!(nodes[0].disk().exists("data/groups/0/distrusted".as_ref()).unwrap(), "seed {seed}");
         });
     }
 }
