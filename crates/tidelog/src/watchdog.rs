@@ -1,5 +1,5 @@
-//! Ends a terminating pod whose broker hangs. Kubernetes no longer runs the liveness probe of such a pod, and its grace
-//! period is days long.
+//! Ends a broker that hangs while it stops, for example because of its disk. Kubernetes no longer runs the liveness probe
+//! of a terminating pod, whose grace period is days long.
 
 use std::convert::Infallible;
 use std::io;

@@ -147,13 +147,13 @@ impl ClusterState {
     }
 
     fn leaderless_controller(&self) -> Option<Problem> {
-        let reach = if self.cluster.away.is_empty() { ", with round trips of at most 200 ms" } else { "" };
         self.controller.is_none().then(|| Problem {
             what: "the controller has no leader, so the cluster's metadata can't be changed".to_owned(),
-            hint: format!(
-                "start the offline brokers{}: the controller needs a majority of its voters{reach}",
-                self.ids_away()
-            ),
+            hint: if self.cluster.away.is_empty() {
+                "the controller needs a majority of its voters to run, with working disks and round trips of at most 200 ms".to_owned()
+            } else {
+                format!("start the offline brokers{}: the controller needs a majority of its voters", self.ids_away())
+            },
         })
     }
 

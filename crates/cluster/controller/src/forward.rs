@@ -15,9 +15,9 @@ pub trait Forward: Send + Sync + Debug + 'static {
     /// Sends a command to a broker.
     fn forward(&self, to: BrokerId, entry: Bytes) -> Forwarding;
 
-    /// Returns the leader of the controller's group as other brokers report it. Used when the local Raft group knows no
-    /// leader, which happens on a broker that has not registered yet and so is unknown to the group.
-    fn leader(&self) -> Option<BrokerId> {
+    /// Returns the leader of the controller's group as other brokers report it, unless its term is below `min_term`. The
+    /// local Raft group knows no leader on a broker that has not registered yet, and an old one if its disk hangs.
+    fn leader(&self, _min_term: u64) -> Option<BrokerId> {
         None
     }
 }

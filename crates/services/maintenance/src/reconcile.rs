@@ -11,12 +11,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use config::BrokerConfig;
 use controller::{ClusterImage, MIRROR_VERSION, TopicChanges, TopicImage};
 use futures::future::join_all;
-use model::{PartitionId, RaftGroupId};
+use model::PartitionId;
 use node::ShardReplica;
 use shard::entry::{ClosePartitions, Configure, OpenPartition, OpenPartitions, Role, SetRoles, Stay};
 use shard::{MoveState, Outcome, entry};
+use tokio::sync::watch;
+use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::timeout;
 
 use crate::service::Maintenance;
@@ -31,24 +34,27 @@ const PARTITIONS_PER_ENTRY: usize = 1000;
 /// The maximum number of entries that are written at a time to advance the version of the image.
 const VERSIONS_PER_ROUND: u64 = 1000;
 
-/// The cluster image with which each shard that this broker leads is in line. Only later changes need work.
-type Reconciled = BTreeMap<RaftGroupId, Arc<ClusterImage>>;
-
 /// Keeps the shards that this broker leads in line with the cluster image, until the broker stops.
 pub(crate) async fn run(service: Arc<Maintenance>) {
     let mut image = service.controller.watch();
-    let mut done = Reconciled::new();
-    let mut settings = service.config();
     let mut before = service.image();
+    let rounds = watch::Sender::new(before.clone());
+    // Each shard has a task, because one that can't commit must delay neither the others nor the settings.
+    let (mut tasks, mut led) = (JoinSet::new(), BTreeMap::<_, AbortHandle>::new());
     loop {
         let current = image.borrow_and_update().clone();
         service.take_settings();
         service.access.follow_image();
-        if !Arc::ptr_eq(&settings, &service.config()) {
-            settings = service.config();
-            done.clear(); // the defaults of all topics may have changed
+        rounds.send_replace(current.clone());
+        let shards = service.shards.load_full();
+        let mut ended = std::mem::take(&mut led);
+        for (group, here) in shards.iter() {
+            let Some(term) = here.leading_term(service.id()) else { continue };
+            let start = || model::spawn_on(&mut tasks, keep_in_line(service.clone(), here.clone(), rounds.subscribe()));
+            led.insert((*group, term), ended.remove(&(*group, term)).unwrap_or_else(start));
         }
-        reconcile(&service, &current, &mut done).await;
+        ended.values().for_each(AbortHandle::abort);
+        while tasks.try_join_next().is_some() {}
         // A request that began before a deletion may add its topic again, so a round without a new image looks too.
         if Arc::ptr_eq(&before, &current) || !current.topic_changes_since(&before).deleted.is_empty() {
             service.topics.retain(|id| current.topic_by_id(id).is_some());
@@ -84,32 +90,46 @@ async fn overtake_shards(service: &Maintenance) {
     }
 }
 
-async fn reconcile(service: &Maintenance, image: &Arc<ClusterImage>, done: &mut Reconciled) {
-    let shards = service.shards.load_full();
-    // A shard that does not get back into `done` has all its partitions checked in its next round. Another leader may
-    // change them meanwhile, and a failed round may have applied some of its changes.
-    let before = std::mem::take(done);
-    for (group, here) in shards.iter() {
-        // An earlier leader may have used a newer image. The shard rejects changes until this broker's image is at
-        // least as new.
-        let is_new_enough = image.version() >= here.shard.view().image_version();
-        if here.leading_term(service.id()).is_none() || !is_new_enough {
-            continue;
+/// Brings a shard in line with the image of each round, during one term as its leader.
+async fn keep_in_line(service: Arc<Maintenance>, here: ShardReplica, mut rounds: watch::Receiver<Arc<ClusterImage>>) {
+    // The image and the defaults of topics with which the shard is in line. Only later changes need work. Without them,
+    // all partitions are checked, since a failed round may have applied some of its changes.
+    let mut done: Option<(Arc<ClusterImage>, Arc<BrokerConfig>)> = None;
+    loop {
+        let (image, defaults) = (rounds.borrow_and_update().clone(), service.config());
+        let before = done.take().filter(|(_, old)| Arc::ptr_eq(old, &defaults));
+        if reconcile(&service, &here, &image, before.as_ref().map(|(image, _)| &**image)).await {
+            done = Some((image, defaults));
         }
-        let (changed, may_have_deleted) = match before.get(group).map(|before| image.topic_changes_since(before)) {
-            Some(TopicChanges { changed, deleted }) => (changed, !deleted.is_empty()),
-            None => (image.topics().cloned().collect(), true),
-        };
-        let mut todo = new_and_changed_partitions(service, here, *group, &changed);
-        if may_have_deleted {
-            let ids = here.shard.view().all().into_iter().map(|partition| partition.id);
-            todo.closes = ids.filter(|id| image.topic_by_id(id.topic).is_none()).collect();
-        }
-        close_or_keep_moved_partitions(image, here, *group, &mut todo);
-        if propose(service, here, image.version(), todo).await {
-            done.insert(*group, image.clone());
+        if rounds.changed().await.is_err() {
+            return;
         }
     }
+}
+
+/// Proposes what has changed for a shard since the image `before`. Returns true if the shard is then in line.
+async fn reconcile(
+    service: &Maintenance,
+    here: &ShardReplica,
+    image: &ClusterImage,
+    before: Option<&ClusterImage>,
+) -> bool {
+    // An earlier leader may have used a newer image. The shard rejects changes until this broker's image is at least as
+    // new.
+    if here.leading_term(service.id()).is_none() || image.version() < here.shard.view().image_version() {
+        return false;
+    }
+    let (changed, may_have_deleted) = match before.map(|before| image.topic_changes_since(before)) {
+        Some(TopicChanges { changed, deleted }) => (changed, !deleted.is_empty()),
+        None => (image.topics().cloned().collect(), true),
+    };
+    let mut todo = new_and_changed_partitions(service, here, &changed);
+    if may_have_deleted {
+        let ids = here.shard.view().all().into_iter().map(|partition| partition.id);
+        todo.closes = ids.filter(|id| image.topic_by_id(id.topic).is_none()).collect();
+    }
+    close_or_keep_moved_partitions(image, here, &mut todo);
+    propose(service, here, image.version(), todo).await
 }
 
 /// The changes that the cluster image asks of a shard.
@@ -124,17 +144,12 @@ struct Todo {
 }
 
 /// Returns the partitions to open, and those with new settings or a new role.
-fn new_and_changed_partitions(
-    service: &Maintenance,
-    here: &ShardReplica,
-    group: RaftGroupId,
-    topics: &[Arc<TopicImage>],
-) -> Todo {
+fn new_and_changed_partitions(service: &Maintenance, here: &ShardReplica, topics: &[Arc<TopicImage>]) -> Todo {
     let mut todo = Todo::default();
     let has_mirrors = service.image().features().level(MIRROR_VERSION) > 0;
     for topic in topics {
         let settings = &service.topics.settings(topic).partition;
-        for (index, place) in topic.numbered().filter(|(_, place)| place.shard == group) {
+        for (index, place) in topic.numbered().filter(|(_, place)| place.shard == here.shard.id()) {
             let id = PartitionId { topic: topic.id, index };
             let open = here.shard.view().get(id);
             let is_mirror = topic.mirrored().is_some();
@@ -166,11 +181,11 @@ fn new_and_changed_partitions(
 ///
 /// Closes a partition that has moved away, or whose move to this shard was cancelled. Keeps a partition that has
 /// arrived, or whose move away was cancelled.
-fn close_or_keep_moved_partitions(image: &ClusterImage, here: &ShardReplica, group: RaftGroupId, todo: &mut Todo) {
+fn close_or_keep_moved_partitions(image: &ClusterImage, here: &ShardReplica, todo: &mut Todo) {
     for partition in here.shard.view().in_motion() {
         let id = partition.id;
         let is_under_way = |move_id: u64| image.move_of(id).is_some_and(|under_way| under_way.id == move_id);
-        let lives_here = image.partition(id).is_some_and(|place| place.shard == group);
+        let lives_here = image.partition(id).is_some_and(|place| place.shard == here.shard.id());
         match partition.move_state() {
             MoveState::Arrived(move_id) if lives_here => todo.stays.push((id, move_id)),
             MoveState::Arriving(move_id) | MoveState::Arrived(move_id) if !is_under_way(move_id) => {

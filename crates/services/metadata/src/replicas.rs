@@ -59,6 +59,10 @@ impl MetadataService {
     /// Removes a broker that has no replicas from the cluster.
     pub async fn unregister_broker(&self, client: Client<'_>, id: BrokerId) -> Result<(), Rejection> {
         client.require_on_cluster(Alter)?;
+        let shards = self.shards_that_need(id).await.len();
+        if shards > 0 && self.image().broker(id).is_some() {
+            return Err(Rejection::has_replicas(id, shards));
+        }
         self.controller.submit(Command::UnregisterBroker(UnregisterBroker { id })).await?;
         client.log_change(|| format!("removed broker {id}"));
         Ok(())

@@ -154,8 +154,8 @@ impl Serve {
             running.stop().await;
             return Err(format!("this broker stops: {}; {}", problem.what, problem.hint).into());
         }
-        let watchdog = config.stateful_set().map(|_| Watchdog::start()).transpose()?;
-        if let Some(watchdog) = &watchdog {
+        let watchdog = Watchdog::start()?;
+        if config.stateful_set().is_some() {
             tokio::select! {
                 biased;
                 // A second signal skips this step and goes straight to the shutdown.

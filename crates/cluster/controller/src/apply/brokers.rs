@@ -122,10 +122,7 @@ pub(super) fn unregister(draft: &mut Draft, command: &UnregisterBroker) -> Resul
     }
     let carried = image.shards().filter(|shard| shard.members.contains(&id)).count();
     if carried > 0 {
-        let message = format!(
-            "Broker {id} has replicas in {carried} shard(s): drain it (`tidelog cluster drain {id}`) and wait until others have them."
-        );
-        return Err(Rejection::invalid_request(message));
+        return Err(Rejection::has_replicas(id, carried));
     }
     if image.controllers().contains(&id) {
         return Err(Rejection::invalid_request(format!(
@@ -137,6 +134,15 @@ pub(super) fn unregister(draft: &mut Draft, command: &UnregisterBroker) -> Resul
     set_drained(draft, id, false);
     draft.remove_broker(id);
     Ok(Outcome::BrokerUnregistered)
+}
+
+impl Rejection {
+    /// Rejects the removal of a broker that this many shards need.
+    pub fn has_replicas(id: BrokerId, shards: usize) -> Self {
+        Rejection::invalid_request(format!(
+            "Broker {id} has replicas in {shards} shard(s): drain it (`tidelog cluster drain {id}`) and wait until others have them."
+        ))
+    }
 }
 
 /// Returns a registered broker, or BROKER_ID_NOT_REGISTERED 102.

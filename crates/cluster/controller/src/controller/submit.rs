@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use model::{BrokerId, ErrorCode, RaftGroupId};
 use raft::{ProposeError, Status};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use super::{Controller, is_settled};
 use crate::answer::{Applied, CommandResponse, NotLeader, Unknown};
@@ -18,6 +18,9 @@ use crate::fsm::unreadable;
 /// The maximum backoff before a command is resent. A change of the group's status ends the wait early. An election
 /// takes a few hundred milliseconds.
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
+
+/// The interval at which a leader that waits for its proposal checks if it has been replaced.
+const SUCCESSOR_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The result of one attempt to submit a command.
 enum Attempt {
@@ -157,7 +160,11 @@ impl Controller {
                 Attempt::Unknown(_) if is_repeatable && !status.borrow().stopped => redirect = None,
                 Attempt::Unknown(error) => return Err(error),
             }
-            timeout(RETRY_BACKOFF, status.changed()).await.ok();
+            tokio::select! {
+                biased;
+                Ok(()) = status.changed() => {} // fails at once if the group has ended
+                () = sleep(RETRY_BACKOFF) => {}
+            }
         }
     }
 
@@ -166,7 +173,7 @@ impl Controller {
     /// In order of preference: the leader named in the last response (`redirect`), the leader that the local Raft group
     /// knows, and the leader that other brokers report.
     fn remote_leader(&self, status: Status, redirect: Option<BrokerId>) -> Option<BrokerId> {
-        let reported = || self.inner.config.forward.leader();
+        let reported = || self.inner.config.forward.leader(0);
         let is_other = |leader: &BrokerId| *leader != self.inner.config.raft.me.broker();
         let leader = if self.has_failed_among_others(status) {
             redirect.or_else(reported)
@@ -185,10 +192,29 @@ impl Controller {
         status.failed && self.image().controllers().len() > 1
     }
 
+    /// Returns a leader of a later term, which the local replica can't learn of while its disk hangs.
+    fn successor(&self) -> Option<BrokerId> {
+        let term = self.status().borrow().term;
+        self.inner.config.forward.leader(term + 1).filter(|_| !self.group().holds_lease())
+    }
+
     async fn propose(&self, entry: Bytes) -> Attempt {
-        let written = match self.group().propose(entry).await {
-            Ok(proposal) => proposal.await,
-            Err(error) => Err(error),
+        if let Some(successor) = self.successor() {
+            return Attempt::NotWritten { leader: Some(successor) };
+        }
+        let replaced = async {
+            loop {
+                sleep(SUCCESSOR_CHECK_INTERVAL).await;
+                if self.successor().is_some() {
+                    let (leader, reason) = (self.inner.config.raft.me.broker(), "it was replaced as leader".to_owned());
+                    return Attempt::Unknown(SubmitError::Unknown { leader, reason });
+                }
+            }
+        };
+        let written = tokio::select! {
+            biased;
+            written = async { self.group().propose(entry).await?.await } => written,
+            unknown = replaced => return unknown,
         };
         match written {
             Ok((id, outcome)) => Attempt::Applied(Applied { index: id.index, outcome }),

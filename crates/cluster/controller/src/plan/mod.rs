@@ -190,9 +190,13 @@ impl Known {
         })
     }
 
-    /// Returns how many more shards may start a membership change without exceeding `Policy::moves`.
+    /// Returns how many more shards may start a membership change without exceeding `Policy::moves`. A change whose
+    /// leader has a bad disk may never end, and does not count.
     fn free_changes(&self, image: &ClusterImage, policy: &Policy) -> usize {
-        let is_moving = |shard: &&std::sync::Arc<ShardImage>| self.matches_image(image, shard.id) == Some(false);
+        let is_moving = |shard: &&std::sync::Arc<ShardImage>| {
+            self.matches_image(image, shard.id) == Some(false)
+                && !self.impaired.contains(&self.groups[&shard.id].leader)
+        };
         policy.moves.saturating_sub(image.shards().filter(is_moving).count())
     }
 }

@@ -114,9 +114,9 @@ impl Forward for MemberTransport {
     }
 
     /// Returns the leader, as heartbeats would report it.
-    fn leader(&self) -> Option<BrokerId> {
+    fn leader(&self, min_term: u64) -> Option<BrokerId> {
         let up = self.0.up.lock();
-        up.values().find_map(|controller| controller.leader())
+        up.values().filter(|it| it.status().borrow().term >= min_term).find_map(|controller| controller.leader())
     }
 }
 

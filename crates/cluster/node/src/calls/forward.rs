@@ -30,8 +30,9 @@ impl Forward for PeerForward {
         })
     }
 
-    fn leader(&self) -> Option<BrokerId> {
-        self.0.upgrade()?.leaders.of(RaftGroupId::CONTROLLER).map(|lead| lead.leader)
+    fn leader(&self, min_term: u64) -> Option<BrokerId> {
+        let lead = self.0.upgrade()?.leaders.of(RaftGroupId::CONTROLLER)?;
+        (lead.term >= min_term).then_some(lead.leader)
     }
 }
 

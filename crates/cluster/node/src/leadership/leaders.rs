@@ -34,6 +34,8 @@ pub struct Lead {
 #[derive(Debug, Default)]
 pub struct Leaders {
     latest: RwLock<BTreeMap<RaftGroupId, Lead>>,
+    /// The last reported members of each group, which outlast its leader.
+    members: RwLock<BTreeMap<RaftGroupId, Arc<Members>>>,
     /// The last report of each broker.
     reports: RwLock<BTreeMap<BrokerId, LastReport>>,
     /// The in-sync replicas that this broker took over when it became a group's leader.
@@ -63,6 +65,11 @@ impl Leaders {
     /// Returns the latest known leader of a group.
     pub(crate) fn of(&self, group: RaftGroupId) -> Option<Lead> {
         self.latest.read().get(&group).cloned()
+    }
+
+    /// Returns the members that a leader of a group has reported last.
+    pub(crate) fn last_members(&self, group: RaftGroupId) -> Option<Arc<Members>> {
+        self.members.read().get(&group).cloned()
     }
 
     /// Records a leader that the local member of the group has learned of. The previous leader's in-sync replicas are
@@ -104,6 +111,7 @@ impl Leaders {
     /// Forgets groups that no longer exist.
     pub(crate) fn forget(&self, is_gone: impl Fn(RaftGroupId) -> bool) {
         self.latest.write().retain(|group, _| !is_gone(*group));
+        self.members.write().retain(|group, _| !is_gone(*group));
         self.inherited.lock().retain(|group, _| !is_gone(*group));
     }
 
@@ -125,6 +133,7 @@ impl Leaders {
             let before = latest.get(&group);
             // Older versions repeat their report with every heartbeat. Wake the watchers only if the report has changed.
             if before.is_none_or(|before| before.term < lead.term || (before.term == lead.term && *before != lead)) {
+                self.members.write().extend(lead.members.clone().map(|members| (group, members)));
                 latest.insert(group, lead);
                 changed = true;
             }

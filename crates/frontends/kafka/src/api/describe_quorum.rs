@@ -98,7 +98,7 @@ pub(crate) async fn handle(context: Context, request: DescribeQuorumRequest) -> 
         let partition = PartitionData::default().with_partition_index(index);
         match reports.iter().find(|(of, _)| of == group) {
             Some((_, report)) => described(partition, report, now_ms),
-            None => leaderless(partition, &image, *group, lost.contains(group)),
+            None => leaderless(partition, &broker, &image, *group, lost.contains(group)),
         }
     });
     with_partitions(&request, partitions.collect()).with_nodes(nodes(&context, &image))
@@ -137,9 +137,15 @@ fn problem((broker, problem): (Option<model::BrokerId>, Problem)) -> PartitionDa
         .with_error_message(Some(text(format!("{}\n{}", problem.what, problem.hint))))
 }
 
-/// Describes a group without a leader. Only its members are known then, from the cluster image.
-fn leaderless(partition: PartitionData, image: &ClusterImage, group: RaftGroupId, is_lost: bool) -> PartitionData {
-    let members = image.shard(group).map_or(&[][..], |shard| &shard.members);
+/// Describes a group without a leader. Only its possible members are known then.
+fn leaderless(
+    partition: PartitionData,
+    node: &node::Node,
+    image: &ClusterImage,
+    group: RaftGroupId,
+    is_lost: bool,
+) -> PartitionData {
+    let members = image.shard(group).map(|shard| node.possible_members(image, shard)).unwrap_or_default();
     let state = |id: &model::BrokerId| ReplicaState::default().with_replica_id(BrokerId(id.0)).with_log_end_offset(-1);
     let (error, reason) = if is_lost {
         (ErrorCode::KafkaStorageError, partitions_of(image, group))

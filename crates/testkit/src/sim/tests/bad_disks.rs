@@ -10,7 +10,7 @@ use disk::Disk;
 use model::BrokerId;
 use tokio::time::{Instant, sleep};
 
-use super::operator::{metadata, set};
+use super::operator::{create, metadata, set};
 use super::takeovers::{BALANCING_TIME, cluster_of, make_topic, write_to_all};
 use crate::sim::client::{Admin, Context, NewTopic};
 use crate::sim::fault::Down;
@@ -269,4 +269,51 @@ fn no_partition_is_placed_on_a_shard_with_a_corrupt_majority() {
         assert!(super::operator::status(&context).await.contains("broker 3: its replicas of shard"));
         brokers_of_new_topic(&context, 3, 0).await;
     });
+}
+
+/// A shard with two replicas commits nothing while one disk hangs, but keeps its leader.
+#[test]
+fn a_shard_that_cannot_commit_delays_no_other_topic_or_setting() {
+    for hung in 1..=3 {
+        in_simulated_time(1, async {
+            let context = cluster_of(3).await;
+            create(&context, "pairs", 12, 2).await;
+            sleep(BALANCING_TIME).await;
+            context.fleet.nodes()[hung as usize - 1].stall_disk();
+            make_topic(&context, Admin::new(&context, "admin").without(hung), "first").await;
+            sleep(heal::FAILOVER_TIMEOUT).await;
+            set(&context, "log.retention.ms", "3600000").await;
+            set(&context, "message.max.bytes", "700000").await;
+            for replicas in [1, 3] {
+                brokers_of_new_topic(&context, replicas, hung).await;
+            }
+            assert!(!super::operator::status(&context).await.contains("differ"));
+        });
+    }
+}
+
+#[test]
+fn a_topic_is_created_at_any_moment_of_a_disk_failure() {
+    let moments = (1..=3).flat_map(|bad| [0, 300, 1_000, 2_000, 4_000].map(|after_ms| (bad, after_ms)));
+    for ((bad, after_ms), is_stalled) in moments.flat_map(|moment| [(moment, true), (moment, false)]) {
+        in_simulated_time(1, async {
+            let (context, topic) = balanced_cluster(3).await;
+            let node = &context.fleet.nodes()[bad - 1];
+            if is_stalled {
+                node.stall_disk()
+            } else {
+                node.disk().make_read_only()
+            }
+            let create = async {
+                sleep(Duration::from_millis(after_ms)).await;
+                let (new, begun) = (client::NewTopic { name: "new".to_owned(), ..Default::default() }, Instant::now());
+                (client_of(&context.fleet).create_topic(&new).await, begun.elapsed())
+            };
+            let (created, time) = tokio::join!(create, write_to_all(&context, &topic, 6)).0;
+            let case = format!("broker {bad}, stalled: {is_stalled}, after {after_ms} ms");
+            // As in Kafka, a retry finds the topic if the first attempt was written, but not answered.
+            let exists = created.as_ref().err().is_none_or(|error| error.to_string().contains("already exists"));
+            assert!(exists && time < heal::FAILOVER_TIMEOUT, "{case}: {created:?} after {time:?}");
+        });
+    }
 }

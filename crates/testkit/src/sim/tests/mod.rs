@@ -7,6 +7,7 @@ mod churn;
 mod clocks;
 mod clusters;
 mod departures;
+mod drains;
 mod faulty_disks;
 mod first_leaders;
 mod full_disks;
