@@ -56,6 +56,9 @@ if os.environ["PHASE"] == "import":
         assert "nothing was imported" in error and reason in error and "secret" not in error, error
     assert "shop" not in tidelog("user", "list") and "other" not in tidelog("queue", "vhost", "list")
     load(FILE)
+    guest = {"name": "guest", "password": "guest", "tags": ["administrator"]}
+    load({"users": [guest], "permissions": [EVERYTHING | {"user": "guest"}]})
+    assert "guest" not in tidelog("user", "list") + tidelog("acl", "list")
     tidelog("topic", "create", "events")
     url = json.loads(tidelog("user", "add", "new", "--produce", "orders", "--json"))[0]["amqp_url"]
     connect(url).basic_publish("", "orders", "with the printed URL")

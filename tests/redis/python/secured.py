@@ -1,5 +1,6 @@
 """A broker with --secure."""
 
+import json
 import os
 import subprocess
 
@@ -55,3 +56,20 @@ def test_a_client_needs_tls_and_its_password():
             connect(**options).llen("shop:orders")
     with pytest.raises(redis.RedisError):
         connect(ssl=False).ping()
+
+
+def test_an_imported_user_pushes_only_if_it_may_use_the_default_exchange(tmp_path):
+    patterns = {"by-exchange": r"^amq\.default$", "by-queue": "^jobs$"}
+    definitions = {
+        "users": [{"name": user, "password": "secret"} for user in patterns],
+        "permissions": [
+            {"user": user, "vhost": "/", "configure": "", "write": pattern, "read": ""}
+            for user, pattern in patterns.items()
+        ],
+        "queues": [{"name": "jobs", "vhost": "/"}],
+    }
+    (tmp_path / "definitions.json").write_text(json.dumps(definitions))
+    subprocess.check_call([os.environ["TIDELOG"], "queue", "import", tmp_path / "definitions.json"])
+    with pytest.raises(redis.exceptions.NoPermissionError):
+        connect(username="by-queue", password="secret").lpush("jobs", "a")
+    assert connect(username="by-exchange", password="secret").lpush("jobs", "b") == 1

@@ -2,11 +2,13 @@
 
 import json
 import os
+import re
 import socket
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
+from http.server import BaseHTTPRequestHandler, HTTPServer
 
 import boto3
 import pika
@@ -71,6 +73,22 @@ def test_a_tag_does_not_change_the_delivery_limit_of_an_amqp_queue():
     queue.tag_queue(Tags={"team": "a"})
     queue.send("a")
     assert [queue.bodies(VisibilityTimeout=0), queue.bodies()] == [["a"], []]
+
+
+def test_an_export_keeps_an_amqp_queue_that_has_a_tag(tmp_path):
+    channel, name, arguments = amqp_channel(), "exported/tagged", {"x-max-length": 5}
+    channel.queue_declare(name, durable=True, arguments=arguments)
+    sqs = boto3.client("sqs")
+    url = sqs.get_queue_url(QueueName=name)["QueueUrl"]
+    sqs.tag_queue(QueueUrl=url, Tags={"team": "a"})
+    sqs.set_queue_attributes(QueueUrl=url, Attributes={"VisibilityTimeout": "7"})
+    [entry] = [it for it in re.split("(?m)^(?= *- name:)", tidelog("export queues")) if name in it]
+    channel.queue_delete(name)
+    (tmp_path / "setup.yaml").write_text(f"queues:\n{entry}")
+    tidelog(f"apply {tmp_path}/setup.yaml")
+    channel.queue_declare(name, durable=True, arguments=arguments)
+    assert sqs.list_queue_tags(QueueUrl=url)["Tags"] == {"team": "a"}
+    assert sqs.get_queue_attributes(QueueUrl=url, AttributeNames=["All"])["Attributes"]["VisibilityTimeout"] == "7"
 
 
 def test_exchanges_behind_a_topic_route_and_delay_by_attributes():
@@ -188,6 +206,42 @@ def handler(event):
     return record["body"]"""
     with lambda_worker(queue, "", handler) as worker:
         assert worker.stdout.readline() == '"hello"\n' and queue.counts() == [0, 0, 0]
+
+
+def test_only_a_recognized_success_of_a_url_deletes_a_message():
+    queue, dead = with_dead_letters(1)
+    queue.set_queue_attributes(Attributes={"VisibilityTimeout": "2"})
+    responses = {
+        "timeout": ({}, b"Task timed out after 3.00 seconds"),
+        "header": ({"X-Amz-Function-Error": "Unhandled"}, b'{"errorMessage": "no"}'),
+        "json": ({}, b"null"),
+        "empty": ({}, b""),
+    }
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_POST(self):
+            [record] = json.loads(self.rfile.read(int(self.headers["Content-Length"])))["Records"]
+            headers, body = responses[record["body"]]
+            self.send_response(200)
+            for name, value in headers.items():
+                self.send_header(name, value)
+            self.end_headers()
+            self.wfile.write(body)
+
+    for body in responses:
+        queue.send(body)
+    with HTTPServer(("127.0.0.1", 0), Handler) as server:
+        server.timeout = 60
+        line = command(f"queue work {queue.name} --format lambda --url http://127.0.0.1:{server.server_port}")
+        with subprocess.Popen(line) as worker:
+            try:
+                for _ in responses:
+                    server.handle_request()
+                eventually(lambda: queue.counts() == [0, 0, 0])
+            finally:
+                worker.terminate()
+    eventually(lambda: dead.counts() == [2, 0, 0])
+    assert sorted(dead.bodies()) == ["header", "timeout"]
 
 
 def test_a_command_that_cannot_start_uses_up_no_attempt():

@@ -55,3 +55,8 @@ pub async fn call(client: &Client, action: &str, members: Value) -> Result<Value
 pub fn items(list: &Value) -> &[Value] {
     list.as_array().map_or(&[], Vec::as_slice)
 }
+
+/// Returns the shortest `QueueUrl` of a queue. The name of an AMQP queue may have any character.
+pub fn queue_url(name: &str) -> String {
+    name.replace('%', "%25").replace('/', "%2F")
+}

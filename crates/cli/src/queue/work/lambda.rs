@@ -11,7 +11,7 @@ use super::super::super::Failure;
 use super::super::super::output::warn;
 use super::super::POLL_TIME;
 use super::{Job, JobError, UNREACHABLE_BACKOFF, Worker};
-use admin::sqs::{SqsError, call, items};
+use admin::sqs::{SqsError, call, items, queue_url};
 
 /// The shortest visibility timeout that can be renewed in time.
 const MIN_TIMEOUT_SECONDS: u64 = 2;
@@ -125,7 +125,7 @@ impl Lambda<'_> {
     }
 
     async fn call(&self, action: &str, mut members: Value) -> Result<Value, JobError> {
-        members["QueueUrl"] = self.worker.arguments.queue.replace('%', "%25").replace('/', "%2F").into();
+        members["QueueUrl"] = queue_url(&self.worker.arguments.queue).into();
         Ok(call(&self.client, action, members).await?)
     }
 }

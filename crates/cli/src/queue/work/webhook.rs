@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use http_body_util::{BodyExt, Full, Limited};
-use hyper::body::Bytes;
+use hyper::body::{Bytes, Incoming};
 use hyper::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
-use hyper::{Request, Uri};
+use hyper::{Request, Response, Uri};
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
@@ -85,11 +85,9 @@ impl Webhook {
 
         let server = self.url.authority().map(ToString::to_string).unwrap_or_default();
         match self.client.request(request).await {
-            Ok(response) if response.status().is_success() && job.has_response => {
-                let body = Limited::new(response.into_body(), MAX_RESPONSE_BYTES).collect().await;
-                let unreadable = |error| JobError::Failed(format!("the response of {server} can't be read: {error}"));
-                Ok(body.map_err(unreadable)?.to_bytes().into())
-            }
+            Ok(response) if response.status().is_success() && job.has_response => lambda_result(response)
+                .await
+                .map_err(|problem| JobError::Failed(format!("the response of {server} {problem}"))),
             Ok(response) if response.status().is_success() => Ok(Vec::new()),
             Ok(response) => Err(JobError::Failed(format!("{server} has responded with {}", response.status()))),
             Err(error) if error.is_connect() => {
@@ -98,6 +96,20 @@ impl Webhook {
             Err(error) => Err(JobError::Failed(format!("{server} has not responded: {}", cause(&error)))),
         }
     }
+}
+
+/// Returns the result of a Lambda handler. Lambda reports failures with the status 200 too: its API with a header, and
+/// its emulator, after a timeout, with a line of text.
+async fn lambda_result(response: Response<Incoming>) -> Result<Vec<u8>, String> {
+    if response.headers().contains_key("x-amz-function-error") {
+        return Err("has the header X-Amz-Function-Error".to_owned());
+    }
+    let body = Limited::new(response.into_body(), MAX_RESPONSE_BYTES).collect().await;
+    let body = body.map_err(|error| format!("can't be read: {error}"))?.to_bytes();
+    if !body.trim_ascii().is_empty() && serde_json::from_slice::<serde_json::Value>(&body).is_err() {
+        return Err("is neither empty nor JSON, as after a timeout of the handler".to_owned());
+    }
+    Ok(body.into())
 }
 
 fn cause(error: &dyn Error) -> String {

@@ -21,6 +21,9 @@ use crate::management::vhosts::NewVhost;
 /// The keys of which a definitions file has at least one.
 const SECTIONS: [&str; 7] = ["bindings", "exchanges", "permissions", "policies", "queues", "users", "vhosts"];
 
+/// RabbitMQ accepts this user only from its own machine, which its export does not say. So it often has the default password.
+const GUEST: &str = "guest";
+
 /// The name of a definition, and the work that stores it.
 type Step<'a> = (String, BoxFuture<'a, Result<(), Error>>);
 
@@ -38,6 +41,8 @@ struct File {
     bindings: Vec<Binding>,
     /// True if a queue or an exchange may exist with another definition, as when RabbitMQ starts.
     keep_existing: bool,
+    /// True if the user [`GUEST`] may log in from any host, as in RabbitMQ's container image.
+    remote_guest: bool,
 }
 
 #[derive(Deserialize)]
@@ -64,6 +69,9 @@ pub(super) async fn import(cluster: &Cluster, request: &Request, vhost: Option<&
     let mut file: File = request.parse()?;
     file.drop_named_by_server();
     let mut import = Import { cluster, vhost, steps: Vec::new(), warnings: Vec::new() };
+    if !file.remote_guest && vhost.is_none() && cluster.amqp.broker.access.has_acls() {
+        import.skip_guest(&mut file);
+    }
     let mut counts =
         import.add_all(&file).map_err(|err| err.map(|reason| format!("nothing was imported: {reason}")))?;
     let total = import.steps.len();
@@ -92,6 +100,20 @@ impl File {
 }
 
 impl<'a> Import<'a> {
+    /// Removes the user [`GUEST`] from a file. Its permissions stay if the operator has created it.
+    fn skip_guest(&mut self, file: &mut File) {
+        if file.users.extract_if(.., |user| user.name == GUEST).count() == 0 {
+            return;
+        }
+        if self.cluster.amqp.image().user(GUEST).is_none() {
+            file.permissions.retain(|permission| permission.user != GUEST);
+        }
+        self.warnings.push(format!(
+            "the user '{GUEST}' was skipped, because RabbitMQ accepts it only from its own machine; if programs need \
+             it, run `tidelog user add {GUEST}`, and import again for its permissions"
+        ));
+    }
+
     /// Returns the numbers for the response.
     fn add_all(&mut self, file: &'a File) -> Result<serde_json::Value, Error> {
         if let Some(Parameter { name, component }) = file.parameters.first() {

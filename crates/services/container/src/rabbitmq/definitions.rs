@@ -127,6 +127,7 @@ impl DefaultUser {
             definitions: json!({
                 "users": [{ "name": name, "password": password, "tags": tags }],
                 "permissions": [{ "user": name, "vhost": vhost, "configure": configure, "write": write, "read": read }],
+                "remote_guest": true,
             }),
             name,
             is_configured,
@@ -141,5 +142,7 @@ fn read(file: &Path) -> Result<Definitions, String> {
         serde_json::from_str(&crate::read(file)?).map_err(|error| format!("{name} is not a JSON object: {error}"))?;
     // Otherwise an edit of the file would keep the broker from starting, and nobody could delete the old queue.
     content.insert("keep_existing".to_owned(), true.into());
+    // `check_protections` has refused a configuration that limits this user to its machine.
+    content.insert("remote_guest".to_owned(), true.into());
     Ok((name, content.into()))
 }

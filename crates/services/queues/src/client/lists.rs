@@ -164,7 +164,12 @@ impl QueueClient {
 
     fn list(&self, name: &Name, operation: Operation) -> Result<Option<Queue>, ClientError> {
         self.check_has_lists()?;
-        match self.push_queue(name, operation) {
+        if operation == Operation::Write {
+            self.check_default_route(name)?;
+        } else {
+            self.check_queue(operation, name)?;
+        }
+        match self.find_push_queue(name) {
             Err(ClientError::NoQueue(_)) => Ok(None),
             queue => queue.map(Some),
         }

@@ -276,6 +276,11 @@ impl QueueClient {
     /// Returns a push queue on which the client may do an operation.
     pub(super) fn push_queue(&self, name: &Name, operation: Operation) -> Result<Queue, ClientError> {
         self.check_queue(operation, name)?;
+        self.find_push_queue(name)
+    }
+
+    /// Returns a push queue, unless it is exclusive to another connection. Checks no ACL.
+    pub(super) fn find_push_queue(&self, name: &Name) -> Result<Queue, ClientError> {
         let Some(queue) = self.topology().queue(name).cloned() else {
             let error = if self.share_queue(name).is_some() { ClientError::NotPushQueue } else { ClientError::NoQueue };
             return Err(error(name.clone()));

@@ -32,8 +32,8 @@ pub(crate) struct Queue {
 
 enum Rules {
     Kafka(kafka::Rules),
-    /// The declaration, in the terms of the management API.
-    Amqp(Value),
+    /// The declaration, in the terms of the management API, and what SQS clients have set on the queue.
+    Amqp(Value, sqs::Rules),
     Sqs(sqs::Rules),
 }
 
@@ -42,8 +42,8 @@ pub(crate) fn read(entry: &Node) -> Result<Queue> {
     let protocol = protocol.map(|(_, node)| node.text()).transpose()?.map(str::to_ascii_lowercase);
     let (name, rules) = match protocol.as_deref() {
         Some("kafka") => kafka::read(entry).map(|(name, rules)| (name, Rules::Kafka(rules))),
-        Some("amqp") => amqp::read(entry).map(|(name, declaration)| (name, Rules::Amqp(declaration))),
-        Some("redis") => amqp::read_list(entry).map(|(name, declaration)| (name, Rules::Amqp(declaration))),
+        Some("amqp") => amqp::read(entry),
+        Some("redis") => amqp::read_list(entry),
         Some("sqs") => sqs::read(entry).map(|(name, rules)| (name, Rules::Sqs(rules))),
         _ => Err(entry.error("a queue needs the keys name and protocol, which is kafka, amqp, sqs or redis")),
     }?;
@@ -56,7 +56,8 @@ impl Queue {
         match &self.rules {
             Rules::Kafka(rules) => names.topics.extend(rules.topics().map(str::to_owned)),
             Rules::Sqs(rules) => names.queues.extend(rules.dead_letter_queue()),
-            Rules::Amqp(declaration) => {
+            Rules::Amqp(declaration, of_sqs) => {
+                names.queues.extend(of_sqs.dead_letter_queue());
                 let argument = |key: &str| declaration["arguments"][key].as_str();
                 match (argument("x-dead-letter-exchange"), argument("x-dead-letter-routing-key")) {
                     (Some(""), Some(queue)) => names.queues.extend([self.name.sibling(queue)]),
@@ -119,7 +120,11 @@ pub(crate) async fn plan(planner: &mut Planner<'_>, wanted: Option<&[Queue]>) ->
         }
         let planned = match (rules, of_kafka.get(name), others.get(name)) {
             (Rules::Kafka(rules), existing, None) => rules.plan(planner, *line, name, existing).await,
-            (Rules::Amqp(declaration), None, existing) => amqp::plan(planner, *line, name, declaration, existing),
+            (Rules::Amqp(declaration, of_sqs), None, existing) => {
+                amqp::plan(planner, *line, name, declaration, existing)
+                    .and_then(|()| of_sqs.plan(planner, *line, name, existing.or(Some(&Value::Null))))
+                    .map(|it| later.extend(it))
+            }
             (Rules::Sqs(rules), None, existing) => {
                 rules.plan(planner, *line, name, existing).map(|it| later.extend(it))
             }
@@ -164,7 +169,6 @@ pub(crate) async fn export(client: &Client, omitted: &mut Vec<String>) -> Result
     omitted.extend(topics::of_queues(&topics, &others).filter_map(topics::Existing::unusual_for_queue));
     let of_kafka = kafka::fetch(client, topics).await?;
     let others = others.values().filter(|object| is_permanent(object));
-    let others =
-        others.map(|object| if object["attributes"].is_null() { amqp::entry(object) } else { sqs::entry(object) });
+    let others = others.map(|object| if sqs::has_created(object) { sqs::entry(object) } else { amqp::entry(object) });
     Ok(of_kafka.values().map(kafka::entry).chain(others).collect())
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use admin::sqs::SqsError;
+use admin::sqs::{SqsError, queue_url};
 use amqp_routing::Name;
 use client::Client;
 use queue_spec::sqs::{FIFO, MAX_QUEUE_NAME_LENGTH, check_name};
@@ -21,6 +21,7 @@ const REDRIVE_POLICY: &str = "RedrivePolicy";
 
 type Values = BTreeMap<String, String>;
 
+#[derive(Default, PartialEq)]
 pub(super) struct Rules {
     attributes: Values,
     tags: Values,
@@ -28,7 +29,8 @@ pub(super) struct Rules {
 
 pub(super) fn read(entry: &Node) -> Result<(Name, Rules)> {
     let fields = entry.fields(&["name", "protocol", "attributes", "tags", "dead-letters", "attempts"])?;
-    let (name, mut attributes) = (read_name(&fields)?, read_values(&fields, "attributes")?);
+    let name = read_name(&fields)?;
+    let Rules { mut attributes, tags } = Rules::read(&fields)?;
     check_name(&name.name, MAX_QUEUE_NAME_LENGTH)
         .map_err(|rule| entry.error(format!("the name is invalid: {rule}")))?;
     if name.name.ends_with(FIFO) {
@@ -43,10 +45,7 @@ pub(super) fn read(entry: &Node) -> Result<(Name, Rules)> {
         }
         _ => return Err(entry.error("give both dead-letters and attempts, or only the attribute RedrivePolicy")),
     }
-    if let Some((_, tag)) = fields.entries("tags")?.iter().find(|(_, tag)| tag.is_null()) {
-        return Err(tag.error("a tag needs a value, which may be ''; UntagQueue removes one"));
-    }
-    Ok((name, Rules { attributes, tags: read_values(&fields, "tags")? }))
+    Ok((name, Rules { attributes, tags }))
 }
 
 /// Reads a map, in which null is the empty value that removes an attribute.
@@ -56,6 +55,14 @@ fn read_values(fields: &Fields<'_>, key: &str) -> Result<Values> {
 }
 
 impl Rules {
+    /// Reads the keys `attributes` and `tags`.
+    pub(super) fn read(fields: &Fields<'_>) -> Result<Self> {
+        if let Some((_, tag)) = fields.entries("tags")?.iter().find(|(_, tag)| tag.is_null()) {
+            return Err(tag.error("a tag needs a value, which may be ''; UntagQueue removes one"));
+        }
+        Ok(Rules { attributes: read_values(fields, "attributes")?, tags: read_values(fields, "tags")? })
+    }
+
     pub(super) fn dead_letter_queue(&self) -> Option<Name> {
         let policy: Value = serde_json::from_str(self.attributes.get(REDRIVE_POLICY)?).ok()?;
         policy["deadLetterTargetArn"].as_str()?.rsplit(':').next().map(Name::in_default_vhost)
@@ -78,7 +85,7 @@ impl Rules {
         let policy = attributes.remove_entry(REDRIVE_POLICY);
         let change = |planner: &Planner<'_>, action, member: &str, values: Values| {
             let what = format!("queue {name}: {}", values.keys().cloned().collect::<Vec<_>>().join(", "));
-            let members = json!({ "QueueUrl": name, member: values });
+            let members = json!({ "QueueUrl": queue_url(name), member: values });
             planner.step(line, Action::Change, what, |client| call(client, action, members))
         };
         if existing.is_none() {
@@ -118,14 +125,19 @@ fn with_prefix(queue: &Value, prefix: &str) -> Values {
     stored.filter_map(|(key, value)| Some((key.strip_prefix(prefix)?.to_owned(), value.as_str()?.to_owned()))).collect()
 }
 
+/// Returns true if an SQS client has created the queue. It may also set attributes and tags on the queues of others.
+pub(super) fn has_created(queue: &Value) -> bool {
+    with_prefix(queue, ATTRIBUTE).contains_key("CreatedTimestamp")
+}
+
 pub(super) fn entry(queue: &Value) -> Node {
+    Node::map([("name", queue["name"].clone().into()), ("protocol", "sqs".into())].into_iter().chain(fields(queue)))
+}
+
+/// Returns the keys that [`Rules::read`] reads.
+pub(super) fn fields(queue: &Value) -> [(&'static str, Node); 2] {
     let map = |values: Values| Node::map(values.iter().map(|(key, value)| (key, Node::untyped(value))));
     let mut attributes = with_prefix(queue, ATTRIBUTE);
     attributes.retain(|key, _| !key.ends_with("Timestamp"));
-    Node::map([
-        ("name", queue["name"].clone().into()),
-        ("protocol", "sqs".into()),
-        ("attributes", map(attributes)),
-        ("tags", map(with_prefix(queue, TAG))),
-    ])
+    [("attributes", map(attributes)), ("tags", map(with_prefix(queue, TAG)))]
 }
