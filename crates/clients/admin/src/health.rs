@@ -195,11 +195,18 @@ impl ClusterState {
     /// Returns the problem of the [lost partitions](Self::lost_partitions), if there are any.
     pub fn lost(&self) -> Option<Problem> {
         let lost: Vec<&str> = self.lost_partitions().collect();
+        // A broker that is drained and offline counts as gone, but it may only have stopped during its drain.
+        let start = if self.cluster.away.is_empty() {
+            String::new()
+        } else {
+            format!("start the offline brokers{}, which may have them, or ", self.ids_away())
+        };
         (!lost.is_empty()).then(|| Problem {
             what: format!("the records of {} are lost: no broker has a replica any more", first_of(&lost)),
-            hint: "restore the lost disk and its data directory; if that is impossible, `tidelog cluster accept-loss` \
-                 recreates these partitions empty"
-                .to_owned(),
+            hint: format!(
+                "{start}restore the lost disk and its data directory; if that is impossible, `tidelog cluster \
+                 accept-loss` recreates these partitions empty"
+            ),
         })
     }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use access::Client;
-use controller::{Command, Reassignment, Rejection, UnregisterBroker};
+use controller::{Command, Reassignment, Rejection, SubmitError, UnregisterBroker};
 use model::{BrokerId, PartitionId, RaftGroupId};
 use security::Operation::Alter;
 
@@ -63,7 +63,11 @@ impl MetadataService {
         if shards > 0 && self.image().broker(id).is_some() {
             return Err(Rejection::has_replicas(id, shards));
         }
-        self.controller.submit(Command::UnregisterBroker(UnregisterBroker { id })).await?;
+        match self.controller.submit(Command::UnregisterBroker(UnregisterBroker { id })).await {
+            // The other brokers close their connections to a removed one, often before it has the response.
+            Err(SubmitError::Unknown { .. }) if id == self.id() && self.notices_removal().await => {}
+            result => drop(result?),
+        }
         client.log_change(|| format!("removed broker {id}"));
         Ok(())
     }

@@ -36,8 +36,8 @@ enum Attempt {
 impl Controller {
     /// Submits a command to the leader of the controller's group, on whichever broker that is.
     ///
-    /// When this returns, the image of *this* broker includes the change, or the state that caused the rejection. A
-    /// registration is the exception, because the log is not replicated to a broker that was rejected or removed again.
+    /// When this returns, the image of *this* broker includes the change, or the state that caused the rejection. Its
+    /// own registration and removal are exceptions, because the log is not replicated to a rejected or removed broker.
     ///
     /// Waits while the group elects a leader or replays its log. Sends the command again if it was not written, or if
     /// it [may be applied twice](Command::is_repeatable).
@@ -52,6 +52,9 @@ impl Controller {
         let mut may_be_written = false;
         let done = async {
             let Applied { outcome, index } = self.deliver(entry, command.is_repeatable(), &mut may_be_written).await?;
+            if matches!(&command, Command::UnregisterBroker(it) if it.id == self.inner.config.raft.me.broker()) {
+                return Ok(outcome?);
+            }
             if self.has_failed_among_others(*self.status().borrow()) {
                 self.watch().wait_for(|image| image.version() >= index).await.ok();
             } else if !matches!(command, Command::RegisterBroker(_)) {

@@ -67,6 +67,8 @@ pub struct Known {
     pub impaired: BTreeSet<BrokerId>,
     /// The brokers that can't write or are slow, even if all others are as slow.
     pub bad_disks: BTreeSet<BrokerId>,
+    /// The brokers whose disk has failed or hangs. A copy can't cause that, whereas it can fill a disk or slow it down.
+    pub broken: BTreeSet<BrokerId>,
 }
 
 /// The state of a broker, as heartbeats show it. It holds durations instead of timestamps, so that a jump of the wall

@@ -8,9 +8,10 @@ use super::{Known, Policy};
 use crate::command::{ChangeShardMembers, MembersChange};
 use crate::image::{ClusterImage, ShardImage};
 
-/// Replaces shard members that have been offline for longer than `broker.replacement.ms`, or are drained. The
-/// replacement is the broker that shares a rack with the fewest other members, with ties broken by lowest load. It
-/// takes the old member's position in the member list, and so may become the preferred leader.
+/// Replaces shard members that have been offline for longer than `broker.replacement.ms`, or are drained, and new
+/// members whose disk breaks before they have their copy. The replacement is the broker that shares a rack with the
+/// fewest other members, with ties broken by lowest load. It takes the old member's position in the member list, and
+/// so may become the preferred leader.
 ///
 /// At most [`Policy::moves`] shards change at a time. A shard stays unchanged if no other broker is available, or if it
 /// has no majority to agree on the change.
@@ -46,11 +47,16 @@ fn with_successors(
 ) -> Option<Vec<BrokerId>> {
     let mut members = shard.members.clone();
     for place in 0..members.len() {
-        if !needs_replacement(&members[place]) {
+        let id = members[place];
+        let is_voter = known.groups.get(&shard.id).is_none_or(|seen| seen.voters.iter().any(|it| it.broker() == id));
+        let cannot_copy = !is_voter && known.broken.contains(&id);
+        if !needs_replacement(&id) && !cannot_copy {
             continue;
         }
-        let staying: Vec<BrokerId> = members.iter().copied().filter(|id| *id != members[place]).collect();
-        if let Some(best) = loads.best_new_member(image, &known.impaired, &members, &staying) {
+        let staying: Vec<BrokerId> = members.iter().copied().filter(|other| *other != id).collect();
+        if let Some(best) = loads.best_new_member(image, &known.impaired, &members, &staying)
+            && (needs_replacement(&id) || !known.impaired.contains(&best))
+        {
             members[place] = best;
         }
     }

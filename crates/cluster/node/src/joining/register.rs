@@ -174,6 +174,17 @@ pub(crate) async fn watch_registration(node: Arc<Node>) {
     }
 }
 
+impl Node {
+    /// Returns true if this broker learns within a few seconds that it was removed.
+    pub async fn notices_removal(&self) -> bool {
+        let deadline = Instant::now() + 3 * REMOVAL_CHECK_INTERVAL;
+        while self.removal().is_none() && Instant::now() < deadline {
+            sleep(LEADER_BACKOFF).await;
+        }
+        self.removal().is_some()
+    }
+}
+
 /// Asks the controller's leader if it lists a broker. Returns `None` without an answer.
 async fn is_listed(links: &Arc<Links>, id: BrokerId) -> Option<bool> {
     let leader = controller_leader(links)?;

@@ -8,6 +8,8 @@ use model::{BrokerId, RwLock};
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
+use super::cut_off::STUCK_AFTER;
+
 /// The write latency from which a broker may be too slow to lead.
 const MIN_SLOW_MS: u64 = journal::Latency::SLOW.as_millis() as u64;
 
@@ -40,6 +42,11 @@ impl Condition {
     /// Returns true if the broker gets no leadership for balance. A transfer to a slow disk stops writes for several syncs.
     pub(crate) fn has_bad_disk(&self) -> bool {
         self.rejects_writes || self.write_ms >= MIN_SLOW_MS
+    }
+
+    /// Returns true if the broker's disk has failed or hangs.
+    pub(crate) fn is_broken(&self) -> bool {
+        (self.rejects_writes && !self.is_full) || Duration::from_millis(self.write_ms) >= STUCK_AFTER
     }
 }
 

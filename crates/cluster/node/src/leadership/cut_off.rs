@@ -15,7 +15,7 @@ use crate::node::Node;
 const LOST_AFTER: Duration = Duration::from_secs(1);
 
 /// The time of one write after which a journal counts as hung. It is twice the slowest sync that a cluster works with.
-const STUCK_AFTER: Duration = Duration::from_secs(10);
+pub(super) const STUCK_AFTER: Duration = Duration::from_secs(10);
 
 /// The problem of a broker that runs after its removal, and the fix.
 pub(crate) const REMOVAL: (&str, &str) =

@@ -44,8 +44,8 @@ pub(crate) async fn run(node: Arc<Node>) {
         // Such a shard elects a leader when the disk recovers, and a new one in its place would have none either.
         let has_bad_disk = |shard: &ShardImage| shard.members.iter().any(|id| bad_disks.contains(id));
         leaderless.retain(|shard, _| !image.shard(*shard).is_some_and(|shard| has_bad_disk(shard)));
-        let mut known =
-            Known { brokers, groups, empty, leaderless, impaired: node.links.impaired_brokers(), bad_disks };
+        let (impaired, broken) = (node.links.impaired_brokers(), node.links.conditions.brokers(Condition::is_broken));
+        let mut known = Known { brokers, groups, empty, leaderless, impaired, bad_disks, broken };
         let policy = policy(&node);
         act(&node, &image, &mut known, &policy).await;
         if node.config().auto_leader_rebalance_enable() {

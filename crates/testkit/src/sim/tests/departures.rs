@@ -6,17 +6,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use model::{BrokerId, Mutex};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use tracing::Level;
 use tracing::subscriber::DefaultGuard;
 
 use super::operator::{cluster, create, set, until};
-use super::takeovers::{BALANCING_TIME, write_to_all};
+use super::takeovers::{BALANCING_TIME, cluster_of, write_to_all};
 use crate::sim::client::Context;
 use crate::sim::fault::Down;
 use crate::sim::fleet::client_of;
 use crate::sim::node::START_TIMEOUT;
 use crate::sim::run::{in_simulated_time, start_all};
+use crate::sim::status;
 
 /// The warnings and errors of all brokers in this thread.
 #[derive(Clone, Default)]
@@ -111,4 +112,18 @@ fn a_stop_that_has_to_close_the_journal_early_reports_no_failure_of_the_controll
         let log = log.text();
         assert!(!log.contains("controller's replica"), "{log}");
     });
+}
+
+#[test]
+fn a_broker_confirms_its_own_removal() {
+    for delay_ms in [0, 1, 10] {
+        in_simulated_time(1, async {
+            let context = cluster_of(5).await;
+            let client = client_of(&context.fleet); // it asks the first broker
+            client.drain_broker(BrokerId(1), true).await.unwrap();
+            until("drained", async || status::fetch(&context).await.unwrap().count_groups(BrokerId(1)) == 0).await;
+            context.fleet.links().slow_down((2..=5).map(|other| (other, 1)), Duration::from_millis(delay_ms));
+            timeout(Duration::from_secs(6), client.unregister_broker(BrokerId(1))).await.unwrap().unwrap();
+        });
+    }
 }

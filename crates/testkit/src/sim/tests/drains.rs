@@ -1,4 +1,4 @@
-//! A drain that can't finish yet, because the broker with the only replica is slow, broken or dead.
+//! A drain that can't finish yet, because a broker that it needs is slow, broken or dead.
 
 use std::slice;
 use std::time::Duration;
@@ -99,6 +99,33 @@ fn a_drained_broker_is_needed_until_others_have_its_records() {
             let state = status::fetch(&context).await.unwrap();
             assert!(state.shards.iter().all(|shard| shard.leader.is_some()), "{fault:?}: {:?}", state.shards);
             assert_eq!(ends(&context).await, acknowledged, "{fault:?}");
+        });
+    }
+}
+
+#[test]
+fn a_drain_continues_to_another_broker_if_the_disk_of_the_first_breaks() {
+    for is_stalled in [false, true] {
+        in_simulated_time(1, async {
+            let context = cluster_of(5).await;
+            create(&context, "single", 10, 1).await;
+            sleep(BALANCING_TIME).await;
+            let nodes = context.fleet.nodes();
+            let image = || nodes[4].broker().unwrap().image();
+            let shard = image().shards().find(|shard| shard.members == [DRAINED]).unwrap().id;
+            let member = || image().shard(shard).unwrap().members[0];
+            context.fleet.links().slow_down((1..=4).map(|other| (5, other)), Duration::from_millis(80));
+            client_of(&context.fleet).drain_broker(DRAINED, true).await.unwrap();
+            while member() == DRAINED {
+                sleep(Duration::from_millis(1)).await;
+            }
+            let first = &nodes[member().0 as usize - 1];
+            if is_stalled {
+                first.stall_disk()
+            } else {
+                first.disk().make_read_only()
+            }
+            until("drained", async || may_be_deleted(&context).await).await;
         });
     }
 }
