@@ -15,8 +15,8 @@ const MAX_NAMES: usize = 10;
 
 /// The fix if a shard has no leader although most of its brokers are online. If disks are lost, the brokers report that.
 const NO_MAJORITY: &str = "the replicas normally elect a leader within seconds, or when one of them has caught up; \
-                           otherwise too few of them can be trusted or have disk space, or round trips between \
-                           brokers take over 200 ms: see the brokers' logs and docs/troubleshooting.md";
+                           otherwise too few of them can be trusted or have a working disk with free space, or round \
+                           trips between brokers take over 200 ms: see the brokers' logs and docs/troubleshooting.md";
 
 /// The state of the cluster, as its brokers describe it.
 pub struct ClusterState {
@@ -41,6 +41,13 @@ pub struct Problem {
     pub what: String,
     /// Its fix.
     pub hint: String,
+}
+
+impl From<&BrokerProblem> for Problem {
+    fn from(reported: &BrokerProblem) -> Self {
+        let broker = reported.broker.map(|id| format!("broker {id}: ")).unwrap_or_default();
+        Problem { what: format!("{broker}{}", reported.what), hint: reported.hint.clone() }
+    }
 }
 
 /// A partition without a leader, or with replicas that are not in sync.
@@ -137,7 +144,7 @@ impl ClusterState {
         found.extend(self.lost());
         found.extend(self.leaderless_partitions());
         found.extend(self.leaderless_shards());
-        let unexplained = self.cluster.away.iter().filter(|broker| !self.has_reported(broker.id));
+        let unexplained = self.cluster.away.iter().filter(|broker| self.problem_of(broker.id).is_none());
         found.extend(unexplained.map(|broker| self.offline_problem(broker)));
         found.extend(self.reported(false));
         found.extend(self.behind());
@@ -175,16 +182,13 @@ impl ClusterState {
         })
     }
 
-    /// Returns true if a broker has reported a problem. Its fix replaces the general one, which may be wrong for it.
-    fn has_reported(&self, id: BrokerId) -> bool {
-        self.reported.iter().any(|it| it.broker == Some(id) && !it.is_notice)
+    /// Returns the first problem that a broker has reported. Its fix replaces the general one, which may be wrong for it.
+    pub fn problem_of(&self, id: BrokerId) -> Option<Problem> {
+        self.reported.iter().find(|it| it.broker == Some(id) && !it.is_notice).map(Problem::from)
     }
 
     fn reported(&self, notices: bool) -> impl Iterator<Item = Problem> {
-        self.reported.iter().filter(move |it| it.is_notice == notices).map(|it| {
-            let broker = it.broker.map(|id| format!("broker {id}: ")).unwrap_or_default();
-            Problem { what: format!("{broker}{}", it.what), hint: it.hint.clone() }
-        })
+        self.reported.iter().filter(move |it| it.is_notice == notices).map(Problem::from)
     }
 
     /// Returns the names of the partitions whose replicas are all lost.
@@ -282,7 +286,7 @@ impl ClusterState {
         let behind = counts.into_iter().filter(|(id, _)| is_there(id));
         let problem = |(id, count): (BrokerId, usize)| Problem {
             what: format!("broker {id} is behind on {}", partitions(count)),
-            hint: if self.has_reported(id) {
+            hint: if self.problem_of(id).is_some() {
                 "see its other problem"
             } else if self.controller.is_none() {
                 "check that it runs: the controller can't mark a broker as offline until it has a leader"

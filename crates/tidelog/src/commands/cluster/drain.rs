@@ -1,5 +1,6 @@
 //! `tidelog cluster drain` and `undrain`: moving all replicas off a broker, and letting the broker take replicas again.
 
+use std::collections::BTreeSet;
 use std::error::Error;
 use std::time::Duration;
 
@@ -65,12 +66,13 @@ async fn drain(client: Client, id: BrokerId, waits: bool, output: Output) -> Res
         return Err(err.into());
     }
     let mut remaining = state.count_groups(id);
-    let mut reported = None;
+    let mut reported = BTreeSet::new();
     while waits && remaining > 0 {
-        // Lost partitions can't be moved until someone acts, so a script's log must show them too.
-        if let Some(lost) = state.lost().filter(|lost| reported.as_ref() != Some(lost)) {
-            warn(format!("{}; {}", lost.what, lost.hint)).await;
-            reported = Some(lost);
+        // Lost partitions and those on a bad disk can't be moved until someone acts, so a script's log must show them too.
+        if let Some(problem) = state.lost().or_else(|| state.problem_of(id))
+            && reported.insert(problem.hint.clone())
+        {
+            warn(format!("{}; {}", problem.what, problem.hint)).await;
         }
         let groups = count(i64::try_from(remaining).unwrap_or(i64::MAX), "group");
         let away = if state.cluster.away.is_empty() { "" } else { "; some brokers are offline" };
