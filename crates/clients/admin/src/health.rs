@@ -43,13 +43,6 @@ pub struct Problem {
     pub hint: String,
 }
 
-impl From<&BrokerProblem> for Problem {
-    fn from(reported: &BrokerProblem) -> Self {
-        let broker = reported.broker.map(|id| format!("broker {id}: ")).unwrap_or_default();
-        Problem { what: format!("{broker}{}", reported.what), hint: reported.hint.clone() }
-    }
-}
-
 /// A partition without a leader, or with replicas that are not in sync.
 pub struct UnderReplicated<'a> {
     /// The topic's name.
@@ -144,7 +137,7 @@ impl ClusterState {
         found.extend(self.lost());
         found.extend(self.leaderless_partitions());
         found.extend(self.leaderless_shards());
-        let unexplained = self.cluster.away.iter().filter(|broker| self.problem_of(broker.id).is_none());
+        let unexplained = self.cluster.away.iter().filter(|broker| !self.has_reported(broker.id));
         found.extend(unexplained.map(|broker| self.offline_problem(broker)));
         found.extend(self.reported(false));
         found.extend(self.behind());
@@ -157,7 +150,9 @@ impl ClusterState {
         self.controller.is_none().then(|| Problem {
             what: "the controller has no leader, so the cluster's metadata can't be changed".to_owned(),
             hint: if self.cluster.away.is_empty() {
-                "the controller needs a majority of its voters to run, with working disks and round trips of at most 200 ms".to_owned()
+                "the controller needs a majority of its voters to run, with working disks and round trips of at \
+                 most 200 ms"
+                    .to_owned()
             } else {
                 format!("start the offline brokers{}: the controller needs a majority of its voters", self.ids_away())
             },
@@ -182,13 +177,17 @@ impl ClusterState {
         })
     }
 
-    /// Returns the first problem that a broker has reported. Its fix replaces the general one, which may be wrong for it.
-    pub fn problem_of(&self, id: BrokerId) -> Option<Problem> {
-        self.reported.iter().find(|it| it.broker == Some(id) && !it.is_notice).map(Problem::from)
+    /// Returns true if a broker has reported a problem. Its fix replaces the general one, which may be wrong for it.
+    fn has_reported(&self, id: BrokerId) -> bool {
+        self.reported.iter().any(|it| it.broker == Some(id) && !it.is_notice)
     }
 
-    fn reported(&self, notices: bool) -> impl Iterator<Item = Problem> {
-        self.reported.iter().filter(move |it| it.is_notice == notices).map(Problem::from)
+    /// Returns the problems that brokers report, or else their `notices`.
+    pub fn reported(&self, notices: bool) -> impl Iterator<Item = Problem> {
+        self.reported.iter().filter(move |it| it.is_notice == notices).map(|it| {
+            let broker = it.broker.map(|id| format!("broker {id}: ")).unwrap_or_default();
+            Problem { what: format!("{broker}{}", it.what), hint: it.hint.clone() }
+        })
     }
 
     /// Returns the names of the partitions whose replicas are all lost.
@@ -286,7 +285,7 @@ impl ClusterState {
         let behind = counts.into_iter().filter(|(id, _)| is_there(id));
         let problem = |(id, count): (BrokerId, usize)| Problem {
             what: format!("broker {id} is behind on {}", partitions(count)),
-            hint: if self.problem_of(id).is_some() {
+            hint: if self.has_reported(id) {
                 "see its other problem"
             } else if self.controller.is_none() {
                 "check that it runs: the controller can't mark a broker as offline until it has a leader"

@@ -176,6 +176,11 @@ impl Known {
         self.groups.get(&group).map(|seen| !seen.is_changing && seen.voters == image.voters(group))
     }
 
+    /// Returns true if a group's leader reports a broker as a voter.
+    fn is_voter(&self, group: RaftGroupId, id: BrokerId) -> bool {
+        self.groups.get(&group).is_some_and(|seen| seen.voters.iter().any(|voter| voter.broker() == id))
+    }
+
     /// Returns the shards that have had no leader for `Policy::leaderless`. The planners no longer count on these
     /// shards.
     pub fn leaderless_shards(&self, policy: &Policy) -> BTreeSet<RaftGroupId> {
@@ -192,12 +197,15 @@ impl Known {
         })
     }
 
-    /// Returns how many more shards may start a membership change without exceeding `Policy::moves`. A change whose
-    /// leader has a bad disk may never end, and does not count.
+    /// Returns how many more shards may start a membership change without exceeding `Policy::moves`. A change from or to
+    /// a bad disk may never end, and does not count.
     fn free_changes(&self, image: &ClusterImage, policy: &Policy) -> usize {
+        let is_stuck = |shard: &ShardImage| {
+            self.groups.get(&shard.id).is_some_and(|seen| self.impaired.contains(&seen.leader))
+                || shard.members.iter().any(|id| self.broken.contains(id) && !self.is_voter(shard.id, *id))
+        };
         let is_moving = |shard: &&std::sync::Arc<ShardImage>| {
-            self.matches_image(image, shard.id) == Some(false)
-                && !self.impaired.contains(&self.groups[&shard.id].leader)
+            self.matches_image(image, shard.id) == Some(false) && !is_stuck(shard)
         };
         policy.moves.saturating_sub(image.shards().filter(is_moving).count())
     }

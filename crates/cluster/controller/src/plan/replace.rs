@@ -48,8 +48,7 @@ fn with_successors(
     let mut members = shard.members.clone();
     for place in 0..members.len() {
         let id = members[place];
-        let is_voter = known.groups.get(&shard.id).is_none_or(|seen| seen.voters.iter().any(|it| it.broker() == id));
-        let cannot_copy = !is_voter && known.broken.contains(&id);
+        let cannot_copy = known.broken.contains(&id) && !known.is_voter(shard.id, id);
         if !needs_replacement(&id) && !cannot_copy {
             continue;
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::error::Error;
 use std::time::Duration;
 
-use admin::ClusterState;
+use admin::{ClusterState, Problem};
 use clap::Args;
 use cli::Failure;
 use cli::connect::Connect;
@@ -68,11 +68,12 @@ async fn drain(client: Client, id: BrokerId, waits: bool, output: Output) -> Res
     let mut remaining = state.count_groups(id);
     let mut reported = BTreeSet::new();
     while waits && remaining > 0 {
-        // Lost partitions and those on a bad disk can't be moved until someone acts, so a script's log must show them too.
-        if let Some(problem) = state.lost().or_else(|| state.problem_of(id))
-            && reported.insert(problem.hint.clone())
-        {
-            warn(format!("{}; {}", problem.what, problem.hint)).await;
+        // Lost partitions and bad disks hold up a drain until someone acts, so a script's log must show them too.
+        for Problem { what, hint } in state.lost().into_iter().chain(state.reported(false)) {
+            let subject = what.split(':').next().map(str::to_owned); // the figures behind it keep changing
+            if reported.insert((subject, hint.clone())) {
+                warn(format!("{what}; {hint}")).await;
+            }
         }
         let groups = count(i64::try_from(remaining).unwrap_or(i64::MAX), "group");
         let away = if state.cluster.away.is_empty() { "" } else { "; some brokers are offline" };

@@ -163,6 +163,17 @@ fn a_few_shards_move_at_a_time() {
 }
 
 #[test]
+fn moves_to_a_broken_disk_hold_up_no_other() {
+    let (mut world, first) = draining();
+    let moving: Vec<_> = first.shards.iter().map(|change| change.shard).collect();
+    let targets = first.shards.iter().flat_map(|change| change.to.iter().filter(|id| !change.from.contains(id)));
+    world.known.broken = targets.copied().collect();
+    world.apply(Command::ChangeShardMembers(first));
+    let next = replacements(world.image(), &world.known, &world.policy, world.now_ms).unwrap();
+    assert!(next.shards.iter().any(|change| !moving.contains(&change.shard)), "{next:?}");
+}
+
+#[test]
 fn a_move_turns_when_its_target_is_lost_too() {
     let (mut world, first) = draining();
     let moved = first.shards[0].clone();
