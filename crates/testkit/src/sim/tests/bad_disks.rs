@@ -10,7 +10,7 @@ use disk::Disk;
 use model::BrokerId;
 use tokio::time::{Instant, sleep};
 
-use super::operator::{create, metadata, set};
+use super::operator::{cluster, create, metadata, set, until};
 use super::takeovers::{BALANCING_TIME, cluster_of, make_topic, write_to_all};
 use crate::sim::client::{Admin, Context, NewTopic};
 use crate::sim::fault::Down;
@@ -276,28 +276,32 @@ fn no_partition_is_placed_on_a_shard_with_a_corrupt_majority() {
 fn a_shard_that_cannot_commit_delays_no_other_topic_or_setting() {
     for hung in 1..=3 {
         in_simulated_time(1, async {
-            let context = cluster_of(3).await;
+            let context = cluster(1, 3, &[]).await;
             create(&context, "pairs", 12, 2).await;
             sleep(BALANCING_TIME).await;
             context.fleet.nodes()[hung as usize - 1].stall_disk();
-            make_topic(&context, Admin::new(&context, "admin").without(hung), "first").await;
-            sleep(heal::FAILOVER_TIMEOUT).await;
-            set(&context, "log.retention.ms", "3600000").await;
+            create(&context, "stuck", 12, 2).await;
+            sleep(Duration::from_secs(2)).await;
             set(&context, "message.max.bytes", "700000").await;
+            for broker in context.fleet.nodes().iter().map(|node| node.broker().unwrap()) {
+                let has_it = async || broker.config().value("message.max.bytes") == Some("700000");
+                assert!(until("applied", has_it).await < Duration::from_secs(1), "{hung} hangs");
+            }
             for replicas in [1, 3] {
                 brokers_of_new_topic(&context, replicas, hung).await;
             }
-            assert!(!super::operator::status(&context).await.contains("differ"));
         });
     }
 }
 
 #[test]
 fn a_topic_is_created_at_any_moment_of_a_disk_failure() {
-    let moments = (1..=3).flat_map(|bad| [0, 300, 1_000, 2_000, 4_000].map(|after_ms| (bad, after_ms)));
+    let moments = (1..=3).flat_map(|bad| (0..4_000).step_by(500).map(move |after_ms| (bad, after_ms)));
     for ((bad, after_ms), is_stalled) in moments.flat_map(|moment| [(moment, true), (moment, false)]) {
         in_simulated_time(1, async {
-            let (context, topic) = balanced_cluster(3).await;
+            let context = cluster(1, 3, &[]).await;
+            let topic = create(&context, "orders", 6, 3).await;
+            sleep(BALANCING_TIME).await;
             let node = &context.fleet.nodes()[bad - 1];
             if is_stalled {
                 node.stall_disk()
