@@ -132,7 +132,9 @@ fn a_follower_with_a_smaller_disk_stops_at_its_reserve_and_recovers_when_a_topic
     wait_until("a healthy cluster", || command(cluster.broker(1), "cluster status").finish().status.success());
     cluster.broker(1).kill().unwrap();
     kept.produce(&addresses, 0, 100, 1000);
-    kept.check(&addresses, 0);
+    // The reader fails if it is told of a broker that it can't reach.
+    wait_for_problem(cluster.broker(2), "is offline");
+    kept.check(&cluster.broker(2).address(), 0);
 }
 
 #[test]

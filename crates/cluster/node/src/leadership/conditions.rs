@@ -8,7 +8,8 @@ use model::{BrokerId, RwLock};
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
-use super::cut_off::STUCK_AFTER;
+/// The time of one write after which a journal counts as hung. It is twice the slowest sync that a cluster works with.
+pub(super) const STUCK_AFTER: Duration = Duration::from_secs(10);
 
 /// The write latency from which a broker may be too slow to lead.
 const MIN_SLOW_MS: u64 = journal::Latency::SLOW.as_millis() as u64;

@@ -8,14 +8,12 @@ use controller::ClusterImage;
 use model::{BrokerId, RaftGroupId};
 use peer::Peers;
 
+use super::conditions::STUCK_AFTER;
 use crate::node::Node;
 
 /// The time without a connection after which another broker is considered unreachable. The other brokers may have new
 /// leaders by then: an election starts about a second after the old leader's last heartbeat ([`raft::Timings`]).
 const LOST_AFTER: Duration = Duration::from_secs(1);
-
-/// The time of one write after which a journal counts as hung. It is twice the slowest sync that a cluster works with.
-pub(super) const STUCK_AFTER: Duration = Duration::from_secs(10);
 
 /// The problem of a broker that runs after its removal, and the fix.
 pub(crate) const REMOVAL: (&str, &str) =
